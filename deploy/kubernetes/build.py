@@ -1,7 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Builds the programs and images of the Kubernetes test: ``python build.py DIRECTORY [--previous]``.
+"""Builds the programs and images of the Kubernetes test.
+
+Usage: ``python build.py DIRECTORY [--previous]``.
 
 With --previous it also builds the previous release, which needs the git history.
 """
@@ -80,7 +82,8 @@ def build_previous(out: Path) -> None:
     )
     if archive.returncode:
         sys.exit(
-            f'the upgrade test needs release {PREVIOUS_VERSION} from the git history; run "git fetch --unshallow"'
+            f"the upgrade test needs release {PREVIOUS_VERSION} from the git history; "
+            'run "git fetch --unshallow"'
         )
     subprocess.run(["tar", "-xC", source], input=archive.stdout, check=True)
     program = go_build(source / "bin/hawser", source, "./cmd/hawser")

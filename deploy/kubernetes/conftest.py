@@ -27,7 +27,10 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 
 def delete_namespace(shell: Shell) -> None:
-    """Delete the test's namespace. With pods in it, Kubernetes would wait for half of their grace period."""
+    """Delete the test's namespace.
+
+    With pods in it, Kubernetes would wait for half of their grace period.
+    """
     shell.run(
         f"kubectl --namespace {NAMESPACE} delete statefulset,deployment,job --all --cascade=orphan"
     )
@@ -68,7 +71,10 @@ def shell(built: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[She
     shell = Shell(directory, env | {"REGISTRY": REGISTRY, "VERSION": VERSION})
     if shell.run(f"kubectl get namespace {NAMESPACE} --ignore-not-found"):
         pytest.exit(
-            f'the cluster already has a namespace "{NAMESPACE}"; this test needs a throwaway cluster',
+            (
+                f'the cluster already has a namespace "{NAMESPACE}"; '
+                "this test needs a throwaway cluster"
+            ),
             1,
         )
     yield shell
@@ -76,7 +82,10 @@ def shell(built: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[She
 
 
 class Site:
-    """The release "hawser" and its agent. Scenarios share them, and reinstall them after a failure."""
+    """The release "hawser" and its agent.
+
+    Scenarios share them, and reinstall them after a failure.
+    """
 
     def __init__(self, shell: Shell) -> None:
         self.shell, self.release, self.saver = shell, Release(shell, "hawser"), Saver(shell)
@@ -128,7 +137,8 @@ def watched(
 ) -> Callable[..., AbstractContextManager[None]]:
     """Return a context manager that checks the cluster and the agent after a step.
 
-    After the step the cluster must be healthy, and have every acknowledged save. A planned step must fail no call.
+    After the step the cluster must be healthy, and have every acknowledged save. A planned step
+    must fail no call.
     """
     site = shared_site
 
@@ -142,7 +152,10 @@ def watched(
             site.saver.await_progress()
         except BaseException:
             site.size = 0
-            logs = "kubectl logs -l app.kubernetes.io/instance --all-containers --prefix --ignore-errors --tail 40"
+            logs = (
+                "kubectl logs -l app.kubernetes.io/instance --all-containers --prefix "
+                "--ignore-errors --tail 40"
+            )
             print(
                 site.shell.attempt(
                     f"kubectl get pods,pvc -o wide; {logs}; kubectl logs deployment/crew --tail 10"
@@ -152,8 +165,10 @@ def watched(
         steps, lost = site.saver.steps()[first:], site.saver.lost()
         failed = [each["failed"] for each in steps if "failed" in each]
         RESULTS.append(
-            f"{request.node.name + ' ' + step:<42}{time.monotonic() - began:4.0f} s {len(steps) - len(failed):5} saves, "
-            f"{len(failed)} failed, {len(lost)} lost, slowest {max(each.get('seconds', 0) for each in steps):.1f} s"
+            f"{request.node.name + ' ' + step:<42}{time.monotonic() - began:4.0f} s "
+            f"{len(steps) - len(failed):5} saves, "
+            f"{len(failed)} failed, {len(lost)} lost, "
+            f"slowest {max(each.get('seconds', 0) for each in steps):.1f} s"
         )
         assert lost <= site.saver.announced_losses
         assert not (is_planned and failed), "\n".join(failed)

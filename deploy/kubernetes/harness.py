@@ -120,7 +120,8 @@ class Release:
     def pods(self) -> dict[str, Any]:
         """Return the pods of the nodes by name."""
         listed = self.shell.json(
-            f"kubectl get pods -l app.kubernetes.io/name=hawser,app.kubernetes.io/instance={self.name}"
+            "kubectl get pods -l "
+            f"app.kubernetes.io/name=hawser,app.kubernetes.io/instance={self.name}"
         )
         return {pod["metadata"]["name"]: pod for pod in listed["items"]}
 
@@ -136,7 +137,10 @@ class Release:
         return self.shell.json(f"kubectl exec {pod or self.name + '-0'} -- hawser {command}")
 
     def check_health(self, size: int) -> None:
-        """Assert that each of `size` voters sees all voters at their current addresses, and that the doctor agrees."""
+        """Assert that each of `size` voters sees all voters at their current addresses.
+
+        The doctor must agree.
+        """
         pods = self.pods()
         assert sorted(pods) == [f"{self.name}-{i}" for i in range(size)]
         for name, pod in pods.items():

@@ -38,7 +38,10 @@ def write_image(
     entrypoint: Sequence[str],
     env: Sequence[str] = (),
 ) -> None:
-    """Write an image for this host's architecture. `files` maps paths in the image to files of the host."""
+    """Write an image for this host's architecture.
+
+    `files` maps paths in the image to files of the host.
+    """
     layer = pack({name: source.read_bytes() for name, source in files.items()})
     config = {
         "os": "linux",

@@ -55,8 +55,7 @@ def print_versions() -> None:
 
 
 if __name__ == "__main__":
-    signal.signal(
-        signal.SIGTERM, lambda *_: sys.exit()
-    )  # process 1 of a container ignores the signal by default
+    # Process 1 of a container ignores the signal by default.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     threading.Thread(target=save_forever, args=(AGENTS[0], True), daemon=True).start()
     save_forever(AGENTS[1], False)

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Types the Kubernetes pages of the manual in a real cluster, while a Python agent saves. Run with `make kubernetes`."""
+"""Types the Kubernetes pages of the manual in a real cluster, while a Python agent saves.
+
+Run with `make kubernetes`.
+"""
 
 import json
 import re
@@ -50,12 +53,14 @@ def test_install(site, watched):
         assert "saved and restored through" in site.notes
         for host in ("hawser", f"hawser.{NAMESPACE}.svc.cluster.local", POD_NAMES[2]):
             site.saver.python(
-                f"import hawserdb; hawserdb.Hawser('https://{host}:7480').agent('crew/new-client').show()"
+                "import hawserdb; "
+                f"hawserdb.Hawser('https://{host}:7480').agent('crew/new-client').show()"
             )
         # The PodMonitor scrapes a pod's IP address, without TLS and without a token.
         address = site.release.pods()["hawser-0"]["status"]["podIP"]
         metrics = site.saver.python(
-            f"import urllib.request as r; print(r.urlopen('http://{address}:7480/metrics').read().decode())"
+            "import urllib.request as r; "
+            f"print(r.urlopen('http://{address}:7480/metrics').read().decode())"
         )
         assert "\nhawser_ready 1" in metrics
         assert "WARN" not in "".join(
@@ -69,7 +74,8 @@ def test_example(site, watched):
     def ask(count):
         request = "r.urlopen('http://support-web/ask/alice', b'Where is my parcel?', 60).read()"
         return site.saver.python(
-            f"import urllib.request as r\nfor _ in range({count}): print({request}.decode().split('.')[0])"
+            f"import urllib.request as r\nfor _ in range({count}): "
+            f"print({request}.decode().split('.')[0])"
         )
 
     with watched():
@@ -106,7 +112,10 @@ def test_drain(site, watched):
             )
             assert sum(node["answers"] for node in report["nodes"]) == site.size - 1
             assert drained in shell.refused(f"kubectl exec {second} -- hawser doctor")
-            evict = f"kubectl drain {machines[second]} --pod-selector app.kubernetes.io/name=hawser --delete-emptydir-data"
+            evict = (
+                f"kubectl drain {machines[second]} --pod-selector app.kubernetes.io/name=hawser "
+                "--delete-emptydir-data"
+            )
             assert "disruption budget" in shell.refused(evict + " --timeout 20s")
         finally:
             shell.run(uncordon, MACHINE=machines[second])
@@ -150,14 +159,16 @@ def test_enlarge(site, watched):
     # Kubernetes then accepts the larger claims. The test does not need a driver that resizes them.
     storage_class = shell.json("kubectl get pvc data-hawser-0")["spec"]["storageClassName"]
     shell.run(
-        f"kubectl patch storageclass {storage_class} -p '{json.dumps({'allowVolumeExpansion': True})}'"
+        f"kubectl patch storageclass {storage_class} -p "
+        f"'{json.dumps({'allowVolumeExpansion': True})}'"
     )
     with watched():
         assert "Enlarge the volumes" in shell.refused(
             "helm upgrade hawser deploy/hawser --reuse-values --set storage.size=40Gi"
         )
         shell.run(
-            "helm upgrade hawser deploy/hawser --reuse-values --set storage.size=20480Mi --dry-run=server"
+            "helm upgrade hawser deploy/hawser --reuse-values --set "
+            "storage.size=20480Mi --dry-run=server"
         )
         shell.type(*manual("Enlarge the volumes"))
     claims = [
@@ -178,7 +189,8 @@ def test_backup(site, watched):
         {"spec": {"containers": [{"name": "bucket", "securityContext": security}]}}
     )
     shell.run(
-        f"kubectl run bucket --image {REGISTRY}/bucket:1 --port 9000 --expose --override-type strategic --overrides '{overrides}'"
+        f"kubectl run bucket --image {REGISTRY}/bucket:1 --port 9000 --expose --override-type "
+        f"strategic --overrides '{overrides}'"
     )
     endpoint = "?endpoint=http://bucket:9000"
     variables = {
@@ -201,9 +213,13 @@ def test_backup(site, watched):
         copy.await_health(3)
         # The agent's token is part of the archive.
         shell.run(
-            'kubectl exec -i deployment/crew -- python -c \'open("/dev/shm/ca", "w").write(open(0).read())\' <copy-keys/ca.pem'
+            'kubectl exec -i deployment/crew -- python -c \'open("/dev/shm/ca", '
+            '"w").write(open(0).read())\' <copy-keys/ca.pem'
         )
-        settings = f"import os; os.environ.update(HAWSER_URL='https://copy.{NAMESPACE}.svc:7480', HAWSER_TLS_CA='/dev/shm/ca')"
+        settings = (
+            f"import os; os.environ.update(HAWSER_URL='https://copy.{NAMESPACE}.svc:7480', "
+            "HAWSER_TLS_CA='/dev/shm/ca')"
+        )
         restored = json.loads(
             site.saver.python(f"{settings}; import saver; saver.print_versions()")
         )
@@ -295,7 +311,8 @@ def test_uninstall(site, watched):
         shell.type(uninstall)
         assert (
             shell.run(
-                "kubectl get all,configmap,networkpolicy,pdb -l app.kubernetes.io/instance=hawser -o name"
+                "kubectl get all,configmap,networkpolicy,pdb -l "
+                "app.kubernetes.io/instance=hawser -o name"
             )
             == ""
         )

@@ -26,7 +26,8 @@ def engine() -> str:
     found = os.environ.get("ENGINE") or shutil.which("podman") or shutil.which("docker")
     if not found:
         sys.exit(
-            "images: install podman or docker, or set ENGINE to a program that takes their arguments"
+            "images: install podman or docker, "
+            "or set ENGINE to a program that takes their arguments"
         )
     return found
 
@@ -49,7 +50,7 @@ def build_hawser(tag: str, processor: str) -> None:
 
 
 def save(file: Path, tag: str, processor: str) -> Path:
-    """Build the image of the program into a file for `podman load` and `docker load`, and return that."""
+    """Build the program's image into a file for `podman load` and `docker load`, and return it."""
     build_hawser(tag, processor)
     file.unlink(missing_ok=True)  # podman adds to it
     run(engine(), "save", "--output", file, tag)

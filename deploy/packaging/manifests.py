@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Copies the release version to every file that needs it as a literal. `make version` runs this script."""
+"""Copies the release version to every file that needs it as a literal.
+
+`make version` runs this script.
+"""
 
 from __future__ import annotations
 

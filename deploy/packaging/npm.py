@@ -1,9 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Builds the npm packages for this machine: ``python npm.py FOLDER [ADAPTER...]``, which is `make npm`.
+"""Builds the npm packages for this machine.
 
-The program has one package per platform. Only a release makes them optional dependencies of hawserdb:
+Usage: ``python npm.py FOLDER [ADAPTER...]``, which is `make npm`.
+
+The program has one package per platform. Only a release makes them optional dependencies of
+hawserdb:
 npm looks up every dependency in its registry, and a checkout's version may not be published there.
 """
 
@@ -28,7 +31,10 @@ NODE_NAMES = {"windows": "win32", "amd64": "x64"}  # where Node.js and Go differ
 
 
 def program_manifest(system: str, processor: str) -> dict[str, Any]:
-    """Return the package.json of the program for a platform. sdk/typescript/src/base/program.ts relies on its name and path."""
+    """Return the package.json of the program for a platform.
+
+    sdk/typescript/src/base/program.ts relies on its name and path.
+    """
     os, cpu = NODE_NAMES.get(system, system), NODE_NAMES.get(processor, processor)
     return {
         "name": f"@hawserdb/server-{os}-{cpu}",
@@ -100,12 +106,8 @@ def pack_libraries(folder: Path, chosen: list[str]) -> list[Path]:
                     "--no-audit",
                     "--no-fund",
                 ],
-                [
-                    "pack",
-                    "--ignore-scripts=false",
-                    "--pack-destination",
-                    str(folder),
-                ],  # its script compiles the package
+                # Its script compiles the package.
+                ["pack", "--ignore-scripts=false", "--pack-destination", str(folder)],
             ):
                 subprocess.run(
                     [npm, *command, "--loglevel=error"], cwd=copy, stdout=sys.stderr, check=True
@@ -115,7 +117,10 @@ def pack_libraries(folder: Path, chosen: list[str]) -> list[Path]:
 
 
 def add_platforms(library: Path) -> None:
-    """Make the program's packages optional dependencies of the packed hawserdb. npm installs the one that matches."""
+    """Make the program's packages optional dependencies of the packed hawserdb.
+
+    npm installs the package that matches.
+    """
     with tarfile.open(library) as tar:
         files = {entry.name: content.read() for entry in tar if (content := tar.extractfile(entry))}
     manifest = json.loads(files.pop(MANIFEST))
@@ -130,7 +135,7 @@ def add_platforms(library: Path) -> None:
 
 
 def main(folder: Path, chosen: list[str]) -> None:
-    """Replace the packages in a folder with hawserdb, the chosen adapters and the program for this machine."""
+    """Replace a folder's packages with hawserdb, the chosen adapters and this machine's program."""
     if unknown := set(chosen) - set(adapters()):
         sys.exit(
             f"unknown adapter {', '.join(sorted(unknown))}; choose from {', '.join(adapters())}"

@@ -22,7 +22,7 @@ GO = os.environ.get("GO") or "go"
 
 
 def run(*command: str | Path, **variables: str) -> str:
-    """Run a command in the checkout, with more variables in its environment, and return what it prints."""
+    """Run a command in the checkout, with more environment variables, and return its output."""
     every = {**os.environ, **variables}
     return subprocess.run(
         command, cwd=CHECKOUT, env=every, check=True, stdout=subprocess.PIPE, text=True
@@ -40,13 +40,14 @@ def version() -> str:
     tags = run("git", "tag", "--points-at", "HEAD", "--list", "v[0-9]*").split()
     if tags and f"v{number}" not in tags:
         sys.exit(
-            f"the commit is tagged {tags[0]}, but cmd/hawser/version.go sets the version {number}; correct one of them"
+            f"the commit is tagged {tags[0]}, but cmd/hawser/version.go sets the version {number}; "
+            "correct one of them"
         )
     return number
 
 
 def stage(folder: Path, system: str, processor: str) -> Path:
-    """Put the program for a system and its licenses into a folder, and return where the program is."""
+    """Put the program for a system and its licenses into a folder, and return its path."""
     program, licenses = compile_program(GO, folder, {"GOOS": system, "GOARCH": processor})
     for path, text in licenses.items():
         file = folder / "licenses" / path

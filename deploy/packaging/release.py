@@ -1,7 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Builds every artefact of a release: ``python release.py FOLDER [SYSTEM/PROCESSOR...]``, which is `make packages`.
+"""Builds every artefact of a release.
+
+Usage: ``python release.py FOLDER [SYSTEM/PROCESSOR...]``, which is `make packages`.
 
 docs/releasing.md lists the artefacts. SIGNING_KEY names an SSH key that signs SHA256SUMS.
 The same commit and tools give the same bytes, except for images.
@@ -81,7 +83,10 @@ def chart(folder: Path) -> Path:
 
 
 def build(target: Path, staged: Path, system: str, processor: str) -> list[Path]:
-    """Build the artefacts of one system, and return them. Names that no registry prescribes are target with a suffix."""
+    """Build the artefacts of one system, and return them.
+
+    Names that no registry prescribes are target with a suffix.
+    """
     program = prepare(staged, system, processor)
     parts = target.with_name(f"{target.name}.cdx.json")
     run(
@@ -133,7 +138,7 @@ def build_one(folder: Path, kind: str) -> Path:
 
 
 def prepare(staged: Path, system: str, processor: str) -> Path:
-    """Stage the program with the modes and times that nfpm copies, and return where the program is."""
+    """Stage the program with the modes and times that nfpm copies, and return its path."""
     program = stage(staged, system, processor)
     at = committed()
     for path in staged.rglob("*"):
@@ -143,7 +148,7 @@ def prepare(staged: Path, system: str, processor: str) -> Path:
 
 
 def members(staged: Path, name: str) -> list[Member]:
-    """Return path, mode and content of all files for an archive, which has them in a folder of its name."""
+    """Return path, mode and content of all files for an archive, in a folder of its name."""
     files = sorted(file for file in staged.rglob("*") if file.is_file())
     return [
         (

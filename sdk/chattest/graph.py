@@ -45,9 +45,8 @@ async def _pay(state: MessagesState) -> None:
 
 
 async def _answer(state: MessagesState) -> MessagesState:
-    model = _Echo(
-        responses=[f"You said {state['messages'][-1].text}"]
-    )  # for a run that streams no tokens
+    # For a run that streams no tokens.
+    model = _Echo(responses=[f"You said {state['messages'][-1].text}"])
     return {"messages": [await model.ainvoke(state["messages"])]}
 
 

@@ -17,7 +17,7 @@ HEAD = """\
 # Python reference
 
 `make reference` writes this page from the docstrings of the package. Begin with [the guide](../../docs/python.md). The examples need `from hawserdb import *`, `hawser = Hawser()` and `agent = hawser.agent("writer")`.
-"""  # noqa: E501, RUF100
+"""  # noqa: E501
 # The documented modules, in the order of the page.
 EXPORTED = (
     "_client/client",
@@ -72,11 +72,8 @@ ADAPTERS = {
     "langchain": ("langchain/__init__",),
     "a2a": ("a2a",),
 }
-BUILT = (
-    "Hawser",
-    "AsyncHawser",
-    "CallPolicy",
-)  # the classes that users construct directly, besides the adapters
+# The classes that users construct directly, besides the adapters.
+BUILT = ("Hawser", "AsyncHawser", "CallPolicy")
 
 SECTION = re.compile(r"(Args|Returns|Yields|Raises):\n(.*)", re.DOTALL)
 
@@ -192,7 +189,7 @@ def signature(node: Function) -> str:
 
 
 def attributes(node: ast.ClassDef | Function) -> Iterator[tuple[str, str]]:
-    """Yield the public fields of a class, or those that a function sets, each with its docstring."""
+    """Yield the public fields that a class has or a function sets, each with its docstring."""
     for item, after in zip(node.body, [*node.body[1:], None], strict=True):
         if isinstance(item, ast.AnnAssign):
             name = ast.unparse(item.target).removeprefix("self.")
@@ -215,13 +212,16 @@ def about(node: ast.Module | ast.ClassDef | Function) -> str:
 
 
 def markdown(docstring: str) -> str:
-    """Convert a docstring to Markdown, with one line per paragraph and its examples as code blocks."""
+    """Convert a docstring to Markdown, with one line per paragraph and examples as code blocks."""
     parts = docstring.replace("``", "`").replace("::\n\n", ":\n\n").split("\n\n")
     return "\n\n".join(map(paragraph, parts))
 
 
 def paragraph(text: str) -> str:
-    """Return one paragraph of a docstring as Markdown. A section such as ``Args:`` becomes a list."""
+    """Return one paragraph of a docstring as Markdown.
+
+    A section such as ``Args:`` becomes a list.
+    """
     if text.startswith(">>>"):
         return f"```pycon\n{text}\n```"
     if text.startswith("    "):
@@ -236,7 +236,8 @@ def paragraph(text: str) -> str:
         name, colon, description = item.partition(": ")
         if not colon:
             sys.exit(
-                f"an entry of {title} in a docstring must have the form 'name: description', not {item!r}"
+                f"an entry of {title} in a docstring must have the form 'name: description', "
+                f"not {item!r}"
             )
         items.append(f"- `{name}`: {paragraph(description)}")
     return f"**{title}:**\n\n" + "\n".join(items)

@@ -3,8 +3,8 @@
 
 """Builds the manual's site from the repository's Markdown. ``make docs`` runs it.
 
-It copies the pages that docs/SUMMARY.md lists into a temporary folder, adds the generated references, and
-runs Zensical on them. A link to a missing page, file or heading fails the build.
+It copies the pages that docs/SUMMARY.md lists into a temporary folder, adds the generated
+references, and runs Zensical on them. A link to a missing page, file or heading fails the build.
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ import pages
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 SOURCE_URL = "https://github.com/hawserdb/hawser/blob/main/"
-TAGLINE = "Hawser is a replicated database for the state of AI agents. Agents continue after a crash, in one process at a time."
+TAGLINE = (
+    "Hawser is a replicated database for the state of AI agents. Agents continue after a crash, "
+    "in one process at a time."
+)
 TIMEOUT = 600  # seconds, for each tool
 
 Contents = dict[str, list[tuple[str, str]]]
@@ -54,7 +57,7 @@ class Site:
     """The Markdown files from which the site is built."""
 
     def __init__(self, folder: Path, contents: Contents) -> None:
-        """Prepare to write the pages of a table of contents, and all other pages in docs, to a folder."""
+        """Prepare to write the pages of a table of contents, and the rest of docs, to a folder."""
         self.folder = folder
         listed = {path for section in contents.values() for _, path in section}
         unlisted = (
@@ -88,7 +91,10 @@ class Site:
         (self.folder / path).write_text(text, encoding="utf-8")
 
     def _resolve(self, page: str, link: str) -> str:
-        """Return the target of a link in the site. Files that are not pages or pictures stay in the repository."""
+        """Return the target of a link in the site.
+
+        Files that are not pages or pictures stay in the repository.
+        """
         name, mark, anchor = link.partition("#")
         if not name or re.match(r"[a-z]+:", name):
             return link
@@ -121,7 +127,10 @@ def write_typescript_reference(folder: Path) -> None:
 
 
 def write_llms_txt(source: Path, out: Path, contents: Contents) -> None:
-    """Write the files for coding agents: each page as Markdown, an index of them, and all guides in one file."""
+    """Write the files for coding agents.
+
+    These are each page as Markdown, an index of the pages, and all guides in one file.
+    """
     index, guides = [f"# Hawser\n\n> {TAGLINE}"], []
     for section, entries in contents.items():
         index.append(f"\n## {section}\n")
@@ -189,7 +198,8 @@ def main() -> None:
     if errors := build(out):
         sys.exit("\n".join(errors))
     print(
-        f"built {out}; to read it, run: python3 -m http.server --bind 127.0.0.1 --directory dist/site"
+        f"built {out}; to read it, run: "
+        "python3 -m http.server --bind 127.0.0.1 --directory dist/site"
     )
 
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Converts the Markdown of the repository, as GitHub reads it, to the dialect of the site's generator."""
+"""Converts the repository's Markdown, as GitHub reads it, to the site generator's dialect."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ def first_sentence(text: str) -> str:
 
 
 def for_generator(text: str) -> str:
-    """Turn adjacent samples in different languages into tabs, and indent the contents of lists by four spaces."""
+    """Turn adjacent samples in different languages into tabs.
+
+    Also indent the contents of lists by four spaces.
+    """
     parts = FENCE.split(text)
     languages = [
         TABS.get(part.partition("\n")[0][3:]) if i % 2 else None for i, part in enumerate(parts)

@@ -176,9 +176,8 @@ def main(folder: Path) -> None:
             )
         ]
 
-        subprocess.run(
-            [BADSAVE, f"127.0.0.1:{BASE}"], check=True
-        )  # the nodes find out within a minute
+        # The nodes find out within a minute.
+        subprocess.run([BADSAVE, f"127.0.0.1:{BASE}"], check=True)
         drill = [
             HAWSER,
             "backup",

@@ -20,9 +20,8 @@ def vote(balance: int, request: TxnRequest) -> int:
 
 hawser, role = Hawser(), sys.argv[-1]
 if role != "move":
-    hawser.run(
-        f"short/{role}", lambda turn: turn.receive(), start=100, prepare=vote
-    )  # a wallet only waits
+    # A wallet only waits.
+    hawser.run(f"short/{role}", lambda turn: turn.receive(), start=100, prepare=vote)
 else:
     moved, amount = 0, 1
     while True:

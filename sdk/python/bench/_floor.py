@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A checkpointer that shows a lower bound for the CPU time of a LangGraph turn with a node. It is only for benchmarks."""
+"""A checkpointer that shows a lower bound for the CPU time of a LangGraph turn with a node.
+
+It is only for benchmarks.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ from hawserdb import Agent, Hawser
 
 
 class FloorSaver(BaseCheckpointSaver[int]):
-    """Makes as many requests as ``HawserSaver``, but saves empty states. It keeps each checkpoint's objects in memory."""
+    """Makes as many requests as ``HawserSaver``, but saves empty states.
+
+    It keeps each checkpoint's objects in memory.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -56,4 +62,4 @@ class FloorSaver(BaseCheckpointSaver[int]):
         return config
 
     def put_writes(self, *_: Any, **__: Any) -> None:
-        """Drop the writes, which ``HawserSaver`` saves together with a checkpoint in this benchmark."""
+        """Drop the writes, which ``HawserSaver`` saves with a checkpoint in this benchmark."""

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The agent histories that the benchmarks save: generated ones, or those in the directory that ``STATES`` names."""
+"""The agent histories that the benchmarks save.
+
+They are generated, or read from the directory that ``STATES`` names.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +63,10 @@ def histories() -> list[History]:
 
 
 def large(size: int, steps: int) -> History:
-    """Return a history that starts with size bytes of messages. Each step changes a counter and appends 2 KB."""
+    """Return a history that starts with size bytes of messages.
+
+    Each step changes a counter and appends 2 KB.
+    """
     pool = [
         message
         for history in histories()
@@ -106,7 +112,10 @@ def _read(files: list[Path]) -> History:
 
 
 def _generate(rng: random.Random, count: int) -> History:
-    """Return a history of tool calls. The sizes of the tools' outputs have a long tail, with a median near 2 KB."""
+    """Return a history of tool calls.
+
+    The sizes of the tools' outputs have a long tail, with a median near 2 KB.
+    """
     words = ["".join(rng.choices("etaoinshrdlucmfw", k=rng.randint(2, 9))) for _ in range(3000)] + [
         "\n",
         '"',

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Makes the requests of a durable run on bare sockets, which shows a lower bound for the run's CPU time."""
+"""Makes the requests of a durable run on bare sockets, for a lower bound of its CPU time."""
 
 from __future__ import annotations
 
@@ -15,8 +15,14 @@ import time
 from typing import Any
 from urllib.parse import urlsplit
 
-START = b'{"format":3,"workflow":"v4:bench:flow","started_at":1700000000.1234567,"input":[false],"questions":{},"steps":{}}'
-RECORD = b'\n"step %d":{"result":[%.7f,0],"args":"492ab00bbe71db09","lead":1,"anchor":"41242b9f","fn":"durable:body"}'
+START = (
+    b'{"format":3,"workflow":"v4:bench:flow","started_at":1700000000.1234567,'
+    b'"input":[false],"questions":{},"steps":{}}'
+)
+RECORD = (
+    b'\n"step '
+    b'%d":{"result":[%.7f,0],"args":"492ab00bbe71db09","lead":1,"anchor":"41242b9f","fn":"durable:body"}'
+)
 OPEN = "Hawser-Label: run=open, workflow=v4%3Abench%3Aflow\r\n"
 DONE = "Hawser-Label: run=done, workflow=v4%3Abench%3Aflow, hawser.finished=true\r\n"
 LENGTH = re.compile(rb"\r\nContent-Length: (\d+)")
@@ -28,7 +34,10 @@ def digest(data: bytes) -> str:
 
 
 class Floor:
-    """One connection to the node, for one run at a time. It has no retries, renewals, replay or threads."""
+    """One connection to the node, for one run at a time.
+
+    It has no retries, renewals, replay or threads.
+    """
 
     def __init__(self) -> None:
         url = urlsplit(os.environ["HAWSER_URL"])
@@ -36,7 +45,10 @@ class Floor:
 
     def _call(self, request: str, headers: str = "", body: bytes = b"") -> bytes:
         self._sock.sendall(
-            f"{request} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n{headers}\r\n".encode()
+            (
+                f"{request} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n"
+                f"{headers}\r\n"
+            ).encode()
             + body
         )
         data = b""
@@ -50,7 +62,10 @@ class Floor:
         raise RuntimeError(f"{request} has failed: {data!r}")
 
     def _save(self, request: str, headers: str, state: bytes, body: bytes) -> None:
-        headers += f"Idempotency-Key: {os.urandom(16).hex()}\r\nContent-Type: application/json\r\nRepr-Digest: {digest(state)}\r\n"
+        headers += (
+            f"Idempotency-Key: {os.urandom(16).hex()}\r\nContent-Type: application/json\r\n"
+            f"Repr-Digest: {digest(state)}\r\n"
+        )
         self._call(request, headers, body)
 
     def start(self, run_id: str) -> None:
@@ -90,6 +105,10 @@ class Floor:
                 )
             headers += f'If-Match: "{step + 1}"\r\nHawser-Fence: {run["fence"]}\r\n'
             headers += f"Hawser-Base-Digest: {digest(state)}\r\nContent-Digest: {digest(tail)}\r\n"
-            request = f"POST /v1/append/{run['agent']}?base={step + 1}&base_size={len(state)}&keep={len(state) - 2}"
+            request = (
+                "POST "
+                f"/v1/append/{run['agent']}?base={step + 1}"
+                f"&base_size={len(state)}&keep={len(state) - 2}"
+            )
             state = state[:-2] + tail
             self._save(request, headers, state, tail)

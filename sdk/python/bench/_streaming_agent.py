@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The graph of ``langgraph_server``: the agent of ``langgraph_turns``, with a chat model that streams one word per token."""
+"""The graph of ``langgraph_server``.
+
+It is the agent of ``langgraph_turns``, with a chat model that streams one word per token.
+"""
 
 from __future__ import annotations
 

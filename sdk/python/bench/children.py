@@ -3,9 +3,10 @@
 
 """Measures whether a child run costs more as its parent has more children.
 
-A parent has each number of children in ``CHILDREN`` (10000,100), and a small parent is repeated until it has had 1,000.
-The worker executes one child at a time, so the children end one by one. ``WAYS`` lists the parents: ``gather`` awaits
-all calls together, and ``spawn`` starts all children and then waits for each.
+A parent has each number of children in ``CHILDREN`` (10000,100), and a small parent is repeated
+until it has had 1,000. The worker executes one child at a time, so the children end one by one.
+``WAYS`` lists the parents: ``gather`` awaits all calls together, and ``spawn`` starts all children
+and then waits for each.
 """
 
 from __future__ import annotations

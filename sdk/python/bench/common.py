@@ -9,10 +9,16 @@ A benchmark is a script in this folder whose name does not start with an undersc
     with System("Hawser") as ours, System("PostgreSQL") as theirs:
         ours.start_hawser()
         theirs.start_postgres()
-        clients = {system: system.start_client(sys.executable, __file__, "client") for system in (ours, theirs)}
-        compare("a save", [ours, theirs], lambda system: system.measure(100, lambda: clients[system].call("save", 100)))
+        command = (sys.executable, __file__, "client")
+        clients = {system: system.start_client(*command) for system in (ours, theirs)}
+        compare(
+            "a save",
+            [ours, theirs],
+            lambda system: system.measure(100, lambda: clients[system].call("save", 100)),
+        )
 
-The client process calls :func:`serve`. ``HAWSER_BINARY`` names the program, and ``ROUNDS`` the number of rounds.
+The client process calls :func:`serve`. ``HAWSER_BINARY`` names the program, and ``ROUNDS`` the
+number of rounds.
 """
 
 from __future__ import annotations
@@ -85,7 +91,8 @@ def cpu_seconds(pids: Iterable[int]) -> float:
         with contextlib.suppress(OSError):
             fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
             total += (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
-            # This is the clock id that clock_getcpuclockid returns. It counts nanoseconds, and /proc counts ticks.
+            # This is the clock id that clock_getcpuclockid returns. It counts nanoseconds, and
+            # /proc counts ticks.
             total += time.clock_gettime((~pid << 3) | 2)
     return total
 
@@ -111,7 +118,10 @@ class Client:
 
 
 def serve(handlers: Mapping[str, Callable[..., object]]) -> None:
-    """Answer the calls of :meth:`Client.call` until standard input ends. Arguments and results are JSON."""
+    """Answer the calls of :meth:`Client.call` until standard input ends.
+
+    Arguments and results are JSON.
+    """
     for line in sys.stdin:
         name, *arguments = json.loads(line)
         result = None if name == "ready" else handlers[name](*arguments)
@@ -119,7 +129,10 @@ def serve(handlers: Mapping[str, Callable[..., object]]) -> None:
 
 
 class System:
-    """The servers and clients of one contestant. Leaving the context kills them and deletes their files."""
+    """The servers and clients of one contestant.
+
+    Leaving the context kills them and deletes their files.
+    """
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -143,7 +156,10 @@ class System:
         self.servers: list[subprocess.Popen[str]] = []
         self.clients: list[subprocess.Popen[str]] = []
         self.idle_rates = {"client": 0.0, "server": 0.0}
-        """The CPU seconds per second that the processes use without work. :func:`compare` measures them."""
+        """The CPU seconds per second that the processes use without work.
+
+        :func:`compare` measures them.
+        """
 
     def __enter__(self) -> System:
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
@@ -157,7 +173,10 @@ class System:
     def start(
         self, *command: object, server: bool = False, **options: Any
     ) -> subprocess.Popen[str]:
-        """Start a process whose CPU time counts as a client's or a server's. The options are those of Popen."""
+        """Start a process whose CPU time counts as a client's or a server's.
+
+        The options are those of Popen.
+        """
         with (self.directory / "log").open("ab") as log:
             options = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, **options}
             arguments = [str(word) for word in command]
@@ -184,7 +203,8 @@ class System:
     def start_hawser(self, nodes: int = 1) -> None:
         """Start a cluster with default settings, and set ``HAWSER_URL`` for the clients.
 
-        If the environment variable ``PPROF`` contains a port, the first node serves Go's profiles there.
+        If the environment variable ``PPROF`` contains a port, the first node serves Go's profiles
+        there.
         """
         program = Path(os.environ["HAWSER_BINARY"]).resolve()
         subprocess.run(
@@ -214,7 +234,10 @@ class System:
         self._wait_for_server(lambda: all(_responds(f"{url}/readyz") for url in urls), "Hawser")
 
     def start_postgres(self) -> None:
-        """Start PostgreSQL with its default durability and no replica, and set ``POSTGRES_URL`` for the clients."""
+        """Start PostgreSQL, and set ``POSTGRES_URL`` for the clients.
+
+        The server has its default durability and no replica.
+        """
         initdb = shutil.which("initdb") or max(
             Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None
         )
@@ -280,7 +303,10 @@ class System:
         process.wait()
 
     def cpu_seconds(self) -> Figures:
-        """Return the CPU time that the running clients and servers have used, under the keys ``client`` and ``server``."""
+        """Return the CPU time that the running clients and servers have used.
+
+        The keys are ``client`` and ``server``.
+        """
         groups = {"client": self.clients, "server": self.servers}
         return {
             role: cpu_seconds(with_descendants(p.pid for p in group if p.poll() is None))
@@ -290,7 +316,8 @@ class System:
     def measure(self, count: int, work: Callable[[], object]) -> Figures:
         """Call work, which does count operations, and return the milliseconds per operation.
 
-        The keys are ``CPU``, its two parts ``client`` and ``server``, and ``wall``. The CPU times exclude the idle rate.
+        The keys are ``CPU``, its two parts ``client`` and ``server``, and ``wall``. The CPU times
+        exclude the idle rate.
         """
         before = self.cpu_seconds()
         started = time.monotonic()
@@ -309,7 +336,8 @@ class System:
         def check() -> bool:
             if any(server.poll() is not None for server in self.servers):
                 raise RuntimeError(
-                    f"{what} exited:\n{(self.directory / 'log').read_text(errors='replace')[-4000:]}"
+                    f"{what} exited:\n"
+                    f"{(self.directory / 'log').read_text(errors='replace')[-4000:]}"
                 )
             return is_ready()
 
@@ -341,9 +369,12 @@ def measure_idle_rates(systems: Sequence[System], seconds: float = 2.0) -> None:
 def compare(
     title: str, systems: Sequence[System], work: Callable[[System], Figures], ratio_of: str = "CPU"
 ) -> dict[str, Figures]:
-    """Call work with each system in alternating rounds, print a table of the medians, and return it by system name.
+    """Call work with each system in alternating rounds, and print a table of the medians.
 
-    The last system is the baseline. The column ``ratio`` divides the figure named ratio_of by the baseline's.
+    Return the table by system name.
+
+    The last system is the baseline. The column ``ratio`` divides the figure named ratio_of by the
+    baseline's.
     """
     if unmeasured := [system for system in systems if not any(system.idle_rates.values())]:
         measure_idle_rates(unmeasured)

@@ -1,14 +1,17 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Compares durable runs of Hawser with those of DBOS on PostgreSQL. A caller starts each run, and a worker executes it.
+"""Compares durable runs of Hawser with those of DBOS on PostgreSQL.
 
-``WORKS`` lists the measurements: ``one`` (a run at a time), ``many`` (``AT_ONCE`` runs at a time), ``answer`` (from an
-answer to the next step) and ``calls`` (round trips and log entries, with one worker and with ``WORKERS``). ``STEPS`` is
-the number of steps of a run. A round of ``one`` has ``RUNS`` runs, and a round of ``many`` or ``calls`` six times as many.
-``WORKS=floor`` is ``one`` with a further row for the same round trips without the package.
+A caller starts each run, and a worker executes it. ``WORKS`` lists the measurements: ``one`` (a run
+at a time), ``many`` (``AT_ONCE`` runs at a time), ``answer`` (from an answer to the next step) and
+``calls`` (round trips and log entries, with one worker and with ``WORKERS``). ``STEPS`` is the
+number of steps of a run. A round of ``one`` has ``RUNS`` runs, and a round of ``many`` or ``calls``
+six times as many. ``WORKS=floor`` is ``one`` with a further row for the same round trips without
+the package.
 
-DBOS polls its queue and its results every 50 ms here, instead of every second. The CPU times exclude its idle polling.
+DBOS polls its queue and its results every 50 ms here, instead of every second. The CPU times
+exclude its idle polling.
 """
 
 from __future__ import annotations
@@ -46,7 +49,10 @@ class Engine:
     """The operations of one system. A run returns the time at which its last step began."""
 
     start: Callable[[str, bool], Callable[[], float]]
-    """Starts a run with an id, which optionally asks before its last step. Returns a function that waits for the result."""
+    """Starts a run with an id, which optionally asks before its last step.
+
+    Returns a function that waits for the result.
+    """
     answer: Callable[[str], object]
     requests: Callable[[], int] = int
     """Returns the number of requests that this process has sent."""
@@ -100,9 +106,8 @@ def floor_engine(workers: int) -> Engine:
     """Define runs that only make Hawser's requests. They cannot ask, or run concurrently."""
     from _run_floor import Floor
 
-    connect = functools.cache(
-        Floor
-    )  # at the first use, because a node closes a connection that sends no request
+    # At the first use, because a node closes a connection that sends no request.
+    connect = functools.cache(Floor)
     if workers:
         threading.Thread(target=connect().work, args=[STEPS], daemon=True).start()
 
@@ -190,7 +195,7 @@ def log_entries(system: System) -> float:
 
 
 def count_calls(workers: int, at_once: int) -> Figures:
-    """Return the round trips, including lease renewals, and the log entries of a run on a new node."""
+    """Return the round trips (with lease renewals) and log entries of a run on a new node."""
     with System("Hawser") as system:
         system.start_hawser()
         clients = start(system, "hawser", 0), start(system, "hawser", workers)
@@ -216,7 +221,10 @@ def print_calls() -> None:
         found = count_calls(workers, at_once)
         trips, first = found["round trips"], first or found["round trips"]
         print(
-            f"| {workers} | {at_once} | {trips:.1f} | {trips / first:.2f} | {found['log entries']:.1f} |",
+            (
+                f"| {workers} | {at_once} | {trips:.1f} | {trips / first:.2f} | "
+                f"{found['log entries']:.1f} |"
+            ),
             flush=True,
         )
 

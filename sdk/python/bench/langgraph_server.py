@@ -1,14 +1,17 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Compares Hawser's LangGraph server on one node with Aegra on PostgreSQL, both with their default settings.
+"""Compares Hawser's LangGraph server on one node with Aegra on PostgreSQL.
 
-``AEGRA_PYTHON`` is the interpreter of an environment with ``requirements-aegra.txt``. CPU time counts the web server and
-the database, but not the client. The systems alternate after each turn.
+Both have their default settings.
 
-``TURNS`` lists the lengths of the threads, whose earlier turns are passed as one input. ``PAUSES`` lists the model's
-milliseconds per token, and ``STEPS`` is the number of measured turns of each thread. ``STORED`` is the number of turns
-whose stored size is compared, and ``IDLE`` the number of idle threads. 0 skips ``TURNS``, ``STORED`` or ``IDLE``.
+``AEGRA_PYTHON`` is the interpreter of an environment with ``requirements-aegra.txt``. CPU time
+counts the web server and the database, but not the client. The systems alternate after each turn.
+
+``TURNS`` lists the lengths of the threads, whose earlier turns are passed as one input. ``PAUSES``
+lists the model's milliseconds per token, and ``STEPS`` is the number of measured turns of each
+thread. ``STORED`` is the number of turns whose stored size is compared, and ``IDLE`` the number of
+idle threads. 0 skips ``TURNS``, ``STORED`` or ``IDLE``.
 """
 
 from __future__ import annotations
@@ -75,7 +78,10 @@ def hawser(name: str = "Hawser") -> Iterator[Server]:
 
 @contextlib.contextmanager
 def aegra() -> Iterator[Server]:
-    """Run Aegra and PostgreSQL during a block. Without Redis, Aegra keeps its queue and its events in memory."""
+    """Run Aegra and PostgreSQL during a block.
+
+    Without Redis, Aegra keeps its queue and its events in memory.
+    """
     server = Server("Aegra")
     with server:
         server.start_postgres()
@@ -117,7 +123,8 @@ class Thread:
         ended = time.monotonic()
         if len(tokens) <= TOKENS or len(json.loads(values)["messages"]) != 4 * self._turns:
             raise RuntimeError(
-                f"a turn is incomplete:\n{(self.server.directory / 'log').read_text(errors='replace')[-4000:]}"
+                "a turn is incomplete:\n"
+                f"{(self.server.directory / 'log').read_text(errors='replace')[-4000:]}"
             )
         return {"first token": 1000 * (tokens[0] - started), "wall": 1000 * (ended - started)}
 
@@ -133,7 +140,7 @@ class Thread:
 
 
 def compare_turns(servers: Sequence[Server], length: int, pause: int) -> None:
-    """Print the mean CPU time and the median latencies of the turns around turn number ``length``."""
+    """Print the mean CPU time and the median latencies of the turns around turn ``length``."""
     steps = setting("STEPS", 8)
     results: dict[str, list[Figures]] = {server.name: [] for server in servers}
     for _ in range(setting("ROUNDS", 3)):
@@ -150,7 +157,10 @@ def compare_turns(servers: Sequence[Server], length: int, pause: int) -> None:
 
 
 def compare_sizes(turns: int) -> None:
-    """Run every turn of a thread on new databases, and print the disk space without the write-ahead logs."""
+    """Run every turn of a thread on new databases, and print the disk space.
+
+    The figure excludes the write-ahead logs.
+    """
     with (
         hawser() as ours,
         aegra() as theirs,
@@ -171,7 +181,10 @@ def compare_sizes(turns: int) -> None:
 
 
 def add_idle_threads(server: Server, count: int) -> None:
-    """Copy the record and the served agent of a thread that has had a turn. The copies have no checkpoints."""
+    """Copy the record and the served agent of a thread that has had a turn.
+
+    The copies have no checkpoints.
+    """
     thread = Thread(server)
     thread.talk()
     with Hawser(server.env["HAWSER_URL"]) as db, ThreadPoolExecutor(4) as pool:
@@ -210,7 +223,10 @@ def compare_rest(servers: Sequence[Server], when: str) -> None:
 
 
 def await_verification(server: Server) -> None:
-    """Wait for the end of the node's first pass over all versions, which begins ten minutes after its start."""
+    """Wait for the end of the node's first pass over all versions.
+
+    That pass begins ten minutes after the node's start.
+    """
     deadline = time.monotonic() + MAX_VERIFICATION
     while b"all stored versions were verified" not in (server.directory / "log").read_bytes():
         if time.monotonic() > deadline:
@@ -221,7 +237,7 @@ def await_verification(server: Server) -> None:
 
 
 def compare_idle(count: int) -> None:
-    """Compare a server that has idle threads with a server that has none: without requests, and during turns."""
+    """Compare servers with and without idle threads: without requests, and during turns."""
     with hawser(f"{count} idle threads") as full, hawser("no idle threads") as empty:
         add_idle_threads(full, count)
         add_idle_threads(empty, 0)

@@ -1,15 +1,18 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Compares the turns of a LangGraph agent with ``HawserSaver`` and with ``PostgresSaver``. Each turn calls one tool.
+"""Compares the turns of a LangGraph agent with ``HawserSaver`` and with ``PostgresSaver``.
 
-``TURNS`` lists the lengths of the threads, whose earlier turns are passed as one input. ``STEPS`` is the number of
-measured turns. ``WAYS`` lists ``sync`` and ``async``. ``SAVERS`` lists the checkpointers, and the last one is the
-baseline: ``hawser``, ``hawser3`` (three nodes), ``sqlite``, ``postgres``, or ``none`` for LangGraph's own work.
-``floor`` adds only the requests to that work, and needs ``WAYS=sync STORED=0``. ``DURABILITY`` is passed to LangGraph,
-and is ``sync`` by default. With ``async``, the scripted nodes outrun the saves, which the nodes of a real agent do not.
+Each turn calls one tool. ``TURNS`` lists the lengths of the threads, whose earlier turns are passed
+as one input. ``STEPS`` is the number of measured turns. ``WAYS`` lists ``sync`` and ``async``.
+``SAVERS`` lists the checkpointers, and the last one is the baseline: ``hawser``, ``hawser3`` (three
+nodes), ``sqlite``, ``postgres``, or ``none`` for LangGraph's own work. ``floor`` adds only the
+requests to that work, and needs ``WAYS=sync STORED=0``. ``DURABILITY`` is passed to LangGraph, and
+is ``sync`` by default. With ``async``, the scripted nodes outrun the saves, which the nodes of a
+real agent do not.
 
-The benchmark then runs every turn of a thread of ``STORED`` turns, and prints the stored size. 0 skips that part.
+The benchmark then runs every turn of a thread of ``STORED`` turns, and prints the stored size. 0
+skips that part.
 """
 
 from __future__ import annotations
@@ -150,7 +153,7 @@ class Conversation:
             self._input = [] if graph.checkpointer else state["messages"]
 
     def saves(self) -> int:
-        """Return the number of saves of the current thread, or 0 unless the checkpointer is Hawser's."""
+        """Return the number of saves of the current thread, or 0 for another checkpointer."""
         return (
             int(self._graphs[self._way].checkpointer.agent(self._thread).show().head)
             if self._kind.startswith("hawser")
@@ -158,7 +161,7 @@ class Conversation:
         )
 
     def stored(self) -> int:
-        """Return the stored bytes: those of the current thread for Hawser, and those of all threads for a database."""
+        """Return the stored bytes: of the current thread for Hawser, of all for a database."""
         saver = self._graphs["sync"].checkpointer
         if self._kind == "postgres":
             sizes = (
@@ -181,7 +184,10 @@ def measure_turns(
     length: int,
     system: System,
 ) -> Figures:
-    """Measure consecutive turns of a new thread, and add their mean number of saves to ``saves``. The middle turn is ``length``."""
+    """Measure consecutive turns of a new thread, and add their mean number of saves to ``saves``.
+
+    The middle turn is ``length``.
+    """
     client, steps = clients[system], setting("STEPS", 12)
     client.call("start", way, max(length - WARM_UP - steps // 2, 0))
     client.call("talk", WARM_UP)
@@ -195,7 +201,8 @@ def measure_turns(
 def compare_sizes(clients: dict[System, Client], turns: int) -> None:
     """Run a whole thread with each checkpointer, and print the stored sizes."""
     print(
-        f"\n## A thread of {turns} turns\n\n| | stored MB | ratio | wall ms per turn |\n|---|---|---|---|"
+        f"\n## A thread of {turns} turns\n\n| | stored MB | ratio | wall ms per turn |\n"
+        "|---|---|---|---|"
     )
     rows = []
     for system, client in clients.items():
@@ -208,7 +215,8 @@ def compare_sizes(clients: dict[System, Client], turns: int) -> None:
         rows.append((system.name, time.monotonic() - started, client.call("stored") - before))
     for name, seconds, size in rows:
         print(
-            f"| {name} | {size / 1e6:.2f} | {size / max(rows[-1][2], 1):.3f} | {1000 * seconds / turns:.1f} |"
+            f"| {name} | {size / 1e6:.2f} | {size / max(rows[-1][2], 1):.3f} | "
+            f"{1000 * seconds / turns:.1f} |"
         )
 
 

@@ -1,10 +1,13 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Compares the saves of growing states, from Python and TypeScript, with ``json.dumps`` and an INSERT into PostgreSQL.
+"""Compares the saves of growing states with ``json.dumps`` and an INSERT into PostgreSQL.
 
-``SIZES`` lists the workloads: ``histories``, or the megabytes of a large state. ``STEPS`` is the number of saves of a
-large state. ``WAYS`` lists the clients: ``save`` and ``run`` for Python, and ``ts-save`` and ``ts-run`` for TypeScript.
+It saves from Python and from TypeScript.
+
+``SIZES`` lists the workloads: ``histories``, or the megabytes of a large state. ``STEPS`` is the
+number of saves of a large state. ``WAYS`` lists the clients: ``save`` and ``run`` for Python, and
+``ts-save`` and ``ts-run`` for TypeScript.
 """
 
 from __future__ import annotations
@@ -50,7 +53,10 @@ def saving(save: Callable[[State], object], history: History) -> Job:
 
 
 def running(db: hawserdb.Hawser, history: History) -> Job:
-    """Return a job whose steps ``Hawser.run`` performs. The run pauses in a step before and after the job."""
+    """Return a job whose steps ``Hawser.run`` performs.
+
+    The run pauses in a step before and after the job.
+    """
     paused: queue.SimpleQueue[None] = queue.SimpleQueue()
     resumed = threading.Semaphore(0)
     index = -1
@@ -94,7 +100,7 @@ def inserting() -> Callable[[History], Job]:
 
 
 def client(way: str) -> None:
-    """Serve the calls ``prepare``, which saves the first states, and ``work``, which the benchmark measures."""
+    """Serve the calls ``prepare``, which saves the first states, and the measured ``work``."""
     if way == "insert":
         prepare_job = inserting()
     else:

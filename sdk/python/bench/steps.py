@@ -3,10 +3,12 @@
 
 """Measures whether a step of a durable run costs more as the run grows.
 
-One run grows to each of the lengths in ``STEPS`` (2000,20000). There it makes 256 steps, in turns with two new runs
-that make the 128 steps around their step 100. Each step returns ``STEP_BYTES`` (2048) bytes.
+One run grows to each of the lengths in ``STEPS`` (2000,20000). There it makes 256 steps, in turns
+with two new runs that make the 128 steps around their step 100. Each step returns ``STEP_BYTES``
+(2048) bytes.
 
-Nodes verify new versions 20 s later, so those short measurements may miss that work. The row ``whole run`` includes it:
+Nodes verify new versions 20 s later, so those short measurements may miss that work. The row
+``whole run`` includes it:
 it is the mean of all steps of the long run, until the verification of its last step.
 """
 

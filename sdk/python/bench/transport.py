@@ -1,7 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Compares the client's CPU time for async and sync saves, and counts the threads of waiting async agents.
+"""Compares the client's CPU time for async and sync saves.
+
+It also counts the threads of waiting async agents.
 
 ``CALLS`` is the number of saves per round, and ``AGENTS`` the number of waiting agents.
 """
@@ -84,7 +86,8 @@ async def main(url: str) -> None:
                 1e6 * statistics.median(times) / CALLS for times in zip(*rounds, strict=True)
             )
             print(
-                f"{callers} at once: CPU time per save: sync {sync:.0f} us, async {awaited:.0f} us ({awaited / sync:.2f})"
+                f"{callers} at once: CPU time per save: sync {sync:.0f} us, "
+                f"async {awaited:.0f} us ({awaited / sync:.2f})"
             )
         print(f"{AGENTS} waiting agents: {await count_threads(db, AGENTS)} threads")
 

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A ``reply`` for chat/agent.py with the OpenAI Agents SDK. The next message can interrupt the model, but never a tool."""
+"""A ``reply`` for chat/agent.py with the OpenAI Agents SDK.
+
+The next message can interrupt the model, but never a tool.
+"""
 
 import contextlib
 from collections.abc import AsyncIterator, Callable
@@ -14,7 +17,10 @@ from hawserdb.openai import run_agent
 
 
 class Interrupted(AgentsException):
-    """Ends the model's step. The SDK attaches the finished items of the turn, without the partial text."""
+    """Ends the model's step.
+
+    The SDK attaches the finished items of the turn, without the partial text.
+    """
 
 
 async def reply(

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A ``reply`` for chat/agent.py with Pydantic AI. The next message can interrupt the model, but never a tool."""
+"""A ``reply`` for chat/agent.py with Pydantic AI.
+
+The next message can interrupt the model, but never a tool.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -37,10 +40,8 @@ async def reply(
             finally:
                 watcher.cancel()
 
-    capabilities = [
-        HawserDurability(run, stream=True),
-        Interruptible(),
-    ]  # in this order, the hook runs inside the model's step
+    # In this order, the hook runs inside the model's step.
+    capabilities = [HawserDurability(run, stream=True), Interruptible()]
     try:
         return (
             await agent.run(text, message_history=history, capabilities=capabilities)

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A LangChain agent that repeats no finished call. Kill it while it searches, and start it again. It needs no API key."""
+"""A LangChain agent that repeats no finished call.
+
+Kill it while it searches, and start it again. It needs no API key.
+"""
 
 import time
 

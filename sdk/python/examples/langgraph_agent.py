@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A LangGraph agent that survives kill -9. Start it twice: one works, the other waits and takes over."""
+"""A LangGraph agent that survives kill -9.
+
+Start it twice: one works, the other waits and takes over.
+"""
 
 import sys
 import time

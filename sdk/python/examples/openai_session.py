@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""An OpenAI Agents SDK agent that keeps its session across restarts. Run it twice. It needs no API key."""
+"""An OpenAI Agents SDK agent that keeps its session across restarts.
+
+Run it twice. It needs no API key.
+"""
 
 import asyncio
 

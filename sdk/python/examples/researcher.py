@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A research agent that survives kill -9. Start it twice: one works, the other waits and takes over."""
+"""A research agent that survives kill -9.
+
+Start it twice: one works, the other waits and takes over.
+"""
 
 import sys
 import time
@@ -19,7 +22,10 @@ def search(topic):
 
 
 def step(turn):
-    """Do one step. Changes to turn.state are saved if the step returns, and discarded if it fails."""
+    """Do one step.
+
+    Changes to turn.state are saved if the step returns, and discarded if it fails.
+    """
     if not turn.state["todo"]:
         raise Done
     topic = turn.state["todo"].pop(0)
@@ -35,10 +41,8 @@ for version in agent.versions(limit=2):
     print(f"version {version.number}: {version.size} bytes, {version.created_at:%H:%M:%S}")
 print("it began with", agent.load(version=1)["notes"])
 
-with (
-    hawser.lock("report"),
-    hawser.transaction() as t,
-):  # one process at a time; both agents change, or neither
+# One process at a time; both agents change, or neither.
+with hawser.lock("report"), hawser.transaction() as t:
     t["crew/editor"] = {"inbox": list(state["notes"].values())}
     t["crew/log"] = {"reports": (t["crew/log"] or {"reports": 0})["reports"] + 1}
 print("the editor has", len(hawser.agent("crew/editor").load()["inbox"]), "notes")

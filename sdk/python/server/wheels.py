@@ -3,7 +3,8 @@
 
 """Builds hawserdb-server, which is the program ``hawser`` for pip to install.
 
-pip calls build_wheel for this machine, which needs Go. deploy/packaging uses the other functions for releases.
+pip calls build_wheel for this machine, which needs Go. deploy/packaging uses the other functions
+for releases.
 """
 
 from __future__ import annotations
@@ -31,7 +32,8 @@ License-File: LICENSE
 Project-URL: Source, https://github.com/hawserdb/hawser
 """
 
-# The platform tags of the wheels. The program needs no C library, so it runs with both musl and glibc.
+# The platform tags of the wheels. The program needs no C library, so it runs with both musl and
+# glibc.
 SYSTEMS = {
     ("linux", "amd64"): "manylinux_2_17_x86_64.manylinux2014_x86_64.musllinux_1_1_x86_64",
     ("linux", "arm64"): "manylinux_2_17_aarch64.manylinux2014_aarch64.musllinux_1_1_aarch64",
@@ -63,7 +65,10 @@ def build_wheel(
 
 
 def compile_program(go: str, folder: Path, target: dict[str, str]) -> tuple[Path, dict[str, bytes]]:
-    """Compile the program into a folder, and return its path and licenses. ``target`` may set GOOS and GOARCH."""
+    """Compile the program into a folder, and return its path and licenses.
+
+    ``target`` may set GOOS and GOARCH.
+    """
     environment = {**os.environ, **target, "CGO_ENABLED": "0", "GOGC": "400"}
     suffix = subprocess.check_output(
         [go, "env", "GOEXE"], cwd=CHECKOUT, env=environment, text=True
@@ -86,7 +91,7 @@ def compile_program(go: str, folder: Path, target: dict[str, str]) -> tuple[Path
 
 
 def stamps() -> str:
-    """Return the linker flags that record the commit and its date, or nothing outside a git checkout."""
+    """Return the linker flags that record the commit and its date, or none outside a checkout."""
 
     def git(*arguments: str) -> str:
         return subprocess.check_output(
@@ -101,7 +106,7 @@ def stamps() -> str:
 
 
 def licenses(go: str, environment: dict[str, str]) -> dict[str, bytes]:
-    """Return the licenses of Hawser and of all modules and fonts that the program contains, by path."""
+    """Return the licenses of Hawser and of all modules and fonts in the program, by path."""
     found = {"LICENSE": (CHECKOUT / "LICENSE").read_bytes()}
     found |= {
         f"fonts/{file.name}": file.read_bytes()
@@ -122,7 +127,10 @@ def licenses(go: str, environment: dict[str, str]) -> dict[str, bytes]:
 
 
 def pack(folder: Path, tag: str, program: Path, licenses: dict[str, bytes]) -> str:
-    """Write a wheel as specified in packaging.python.org/en/latest/specifications/binary-distribution-format."""
+    """Write a wheel.
+
+    See packaging.python.org/en/latest/specifications/binary-distribution-format.
+    """
     version = release_version()
     info = f"{NAME}-{version}.dist-info"
     tags = "".join(f"Tag: py3-none-{one}\n" for one in tag.split("."))
@@ -130,7 +138,9 @@ def pack(folder: Path, tag: str, program: Path, licenses: dict[str, bytes]) -> s
         f"{NAME}-{version}.data/scripts/{program.name}": program.read_bytes(),
         **{f"{info}/licenses/{path}": text for path, text in licenses.items()},
         f"{info}/METADATA": METADATA.format(version=version).encode(),
-        f"{info}/WHEEL": f"Wheel-Version: 1.0\nGenerator: hawser\nRoot-Is-Purelib: false\n{tags}".encode(),
+        f"{info}/WHEEL": (
+            f"Wheel-Version: 1.0\nGenerator: hawser\nRoot-Is-Purelib: false\n{tags}"
+        ).encode(),
     }
     record = ""
     for path, data in files.items():
@@ -140,9 +150,8 @@ def pack(folder: Path, tag: str, program: Path, licenses: dict[str, bytes]) -> s
     name = f"{NAME}-{version}-py3-none-{tag}.whl"
     with zipfile.ZipFile(folder / name, "w", zipfile.ZIP_DEFLATED) as wheel:
         for path, data in files.items():
-            entry = zipfile.ZipInfo(
-                path
-            )  # with a fixed time, so that the same program gives the same wheel
+            # With a fixed time, so that the same program gives the same wheel.
+            entry = zipfile.ZipInfo(path)
             entry.compress_type = zipfile.ZIP_DEFLATED
             entry.external_attr = (0o100755 if "/scripts/" in path else 0o100644) << 16
             wheel.writestr(entry, data)

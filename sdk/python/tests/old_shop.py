@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Workflows whose runs 0.1.0 has left in old_shop.json, stuck in every way that is possible in that release.
+"""Workflows whose runs 0.1.0 has left in old_shop.json, stuck in every way that 0.1.0 allows.
 
 To write that file, run this one with the package of 0.1.0 (bc06c10a) in PYTHONPATH.
 """
@@ -43,9 +43,8 @@ def call(key: str, result: Any) -> Any:
 @durable.workflow
 def order(run: durable.Run, day: Any) -> Any:
     packed = run.step("pack", lambda _: call("pack", Parcel(2)), (day, {1}))
-    run.step(
-        "pack", lambda _: call("pack", Parcel(2)), (day, {1})
-    )  # 0.1.0 returned the first step's result here
+    # 0.1.0 returned the first step's result here.
+    run.step("pack", lambda _: call("pack", Parcel(2)), (day, {1}))
     paid = run.step("pay", lambda: call("pay", "receipt"), once=True)
     if run.ask("Ship it?", choices=["yes", "no"]) == "yes":
         return [

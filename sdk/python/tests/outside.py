@@ -24,7 +24,7 @@ from hawserdb.durable.workflow import WorkflowFunction
 
 
 class Outside:
-    """A service that counts its calls, and separately the calls of steps that were already recorded."""
+    """A service that counts its calls, and separately those of steps that were already recorded."""
 
     def __init__(self, hawser: testing.Server) -> None:
         self.calls: collections.Counter[str] = collections.Counter()

@@ -32,18 +32,17 @@ def impatient(client: Hawser) -> Iterator[None]:
 class Relay:
     """Forwards requests to a node. ``faults`` lists the faults to inject into the next requests.
 
-    "lose" executes a request and closes the connection without a response. "page" responds with a proxy's error
-    page, and "end" with a watch that ends immediately. Bytes are sent as a node's response with status 429. A
-    function is called before the error page is sent.
+    "lose" executes a request and closes the connection without a response. "page" responds with a
+    proxy's error page, and "end" with a watch that ends immediately. Bytes are sent as a node's
+    response with status 429. A function is called before the error page is sent.
     """
 
     def __init__(self, node: str = "") -> None:
         self.faults: list[Any] = []
         self.requests: list[dict[str, str]] = []
         self.delay = 0.0  # seconds for each request
-        self.on_request: Callable[[], object] = lambda: (
-            None
-        )  # called before each request is forwarded
+        # Called before each request is forwarded.
+        self.on_request: Callable[[], object] = lambda: None
         self.lost = 0  # the number of dropped responses
         self.role: str | None = None  # replaces the node's Raft-Role; "" removes it
         relay, target = self, urlsplit(node).netloc
@@ -58,7 +57,8 @@ class Relay:
                 time.sleep(relay.delay)
                 if relay.faults[:1] != ["lose"] and self.is_abandoned():
                     self.close_connection = True
-                    return None  # otherwise the request could be executed during a later part of the test
+                    # Otherwise the request could be executed during a later part of the test.
+                    return None
                 fault = relay.faults.pop(0) if relay.faults else None
                 if callable(fault):
                     fault()

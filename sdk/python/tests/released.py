@@ -1,7 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Lists what the package offers to programs, and compares it with the lists in internal/testutil/compat/testdata.
+"""Lists what the package offers to programs, and compares it with the released lists.
+
+Those lists are in internal/testutil/compat/testdata.
 
 ``python tests/released.py COMMIT`` records a release. It needs the frameworks.
 """
@@ -18,7 +20,8 @@ import textwrap
 from pathlib import Path
 
 RECORDINGS = Path(__file__).parents[3] / "internal/testutil/compat/testdata"
-# The public modules, by recording file. A module's API is its __all__, or else its own classes and functions.
+# The public modules, by recording file. A module's API is its __all__, or else its own classes and
+# functions.
 MODULES = {
     "python.txt": ["", ".aio", ".dev", ".durable", ".testing"],
     "python-frameworks.txt": [
@@ -83,7 +86,10 @@ def record(commit, name):
 
 
 def lacking(released, now):
-    """Return the released lines that the current package does not satisfy. A function may need fewer arguments than it did."""
+    """Return the released lines that the current package does not satisfy.
+
+    A function may need fewer arguments than it did.
+    """
     needs = {
         path: set(names.split())
         for path, found, names in (line.partition(" needs:") for line in now)

@@ -214,9 +214,8 @@ def test_a_blocked_loop_keeps_its_claim(hawser, agent):
     async def main():
         async with AsyncHawser(hawser.url) as db, db.agent(agent.name).claim(ttl=3) as own:
             granted = own.hold._confirmed
-            until(
-                lambda: own.hold._confirmed > granted + 3
-            )  # blocks the loop for longer than the TTL
+            # Blocks the loop for longer than the TTL.
+            until(lambda: own.hold._confirmed > granted + 3)
             await own.save(1)
 
     asyncio.run(main())
@@ -234,9 +233,8 @@ def test_an_agent_that_is_granted_to_a_blocked_loop_counts_as_hung(hawser, agent
                 standby = asyncio.ensure_future(db.run(agent.name, receive, start=0))
                 await eventually(lambda: claim_of()["waiting"])
             until(lambda: [holder["instance"] for holder in claim_of()["holders"]] == [db.instance])
-            with Hawser(
-                hawser.url
-            ) as other:  # the loop is blocked from the release above until the end of this block
+            # The loop is blocked from the release above until the end of this block.
+            with Hawser(hawser.url) as other:
                 assert other.run(agent.name, lambda _: Done, start=7) == 7
             standby.cancel()
             await asyncio.gather(standby, return_exceptions=True)

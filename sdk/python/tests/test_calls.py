@@ -31,7 +31,10 @@ def answer(status: int, retry_after: str = "") -> Exception:
 
 
 def like(name: str, cause: BaseException | None = None, **fields: Any) -> Exception:
-    """Return an error that imitates a library's error. tests/frameworks/test_busy.py tests the real ones."""
+    """Return an error that imitates a library's error.
+
+    tests/frameworks/test_busy.py tests the real ones.
+    """
     error = type(name, (Exception,), fields)()
     error.__cause__ = cause
     return error
@@ -58,7 +61,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 
 
 def scripted(policy: CallPolicy, *outcomes: Any) -> tuple[Any, list[Any]]:
-    """Return a function under the policy that has these outcomes, and the list of remaining outcomes."""
+    """Return a function under the policy with these outcomes, and the list of remaining ones."""
     left = list(outcomes)
 
     def call() -> Any:

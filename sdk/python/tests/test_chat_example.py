@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The chat example's one command, and the rules that a chat relies on. The console's tests open the example's page."""
+"""The chat example's one command, and the rules that a chat relies on.
+
+The console's tests open the example's page.
+"""
 
 import json
 import os
@@ -51,9 +54,8 @@ def test_one_command_starts_a_chat_that_survives_its_worker(tmp_path, monkeypatc
                 values = remaining(
                     chat, lambda value: "choices" in value and value["question"] != question
                 )
-                assert (
-                    post("/answer", question=question, answer="yes") == 400
-                )  # a second click approves nothing
+                # A second click approves nothing.
+                assert post("/answer", question=question, answer="yes") == 400
         finally:
             app.terminate()
         assert app.stdout.read().count("Refund of order 17") == 1

@@ -3,7 +3,8 @@
 
 """Deadlines count from the cluster's time: with a test clock, and on hosts whose clocks are wrong.
 
-The waits in these tests last for hours, so a test can only pass if the run has followed the cluster's time.
+The waits in these tests last for hours, so a test can only pass if the run has followed the
+cluster's time.
 """
 
 from __future__ import annotations
@@ -380,9 +381,8 @@ def test_a_client_warns_once_about_different_clocks_and_saves_by_its_own(db, tru
 
 def test_the_estimate_stays_within_the_bounds_of_each_report(hawser):
     clock, host = ClusterClock(hawser._transport._read_clock), time.time()
-    clock.observe(
-        1000 * (host - HOUR), now() - 2 * HOUR
-    )  # the slow response does not contradict the host's clock
+    # The slow response does not contradict the host's clock.
+    clock.observe(1000 * (host - HOUR), now() - 2 * HOUR)
     assert host - 1 <= clock() < host + SLACK
     before_jump = now() - 1
     clock.observe(1000 * (host + DAY), now())

@@ -1,9 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Each adapter uses the private parts of other libraries only in its compat file, which names the tested releases.
+"""Each adapter uses the private parts of other libraries only in its compat file.
 
-The checks read the source, and know no types: a private name counts as Hawser's if the package defines that name.
+That file names the tested releases.
+
+The checks read the source, and know no types: a private name counts as Hawser's if the package
+defines that name.
 """
 
 from __future__ import annotations
@@ -22,15 +25,17 @@ SOURCE = SDK / "python/src/hawserdb"
 ADAPTERS = ["a2a", "adk", "claude", "langchain", "langgraph", "openai", "pydantic_ai"]
 TYPESCRIPT = sorted(path.name for path in SDK.glob("typescript-*"))
 
+# Except Python's names.
 PRIVATE = re.compile(
     r"(?!__hawser_|__dataclass_|__[a-z]+__$|_(make|replace|asdict|exit)$)_+[a-zA-Z]\w*"
-)  # except Python's names
+)
 STACK = re.compile(
     r"currentframe|getsource\w*|(extract|walk)_stack|linecache|(f|tb|gi|cr|ag)_(back|code|frame|globals|locals)"
 )
 # __healthCheck is a field of the Workflow SDK's public type QueuePayload.
 PRIVATE_IN_TYPESCRIPT = re.compile(
-    r"""[."`](?!__hawser_|__healthCheck")_+[a-zA-Z]\w*|\.prototype\.\w+ = |\.stack\b|"branch:to:|"join:"""
+    r"""[."`](?!__hawser_|__healthCheck")_+[a-zA-Z]\w*"""
+    r"""|\.prototype\.\w+ = |\.stack\b|"branch:to:|"join:"""
 )
 
 
@@ -50,7 +55,10 @@ def members(kind: ast.ClassDef) -> Iterator[str]:
 
 @functools.cache
 def own_names() -> set[str]:
-    """Return the attributes that the package both defines and uses. A member that only a framework calls is a private hook."""
+    """Return the attributes that the package both defines and uses.
+
+    A member that only a framework calls is a private hook.
+    """
     defined, used = set(), set()
     for path in SOURCE.rglob("*.py"):
         for node in ast.walk(ast.parse(path.read_text())) if path.name != "compat.py" else ():
@@ -73,7 +81,10 @@ def imports(node: ast.AST) -> list[tuple[str, str]]:
 
 
 def is_private_use(node: ast.AST, foreign: set[str]) -> bool:
-    """Report whether a node uses a private part, a patch or the stack. ``foreign`` are the names from other libraries."""
+    """Report whether a node uses a private part, a patch or the stack.
+
+    ``foreign`` are the names from other libraries.
+    """
 
     def is_unknown(name: str) -> bool:
         return bool(PRIVATE.fullmatch(name)) and name not in own_names()

@@ -28,7 +28,8 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         subject = (self.connection.getpeercert() or {}).get("subject", ())
         seen.append(
-            f"{self.headers['Authorization']} of {dict(pair[0] for pair in subject).get('commonName')}"
+            f"{self.headers['Authorization']} of "
+            f"{dict(pair[0] for pair in subject).get('commonName')}"
         )
         self.send_response(200)
         self.send_header("Content-Type", "application/json")

@@ -27,16 +27,10 @@ BERLIN = datetime.datetime(2020, 1, 1, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")
         ("0,30 2,3 * * *", "Europe/Berlin", "03-27T02:30 03-28T01:00 03-28T01:30 03-29T00:00"),
         ("30 * * * *", "Europe/Berlin", "03-27T23:30 03-28T00:30 03-28T01:30"),
         ("30 * * * *", "Europe/Berlin", "10-30T23:30 10-31T00:30 10-31T01:30 10-31T02:30"),
-        (
-            "0 0 * * *",
-            "America/Havana",
-            "03-13T05:00 03-14T05:00 03-15T04:00",
-        ),  # midnight is skipped
-        (
-            "15 2 * * *",
-            "Australia/Lord_Howe",
-            "10-01T15:45 10-02T15:30 10-03T15:15",
-        ),  # by half an hour
+        # Midnight is skipped.
+        ("0 0 * * *", "America/Havana", "03-13T05:00 03-14T05:00 03-15T04:00"),
+        # By half an hour.
+        ("15 2 * * *", "Australia/Lord_Howe", "10-01T15:45 10-02T15:30 10-03T15:15"),
     ],
 )
 def test_all_moments_around_a_change_of_summer_time_agree_on_the_times(expression, zone, times):
@@ -56,7 +50,10 @@ def matches(field, value):
 
 
 def times_by_minute(expression, zone, begin, end):
-    """Return the times at which Debian's cron runs a job. It wakes each minute, and compares the clock with its last reading."""
+    """Return the times at which Debian's cron runs a job.
+
+    It wakes each minute, and compares the clock with its last reading.
+    """
     minute, hour, _, _, weekday = expression.split()
 
     def is_due(reading):
@@ -85,12 +82,8 @@ def times_by_minute(expression, zone, begin, end):
 @pytest.mark.parametrize(
     "name",
     [
-        *(
-            "America/Havana",
-            "America/Santiago",
-            "Africa/Cairo",
-            "Asia/Beirut",
-        ),  # midnight is skipped
+        # Midnight is skipped.
+        *("America/Havana", "America/Santiago", "Africa/Cairo", "Asia/Beirut"),
         *("Australia/Lord_Howe", "Pacific/Chatham"),  # by half an hour, and at 02:45
         "Europe/Berlin",
     ],
@@ -105,9 +98,8 @@ def test_the_times_around_each_change_of_the_clock_equal_those_of_a_model(name):
     ]
     assert len(changes) == 2
     for day in changes:
-        weekdays = [
-            (day + number * DAY).isoweekday() % 7 for number in (0, 1)
-        ]  # the change is on one of these local days
+        # The change is on one of these local days.
+        weekdays = [(day + number * DAY).isoweekday() % 7 for number in (0, 1)]
         clocks = [
             "0 */6",
             "0 *",

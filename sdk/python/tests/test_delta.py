@@ -37,7 +37,7 @@ CASES = {
 
 
 def save_delta(agent: Agent, base: bytes, new: bytes, delta: bytes) -> None:
-    """Apply a delta on a node and in this package, and compare both results with the expected state."""
+    """Apply a delta on a node and in this package, and compare both with the expected state."""
     assert apply(base, delta) == new
     agent.save(base, overwrite=True)
     digest = base64.b64encode(hashlib.sha256(new).digest()).decode()

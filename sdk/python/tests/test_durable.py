@@ -38,11 +38,13 @@ def questions(hawser: testing.Server, run: str) -> list[str]:
 
 
 def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: Outside) -> None:
-    """Kill the worker that made the last call, at a random moment. HAWSER_KILLS sets the number of kills."""
+    """Kill the worker that made the last call, at a random moment.
+
+    HAWSER_KILLS sets the number of kills.
+    """
     kills = int(os.environ.get("HAWSER_KILLS", "4"))
-    outside.hook = lambda _: time.sleep(
-        random.uniform(0, 0.02)
-    )  # so that some kills hit a call in flight
+    # So that some kills hit a call in flight.
+    outside.hook = lambda _: time.sleep(random.uniform(0, 0.02))
     runs: dict[str, WorkflowFunction] = {}
     work = ("work", "orders", "--threads", "4", "--ttl", "1")
     workers = {worker.pid: worker for worker in (command(*work), command(*work))}
@@ -56,9 +58,8 @@ def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: O
             until(
                 lambda target=target: outside.calls.total() >= target and outside.caller in workers
             )
-            time.sleep(
-                random.uniform(0, 0.03)
-            )  # picks a random point of the run; waits for nothing
+            # Picks a random point of the run; waits for nothing.
+            time.sleep(random.uniform(0, 0.03))
             with workers.pop(outside.caller) as killed:
                 killed.kill()
             worker = command(*work)
@@ -74,8 +75,9 @@ def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: O
     assert outside.repeated == []
     again = outside.calls.total() - len(outside.calls)
     print(  # noqa: T201
-        f"{kills} kills, {len(runs)} runs, {len(outside.calls)} steps, {again} calls repeated that were not recorded"
-    )  # noqa: RUF100, T201
+        f"{kills} kills, {len(runs)} runs, {len(outside.calls)} steps, "
+        f"{again} calls repeated that were not recorded"
+    )
 
 
 def test_a_stopped_worker_ends_its_step(
@@ -132,9 +134,9 @@ def test_a_person_says_what_became_of_a_step(hawser: testing.Server, outside: Ou
     with working(hawser, orders.order):
         until(lambda: status(hawser, "order-18") == "waiting")
         [question] = questions(hawser, "order-18")
-        assert (
-            question
-            == "Step 'pay' began, and nobody knows whether it happened. Answer with its result, or: again"
+        assert question == (
+            "Step 'pay' began, and nobody knows whether it happened. Answer with its result, "
+            "or: again"
         )
         durable.answer("order-18", 5, hawser=hawser)
         until(
@@ -188,7 +190,10 @@ def test_a_changed_program_asks(hawser: testing.Server) -> None:
 
 
 def test_a_failed_run_is_tried_again(hawser: testing.Server) -> None:
-    """The run waits for an unavailable service. Other errors need a person, or another call of run."""
+    """The run waits for an unavailable service.
+
+    Other errors need a person, or another call of run.
+    """
     errors: list[BaseException] = [
         ConnectionError(),
         SystemExit("bad luck"),
@@ -220,7 +225,10 @@ def test_a_failed_run_is_tried_again(hawser: testing.Server) -> None:
 
 
 def test_steps_run_beside_each_other(hawser: testing.Server) -> None:
-    """Two steps wait for each other, and a question arises while they run. Their results are recorded."""
+    """Two steps wait for each other, and a question arises while they run.
+
+    Their results are recorded.
+    """
     made: list[str] = []
 
     @durable.workflow
@@ -293,7 +301,7 @@ def test_the_guide_runs(
     with python(*work.split(), folder=tmp_path) as worker:
         try:
             run(start)
-            until(lambda: mine.show().version.labels["run"] == "waiting")  # type: ignore[union-attr]
+            until(lambda: mine.show().version.labels["run"] == ("waiting"))  # type: ignore[union-attr]
             assert "Ship order 17? (yes, no)" in run(show)
             run(reply)
             until(lambda: "result" in mine.load() and not mine.show().owner)

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Parallel branches that make equal calls get their own results in a replay, or else the run asks."""
+"""Parallel branches that make equal calls get their own results in a replay, or the run asks."""
 
 import asyncio
 import contextlib
@@ -82,7 +82,7 @@ async def in_group(function):
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(function(order)) for order in 'abc']
     return [task.result() for task in tasks]
-"""
+"""  # noqa: E501
 BEGIN = "in_thread, in_task = billing(run)"
 GATHER = "await asyncio.gather(*map(in_task, 'abc'))"
 NEEDS_GROUPS = pytest.mark.skipif(
@@ -91,7 +91,10 @@ NEEDS_GROUPS = pytest.mark.skipif(
 
 
 def begin(program, expression, *, top=TOP):
-    """Run a workflow until it sleeps. Its result will list the value of an expression in each execution."""
+    """Run a workflow until it sleeps.
+
+    Its result will list the value of an expression in each execution.
+    """
     lines = BEGIN, f"SEEN.append({expression})", WAIT, "return SEEN"
     assert program.deploy(*lines, top=f"{top}\nSEEN = []") == "sleeping"
 
@@ -107,7 +110,10 @@ def begin(program, expression, *, top=TOP):
         "await asyncio.gather(in_task('a'), asyncio.gather(in_task('b'), in_task('c')))",
         "await asyncio.gather(*(asyncio.to_thread(in_thread, order) for order in 'abc'))",
         "await asyncio.to_thread(in_pool, in_thread)",
-        "await asyncio.to_thread(lambda: asyncio.run(asyncio.wait_for(asyncio.to_thread(in_pool, in_thread), DAY)))",
+        (
+            "await asyncio.to_thread(lambda: "
+            "asyncio.run(asyncio.wait_for(asyncio.to_thread(in_pool, in_thread), DAY)))"
+        ),
     ],
 )
 def test_each_branch_gets_its_own_results(program, expression, caplog):
@@ -174,7 +180,10 @@ async def branch(run, delay):
     return {operation}
 """
     lines = (
-        "SEEN.append(await asyncio.gather(*(branch(run, delay) for delay in ((5, 0) if SEEN else (0, 5)))))",
+        (
+            "SEEN.append(await asyncio.gather(*(branch(run, delay) for delay in ((5, "
+            "0) if SEEN else (0, 5)))))"
+        ),
         WAIT,
     )
     program.deploy(*lines, "return SEEN", top=top)
@@ -264,7 +273,10 @@ def test_unnumbered_branches_need_no_person_for_distinct_calls(program, caplog):
     ["await pay(order, random.random())", "durable.step(note_key)(order, random.random())"],
 )
 def test_a_call_with_other_arguments_does_not_run_while_tasks_are_queued(program, charge):
-    top = "def note_key(order, key): return note(order)\n@durable.step\nasync def pay(order, key): return note(order)"
+    top = (
+        "def note_key(order, key): return note(order)\n@durable.step\nasync def pay(order, key): "
+        "return note(order)"
+    )
     lines = (
         "slots = asyncio.Semaphore(2)",
         "async def bill(order):",

@@ -166,7 +166,10 @@ def test_retention_keeps_a_finished_child_until_its_parent_ends(db, end):
         return child.result()
 
     def start_scan(milliseconds):
-        """Change the policy, which starts a retention scan. The scan deletes its runs in any order."""
+        """Change the policy, which starts a retention scan.
+
+        The scan deletes its runs in any order.
+        """
         db.set_retention(
             "runs",
             keep_all=True,

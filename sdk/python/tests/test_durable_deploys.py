@@ -29,7 +29,10 @@ NEW = dataclasses.make_dataclass(
 
 @pytest.fixture
 def execute(db, monkeypatch):
-    """Return a function that executes one run with the given code until the run stops, and returns its status."""
+    """Return a function that executes a run with the given code until the run stops.
+
+    The function returns the run's status.
+    """
     monkeypatch.setattr(replay, "GRACE", 0.1)
 
     def execute(function, *, skip_time=False):

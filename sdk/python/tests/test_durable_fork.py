@@ -40,7 +40,7 @@ def job(run, where):
         return {"workflow": in_fork, "step": durable.step(in_fork), "thread": lambda: threads.submit(in_fork).result()}[where]()
 
 print(job.run("job", sys.argv[1]))
-"""
+"""  # noqa: E501
 
 
 @pytest.mark.parametrize("where", ["workflow", "step", "thread"])

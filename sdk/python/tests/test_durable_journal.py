@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""How the steps of a run are stored: the bytes and the saves that each step costs, and what a save may leave out."""
+"""How the steps of a run are stored.
+
+The tests cover the bytes and the saves that each step costs, and what a save may leave out.
+"""
 
 import asyncio
 import hashlib
@@ -311,9 +314,8 @@ def test_the_status_shows_a_slow_step_that_began_without_a_save(db, monkeypatch)
 
 
 def test_no_step_begins_after_cancel_has_returned(db, monkeypatch, always_fresh):
-    monkeypatch.setattr(
-        claim.Claim, "confirm", lambda _: None
-    )  # the monitor must not stop the run first
+    # The monitor must not stop the run first.
+    monkeypatch.setattr(claim.Claim, "confirm", lambda _: None)
     calls = []
 
     @durable.workflow

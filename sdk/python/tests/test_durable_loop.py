@@ -47,9 +47,8 @@ def test_a_client_that_is_bound_to_a_loop_serves_all_runs(db):
             (await requests.get()).set_result("answer")
 
     async def ask():
-        tasks.extend(
-            [] if tasks else [asyncio.ensure_future(serve())]
-        )  # imitates a pool that opens on first use
+        # Imitates a pool that opens on first use.
+        tasks.extend([] if tasks else [asyncio.ensure_future(serve())])
         requests.put_nowait(answer := asyncio.get_running_loop().create_future())
         return await answer
 
@@ -79,9 +78,8 @@ def test_calls_of_run_share_a_loop_unless_the_workflow_wants_its_own(db):
     ]
 
 
-@pytest.mark.parametrize(
-    "limit", [None, durable.Limit(1)]
-)  # under a limit, the parent is suspended while it waits
+# Under a limit, the parent is suspended while it waits.
+@pytest.mark.parametrize("limit", [None, durable.Limit(1)])
 def test_the_descendants_of_run_use_its_loop(db, limit):
     @durable.workflow(limit=limit)
     async def grandchild(run):
@@ -213,7 +211,10 @@ async def until_set(event):
 
 @contextlib.contextmanager
 def finally_set():
-    """Yield an event that a blocking workflow waits for. It is set at the end, so that a failed test frees the loop."""
+    """Yield an event that a blocking workflow waits for.
+
+    It is set at the end, so that a failed test frees the loop.
+    """
     event = threading.Event()
     try:
         yield event
@@ -283,9 +284,8 @@ def test_a_block_delays_other_runs_and_is_logged_with_its_stack(
         waiting, blocking = victim.start("victim"), blocker.start("blocker")
         until(lambda: "in render_invoice" in caplog.text)
         server.send(b"ok")
-        for _ in range(
-            4
-        ):  # the victim's timeout expires, but the time of the block does not count against its step
+        # The victim's timeout expires, but the time of the block does not count against its step.
+        for _ in range(4):
             clock.skipped += HOUR
             until(lambda: victims[0].lag() >= clock.skipped)
         may_end.set()
@@ -323,7 +323,10 @@ def test_timers_keep_their_order_across_a_block_and_can_be_cancelled(db):
 
 @pytest.mark.parametrize("how", ["workflow", "step", "thread of a step"])
 def test_a_workflow_can_block_on_the_result_of_another(db, how):
-    """The awaited run, its child and the run that the child awaits all need the worker, which has one thread."""
+    """The awaited run, its child and the run that the child awaits all need the worker.
+
+    The worker has one thread.
+    """
 
     @durable.workflow
     async def leaf(run):

@@ -162,7 +162,7 @@ def test_a_timeout_that_fires_just_before_a_suspension_ends_the_wait(db, monkeyp
     wait = AsyncStep._wait
 
     async def wait_and_expire(step, future, seconds):
-        """Fire the timeout in the iteration of the loop in which the receive would suspend the idle run."""
+        """Fire the timeout in the loop iteration in which the receive would suspend the run."""
         await wait(step, future, seconds)
         execution = step._execution
         if (

@@ -70,9 +70,8 @@ def test_the_next_worker_finishes_the_step_without_an_answer(db, tmp_path, endin
     (tmp_path / "hang").unlink()
     with worker_in(tmp_path):
         until(lambda: not durable.status("a").steps)
-        until(
-            lambda: "wake" not in db.agent("runs/a").show().version.labels
-        )  # only the answer makes the run due again
+        # Only the answer makes the run due again.
+        until(lambda: "wake" not in db.agent("runs/a").show().version.labels)
         assert [*idle_in("a", "waiting").questions] == ["Transfer?"]
         durable.answer("a", "yes")
         assert durable.result("a") == ["refunded", "yes"]

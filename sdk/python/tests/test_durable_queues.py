@@ -216,9 +216,8 @@ def test_a_limit_holds_across_workers_and_workflows_and_delays_no_other_key(db):
     second = durable.workflow(name="second", limit=limit)(
         lambda run, *, tenant="busy": run.step("work", gate, tenant)
     )
-    unaware = durable.workflow(name="first")(
-        lambda run, number, tenant: None
-    )  # a starter without the limit
+    # A starter without the limit.
+    unaware = durable.workflow(name="first")(lambda run, number, tenant: None)
     handles = [
         first.start("a", 1, "busy"),
         second.start("b"),
@@ -417,9 +416,8 @@ def test_a_series_is_due_in_the_cluster_until_a_worker_without_it_ends_it(db):
         with contextlib.suppress(HawserError):  # a worker may own the timer at this moment
             timer.delete()
         until(lambda: len(periods) > 2)
-    db.agent("runs/tick").save(
-        db.agent("runs/tick").load(), overwrite=True
-    )  # 0.2.0 saves without a claim, and without labels
+    # 0.2.0 saves without a claim, and without labels.
+    db.agent("runs/tick").save(db.agent("runs/tick").load(), overwrite=True)
     assert {later - earlier for earlier, later in itertools.pairwise(sorted(periods))} == {SECOND}
     until(lambda: total(db, "due"))
     with working(db, without):

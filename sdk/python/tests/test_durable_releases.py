@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Durable runs while the package of an earlier release is in use too. That package comes from the repository's history."""
+"""Durable runs while the package of an earlier release is in use too.
+
+That package comes from the repository's history.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +65,7 @@ async def order(run):
         await run.step(f"start {number}", child.start, f"child/{run.id}")
         seen.append(await run.ask("Continue?"))
     return seen
-"""
+"""  # noqa: E501
 LIMITED_JOBS = """
 import os, time
 from hawserdb import durable
@@ -169,9 +172,8 @@ def test_workers_of_both_releases_take_turns_at_an_old_run_and_old_workers_skip_
 
 
 def test_a_run_keeps_its_tags_under_old_workers_and_commands(db, releases):
-    assert (
-        releases.old("jobs.order.start('old')") == ""
-    )  # old workers skip the runs that this release starts
+    # Old workers skip the runs that this release starts.
+    assert releases.old("jobs.order.start('old')") == ""
     with db.agent("runs/old").claim() as own:
         own.save(own.load(), labels=own.show().version.labels, tags=["customer=acme"])
     for _ in range(3):
@@ -268,9 +270,8 @@ def test_workers_of_both_releases_share_a_limit_across_formats(
     assert sorted(runs) == new + old
     assert processes[0] != processes[1]
     assert max(itertools.accumulate(1 if kind == "begin" else -1 for kind, *_ in events)) == 2
-    for number, began_at in enumerate(
-        sorted(map(float, times[2:]))
-    ):  # a busy machine can only delay a step
+    # A busy machine can only delay a step.
+    for number, began_at in enumerate(sorted(map(float, times[2:]))):
         assert began_at - freed_at >= (number - 0.1) * interval
 
 

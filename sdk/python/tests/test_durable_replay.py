@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A replay takes the recorded path, or asks a person: after asyncio's cancellations, and with changed sleeps."""
+"""A replay takes the recorded path, or asks a person.
+
+The tests cover asyncio's cancellations, and changed sleeps.
+"""
 
 from __future__ import annotations
 
@@ -82,10 +85,8 @@ def test_a_step_that_wait_for_cancelled_times_out_again(db, service, kind):
         return text
 
     assert replayed(db, translate) == "small"
-    assert service.log in (
-        [],
-        ["began", "stopped"],
-    )  # on a busy machine the timeout precedes the call
+    # On a busy machine the timeout precedes the call.
+    assert service.log in ([], ["began", "stopped"])
 
 
 def test_the_loser_of_a_race_is_stopped_and_loses_again(db, service):

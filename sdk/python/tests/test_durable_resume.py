@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Whether a workflow may register a cleanup. The answer comes from bytecode, which differs between releases of Python."""
+"""Whether a workflow may register a cleanup.
+
+The answer comes from bytecode, which differs between releases of Python.
+"""
 
 import pytest
 

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The rules of docs/reference/replay.md, with deploys that change real modules. tests/model generates further cases."""
+"""The rules of docs/reference/replay.md, with deploys that change real modules.
+
+tests/model generates further cases.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,7 @@ FIRST = """
 async def first(*waits):
     done, _ = await asyncio.wait([*map(asyncio.ensure_future, waits)], return_when=asyncio.FIRST_COMPLETED)
     return done.pop().result()
-"""
+"""  # noqa: E501
 
 calls = []
 
@@ -256,7 +259,10 @@ def test_a_step_does_not_get_the_result_of_another_function_class_or_object(prog
 
 def test_the_dataclass_of_a_method_may_gain_fields_with_defaults(program):
     program.deploy("Service('stock').check(1)", WAIT, top=CHECKERS)
-    fields = "    kind: str\n    retries: int = 3\n    name: str = dataclasses.field(default_factory=lambda: 'new')\n"
+    fields = (
+        "    kind: str\n    retries: int = 3\n    name: "
+        "str = dataclasses.field(default_factory=lambda: 'new')\n"
+    )
     assert (
         program.deploy(
             "return Service('stock').check(1)", top=CHECKERS.replace("    kind: str\n", fields)
@@ -309,9 +315,9 @@ def test_a_task_that_overtakes_recorded_ones_at_a_semaphore_needs_a_key_or_a_per
         "await asyncio.gather(*map(one, 'abcdef'))",
         "return found",
     ]
-    top = (
-        account()
-        + "ORDERS = ['fedcba', 'abcdef']\n@durable.step\nasync def fetch(name):\n    return note(name)"
+    top = account() + (
+        "ORDERS = ['fedcba', 'abcdef']\n@durable.step\nasync def fetch(name):\n"
+        "    return note(name)"
     )
     assert program.deploy(*lines, top=top) == "sleeping"
     found = program.go(days=2)
@@ -346,8 +352,14 @@ def test_a_new_step_runs_unless_it_may_replace_a_record(program, old, new, asks)
 
 def test_a_race_keeps_its_winner_after_an_added_step(program):
     race = [
-        "async def late(): await asyncio.to_thread(threading.Event().wait, 0.05); return await run.step('late', str, 'late')",
-        "tasks = [asyncio.ensure_future(each) for each in (late(), run.step('early', WON.wait, 120))]",
+        (
+            "async def late(): await asyncio.to_thread(threading.Event().wait, 0.05); "
+            "return await run.step('late', str, 'late')"
+        ),
+        (
+            "tasks = [asyncio.ensure_future(each) for each in (late(), run.step('early', WON.wait, "
+            "120))]"
+        ),
         "note((await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED))[0].pop().result())",
         "WON.set(), await asyncio.gather(*tasks)",
         WAIT,
@@ -552,9 +564,15 @@ def test_the_status_counts_the_messages_that_a_run_has_not_read(program):
 @pytest.mark.parametrize(
     "wait",
     [
-        "await asyncio.wait([reply, asyncio.ensure_future(run.sleep(-DAY))], return_when=asyncio.FIRST_COMPLETED)",
-        "while 'result' not in (run.sync._execution.journal.step('(receive)') or ()): await asyncio.sleep(0)\n"
-        "for _ in range(5): await asyncio.sleep(0)",
+        (
+            "await asyncio.wait([reply, asyncio.ensure_future(run.sleep(-DAY))], "
+            "return_when=asyncio.FIRST_COMPLETED)"
+        ),
+        (
+            "while 'result' not in (run.sync._execution.journal.step('(receive)') or ()): "
+            "await asyncio.sleep(0)\n"
+            "for _ in range(5): await asyncio.sleep(0)"
+        ),
     ],
     ids=["after an earlier timer", "during the save"],
 )
@@ -601,7 +619,10 @@ def test_an_argument_with_a_random_attribute_keeps_its_record_beside_a_queued_ta
         "    found = await Account('bob').balance(trace)",
         "    ready.set()",
         "    return found",
-        "found = [await Account('anna').balance(trace), (await asyncio.gather(second(), ready.wait()))[0]]",
+        (
+            "found = [await Account('anna').balance(trace), (await asyncio.gather(second(), "
+            "ready.wait()))[0]]"
+        ),
     ]
     assert program.deploy(*lines, WAIT, "return found", top=top) == "sleeping"
     assert program.go(days=901) == calls == ["anna", "bob"]

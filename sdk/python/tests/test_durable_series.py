@@ -48,9 +48,8 @@ def started(db: Hawser, series: Series, days: float) -> list[str]:
 
 
 def test_a_series_keeps_its_local_time_and_skips_what_it_has_missed(db: Hawser) -> None:
-    since = datetime.datetime(
-        2020, 1, 1, 3, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")
-    )  # summer time begins on 28 March
+    # Summer time begins on 28 March.
+    since = datetime.datetime(2020, 1, 1, 3, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin"))
     series = Series("n", DAY, since, catch_up=False)
     assert [started(db, series, days) for days in (0, 0.5, 1, 1, 2, 9)] == [
         [],
@@ -83,7 +82,10 @@ def daily(hour: int, **options: Any) -> Series:
 
 
 def simulate(db: Hawser, workers: list[Series], start: int, end: int) -> list[str]:
-    """Run workers side by side between two offsets from NOON, in hours. Return the day and time of each new run."""
+    """Run workers side by side between two offsets from NOON, in hours.
+
+    Return the day and time of each new run.
+    """
     runs: list[str] = []
     for hour in range(start, end):
         now = NOON + hour * HOUR
@@ -135,9 +137,8 @@ def test_a_series_from_now_keeps_the_time_of_its_first_worker(db: Hawser) -> Non
         periods: list[datetime.datetime] = []
         series = Series("n", DAY, datetime.datetime.now(UTC), catch_up=False)
         now = datetime.datetime.now(UTC) + days * DAY
-        series.schedule = series.schedule.anchored(
-            now
-        )  # as if the process had started that much later
+        # As if the process had started that much later.
+        series.schedule = series.schedule.anchored(now)
         now += SECOND
         while series.advance(db, lambda _, period: periods.append(period), now) <= now:
             pass
@@ -255,9 +256,8 @@ def test_a_period_is_skipped_while_the_previous_run_is_active(db: Hawser) -> Non
             raise ValueError("failed")
 
     def runs_after(days: int) -> list[str]:
-        series = daily(
-            0, workflow=job.full_name, skip_if_running=True
-        )  # each day has another worker
+        # Each day has another worker.
+        series = daily(0, workflow=job.full_name, skip_if_running=True)
         while series.advance(db, job.start, NOON + days * DAY) <= NOON + days * DAY:
             pass
         return [run.id[10:12] for run in durable.list("n", ended=True)]
@@ -386,9 +386,8 @@ def test_labels_name_the_running_step_and_the_question(
 
 def test_a_worker_holds_a_lock_for_each_workflow(db: Hawser) -> None:
     name = lock_of("shop/main:ü b%")
-    assert (
-        name == "runs/workflows/shop%2Fmain:%C3%BC%20b%"
-    )  # must match the name that the nodes compute
+    # Must match the name that the nodes compute.
+    assert name == "runs/workflows/shop%2Fmain:%C3%BC%20b%"
     presence = Presence(db, ["shop/main:ü b%"])
 
     def holders() -> int:

@@ -34,7 +34,10 @@ def week(node, monkeypatch, request):
 
 
 class Week:
-    """A namespace whose time begins on a Monday at 00:30 UTC. Times are texts such as "Thu 15:00"."""
+    """A namespace whose time begins on a Monday at 00:30 UTC.
+
+    Times are texts such as "Thu 15:00".
+    """
 
     def __init__(self, kit):
         self.kit = kit
@@ -60,7 +63,10 @@ class Week:
 
     @contextlib.contextmanager
     def worker(self, period, name="job", **options):
-        """Run a worker during a block. Without a period, the worker has the workflow but not the series."""
+        """Run a worker during a block.
+
+        Without a period, the worker has the workflow but not the series.
+        """
 
         def job(run, period):
             text = f"{DAYS[period.weekday()]} {period:%H:%M}"

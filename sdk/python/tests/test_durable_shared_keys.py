@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Branches that share a key or a queue get their own results in a replay, or else the run asks. So does a renamed wait."""
+"""Branches that share a key or a queue get their own results in a replay, or else the run asks.
+
+So does a renamed wait.
+"""
 
 import asyncio
 import contextlib
@@ -48,7 +51,7 @@ def with_submissions(function, completed):
 def in_loop(function):
     with ThreadPoolExecutor(3) as pool:
         return sorted(function(each.result()) for each in as_completed([pool.submit(str, order) for order in 'abc']))
-"""
+"""  # noqa: E501
 
 
 @pytest.mark.parametrize(
@@ -93,7 +96,10 @@ def test_the_run_asks_if_a_branch_has_taken_the_result_of_another(program):
 @pytest.mark.parametrize(("old", "new"), [(1, 2), (2, 1), (0, 1), (1, 0)])
 def test_a_repeated_key_keeps_its_order_if_a_deploy_shifts_the_tasks(program, old, new):
     def polls(others):
-        steps = f"*(run.step(f'other {{n}}', int, n) for n in range({others})), run.step('status', random.random)"
+        steps = (
+            f"*(run.step(f'other {{n}}', int, n) for n in range({others})), run.step('status', "
+            "random.random)"
+        )
         return f"note([(await asyncio.gather({steps}))[-1] for _ in range(4)])", WAIT
 
     assert program.deploy(*polls(old)) == program.deploy(*polls(new)) == "sleeping"
@@ -113,7 +119,8 @@ def test_distinct_keys_keep_their_results_in_other_branches(program):
 def test_unnumbered_branches_must_not_use_one_key_at_the_same_time(program):
     with pytest.raises(Invalid, match="two steps with the key 'key'"):
         program.deploy(
-            "for each in asyncio.as_completed({run.step('key', int), run.step('key', int)}): await each"
+            "for each in asyncio.as_completed({run.step('key', int), run.step('key', int)}): "
+            "await each"
         )
 
 
@@ -169,7 +176,10 @@ def test_unchanged_code_continues_behind_a_semaphore_without_a_question(program,
 )
 def test_equal_calls_for_items_in_any_order_warn_and_ask(program, expression, caplog):
     top = UNORDERED + TOP.replace("as_completed = completed = ", "completed = ")
-    top += "LOCK = threading.Lock()\ndef locked_key(run):\n    with LOCK: return run.sync.step('key', random.random).hex()"
+    top += (
+        "LOCK = threading.Lock()\ndef locked_key(run):\n    with LOCK: return run.sync.step('key', "
+        "random.random).hex()"
+    )
     begin(program, f"await asyncio.to_thread({expression})", top=top)
     assert "parallel branches make equal calls" in caplog.text
     assert ("may get each other's results" in program.go(days=901), len(calls)) == (True, 3)

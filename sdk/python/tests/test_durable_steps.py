@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The contract of docs/effects.md#interruptions for single steps. tests/model mixes them with faults."""
+"""The contract of docs/effects.md#interruptions for single steps.
+
+tests/model mixes them with faults.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,10 @@ class Bench:
         self.execution: Any = None
 
     def call(self, name: str, *ends: Any) -> Callable[[], Any]:
-        """Return a function whose calls have the outcomes in ``ends``, in order. The last outcome repeats."""
+        """Return a function whose calls have the outcomes in ``ends``, in order.
+
+        The last outcome repeats.
+        """
 
         def call() -> Any:
             self.calls.append(name)
@@ -109,7 +115,7 @@ def parallel(hawser: testing.Server) -> Bench:
 
 
 def test_again_repeats_only_the_step_that_ended_the_run(bench: Bench) -> None:
-    """The second error is raised in the first error's handler, which the next attempt does not reach."""
+    """The second error is raised in the first one's handler, which the next attempt skips."""
     seen = []
 
     async def order(run: Any) -> Any:
@@ -381,7 +387,7 @@ def test_nothing_runs_after_a_question(bench: Bench) -> None:
 
 
 def test_steps_within_steps(hawser: testing.Server) -> None:
-    """Inner steps are not repeated with their outer step, and are not expected after the outer step is recorded."""
+    """Inner steps are not repeated with their outer step, nor expected after it is recorded."""
     bench = Bench(hawser, False)
 
     def order(run: durable.Run) -> Any:
@@ -455,7 +461,10 @@ def test_parallel_steps_are_replayed_in_their_order(parallel: Bench) -> None:
 def test_a_renamed_step_waits_for_an_answer(
     parallel: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The keys come from data, so no file changes. A step that is added behind the recorded ones asks nothing."""
+    """The keys come from data, so no file changes.
+
+    A step that is added behind the recorded ones asks nothing.
+    """
     monkeypatch.setattr(replay, "GRACE", 0)
     monkeypatch.setattr(replay, "MAX_LEAD", 1)
     keys = ["pay", "mail"]
@@ -538,9 +547,8 @@ def test_an_error_that_refuses_inspection_is_recorded(bench: Bench) -> None:
     async def order(run: Any) -> Any:
         with contextlib.suppress(Answer):
             await run.step("pay", bench.call("pay", Answer({})))
-        return await run.ask(
-            "The run has failed to pay. Go on?"
-        )  # the user's own question, although it begins like Hawser's
+        # The user's own question, although it begins like Hawser's.
+        return await run.ask("The run has failed to pay. Go on?")
 
     bench.go(order)
     bench.answer("yes")
@@ -638,7 +646,10 @@ def test_two_programs_called_main(own_place: Any, tmp_path: pathlib.Path) -> Non
 def test_a_run_that_kills_its_worker_is_set_aside_alone(
     own_place: Any, tmp_path: pathlib.Path
 ) -> None:
-    """The innocent run's step takes longer than the crashing run's, so it finishes only if the runs are isolated."""
+    """The innocent run finishes only if the runs are isolated.
+
+    Its step takes longer than that of the crashing run.
+    """
     (tmp_path / "jobs.py").write_text(PROGRAM)
     innocent, killer, deaths = own_place.agent("runs/innocent"), own_place.agent("runs/killer"), 0
     for agent in (innocent, killer):

@@ -79,9 +79,8 @@ def test_an_old_run_goes_on(old: Any, run: str) -> None:
             durable.answer(run, answer, question=question, hawser=old)
         until(lambda: "result" in agent.load())
     assert (agent.load()["result"], old_shop.calls) == (result, calls)
-    assert (
-        agent.show().version.labels["workflow"] == RUNS[f"runs/{run}"]["labels"]["workflow"]
-    )  # workers of 0.1.0 need this label
+    # Workers of 0.1.0 need this label.
+    assert agent.show().version.labels["workflow"] == RUNS[f"runs/{run}"]["labels"]["workflow"]
 
 
 def test_an_old_run_can_be_started_again(old: Any) -> None:

@@ -81,15 +81,12 @@ def test_a_question_gets_its_default_unless_somebody_answers(db: Hawser) -> None
     second = advance(db, order, "late", 3)
     assert (second.questions, second.wakes_at) == ({"Sure?": []}, None)
     durable.answer("late", "sure")
-    assert advance(db, order, "late", 0) == [
-        {"nobody"},
-        "sure",
-    ]  # a clock that is behind changes nothing
+    # A clock that is behind changes nothing.
+    assert advance(db, order, "late", 0) == [{"nobody"}, "sure"]
 
     advance(db, order, "answered", 0)
-    db.call(
-        "POST", "answers/runs/answered", body=b'{"question":"Ship?","answer":"yes"}'
-    )  # as the console does
+    # As the console does.
+    db.call("POST", "answers/runs/answered", body=b'{"question":"Ship?","answer":"yes"}')
     assert durable.status("answered").wakes_at is None
     advance(db, order, "answered", 3)
     durable.answer("answered", "sure")
@@ -257,9 +254,8 @@ def test_cancel_ends_a_run_during_a_step_and_keeps_its_receipt(db: Hawser) -> No
         running = pool.submit(order.run, "a")
         try:
             assert began.wait(120)
-            until(
-                lambda: durable.status("a").steps
-            )  # the start of a step may be saved in the background
+            # The start of a step may be saved in the background.
+            until(lambda: durable.status("a").steps)
             durable.cancel("a")
             durable.cancel("a")
             assert durable.status("a").steps == {"pay": "has begun attempt 1"}

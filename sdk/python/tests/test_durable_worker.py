@@ -83,7 +83,7 @@ def parse(run):
             except multiprocessing.TimeoutError:
                 return "too slow"
     return run.step("parse", guarded)
-"""
+"""  # noqa: E501
 
 
 class Jobs:
@@ -140,9 +140,8 @@ def test_a_failure_that_the_shutdown_causes_is_no_outcome(jobs):
     with jobs.worker() as worker:
         until(jobs.calls)
         worker.terminate()
-        os.kill(
-            int(jobs.calls()[0]), signal.SIGTERM
-        )  # as systemd signals every process of a service
+        # As systemd signals every process of a service.
+        os.kill(int(jobs.calls()[0]), signal.SIGTERM)
         assert worker.wait(120) == 0
     jobs.allow()
     with jobs.worker():

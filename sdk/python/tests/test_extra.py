@@ -21,7 +21,10 @@ MISSING = {
 
 @pytest.mark.parametrize("module", MISSING)
 def test_says_how_to_install_a_framework(module: str) -> None:
-    """Import an adapter without its framework. The name of the framework's module is often not that of its package."""
+    """Import an adapter without its framework.
+
+    The name of the framework's module is often not that of its package.
+    """
     program = f"import sys; sys.modules[{MISSING[module]!r}] = None; import hawserdb.{module}"
     ended = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=False

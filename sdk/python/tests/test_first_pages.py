@@ -1,7 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs the Python and Go programs of the quickstart and the guides, and the README's Go sample, and checks what the pages promise.
+"""Runs the programs of the first pages, and checks what the pages promise.
+
+These are the Python and Go programs of the quickstart and the guides, and the README's Go sample.
 
 sdk/typescript/test/docs.test.ts does the same for the TypeScript programs.
 """
@@ -70,7 +72,7 @@ def blocks(page: str, language: str) -> list[str]:
 
 
 def compile_go(program: str, folder: pathlib.Path) -> str:
-    """Build the program as if it were mine/main.go in the checkout, and return the executable's path."""
+    """Build the program as mine/main.go of the checkout, and return the executable's path."""
     source, overlay, executable = folder / "source", folder / "overlay.json", str(folder / "mine")
     source.write_text(program)
     overlay.write_text(json.dumps({"Replace": {str(CHECKOUT / "mine/main.go"): str(source)}}))
@@ -80,7 +82,7 @@ def compile_go(program: str, folder: pathlib.Path) -> str:
 
 
 def environment(cluster: testing.Server, namespace: str) -> dict[str, str]:
-    """Return an environment that selects the cluster and the namespace, from any working directory."""
+    """Return an environment that selects the cluster and the namespace, from any directory."""
     ports = [(urlsplit(url).port or 0) - testing.PORTS for url in cluster.url.split(",")]
     endpoints = ",".join(f"127.0.0.1:{port}" for port in ports)
     binary = str(pathlib.Path(shutil.which(dev.binary()) or "").absolute())

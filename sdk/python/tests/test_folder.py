@@ -201,7 +201,8 @@ def test_only_a_new_client_recreates_a_deleted_folder(folder):
 
 def test_a_durable_worker_uses_the_folder(folder):
     pathlib.Path("jobs.py").write_text(
-        "from hawserdb import durable\n@durable.workflow\ndef double(run, n):\n    return run.step('double', lambda: 2 * n)\n"
+        "from hawserdb import durable\n@durable.workflow\ndef double(run, n):\n"
+        "    return run.step('double', lambda: 2 * n)\n"
     )
     with subprocess.Popen([sys.executable, "-m", "hawserdb.durable", "work", "jobs"]) as worker:
         try:

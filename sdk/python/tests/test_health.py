@@ -80,9 +80,8 @@ def test_the_limit_follows_the_habit(monkeypatch: pytest.MonkeyPatch) -> None:
             clock[0] += 1000
         pulse.progress(300)
         assert limit() == 300
-    pulse.is_owner = lambda: (
-        False
-    )  # a hang that ends after the takeover must not raise the threshold
+    # A hang that ends after the takeover must not raise the threshold.
+    pulse.is_owner = lambda: False
     assert [step(1000), step(1)] == [120, 120]
     for epoch in (5, 7, 9):  # a step that saves in its middle, and then loses the agent each time
         pulse.own(epoch, epoch - 1)
@@ -167,10 +166,8 @@ def test_a_hang_fails_the_probes_and_moves_the_agent(
             assert [status("/health"), status("/ready")] == [503, 503]
             assert hawser.run(agent.name, finish, start="", ttl=1) == "by the second"
             until(lambda: owner(agent).get("problem", "").endswith("after the claim was lost"))
-            for start in (
-                "this process lost ownership",
-                "this process is taking over",
-            ):  # while the step still hangs
+            # While the step still hangs.
+            for start in ("this process lost ownership", "this process is taking over"):
                 assert any(
                     line.startswith(start) and "no progress" in line for line in caplog.messages
                 ), caplog.messages
@@ -278,9 +275,8 @@ def test_the_renewer_reports_the_hang_of_a_blocked_interpreter(
         [sys.executable, __file__, hawser.url, agent.name], stdin=subprocess.PIPE
     ) as program:
         try:
-            until(
-                lambda: owner(agent).get("problem", "").endswith("s and seems to hang")
-            )  # supervisors match this text
+            # Supervisors match this text.
+            until(lambda: owner(agent).get("problem", "").endswith("s and seems to hang"))
         finally:
             program.kill()
 

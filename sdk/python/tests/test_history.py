@@ -188,7 +188,10 @@ def test_a_list_is_no_dataclass_with_defaults(hawser: testing.Server, agent: Age
 
 def test_undeletes_and_purges(hawser: testing.Server, agent: Agent) -> None:
     def is_back() -> bool:
-        """Delete and undelete an agent, and report success. A new node needs a moment before it can undelete."""
+        """Delete and undelete an agent, and report success.
+
+        A new node needs a moment before it can undelete.
+        """
         agent.save({"step": 1})
         agent.delete()
         with contextlib.suppress(HawserError):

@@ -68,9 +68,8 @@ def test_one_loss_leaves_the_others(hawser: testing.Server) -> None:
         with client.lock("lost", ttl=2) as lost, client.lock("kept", ttl=2) as kept:
             lost._lose("a test says so")
             granted = hold.now()
-            until(
-                lambda: hold.now() > granted + 2.5
-            )  # the claim lasts this long only if it is renewed
+            # The claim lasts this long only if it is renewed.
+            until(lambda: hold.now() > granted + 2.5)
             kept.check()
 
 

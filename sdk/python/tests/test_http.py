@@ -150,7 +150,10 @@ def test_a_repeated_wait_gets_its_time(hawser: testing.Server, agent: Agent) -> 
 
 
 def test_a_block_of_this_process_does_not_use_up_a_call(hawser: testing.Server) -> None:
-    """Another thread holds the interpreter lock beyond the call's time, and the attempt of that moment fails."""
+    """Another thread holds the interpreter lock beyond the call's time.
+
+    The attempt of that moment fails.
+    """
     with Relay(hawser.url) as relay, Hawser(relay.url, timeout=1) as client:
         relay.faults = [lambda: ctypes.PyDLL(None).usleep(1_500_000)]
         assert client.call("GET", "agents").status == 200
@@ -160,9 +163,8 @@ def test_explains_a_port_that_is_not_http():
     class Http2(socketserver.BaseRequestHandler):
         def handle(self):
             self.request.recv(65536)
-            self.request.sendall(
-                bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
-            )  # the SETTINGS frame that a gRPC server sends
+            # The SETTINGS frame that a gRPC server sends.
+            self.request.sendall(bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))
 
     with socketserver.TCPServer(("127.0.0.1", 0), Http2) as server:
         thread = threading.Thread(target=server.serve_forever)
@@ -193,7 +195,10 @@ def test_explains_that_endpoints_are_ignored(monkeypatch):
 
 
 def test_a_dropped_watch_closes_its_connection(hawser):
-    """The garbage collector finalizes the objects of a cycle in any order, so the socket must not be part of the cycle."""
+    """The socket must not be part of a reference cycle.
+
+    The garbage collector finalizes the objects of a cycle in any order.
+    """
     cycle = [watch := hawser.watch()]
     cycle.append(cycle)
     sock = watch._stream._sock
@@ -302,9 +307,8 @@ def test_an_interrupt_ends_a_call_before_its_request(phase, monkeypatch):
         ) as client:
             call = in_thread(lambda: client.call("GET", "agents", interrupt=interrupt))
             if phase == "connect":
-                until(
-                    lambda: interrupt._socket and interrupt._socket.getsockname()[1]
-                )  # connect assigns the local port
+                # Connect assigns the local port.
+                until(lambda: interrupt._socket and interrupt._socket.getsockname()[1])
             elif phase == "handshake":
                 accepted = sockets.enter_context(server.accept()[0])
                 assert accepted.recv(1)  # the client has sent its first message, and waits for ours

@@ -147,7 +147,8 @@ def test_does_not_reuse_a_connection_with_extra_bytes():
 
 def test_formats_requests():
     assert request_head("PUT", "/v1/a", "[::1]:7480", {"A": 1, "accept-encoding": b"x"}, None) == (
-        b"PUT /v1/a HTTP/1.1\r\nHost: [::1]:7480\r\nContent-Length: 0\r\nA: 1\r\naccept-encoding: x\r\n\r\n"
+        b"PUT /v1/a HTTP/1.1\r\nHost: [::1]:7480\r\nContent-Length: 0\r\nA: 1\r\naccept-encoding: "
+        b"x\r\n\r\n"
     )
     for method, headers in [
         ("GET /", {}),

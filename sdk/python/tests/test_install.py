@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Installs the packages outside the checkout, and runs the agents of the READMEs. `make install-test` runs this file."""
+"""Installs the packages outside the checkout, and runs the agents of the READMEs.
+
+`make install-test` runs this file.
+"""
 
 from __future__ import annotations
 
@@ -73,7 +76,7 @@ def python(project):
 
 
 def assert_survives_kill(project, interpreter, file, source):
-    """Run an agent twice, kill the process that works, and check that the other process continues."""
+    """Run an agent twice, kill the working process, and check that the other continues."""
     (project / file).write_text(source)
     with contextlib.ExitStack() as stack:
 
@@ -101,10 +104,8 @@ def assert_survives_kill(project, interpreter, file, source):
         first.wait()
         until(lambda: steps(second, "second.log"))
         last = steps(first, "first.log")[-1]
-        assert steps(second, "second.log")[0] in (
-            last,
-            last + 1,
-        )  # the kill may come after the step was saved
+        # The kill may come after the step was saved.
+        assert steps(second, "second.log")[0] in (last, last + 1)
 
 
 def assert_python_works(project, python):
@@ -266,7 +267,7 @@ def test_npm_from_a_checkout_fetches_nothing(project, tarballs, registry):
 
 
 def test_npm_release_installs_the_program_of_this_platform(project, tarballs, registry, tmp_path):
-    """The packages of the other platforms contain a placeholder, because compiling them takes minutes."""
+    """The packages of other platforms contain a placeholder, because compiling takes minutes."""
     release = tmp_path / "release"
     release.mkdir()
     library, program = tarballs

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The layout of the package, as far as the contracts of import-linter in pyproject.toml do not cover it."""
+"""The layout of the package, beyond the contracts of import-linter in pyproject.toml."""
 
 import ast
 import dataclasses

@@ -3,7 +3,8 @@
 
 """Saves prefer the leader among a client's URLs.
 
-A busy machine causes elections. So the tests that count requests use one node, behind relays that report fixed roles.
+A busy machine causes elections. So the tests that count requests use one node, behind relays that
+report fixed roles.
 """
 
 import asyncio
@@ -38,7 +39,7 @@ def cluster():
 
 @pytest.fixture
 def clock(monkeypatch):
-    """Stop the time between searches, and lengthen the timeouts that a busy machine could exceed."""
+    """Stop the time between searches, and lengthen timeouts that a busy machine could exceed."""
     time = [1000.0]
     monkeypatch.setattr(_leader, "now", lambda: time[0])
     monkeypatch.setattr(_leader, "ATTEMPT", 20)
@@ -124,10 +125,8 @@ def test_searches_less_and_less_for_an_unreachable_leader(relays, clock, nobody)
         for _ in range(16):
             save(agent, 1)
             clock[0] += 5
-    assert (counts(relays), counts(relays, "openapi")) == (
-        [16, 0, 0],
-        [0, 5, 0],
-    )  # after 0, 5, 15, 35 and 75 s
+    # After 0, 5, 15, 35 and 75 s.
+    assert (counts(relays), counts(relays, "openapi")) == ([16, 0, 0], [0, 5, 0])
 
 
 def test_the_search_skips_a_deposed_leader(relays):

@@ -23,9 +23,8 @@ NAMES = [
     "Turn",
     "Watch",
 ]
-ONLY_SYNC = {
-    "Transaction": set(dir(MutableMapping))
-}  # t[name] cannot be awaited: both classes have load and save
+# t[name] cannot be awaited: both classes have load and save.
+ONLY_SYNC = {"Transaction": set(dir(MutableMapping))}
 
 
 def public(kind):

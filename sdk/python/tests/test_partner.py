@@ -47,7 +47,8 @@ def test_a_step_waits_for_an_agent_that_has_not_started(
         try:
             return await async_step(turn) if turn.state == 1 else Done
         except asyncio.TimeoutError as error:
-            raise TimeoutError from error  # asyncio.TimeoutError is a different class before Python 3.11
+            # asyncio.TimeoutError is a different class before Python 3.11.
+            raise TimeoutError from error
 
     def run() -> Any:
         if how == "async":

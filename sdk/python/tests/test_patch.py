@@ -168,7 +168,10 @@ def run(code):
     [
         "c.total -= 40",
         "c.total = True",
-        "c.total = [Decimal('1.50'), datetime.date(2026, 1, 2), Size.LARGE, b'x', 'half \\ud83d', (1, [2])]",
+        (
+            "c.total = [Decimal('1.50'), datetime.date(2026, 1, 2), Size.LARGE, b'x', "
+            "'half \\ud83d', (1, [2])]"
+        ),
         "del c.total; del c.prices['rope']; del c.slotted.count",
         "c.prices[1, 2].append(1); c.prices[Size.SMALL][5] = None",
         "c.items[1].name = 'bowline'; c.items[1]._tags.append('new'); c.items.reverse()",
@@ -216,7 +219,10 @@ def test_objects_keep_their_identity():
     [
         "c.total = int('100'); c.notes = (c.notes + ' ')[:-1]",
         "c.lock.acquire(); c.log.isEnabledFor(random.randrange(10**9))",
-        "c.connection.requests.append(object()); c.connection.socket.timeout = 1; c.connection.socket = Connection().socket",
+        (
+            "c.connection.requests.append(object()); c.connection.socket.timeout = 1; "
+            "c.connection.socket = Connection().socket"
+        ),
         "c.service._pool.append(Connection()); c.service._client = Connection(); c.service.lock",
     ],
 )

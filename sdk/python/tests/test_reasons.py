@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Errors have reason codes, and questions have kinds. The tests also pass if $HAWSER_BINARY is release 0.3.0."""
+"""Errors have reason codes, and questions have kinds.
+
+The tests also pass if $HAWSER_BINARY is release 0.3.0.
+"""
 
 import secrets
 

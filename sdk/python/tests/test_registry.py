@@ -45,9 +45,8 @@ def test_lists_who_is_registered(hawser: testing.Server, agent: Agent) -> None:
             assert [(i.name, i.labels) for i in service.instances()] == [
                 ("a/b:c (1)", {"zone": "x"})
             ]
-        assert (
-            hawser.agent(agent.name + "/a%2Fb:c%20%281%29").load()["address"] == "a/b:c (1):80"
-        )  # as in Go
+        # As in Go.
+        assert hawser.agent(agent.name + "/a%2Fb:c%20%281%29").load()["address"] == "a/b:c (1):80"
     until(lambda: not service.instances())
     with pytest.raises(CallFailed, match="no registered instance") as failed:
         service.call(print)
@@ -74,9 +73,8 @@ def test_a_key_stays_with_its_instance_until_that_fails(
 
     with instances(hawser, agent.name, a={}, b={}, c={}):
         service = hawser.service(agent.name)
-        assert (
-            "".join(service.call(lambda i: i.name, key=str(key)) for key in range(12)) == KEYS
-        )  # same as Go
+        # Same as Go.
+        assert "".join(service.call(lambda i: i.name, key=str(key)) for key in range(12)) == KEYS
         key = str(KEYS.index("b"))
         with pytest.raises(CallFailed):  # the call may have been executed, so it is not retried
             service.call(ask, key=key)

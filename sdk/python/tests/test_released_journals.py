@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The durable runs that earlier releases have recorded still finish correctly. See journals/replay.py."""
+"""The durable runs that earlier releases have recorded still finish correctly.
+
+See journals/replay.py.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The series that earlier releases have recorded continue with the right periods. See journals/series.py."""
+"""The series that earlier releases have recorded continue with the right periods.
+
+See journals/series.py.
+"""
 
 import datetime
 import json
@@ -16,11 +19,11 @@ from hawserdb.testing import plugin
 hawser = plugin.hawser
 DAY = datetime.timedelta(days=1)
 COMMITS = sorted({"0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*/{FILE}"))})
-RETURN = datetime.datetime(
-    2060, 3, 28, 12, tzinfo=UTC
-)  # a Sunday; no worker has run since Wednesday, 24 March
+# A Sunday; no worker has run since Wednesday, 24 March.
+RETURN = datetime.datetime(2060, 3, 28, 12, tzinfo=UTC)
 
-# The day of March and the time in UTC of each new run: when a worker returns, and in the next 24 hours.
+# The day of March and the time in UTC of each new run: when a worker returns, and in the next 24
+# hours.
 EXPECTED = {
     "daily": ("28T03:00", "29T03:00"),
     "daily-catch-up": ("25T03:00 26T03:00 27T03:00 28T03:00", "29T03:00"),
@@ -96,6 +99,5 @@ def test_recorded_series_that_the_upgrade_edits_do_not_run_for_the_past(hawser, 
     )
     hawser.until_idle()
     found = {name: short(periods(name) - recorded[name]) for name in edits}
-    assert found == dict.fromkeys(edits, "") | {
-        "daily-catch-up": "25T03:00"
-    }  # both of its schedules have this missed period
+    # Both of its schedules have this missed period.
+    assert found == dict.fromkeys(edits, "") | {"daily-catch-up": "25T03:00"}

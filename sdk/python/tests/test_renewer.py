@@ -145,7 +145,7 @@ with contextlib.ExitStack() as all:
     block()
     assert min(lock.left for lock in locks) > 0
     print("saved", own.save(1).number, flush=True)
-"""
+"""  # noqa: E501
 
 ASYNC = """
 async def main():
@@ -206,7 +206,8 @@ def test_a_blocked_process_keeps_what_it_owns(
 
 PATCHES = {
     "gevent": "from gevent import monkey; monkey.patch_all()\n",
-    "eventlet": "import eventlet, logging; logging.disable(); eventlet.monkey_patch()\n",  # it logs errors about a late patch
+    # It logs errors about a late patch.
+    "eventlet": "import eventlet, logging; logging.disable(); eventlet.monkey_patch()\n",
 }
 
 GREEN = """
@@ -219,21 +220,19 @@ def other():
         time.sleep(600)
 threading.Thread(target=other, daemon=True).start()  # a greenlet, which runs while the renewer starts
 subprocess.run(["true"], check=True)
-"""
+"""  # noqa: E501
 
 
 def test_the_renewer_works_under_monkey_patching(hawser: testing.Server, start: Start) -> None:
-    quiet = {
-        "PYTHONWARNINGS": "ignore"
-    }  # eventlet is deprecated, and gevent warns about a late patch
+    # Eventlet is deprecated, and gevent warns about a late patch.
+    quiet = {"PYTHONWARNINGS": "ignore"}
     programs = {}
     for library, patch in PATCHES.items():
         programs[f"{library}/early"] = start(
             f"{library}/early", GREEN + "hold()", before=patch, **quiet
         )
-        client = (
-            "hawser = Hawser()" if library == "eventlet" else ""
-        )  # its patch breaks every existing threading.Condition
+        # Its patch breaks every existing threading.Condition.
+        client = "hawser = Hawser()" if library == "eventlet" else ""
         programs[f"{library}/late"] = start(
             f"{library}/late", patch + client + GREEN + "hold()", **quiet
         )
@@ -281,7 +280,7 @@ hold(fork)
 
 EXECS = """
 hold(lambda _: os.execv(sys.executable, [sys.executable, "-c", "print('blocks', flush=True); input()"]))
-"""
+"""  # noqa: E501
 
 
 def test_a_process_that_does_not_work_loses_what_it_owns(
@@ -333,7 +332,10 @@ with hawser.lock(name, ttl=ttl):
 def test_a_grant_that_is_over_opens_no_block(
     hawser: testing.Server, start: Start, tmp_path: Path
 ) -> None:
-    """A waiter is suspended before its grant arrives, and reads it when the next process has the lock."""
+    """A waiter is suspended before its grant arrives.
+
+    It reads the grant when the next process has the lock.
+    """
     with hawser.lock("late"):
         late = start("late", LATE, "waits")
         until(lambda: waiters(hawser, "late") == 1)
@@ -357,11 +359,14 @@ with hawser.lock(name, ttl=ttl) as lock:
     lock.progress(None)
     block()
     tell(lock)
-"""
+"""  # noqa: E501
 
 
 def test_the_renewer_proves_who_calls_and_reports(start: Start, tmp_path: Path) -> None:
-    """An HTTPS node records the renewals of a blocked process whose token changes. Then it ends the lease."""
+    """An HTTPS node records the renewals of a blocked process whose token changes.
+
+    Then it ends the lease.
+    """
     for words in (["create-ca"], ["create-node", "n1"], ["create-client", "ci"]):
         subprocess.run([binary(), "cert", *words], cwd=tmp_path, check=True, capture_output=True)
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=tmp_path / "ca.pem")

@@ -28,7 +28,10 @@ def clock(monkeypatch):
 
 @pytest.fixture
 def serve(clock):
-    """Return a function that starts a server with a script of failures, and returns its URL and the times of its requests."""
+    """Return a function that starts a server with a script of failures.
+
+    The function returns the server's URL and the times of its requests.
+    """
     servers = []
 
     def start(*failures):

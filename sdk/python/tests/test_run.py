@@ -92,7 +92,10 @@ print(Hawser().run(sys.argv[1], step, start=[], ttl=0.5, once=True))
 
 
 def test_loses_and_repeats_nothing_while_processes_die(tmp_path: pathlib.Path) -> None:
-    """Kill or freeze the active process, and kill the leader, at random moments. HAWSER_KILLS sets the number of kills."""
+    """Kill or freeze the active process, and kill the leader, at random moments.
+
+    HAWSER_KILLS sets the number of kills.
+    """
     rest = int(os.environ.get("HAWSER_KILLS", "6"))
     while rest > 0:
         with testing.server(nodes=3) as cluster:
@@ -147,9 +150,8 @@ def survive(hawser: testing.Server, faults: int, log: pathlib.Path) -> None:
         if kind == "result":
             known.add(number)
         elif number in known and late:
-            thawed.remove(
-                late[0]
-            )  # the process was frozen just before the call, so the late call is unavoidable
+            # The process was frozen just before the call, so the late call is unavoidable.
+            thawed.remove(late[0])
         else:
             assert number not in known, f"call {number} was made again after its result was known"
             calls += 1
@@ -291,7 +293,10 @@ def test_a_hung_step_loses_the_agent(hawser: testing.Server, agent: Agent) -> No
 def test_saves_under_hawser_agent_run(hawser: testing.Server, agent: Agent) -> None:
     with agent.claim() as own:
         own.save(1)
-    program = "import sys; from hawserdb import Hawser; a = Hawser().agent(sys.argv[1]); a.save(a.load() + 1)"
+    program = (
+        "import sys; from hawserdb import Hawser; a = Hawser().agent(sys.argv[1]); "
+        "a.save(a.load() + 1)"
+    )
     port = urlsplit(hawser.url).port or 0
     options = ["--endpoints", f"127.0.0.1:{port - testing.PORTS}", agent.name]
     command = [
@@ -453,7 +458,7 @@ def test_a_long_error_fits_into_the_report_of_health(hawser: testing.Server, age
 def test_ends_when_its_cluster_is_replaced(
     hawser: testing.Server, agent: Agent, is_lost_first: bool
 ) -> None:
-    """The process notices the new cluster at a save, or at the claim after it has lost the agent."""
+    """The process notices the new cluster at a save, or at the claim after losing the agent."""
     time.sleep(1)  # a cluster's generation is its creation time in whole seconds
     with testing.server() as new, Hawser(hawser.url) as db:
 

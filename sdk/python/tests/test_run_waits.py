@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The long waits of run: for the resolution of an effect, and for a service that sends Retry-After."""
+"""The long waits of run: for an effect's resolution, and for a service that sends Retry-After."""
 
 import asyncio
 import threading
@@ -29,7 +29,10 @@ def refuse():
 
 
 def in_background(function, *args, **kwargs):
-    """Return a list that gets the result or the error. The thread does not keep a failed test from ending."""
+    """Return a list that gets the result or the error.
+
+    The thread does not keep a failed test from ending.
+    """
     outcome = []
 
     def run():

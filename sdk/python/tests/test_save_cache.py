@@ -62,7 +62,10 @@ def random_value(rng, depth=0):
 
 
 def containers_of(value):
-    """Return the mutable containers in a value. A shared container is listed once for each place."""
+    """Return the mutable containers in a value.
+
+    A shared container is listed once for each place.
+    """
     if isinstance(value, Note):
         return [vars(value), *containers_of(value.text), *containers_of(value.parts)]
     if not isinstance(value, (dict, list, tuple)):

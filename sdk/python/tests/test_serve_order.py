@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Served agents handle messages and wake times in the order of the cluster's clock, and questions use no slot."""
+"""Served agents handle messages and wake times in the order of the cluster's clock.
+
+Questions use no slot.
+"""
 
 from __future__ import annotations
 

@@ -147,7 +147,7 @@ def test_steps_take_and_send_messages(hawser: testing.Server, agent: Agent) -> N
     left = hawser.agent(agent.name).receive()
     assert left is not None
     assert left.json() == 4
-    assert [other.receive().json() for _ in range(3)] == [{"got": n} for n in (1, 2, 3)]  # type: ignore[union-attr]
+    assert [other.receive().json() for _ in range(3)] == [{("got"): n} for n in (1, 2, 3)]  # type: ignore[union-attr]
     assert other.receive(timeout=0) is None
 
 
@@ -158,9 +158,8 @@ def test_a_refused_message_does_not_hold_up_the_next(hawser: testing.Server, age
         with pytest.raises(NotFound):
             client.agent(agent.name + "/nobody").send("lost")
         client.agent(agent.name).send("kept")
-    client._sender._session = (
-        "ab" * 16
-    )  # unknown to the cluster, like a session that has been idle for a day
+    # Unknown to the cluster, like a session that has been idle for a day.
+    client._sender._session = "ab" * 16
     client.agent(agent.name).send("later")
     assert [message.json() for message in agent._inbox(0, 0)] == ["kept", "kept", "later"]
 
@@ -203,7 +202,10 @@ def test_states_are_asked_for_again_when_a_node_stops_between_them() -> None:
 
 
 def test_a_response_that_ends_early_omits_no_state() -> None:
-    """A proxy can end an interrupted response normally. The missing states are requested again, or the call fails."""
+    """A proxy can end an interrupted response normally.
+
+    The missing states are requested again, or the call fails.
+    """
     head = {"version": 1, "size": 2, "sha256": hashlib.sha256(b"12").hexdigest()}
     parts = {agent: json.dumps({"agent": agent, **head}).encode() + b"\n12" for agent in "abc"}
 
@@ -231,7 +233,10 @@ def test_a_response_that_ends_early_omits_no_state() -> None:
 
 
 def test_loads_a_history_by_differences(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A batch load equals single reads, even after intermediate versions were removed. A bad delta causes a full read."""
+    """A batch load equals single reads, even after intermediate versions were removed.
+
+    A bad delta causes a full read.
+    """
     states, log = {}, b"".join(b"%d " % (i * i) for i in range(2000))
     for number in range(1, 81):  # more than one delta chain
         log += b"and %d " % number

@@ -441,7 +441,7 @@ def crash(run):
 
 durable._journal.claim.BEGIN_WINDOW = durable._journal.journal.SHORT_ATTEMPT = 600 if os.environ["START"] == "unsaved" else 0
 crash.run("crash")
-"""
+"""  # noqa: E501
 
 
 @pytest.mark.parametrize("text", ["again", ""])

@@ -23,10 +23,12 @@ TIMEOUT = 4.0  # the node gets half of this time to answer a progress query, eve
 
 @contextlib.contextmanager
 def node(*, takes: float, moves: bool) -> Iterator[tuple[str, list[str]]]:
-    """Yield the address of a node that responds after ``takes`` seconds, and the list of its requests for states.
+    """Yield the address of a node that responds after ``takes`` seconds.
 
-    Until then, the node reports that the request is making progress if ``moves`` is set, and otherwise that it
-    never has.
+    Also yield the list of its requests for states.
+
+    Until then, the node reports that the request is making progress if ``moves`` is set, and
+    otherwise that it never has.
     """
     requests: list[str] = []
     over = threading.Event()

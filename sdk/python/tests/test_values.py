@@ -122,9 +122,8 @@ VALUES = [
         collections.OrderedDict(a=1),
         collections.defaultdict(list, a=[1]),
     ),
-    datetime.datetime(
-        2026, 3, 29, 2, 30, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")
-    ),  # an hour that the clocks skip
+    # An hour that the clocks skip.
+    datetime.datetime(2026, 3, 29, 2, 30, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")),
 ]
 
 
@@ -214,7 +213,7 @@ def test_an_error_comes_back(error: BaseException, attributes: list[str]) -> Non
 
 
 def test_an_error_of_http_keeps_its_status() -> None:
-    error = urllib.error.HTTPError("http://a/?key=hunter2", 402, "Pay", None, None)  # type: ignore[arg-type]
+    error = urllib.error.HTTPError(("http://a/?key=hunter2"), 402, "Pay", None, None)  # type: ignore[arg-type]
     kept = stored(pack_error(error))
     back: Any = unpack_error(kept)
     assert (type(back), back.code, str(back)) == (urllib.error.HTTPError, 402, str(error))
@@ -278,5 +277,8 @@ def test_secrets_are_not_recorded(text: str, monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_other_text_stays() -> None:
-    text = "max_tokens=100 is above the basic limit of https://a/b?page=2; the token expired; KeyError: 'token'"
+    text = (
+        "max_tokens=100 is above the basic limit of https://a/b?page=2; the token expired; "
+        "KeyError: 'token'"
+    )
     assert scrub(text) == text

@@ -27,7 +27,10 @@ FORMATS = [{}, {"keep_subclasses": True}]
 
 @pytest.fixture
 def deploy(tmp_path, monkeypatch):
-    """Replaces the program with new modules, and returns the first. A module whose name ends in _lazy is not imported."""
+    """Replaces the program with new modules, and returns the first.
+
+    A module whose name ends in _lazy is not imported.
+    """
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
 
@@ -36,9 +39,8 @@ def deploy(tmp_path, monkeypatch):
             file.unlink()
             for value in list(vars(sys.modules.pop(file.stem, gc)).values()):
                 if isinstance(value, type) and value.__module__ == file.stem:
-                    value.__qualname__ = (
-                        "Unloaded"  # caches keep the class alive, unlike the end of a process
-                    )
+                    # Caches keep the class alive, unlike the end of a process.
+                    value.__qualname__ = "Unloaded"
 
     def load(**modules):
         unload()
@@ -196,7 +198,10 @@ def test_a_new_field_may_have_a_factory(deploy, head, field, factory, options):
 
 
 def test_a_model_that_writes_itself_may_gain_fields(deploy):
-    source = "class Line(pydantic.BaseModel):\n n: int\n %s\nclass Link(pydantic.BaseModel):\n url: pydantic.HttpUrl\n line: Line"
+    source = (
+        "class Line(pydantic.BaseModel):\n n: int\n %s\nclass Link(pydantic.BaseModel):\n url: "
+        "pydantic.HttpUrl\n line: Line"
+    )
     values = {"url": "https://example.com/", "line": {"n": 1}}
     digest = Values().digest([deploy(shop=source % "").Link(**values)])
     link = deploy(shop=source % "note: str = pydantic.Field('', alias='Note')").Link(**values)

@@ -107,9 +107,8 @@ def test_a_partner_that_is_away_is_transient(hawser: testing.Server, agent: Agen
     with pytest.raises(NotFound) as absent:
         hawser.transact({agent.name: 1}, timeout=LONG)
     agent.save({})
-    with pytest.raises(
-        Exception, match=r"prepare=|may have committed"
-    ) as silent:  # the second message occurs on a starved machine
+    # The second message occurs on a starved machine.
+    with pytest.raises(Exception, match=r"prepare=|may have committed") as silent:
         hawser.transact({agent.name: 1}, timeout=0.5)
     assert is_transient(absent.value)
     assert is_transient(silent.value)
@@ -133,9 +132,8 @@ def test_a_vote_saves_nothing_of_the_step_that_waits(hawser: testing.Server, age
         turn.state["log"].append(turn.receive().json())
         turn.send(other.name, "job")
         turn.state["credits"] -= 50
-        turn.state["log"].append(
-            turn.wait(outside)
-        )  # the list was looked up before the transaction
+        # The list was looked up before the transaction.
+        turn.state["log"].append(turn.wait(outside))
         if len(seen) == 1:
             raise ConnectionError
         raise Done
@@ -252,9 +250,8 @@ def test_the_yes_of_an_earlier_owner_binds(
 
     def step(turn: Turn[Any]) -> None:
         if not decision.done():
-            threading.Timer(
-                0.1, vote, ("POST", late.name, {"yes": True}, {})
-            ).start()  # the save is locked, or comes too late
+            # The save is locked, or comes too late.
+            threading.Timer(0.1, vote, ("POST", late.name, {"yes": True}, {})).start()
         turn.state["credits"] += 1
         raise Done
 
@@ -342,10 +339,8 @@ def test_asyncio(hawser: testing.Server, agent: Agent) -> None:
 def test_mistakes_are_named(hawser: testing.Server, agent: Agent) -> None:
     with pytest.raises(Invalid, match="prepare="):
         hawser.run(agent.name, lambda turn: turn.wait(), start={})
-    mixed_up: dict[str, Any] = {
-        "start": {},
-        "check": {"disk": print},
-    }  # check= by mistake, instead of checks=
+    # check= by mistake, instead of checks=.
+    mixed_up: dict[str, Any] = {"start": {}, "check": {"disk": print}}
     with pytest.raises(TypeError, match="check= must be a single function"):
         hawser.run(agent.name, lambda _: Done, **mixed_up)
     with (

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A program for the type checker: the annotations of effects name the types that the calls return."""
+"""A program for the type checker: the annotations of effects name the types that calls return."""
 
 from __future__ import annotations
 

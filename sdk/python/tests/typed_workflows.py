@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A program for the type checker. Each deliberate mistake has an ignore comment, and the checker fails if one is unused."""
+"""A program for the type checker.
+
+Each deliberate mistake has an ignore comment, and the checker fails if one is unused.
+"""
 
 from __future__ import annotations
 

@@ -27,9 +27,8 @@ async def chat(run: durable.AsyncRun) -> None:
 
     for number in itertools.count(1):
         text = (await incoming)["text"]
-        incoming = asyncio.create_task(
-            run.receive(key=str(number))
-        )  # waits for the next message during this turn
+        # Waits for the next message during this turn.
+        incoming = asyncio.create_task(run.receive(key=str(number)))
         await run.stream({"type": "user", "text": text})
         history += await run.step(f"turn {number}", turn, text)
         await run.stream({"type": "done"})

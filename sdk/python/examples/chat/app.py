@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The web backend. It serves the page, forwards messages and approvals, signs URLs, and keeps a worker running."""
+"""The web backend.
+
+It serves the page, forwards messages and approvals, signs URLs, and keeps a worker running.
+"""
 
 import argparse
 import contextlib
@@ -21,9 +24,8 @@ from hawserdb import Hawser, HawserError, Invalid, durable
 
 HERE = Path(__file__).resolve().parent
 TYPESCRIPT = HERE / "../../../typescript"
-READER = Path(
-    os.environ.get("BROWSER_JS") or TYPESCRIPT / "dist/src/browser.js"
-)  # the module "hawserdb/browser"
+# The module "hawserdb/browser".
+READER = Path(os.environ.get("BROWSER_JS") or TYPESCRIPT / "dist/src/browser.js")
 CHAT = "chats/demo"  # a real application authenticates the user, and selects that user's chat
 MAX_BODY = 16_000  # bytes
 
@@ -31,7 +33,10 @@ hawser = Hawser(os.environ.setdefault("HAWSER_URL", f"file:{Path('chat.hawser').
 
 
 def send(text: str, interrupt: bool) -> None:
-    """Queue a message. A message that interrupts also declines the approvals that were open before it."""
+    """Queue a message.
+
+    A message that interrupts also declines the approvals that were open before it.
+    """
     questions = durable.status(CHAT, hawser=hawser).questions if interrupt else {}
     durable.send(CHAT, {"text": text, "interrupt": interrupt}, hawser=hawser)
     for question, choices in questions.items():
@@ -53,9 +58,8 @@ class Handler(BaseHTTPRequestHandler):
         try:
             size = int(self.headers.get("Content-Length", 0))
             if self.headers.get_content_type() != "application/json" or not 0 < size <= MAX_BODY:
-                raise ValueError(
-                    f"send application/json of at most {MAX_BODY} bytes"
-                )  # other sites' forms cannot send this type
+                # Other sites' forms cannot send this type.
+                raise ValueError(f"send application/json of at most {MAX_BODY} bytes")
             match self.path, json.loads(self.rfile.read(size)):
                 case "/send", {"text": str(text), "interrupt": bool(interrupt)}:
                     send(text.encode(errors="replace").decode(), interrupt)

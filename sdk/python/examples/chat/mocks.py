@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Stand-ins for a model and a payment service. The messages have the form of OpenAI's Chat Completions API."""
+"""Stand-ins for a model and a payment service.
+
+The messages have the form of OpenAI's Chat Completions API.
+"""
 
 import asyncio
 import json
@@ -16,7 +19,10 @@ DELAY = 0.1  # seconds per word
 
 
 def check(messages: list[Message]) -> None:
-    """Raise ValueError unless each message has content, and each tool call is directly followed by its one result."""
+    """Raise ValueError unless the messages are valid.
+
+    Each message must have content, and each tool call must be directly followed by its one result.
+    """
     pending: set[str] = set()
     for index, message in enumerate(messages):
         if message.get("content") is None and not message.get("tool_calls"):
@@ -46,13 +52,19 @@ async def model(messages: list[Message]) -> AsyncIterator[str | Message]:
         yield {"id": f"call_{secrets.token_hex(8)}", "type": "function", "function": function}
         return
     else:
-        answer = f'You asked "{text}". Reload the page or kill a process now: every word of this answer still appears exactly once.'
+        answer = (
+            f'You asked "{text}". Reload the page or kill a process now: '
+            "every word of this answer still appears exactly once."
+        )
     for word in answer.split(" "):
         await asyncio.sleep(DELAY)
         yield word + " "
 
 
 def refund(order: int, idempotency_key: str) -> str:
-    """Request a refund. A crash can repeat the request, and a payment service pays once for each key."""
+    """Request a refund.
+
+    A crash can repeat the request, and a payment service pays once for each key.
+    """
     print(f"Refund of order {order}, with the key {idempotency_key}", flush=True)
     return f"order {order} is refunded"

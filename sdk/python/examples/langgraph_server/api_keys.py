@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Gives each user access to their own records. $API_KEYS is a JSON object that maps keys to users."""
+"""Gives each user access to their own records.
+
+$API_KEYS is a JSON object that maps keys to users.
+"""
 
 import json
 import os

@@ -22,9 +22,8 @@ class Complaint(BaseModel):
 
 class Approval(BaseModel):
     answer: Literal["yes", "no"]
-    question: str = (
-        ""  # send the question that the person saw, so that the answer cannot reach a later one
-    )
+    # Send the question that the person saw, so that the answer cannot reach a later one.
+    question: str = ""
 
 
 class Status(BaseModel):

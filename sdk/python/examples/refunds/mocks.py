@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Mocks of the model and of the shop with its payment service. They record the requests that they receive."""
+"""Mocks of the model and of the shop with its payment service.
+
+They record the requests that they receive.
+"""
 
 import asyncio
 import json

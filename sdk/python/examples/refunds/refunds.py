@@ -50,9 +50,8 @@ def deduct_fee(context: RunContextWrapper[Refund]) -> int:
     return context.context.amount
 
 
-@function_tool(
-    needs_approval=True, failure_error_function=None
-)  # an error fails the step instead of going to the model
+# An error fails the step instead of going to the model.
+@function_tool(needs_approval=True, failure_error_function=None)
 async def pay_refund(context: RunContextWrapper[Refund], amount: int) -> str:
     """Pay the refund to the customer."""
     refund = context.context
@@ -69,7 +68,10 @@ async def pay_refund(context: RunContextWrapper[Refund], amount: int) -> str:
 
 
 def instructions(context: RunContextWrapper[Refund], agent: Agent[Refund]) -> str:
-    return f"Today is {datetime.date.today()}. Refund order {context.context.order}. Deduct the fee if the package was opened."
+    return (
+        f"Today is {datetime.date.today()}. Refund order {context.context.order}. "
+        "Deduct the fee if the package was opened."
+    )
 
 
 clerk = Agent[Refund](

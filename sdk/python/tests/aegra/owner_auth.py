@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Aegra's example of ``Auth``, with the rules that Aegra has built in: users see only their own threads and items."""
+"""Aegra's example of ``Auth``, with the rules that Aegra has built in.
+
+Users see only their own threads and items.
+"""
 
 from __future__ import annotations
 

@@ -3,8 +3,9 @@
 
 """Runs Aegra's end-to-end tests against Hawser's LangGraph server, for ``make aegra-tests``.
 
-The tests come from Aegra's source distribution. Their graphs are only in its git repository, whose URL or folder
-``AEGRA_GIT`` can replace. Every test must pass unless ``DIFFERENCES`` explains it, and no explained test may pass.
+The tests come from Aegra's source distribution. Their graphs are only in its git repository, whose
+URL or folder ``AEGRA_GIT`` can replace. Every test must pass unless ``DIFFERENCES`` explains it,
+and no explained test may pass.
 """
 
 # ruff: noqa: T201
@@ -32,7 +33,10 @@ PASSING = 129
 NOT_RUN = {
     "multi_instance": "controls Aegra's containers with Docker, and connects to a fixed port",
     "test_runs/test_run_reconciliation_e2e.py": "writes Aegra's tables and calls its worker",
-    "test_human_in_loop": "expects the run status interrupted at a question; at success, half of it passes without any check",
+    "test_human_in_loop": (
+        "expects the run status interrupted at a question; at success, "
+        "half of it passes without any check"
+    ),
 }
 # Each reason, with parts of the names of its tests. "$" marks the end of a name.
 DIFFERENCES = {
@@ -41,21 +45,30 @@ DIFFERENCES = {
         "deletion_removes_checkpoints",
         "prune_deletes_expired_thread",
     ],
-    "They use routes that the SDK lacks: /health, /live, /metrics and GET /threads. Here /info also needs a user.": [
+    (
+        "They use routes that the SDK lacks: /health, /live, /metrics and GET /threads. "
+        "Here /info also needs a user."
+    ): [
         "core_routes_still_work",
         "routes_stay_public",
         "test_prometheus_metrics",
         "thread_list_applies",
         "list_endpoint_returns",
     ],
-    "They use options that the SDK lacks, which get 422: order_by, the action cancel, and prune without ids.": [
+    (
+        "They use options that the SDK lacks, which get 422: order_by, the action cancel, "
+        "and prune without ids."
+    ): [
         "search_order_by",
         "precedence_over_order_by",
         "malformed_order_by",
         "cancel_many_by_thread_and_run_ids",
         "prune_keep_latest",
     ],
-    "They expect Aegra's own fields and events: a run's context and output, the event end, and a task's unrequested state.": [
+    (
+        "They expect Aegra's own fields and events: a run's context and output, the event end, "
+        "and a task's unrequested state."
+    ): [
         "run_start_persists_request_context",
         "join_returns_actual_output",
         "runs_crud_and_join",
@@ -87,7 +100,10 @@ DIFFERENCES = {
         "assistant_deletion_with_completed",
         "assistant_deletion_multiple",
     ],
-    "Aegra runs a new cron at once, and returns the run. Here the cron is returned, and waits for its time.": [
+    (
+        "Aegra runs a new cron at once, and returns the run. Here the cron is returned, "
+        "and waits for its time."
+    ): [
         "cron_accepts_graph_id",
         "cron_stateless_create",
         "cron_for_thread_create",
@@ -103,12 +119,14 @@ DIFFERENCES = {
         "cancel_with_wait_flag",
         "runs_cancel_e2e",
     ],
-    "Here a cancelled run's last event is completed, because Python's client keeps waiting after interrupted.": [
-        "cancel_run_closes_v2_stream"
-    ],
-    "Here a run that stops at a question has the status success, and its thread has the status interrupted.": [
-        "latest_state_human_in_loop"
-    ],
+    (
+        "Here a cancelled run's last event is completed, "
+        "because Python's client keeps waiting after interrupted."
+    ): ["cancel_run_closes_v2_stream"],
+    (
+        "Here a run that stops at a question has the status success, "
+        "and its thread has the status interrupted."
+    ): ["latest_state_human_in_loop"],
     "Here a disconnect cancels a run only if on_disconnect requests that.": [
         "sse_client_disconnect_cancels"
     ],
@@ -116,7 +134,10 @@ DIFFERENCES = {
         "store_endpoints_via_sdk",
         "other_org_cannot_read_item",
     ],
-    "Aegra treats an update without values as a read, and merges a list of updates. Here the graph gets the values unchanged.": [
+    (
+        "Aegra treats an update without values as a read, and merges a list of updates. "
+        "Here the graph gets the values unchanged."
+    ): [
         "post_state_query_like",
         "update_with_values_none",
         "update_with_list_values",
@@ -167,9 +188,8 @@ def serving(folder: Path, auth: str) -> Iterator[dict[str, str]]:
         json.dumps({**config, "auth": {"path": auth} if auth else None})
     )
     with System("Hawser") as system, socket.socket() as database:
-        database.bind(
-            ("127.0.0.1", 0)
-        )  # It refuses connections, so that no test reaches a real PostgreSQL.
+        # It refuses connections, so that no test reaches a real PostgreSQL.
+        database.bind(("127.0.0.1", 0))
         system.env["DATABASE_URL"] = f"postgresql://none@127.0.0.1:{database.getsockname()[1]}/none"
         system.start_hawser()
         program, port = Path(__file__).resolve().with_name("mock_model.py"), free_port()
@@ -186,10 +206,14 @@ def serving(folder: Path, auth: str) -> Iterator[dict[str, str]]:
 
 
 def run(folder: Path, auth: str, *selection: str) -> dict[str, str]:
-    """Run some tests, and return the problem of each, which is empty if it has passed. A skip is a problem."""
+    """Run some tests, and return the problem of each, which is empty if it has passed.
+
+    A skip is a problem.
+    """
     report = folder / "report.xml"
     report.unlink(missing_ok=True)
-    # The conftest files only serve unit tests, or skip the tests of auth unless a route of Aegra exists.
+    # The conftest files only serve unit tests, or skip the tests of auth unless a route of Aegra
+    # exists.
     options = [
         "-q",
         "--tb=short",

@@ -15,7 +15,10 @@ from hawserdb.durable.run import Stopped
 
 
 def finish(hawser: Hawser, workflow: Any, *answers: tuple[str, str], run: str = "") -> Any:
-    """Return the result of a run that must ask exactly the given questions, identified by their first words."""
+    """Return the result of a run that must ask exactly the given questions.
+
+    The questions are identified by their first words.
+    """
     if not run:
         workflow.start(run := secrets.token_hex(8), hawser=hawser)
     agent = hawser.agent(f"runs/{run}")

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Graphs and processes for the tests of takeovers. The graphs append the names of their nodes to a file."""
+"""Graphs and processes for the tests of takeovers.
+
+The graphs append the names of their nodes to a file.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,10 @@ def until(condition: Any) -> Any:
 
 
 def supervisor(saver: HawserSaver, folder: pathlib.Path, dies: str = "", **options: Any) -> Any:
-    """Return a graph with a subagent. The subagent's second node kills the process if the thread's id starts with ``dies``."""
+    """Return a graph with a subagent.
+
+    The subagent's second node kills the process if the thread's id starts with ``dies``.
+    """
 
     def node(name: str) -> Any:
         def work(state: State) -> State:
@@ -117,8 +123,7 @@ def stop_in_every_way(url: str, prefix: str, folder: pathlib.Path) -> None:
 
 def resume_forever(url: str, prefix: str, folder: pathlib.Path, dies: str) -> None:
     """Resume threads until the process dies."""
-    saver = HawserSaver(
-        Hawser(url), prefix=prefix, ttl=8
-    )  # a claim that expires on a busy machine would use up an attempt
+    # A claim that expires on a busy machine would use up an attempt.
+    saver = HawserSaver(Hawser(url), prefix=prefix, ttl=8)
     saver.resume(supervisor(saver, folder, dies))
     time.sleep(600)

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 @contextlib.contextmanager
 def postgres(folder: str) -> Iterator[str]:
-    """Run PostgreSQL with its default settings, and yield the address of its socket in ``folder``."""
+    """Run PostgreSQL with default settings, and yield the address of its socket in ``folder``."""
     programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), default=None)
     assert programs, "install PostgreSQL, or set HAWSER_SKIP_POSTGRES=1"
     data, user = f"{folder}/postgres", []

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The fork server of the tests that kill processes. Python has only one per process, so all tests share its imports."""
+"""The fork server of the tests that kill processes.
+
+Python has only one per process, so all tests share its imports.
+"""
 
 from __future__ import annotations
 

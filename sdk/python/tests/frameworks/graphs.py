@@ -88,7 +88,7 @@ def at(thread: Any = "t", **more: Any) -> Any:
 
 
 def told(graph: Any, thread: str, **more: Any) -> list[Any]:
-    """Return the observable contents of a thread, without the parts that differ between two runs."""
+    """Return the observable contents of a thread, without the parts that differ between runs."""
     return [
         (
             s.values,
@@ -102,7 +102,10 @@ def told(graph: Any, thread: str, **more: Any) -> list[Any]:
 
 
 def story(saver: BaseCheckpointSaver[Any], durability: str) -> list[Any]:
-    """Run the crew through an interrupt, a resume, a fork, an update and a manual copy. Return the observable results."""
+    """Run the crew through an interrupt, a resume, a fork, an update and a manual copy.
+
+    Return the observable results.
+    """
     graph, where, found = crew(saver), {"configurable": {"thread_id": "story"}}, []
 
     def run(message: Any, at: Any = where) -> None:

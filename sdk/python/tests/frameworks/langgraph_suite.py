@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A pytest plugin that replaces LangGraph's conftest.py, and selects the tests that use a checkpointer or a store."""
+"""A pytest plugin that replaces LangGraph's conftest.py.
+
+It selects the tests that use a checkpointer or a store.
+"""
 
 import itertools
 import uuid

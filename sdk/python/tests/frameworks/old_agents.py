@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Workflows whose runs 0.1.0 started. old_agents.json contains these runs, each waiting at its question."""
+"""Workflows whose runs 0.1.0 started.
+
+old_agents.json contains these runs, each waiting at its question.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A plugin of pytest that runs the session tests of OpenAI's SDK with HawserSession in place of SQLiteSession."""
+"""A pytest plugin that runs the session tests of OpenAI's SDK.
+
+HawserSession takes the place of SQLiteSession.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,8 @@ import pytest
 from hawserdb import Hawser
 from hawserdb.openai import HawserSession
 
-# Matches tests that open SQLite directly, use private parts of SQLiteSession, or use a session after close().
+# Matches tests that open SQLite directly, use private parts of SQLiteSession, or use a session
+# after close().
 OF_SQLITE = re.compile(r"sqlite3|session\w*\._(lock|conn|shared)|test_sqlite_session_closed_")
 HAWSER = Hawser()
 

@@ -58,9 +58,8 @@ class Outages:
         if node in self._started:
             self._started[node].communicate()
         silent = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
-        self._started[node] = subprocess.Popen(
-            command, stdin=subprocess.PIPE, **silent
-        )  # the node exits if its stdin closes
+        # The node exits if its stdin closes.
+        self._started[node] = subprocess.Popen(command, stdin=subprocess.PIPE, **silent)
         self._cluster.pids[node] = self._started[node].pid
         self.kills += 1
 

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A durable agent of the OpenAI Agents SDK for tests. A server counts what its model and its tools do."""
+"""A durable agent of the OpenAI Agents SDK for tests.
+
+A server counts what its model and its tools do.
+"""
 
 from __future__ import annotations
 
@@ -25,8 +28,12 @@ class Scripted(Model):
     """Runs two searches in parallel, publishes, and reports the results."""
 
     async def get_response(
-        self, system_instructions: Any, input: Any, *_: Any, **__: Any  # noqa: A002
-    ) -> ModelResponse:  # noqa: A002, RUF100
+        self,
+        system_instructions: Any,
+        input: Any,  # noqa: A002
+        *_: Any,
+        **__: Any,
+    ) -> ModelResponse:
         found = [item["output"] for item in input if item.get("type") == "function_call_output"]
         number = {0: 1, 2: 2, 3: 3}[len(found)]
         await asyncio.to_thread(call, quote(f"{run_id.get()}/researcher: answer {number}"))
@@ -54,7 +61,10 @@ async def search(context: ToolContext[Any], topic: str) -> int:
 @function_tool(needs_approval=True)
 async def publish(context: ToolContext[Any]) -> str:
     """Publish what was found."""
-    return f"published {await asyncio.to_thread(call, quote(f'{run_id.get()}/publish {context.tool_call_id}'))}"
+    return (
+        "published "
+        f"{await asyncio.to_thread(call, quote(f'{run_id.get()}/publish {context.tool_call_id}'))}"
+    )
 
 
 @durable.workflow

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The agent of researcher.py, made with LangChain. Its workflow is not a coroutine, so its steps run on threads."""
+"""The agent of researcher.py, made with LangChain.
+
+Its workflow is not a coroutine, so its steps run on threads.
+"""
 
 from __future__ import annotations
 

@@ -56,7 +56,10 @@ async def search(context: RunContext[str], topic: str) -> int:
 @agent.tool(requires_approval=True)
 async def publish(context: RunContext[str]) -> str:
     """Publish what was found."""
-    return f"published {await asyncio.to_thread(call, quote(f'{context.deps}/publish {context.tool_call_id}'))}"
+    return (
+        "published "
+        f"{await asyncio.to_thread(call, quote(f'{context.deps}/publish {context.tool_call_id}'))}"
+    )
 
 
 @durable.workflow

@@ -1,9 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The same agent in each framework. Its model calls the tools of one turn in parallel, turn after turn.
+"""The same agent in each framework.
 
-A tool is a function of the context. A tool whose name starts with "charge" needs an approval.
+Its model calls the tools of one turn in parallel, turn after turn. A tool is a function of the
+context. A tool whose name starts with "charge" needs an approval.
 """
 
 from __future__ import annotations
@@ -148,7 +149,10 @@ def workflow_of(
     caught=(),
     given=lambda: (None, "Go!"),
 ):
-    """Return a workflow that runs the agent, asks "Good?", and returns the context. ``given`` returns instructions and input."""
+    """Return a workflow that runs the agent, asks "Good?", and returns the context.
+
+    ``given`` returns instructions and input.
+    """
 
     async def converse(run, context, instructions, prompt):
         if framework == "openai":

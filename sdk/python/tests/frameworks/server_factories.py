@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A project with the kinds of graph factories that public projects have. Each graph returns a value in ``seen``."""
+"""A project with the kinds of graph factories that public projects have.
+
+Each graph returns a value in ``seen``.
+"""
 
 from __future__ import annotations
 
@@ -84,7 +87,7 @@ def with_store():
 
 
 async def by_thread(config):
-    """Builds another graph for the threads whose ids begin with f, and asks a question in those that begin with e."""
+    """Builds another graph for threads whose ids begin with f, and asks if they begin with e."""
     calls["by_thread"] += 1
     thread = config["configurable"]["thread_id"]
     if thread.startswith("f"):

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Graphs with approvals, Pydantic states and faults. Tests run them on the server and in plain LangGraph."""
+"""Graphs with approvals, Pydantic states and faults.
+
+Tests run them on the server and in plain LangGraph.
+"""
 
 from __future__ import annotations
 

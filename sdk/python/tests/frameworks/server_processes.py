@@ -43,7 +43,10 @@ TIMEOUT = 120
 
 
 class Deployment(contextlib.ExitStack):
-    """A project in a folder, with its own namespace. Without a node, the server uses its default folder."""
+    """A project in a folder, with its own namespace.
+
+    Without a node, the server uses its default folder.
+    """
 
     def __init__(self, folder, node, **config):
         super().__init__()

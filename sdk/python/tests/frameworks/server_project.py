@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The graphs and handlers that the tests of the LangGraph server deploy. Files in the working directory control them."""
+"""The graphs and handlers that the tests of the LangGraph server deploy.
+
+Files in the working directory control them.
+"""
 
 from __future__ import annotations
 
@@ -91,7 +94,10 @@ ServerSaver.copy_thread = copy_thread
 
 
 class Echo(BaseChatModel):
-    """Repeats the last message. For the message hold-NAME, it waits after its first token while that file exists."""
+    """Repeats the last message.
+
+    For the message hold-NAME, it waits after its first token while that file exists.
+    """
 
     @property
     def _llm_type(self):
@@ -242,9 +248,10 @@ class Delegate(BaseChatModel):
         return self
 
     def _generate(self, messages, *_, **__):
+        # Includes notifications.
         unanswered = itertools.takewhile(
             lambda message: message.type == "human", reversed(messages)
-        )  # includes notifications
+        )
         verb, _, text = next(
             (each.text for each in unanswered if each.text.startswith(("start ", "check "))), ""
         ).partition(" ")

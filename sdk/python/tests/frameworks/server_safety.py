@@ -51,9 +51,8 @@ def trip_with(channel):
 delta_trip = trip_with(
     DeltaChannel(lambda messages, writes: functools.reduce(add_messages, writes, messages))
 )
-transcript_trip = trip_with(
-    getattr(channels, "TranscriptChannel", add_messages)
-)  # LangGraph 1.2 has no transcripts
+# LangGraph 1.2 has no transcripts.
+transcript_trip = trip_with(getattr(channels, "TranscriptChannel", add_messages))
 
 
 class Session(TypedDict, total=False):
@@ -68,7 +67,10 @@ def open_session(state: Session):
 
 
 async def fail_once(state: Session, config):
-    """End the first attempt of a run, as the loss of the cluster does, after the other tasks of the step have saved."""
+    """End the first attempt of a run, as the loss of the cluster does.
+
+    The other tasks of the step have saved by then.
+    """
     if (path := pathlib.Path(f"failed-{state['name']}")).exists():
         return
     saver, thread = (

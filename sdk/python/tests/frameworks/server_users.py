@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A project whose handlers follow common templates, and whose users have fields that are no JSON values."""
+"""A project whose handlers follow common templates, and whose users have non-JSON fields."""
 
 from __future__ import annotations
 

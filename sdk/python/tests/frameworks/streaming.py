@@ -17,7 +17,10 @@ from hawserdb.langgraph import HawserSaver
 
 
 class Scripted(BaseChatModel):
-    """Streams the pieces of the next answer. An error among them is raised, and a function is called."""
+    """Streams the pieces of the next answer.
+
+    An error among them is raised, and a function is called.
+    """
 
     answers: list
     _llm_type = "scripted"

@@ -113,9 +113,8 @@ def test_tells_what_the_store_in_memory_tells(hawser: testing.Server) -> None:
                 assert await pages(mine, caller, **params) == await pages(
                     reference, caller, **params
                 )
-        assert not (
-            await mine.list(ListTasksRequest(page_token="-1 "), CALLERS[0])
-        ).tasks  # a page token in the format of 0.1.0
+        # A page token in the format of 0.1.0.
+        assert not (await mine.list(ListTasksRequest(page_token="-1 "), CALLERS[0])).tasks
         with pytest.raises(InvalidParamsError):
             await mine.list(ListTasksRequest(page_token="?"), CALLERS[0])
 
@@ -141,9 +140,8 @@ def test_no_server_overwrites_another(hawser: testing.Server, kind: Any, state: 
             TaskStatusUpdateEvent(task_id="t", context_id="c", status=in_state(state).status)
         )
         if state != "INPUT_REQUIRED" or kind is HawserVersionedTaskStore:
-            await stores[0].get(
-                "t", CALLERS[0]
-            )  # a read for a client; the manager keeps its old copy
+            # A read for a client; the manager keeps its old copy.
+            await stores[0].get("t", CALLERS[0])
         with pytest.raises(ConcurrentTaskModificationError):
             await one.save_task_event(
                 TaskArtifactUpdateEvent(

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""With stream=True, each adapter streams its model's text as plain strings, through retries and replays."""
+"""With stream=True, each adapter streams its model's text as plain strings.
+
+That also holds through retries and replays.
+"""
 
 import asyncio
 import secrets

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Checks the documented behavior of ADK's session services, for Hawser's service and for ADK's own."""
+"""Checks the documented behavior of ADK's session services, for Hawser's and for ADK's own."""
 
 from __future__ import annotations
 
@@ -235,7 +235,7 @@ def test_refuses_stale_sessions(service: BaseSessionService) -> None:
 
 
 def test_tells_what_the_service_in_memory_tells(hawser: testing.Server) -> None:
-    """Make random calls, alternating between two Hawser services, and compare with the in-memory service."""
+    """Make random calls on two Hawser services in turn, and compare with the in-memory one."""
 
     async def run(rng: random.Random) -> None:
         prefix = f"adk/{next(numbers)}"
@@ -279,7 +279,10 @@ def test_tells_what_the_service_in_memory_tells(hawser: testing.Server) -> None:
 
 
 def test_loses_nothing_beside_others(hawser: testing.Server) -> None:
-    """Agents append to one session object concurrently, while other processes change the app-scoped state."""
+    """Agents append to one session object concurrently.
+
+    Meanwhile, other processes change the app-scoped state.
+    """
 
     async def run() -> None:
         services = [HawserSessionService(hawser, prefix="adk/beside") for _ in range(3)]
@@ -311,7 +314,10 @@ def test_loses_nothing_beside_others(hawser: testing.Server) -> None:
 
 
 def test_appends_what_is_long(hawser: testing.Server) -> None:
-    """An image and a change of the shared state are saved together. Later appends cost only their own size."""
+    """An image and a change of the shared state are saved together.
+
+    Later appends cost only their own size.
+    """
 
     async def run() -> None:
         service = HawserSessionService(hawser)
@@ -425,11 +431,8 @@ def test_keeps_any_id_and_any_value(hawser: testing.Server, user: str) -> None:
         assert found
         assert found.events[0].content == odd.content
         assert found.events[0].avg_logprobs == -math.inf
-        assert found.state == {
-            **state,
-            "score": None,
-            "first": None,
-        }  # ADK serializes a state this way
+        # ADK serializes a state this way.
+        assert found.state == {**state, "score": None, "first": None}
         assert await two.get_user_state(app_name="a", user_id=user) == {"best": 1}
         [listed] = (await two.list_sessions(app_name="a", user_id=user)).sessions
         assert (listed.user_id, listed.id, listed.state["user:best"]) == (user, session.id, 1)

@@ -68,7 +68,10 @@ def started(hawser, workflow):
 
 
 def crash_during(hawser, run, name):
-    """Make a run's state what it would be if the process had died during a tool, after all other tools had ended."""
+    """Make a run's state what it would be if the process had died during a tool.
+
+    All other tools have ended by then.
+    """
     with hawser.agent(f"runs/{run}").claim(ttl=60) as own:
         state = own.load()
         steps = dict(
@@ -212,7 +215,10 @@ def test_an_unrecordable_change_stops_the_run(hawser, framework):
 
 
 def racing_tools(hawser, runs, *, changes_first):
-    """Return two parallel tools. The slow one changes the total before or after the quick one is recorded."""
+    """Return two parallel tools.
+
+    The slow one changes the total before or after the quick one is recorded.
+    """
 
     async def quick(cart):
         while "slow" not in calls:
@@ -250,7 +256,10 @@ def test_a_person_decides_about_a_change_that_may_be_made_twice(hawser, framewor
     runs.append(run := started(hawser, workflow))
     assert until_it_asks(hawser, workflow, run) == ["Good?"]
     crash_during(hawser, run, "slow")
-    question = f"{'deps' if framework == 'pydantic_ai' else 'context'}.total may have been changed twice, because tool 'slow'"
+    question = (
+        f"{'deps' if framework == 'pydantic_ai' else 'context'}.total may have been changed twice, "
+        "because tool 'slow'"
+    )
     assert finish(hawser, workflow, (question, answer), GOOD, run=run).total == total
     assert calls == ["slow", "slow"]
 
@@ -353,9 +362,8 @@ def test_openai_handoffs_agents_as_tools_and_custom_tools(hawser, is_streamed):
     note = {"type": "custom_tool_call", "call_id": "n", "name": "note", "input": "note"}
     answers = [[function_call("clerk", {"input": "go"}, call_id="c")], [assistant_message("done")]]
 
-    model = ScriptedModel(
-        answers if is_streamed else [[ResponseCustomToolCall(**note)], *answers]
-    )  # this call cannot be streamed
+    # This call cannot be streamed.
+    model = ScriptedModel(answers if is_streamed else [[ResponseCustomToolCall(**note)], *answers])
     manager = agents.Agent(
         name="manager",
         model=model,
@@ -463,7 +471,10 @@ def test_pydantic_ai_code_that_reads_a_stream_counts_once(hawser):
 
 
 def test_pydantic_ai_parallel_delegates_share_deps(hawser):
-    """Each delegate is a step with steps of its own, needs its own approval, and is repeated after it."""
+    """Each delegate is a step with steps of its own.
+
+    It needs its own approval, and is repeated after that approval.
+    """
 
     def delegate(name):
         async def call(cart):
@@ -581,7 +592,10 @@ def test_dynamic_instructions_and_system_messages_do_not_ask(hawser, framework):
 
 @every_framework
 def test_a_run_of_release_0_2_0_continues_and_keeps_its_format(hawser, framework, caplog):
-    """The file has a run that waits for its first approval, and the arguments of all steps as 0.2.0 records them."""
+    """The file has a run that waits for its first approval.
+
+    It also has the arguments of all steps as 0.2.0 records them.
+    """
 
     def look(context):
         calls.append("look")

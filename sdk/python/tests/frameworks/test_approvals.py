@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A recorded decision about a tool call counts in each replay, whatever the approval rule returns then."""
+"""A recorded decision about a tool call counts in each replay, whatever the rule returns then."""
 
 from __future__ import annotations
 
@@ -113,15 +113,17 @@ def test_a_finished_turn_replays_under_any_rule(hawser, monkeypatch, framework, 
 @pytest.mark.parametrize("cut", ["refused", "finished"])
 @pytest.mark.parametrize("later", [(), ("charge_b", "look")], ids=str)
 def test_decisions_that_0_4_0_has_recorded_count(hawser, monkeypatch, framework, cut, later):
-    """In the file, a person has refused "charge_a". In the finished runs, the other two tools have run."""
+    """In the file, a person has refused "charge_a".
+
+    In the finished runs, the other two tools have run.
+    """
     hawser.agent(f"runs/{(run := secrets.token_hex(8))}").save(
         json.loads(RECORDED.read_text())[framework][cut]
     )
     require_approval(monkeypatch, *later)
     workflow, asked, expected = shop(framework), [], []
-    if cut == "refused" and framework.startswith(
-        "langchain"
-    ):  # it has asked about both charges at once, before any tool ran
+    # It has asked about both charges at once, before any tool ran.
+    if cut == "refused" and framework.startswith("langchain"):
         asked, expected = {"charge_b", *later}, ["charge_b", "look"]
     elif cut == "refused":
         asked, expected = {"charge_b"} & {*later}, ["charge_b"]
@@ -142,7 +144,7 @@ def test_the_repeat_of_a_refused_call_stays_refused_after_the_approval_is_remove
 
 
 def twice(framework, before=lambda key: None):
-    """Return a workflow with two conversations, in which the model uses the same id for the same call."""
+    """Return a workflow with two conversations, whose model uses one id for the same call."""
     turns = [[tool("charge")]]
 
     @durable.workflow(name=f"twice:{framework}")
@@ -227,7 +229,10 @@ def test_a_refused_call_whose_arguments_a_deploy_changes_gets_a_new_question(haw
 
 
 def openai_workflow(item, make_tool):
-    """Return a workflow whose model responds with an item. The result is the last item that the model gets."""
+    """Return a workflow whose model responds with an item.
+
+    The result is the last item that the model gets.
+    """
 
     class Model(ScriptedModel):
         async def get_response(self, system_instructions, input, *args, **kwargs):  # noqa: A002

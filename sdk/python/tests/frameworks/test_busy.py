@@ -22,7 +22,7 @@ from hawserdb._base.transient import is_transient
 
 @pytest.fixture(scope="module")
 def service() -> Iterator[str]:
-    """A server whose answer is the first segment of the path: a status, "hang", "close" or "cut"."""
+    """A server that answers with the path's first segment: a status, "hang", "close" or "cut"."""
     over = threading.Event()
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -64,9 +64,8 @@ def with_retries(url: str, timeout: float) -> None:
 
 
 def with_httpx(url: str, timeout: float) -> None:
-    httpx.post(
-        url, timeout=timeout, verify=False
-    ).raise_for_status()  # plain HTTP, so skip the slow loading of certificates
+    # Plain HTTP, so skip the slow loading of certificates.
+    httpx.post(url, timeout=timeout, verify=False).raise_for_status()
 
 
 def with_openai(url: str, timeout: float) -> None:

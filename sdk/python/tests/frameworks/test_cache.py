@@ -27,7 +27,7 @@ with items._lock, store._namespace_cache._lock:  # as if another thread wrote at
         os._exit(0)
 assert os.waitpid(child, 0)[1] == 0
 assert [item.key for item in store.search(("n",))] == ["b", "a"]
-"""
+"""  # noqa: E501
 
 
 class Thing:

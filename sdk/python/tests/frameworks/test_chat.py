@@ -46,7 +46,7 @@ agent = Agent("openai-chat:mock", name="support", tools=[Tool(refund, requires_a
 import agents, openai
 model = agents.OpenAIChatCompletionsModel("mock", openai.AsyncOpenAI())
 agent = agents.Agent(name="support", model=model, tools=[agents.function_tool(refund, needs_approval=True)])
-""",
+""",  # noqa: E501
 }
 
 
@@ -60,9 +60,8 @@ class Model(http.server.BaseHTTPRequestHandler):
         self.server.requests.append(messages)
         if messages[-1]["role"] == "tool" and self.server.outages:
             self.send_response(self.server.outages.pop())
-            self.send_header(
-                "X-Should-Retry", "false"
-            )  # OpenAI's client would otherwise retry by itself
+            # OpenAI's client would otherwise retry by itself.
+            self.send_header("X-Should-Retry", "false")
             return self.end_headers()
         self.send_response(200)
         self.send_header("Content-Type", "text/event-stream")
@@ -140,7 +139,7 @@ def test_the_model_rejects_a_broken_conversation(model, order):
 
 @pytest.mark.parametrize("framework", AGENTS)
 def test_a_chat_keeps_its_order_and_its_payment_through_a_kill(db, model, tmp_path, framework):
-    """Two messages arrive during an approval, and the worker dies in the answer after the payment."""
+    """Two messages arrive during an approval; the worker dies in the answer after the payment."""
     (tmp_path / "chats.py").write_text(LOOP + TOOL + AGENTS[framework])
     exec(LOOP + BACKEND, names := {"__name__": "chats"})
     handle, workers = names["handle"], [command("work", "chats", folder=tmp_path)]
@@ -216,7 +215,10 @@ def test_an_interrupted_answer_keeps_its_payment(db, model, tmp_path, monkeypatc
 def test_an_outage_of_the_model_is_retried_and_keeps_the_payment(
     db, model, tmp_path, monkeypatch, framework, loop
 ):
-    """Pydantic AI raises the error of a streamed request outside of the model's step, so the turn's step must retry."""
+    """Pydantic AI raises the error of a streamed request outside of the model's step.
+
+    The turn's step must therefore retry.
+    """
     monkeypatch.chdir(tmp_path)
     monkeypatch.setitem(sys.modules, "mocks", model.mocks)
     source = LOOP if loop == "manual" else (EXAMPLE / "agent.py").read_text()
@@ -295,7 +297,10 @@ def test_a_turn_of_another_run_does_not_split_a_tool_call(db, model):
 
 @pytest.mark.parametrize("crashes", [False, True])
 def test_a_replay_neither_loads_nor_saves_a_conversation_again(db, crashes):
-    """The second save follows a replay, and needs the revision of the first. A crash loses the record of the first write."""
+    """The second save follows a replay, and needs the revision of the first.
+
+    A crash loses the record of the first write.
+    """
 
     class Crash(BaseException):
         pass

@@ -30,7 +30,7 @@ class Customer:
 
 
 class Scripted(BaseChatModel):
-    """A model that makes one scripted tool call per reply, and then repeats the last tool's result."""
+    """A model that makes one scripted tool call per reply, and then repeats the last result."""
 
     script: list[tuple[str, dict]]
 
@@ -51,7 +51,10 @@ class Scripted(BaseChatModel):
 
 
 def buyer(checkpointer, folder, *, dies=False):
-    """Return an agent that delegates a search, and needs an approval to order. Its tools append their names to a file."""
+    """Return an agent that delegates a search, and needs an approval to order.
+
+    Its tools append their names to a file.
+    """
 
     def note(name):
         with (folder / "t").open("a") as file:

@@ -37,7 +37,7 @@ def work(framework: str, environment: dict[str, str], run: str) -> None:
 def test_repeats_nothing_that_was_recorded(
     hawser: testing.Server, outside: Outside, framework: str, kills: int
 ) -> None:
-    """Kill the process of each run during each of its calls, and again a moment after the call has returned.
+    """Kill each run's process during each of its calls, and again just after the call.
 
     New runs start until the number of kills is reached. All started runs are finished.
     """
@@ -65,7 +65,8 @@ def test_repeats_nothing_that_was_recorded(
                     else None
                 )
                 if version and version.labels["run"] == "waiting":
-                    # Two searches that are both killed twice can make five deaths in a row, which set the run aside.
+                    # Two searches that are both killed twice can make five deaths in a row, which
+                    # set the run aside.
                     for question, kept in hawser.agent(f"runs/{run}").load()["questions"].items():
                         if "answer" not in kept:
                             durable.answer(
@@ -92,8 +93,9 @@ def test_repeats_nothing_that_was_recorded(
     assert outside.repeated == []
     assert len(outside.calls) == CALLS * len(runs)
     print(  # noqa: T201
-        f"{framework}: {len(killed)} kills, {len(runs)} runs, {outside.calls.total() - len(outside.calls)} calls repeated"
-    )  # noqa: RUF100, T201
+        f"{framework}: {len(killed)} kills, {len(runs)} runs, "
+        f"{outside.calls.total() - len(outside.calls)} calls repeated"
+    )
 
 
 @pytest.mark.parametrize("framework", ["langchain", "pydantic_ai"])
@@ -103,12 +105,8 @@ def test_the_example_asks_its_model_once(
     """The second execution replays everything from the record."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     first, second = (output(python(f"durable_{framework}.py", folder=EXAMPLES)) for _ in range(2))
-    said = [
-        "the model is asked",
-        "searching for",
-        "ropes",
-        "knots",
-    ]  # the tools print at once, and their lines may mix
+    # The tools print at once, and their lines may mix.
+    said = ["the model is asked", "searching for", "ropes", "knots"]
     assert [first.count(text) for text in said] == [2, 2, 2, 2]
     assert first.endswith(second)
     assert second.strip() == "facts about ropes and facts about knots"

@@ -26,9 +26,8 @@ from hawserdb._tasks.calls import is_permanent
 
 MOCK = pathlib.Path(__file__).parents[3] / "errortest" / "mock.js"
 QUESTION = {"model": "m", "max_tokens": 9, "messages": [{"role": "user", "content": "Hello"}]}
-SSL_CONTEXT = ssl.SSLContext(
-    ssl.PROTOCOL_TLS_CLIENT
-)  # the mock speaks plain HTTP, and loading certificates is slow
+# The mock speaks plain HTTP, and loading certificates is slow.
+SSL_CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
 
 @pytest.fixture(scope="module")
@@ -156,6 +155,7 @@ def test_agrees_with_the_table(cases, call, api, has_http2):
             want = (case["transient"], case["transient"], case["notExecuted"])
             if got != want or not case["minWait"] <= retry_after(error) <= case["maxWait"]:
                 wrong.append(
-                    f"{case['name']}: got {got} and {retry_after(error)} s, want {want} and {case['maxWait']} s: {error!r}"
+                    f"{case['name']}: got {got} and {retry_after(error)} s, "
+                    f"want {want} and {case['maxWait']} s: {error!r}"
                 )
     assert not wrong, "\n".join(wrong)

@@ -22,7 +22,7 @@ TEST = re.compile(r"(?m)^(?:(?:async )?def test_|func Test|(?:it|test)\()")
 
 
 def test_the_page_says_what_is_tested() -> None:
-    """The numbers in the manual's table match the numbers that the suites check, and the number of our own tests."""
+    """The numbers in the manual's table match those that the suites check, and our test count."""
     manifests = re.sub(r'[":]', "", "".join((ROOT / file).read_text() for file in MANIFESTS))
     table = (ROOT / PAGE).read_text().partition("## Releases and tests")[2].partition("\n## ")[0]
     rows = [line.split("|")[1:-1] for line in table.splitlines() if line.startswith("| ")]

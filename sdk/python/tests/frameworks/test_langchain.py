@@ -56,7 +56,10 @@ def calls(**arguments: dict[str, Any]) -> AIMessage:
 
 
 def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
-    """The model fails once, a tool changes the agent's state, a person rejects another tool, and the output is structured."""
+    """One run combines a failure, a change of state, a rejection and structured output.
+
+    The model fails once, a tool changes the agent's state, and a person rejects another tool.
+    """
     made: list[str] = []
 
     def answer(messages: list[BaseMessage]) -> AIMessage:
@@ -115,7 +118,10 @@ def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
 
 @pytest.mark.parametrize("is_async", [False, True])
 def test_summaries_are_recorded(hawser: testing.Server, is_async: bool) -> None:
-    """Each summary has different text. Two identical agents that run in parallel keep their own summaries."""
+    """Each summary has different text.
+
+    Two identical agents that run in parallel keep their own summaries.
+    """
     made: list[str] = []
 
     def summarize(messages: list[BaseMessage]) -> AIMessage:

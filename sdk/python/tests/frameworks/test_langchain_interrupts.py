@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A call that a person has rejected through HumanInTheLoopMiddleware does not run after a deploy removes that approval."""
+"""A call that a person has rejected does not run after a deploy removes that approval.
+
+The approval is that of HumanInTheLoopMiddleware.
+"""
 
 from __future__ import annotations
 

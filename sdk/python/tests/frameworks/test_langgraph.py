@@ -116,7 +116,7 @@ def test_writes_may_come_after_the_next_checkpoint_or_before_their_own(
 
 
 def test_a_pruned_thread_goes_on(saver: HawserSaver, hawser: testing.Server) -> None:
-    """Prune a thread whose newest version is an old checkpoint, and whose delta channel began long ago."""
+    """Prune a thread whose newest version is an old checkpoint, with an old delta channel."""
     graph = crew(saver)
     for turn in range(3):
         graph.invoke({"messages": [f"turn {turn}"]}, config())
@@ -259,7 +259,10 @@ def test_the_next_worker_waits_for_the_owner(saver: HawserSaver, hawser: testing
 
 
 def test_a_lost_owner_writes_nothing(saver: HawserSaver, hawser: testing.Server) -> None:
-    """An owner loses its claim in the middle of a run, which then fails. The next owner continues the thread."""
+    """An owner loses its claim in the middle of a run, which then fails.
+
+    The next owner continues the thread.
+    """
 
     def lose() -> None:
         hawser._transport.call("DELETE", f"leases/{own.hold.lease}")
@@ -272,11 +275,14 @@ def test_a_lost_owner_writes_nothing(saver: HawserSaver, hawser: testing.Server)
 
 
 def test_an_owner_pays_once(saver: HawserSaver) -> None:
-    """A node pays in a new thread. The run is repeated from its beginning, and nothing is paid again."""
+    """A node pays in a new thread.
+
+    The run is repeated from its beginning, and nothing is paid again.
+    """
     paid = []
 
     def pay() -> None:
-        assert own.effect("pay", lambda: paid.append(1) or "receipt") == "receipt"  # type: ignore[func-returns-value]
+        assert own.effect("pay", lambda: paid.append(1) or ("receipt")) == "receipt"  # type: ignore[func-returns-value]
 
     for _ in range(2):
         with saver.own("thread") as own:
@@ -305,7 +311,10 @@ def test_tells_what_the_saver_in_memory_tells(saver: HawserSaver, durability: st
 
 
 def test_the_example_survives_kill_9(hawser: testing.Server) -> None:
-    """Kill the active process during the second question. The standby then answers the second and third questions."""
+    """Kill the active process during the second question.
+
+    The standby then answers the second and third questions.
+    """
     command = [sys.executable, "-u", EXAMPLE, "0.5"]
     environment = {**os.environ, "HAWSER_URL": hawser.url}
     first = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True)
@@ -327,7 +336,10 @@ def test_the_example_survives_kill_9(hawser: testing.Server) -> None:
 def test_goes_on_when_retention_has_removed_the_newest_checkpoint(
     saver: HawserSaver, hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Make a late write to the first of three checkpoints, crash, and remove the third. The second is then the newest."""
+    """Make a late write to the first of three checkpoints, crash, and remove the third.
+
+    The second is then the newest.
+    """
     first = put(saver, config(), 1)
     put(saver, put(saver, first, 2), 3)
     monkeypatch.setattr(CheckpointLog, "_resave_newest", lambda _: None)
@@ -350,7 +362,10 @@ def ask(_state: Asked) -> Asked:
 def test_people_answer_interrupts(
     saver: HawserSaver, hawser: testing.Server, is_inner: bool
 ) -> None:
-    """The cluster lists an interrupted thread with its question, and the graph resumes with the answer that is given there."""
+    """The cluster lists an interrupted thread with its question.
+
+    The graph resumes with the answer that is given there.
+    """
     node = (
         StateGraph(Asked).add_node("ask", ask).add_edge(START, "ask").compile() if is_inner else ask
     )
@@ -373,7 +388,10 @@ def test_people_answer_interrupts(
 
 
 def test_a_late_write_hides_no_question(saver: HawserSaver, hawser: testing.Server) -> None:
-    """A write to an older checkpoint may arrive after the question. The thread keeps its question, and accepts the answer."""
+    """A write to an older checkpoint may arrive after the question.
+
+    The thread keeps its question, and accepts the answer.
+    """
     graph = (
         StateGraph(Asked).add_node("ask", ask).add_edge(START, "ask").compile(checkpointer=saver)
     )
@@ -389,7 +407,10 @@ def test_a_late_write_hides_no_question(saver: HawserSaver, hawser: testing.Serv
 def test_several_questions_and_encrypted_ones_are_for_the_program(
     saver: HawserSaver, hawser: testing.Server
 ) -> None:
-    """The cluster rejects an answer that it cannot route to one task, and writes no plaintext into an encrypted thread."""
+    """The cluster rejects an answer that it cannot route to one task.
+
+    It also writes no plaintext into an encrypted thread.
+    """
     both = (
         StateGraph(Asked)
         .add_node("a", ask)

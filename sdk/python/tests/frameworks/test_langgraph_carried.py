@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The next checkpoint carries the writes of a step's only task. All other writes have their own save."""
+"""The next checkpoint carries the writes of a step's only task.
+
+All other writes have their own save.
+"""
 
 import asyncio
 import operator
@@ -38,7 +41,8 @@ class State(TypedDict):
 def saver(hawser, monkeypatch):
     """A saver in which a change waits for its counterpart for longer than a test takes.
 
-    Its lease never expires, and its streams never count as abandoned. On a busy machine, either would add a version.
+    Its lease never expires, and its streams never count as abandoned. On a busy machine, either
+    would add a version.
     """
     for name in ("BATCH_WAIT", "INPUT_WAIT", "CARRY_WAIT"):
         monkeypatch.setattr(_thread, name, 600)
@@ -57,7 +61,7 @@ def line(saver, b=lambda _: {"log": ["b"]}, state=State):
 
 
 def results(saver, thread=THREAD):
-    """Return the results in a thread's history, and check that all ways of reading a checkpoint agree."""
+    """Return the results in a thread's history, and check that all reads of a checkpoint agree."""
     for listed in saver.list(thread):
         older = {
             "filter": {"step": listed.metadata["step"]},
@@ -237,7 +241,10 @@ def finish_then(saver, shape, first, second):
 
 
 def crash(url, prefix, shape):
-    """Die as soon as the first task's result is stored. Only an unread stream may need the end of the wait for that."""
+    """Die as soon as the first task's result is stored.
+
+    Only an unread stream may need the end of the wait for that.
+    """
     saver = HawserSaver(Hawser(url), prefix=prefix)
 
     def die(_):
@@ -284,7 +291,7 @@ builder.add_sequence([("a", lambda _: {"log": ["a"]}), ("b", lambda _: {"log": [
 graph, config = builder.compile(checkpointer=saver), {"configurable": {"thread_id": "copy"}}
 assert [state.values["log"] for state in graph.get_state_history(config)] == [["a", "b"], ["a"], [], []]
 assert graph.invoke({"log": []}, config) == {"log": ["a", "b", "a", "b"]}
-"""
+"""  # noqa: E501
 
 
 def test_a_release_reads_copies_and_continues_a_thread(saver, released_package):  # noqa: F811

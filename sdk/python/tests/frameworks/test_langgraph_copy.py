@@ -126,7 +126,10 @@ def test_a_copy_tells_what_the_source_tells(
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """Copy forks, interrupts, subgraphs and delta channels. The graph continues from the copy as it does from the source."""
+    """Copy forks, interrupts, subgraphs and delta channels.
+
+    The graph continues from the copy as it does from the source.
+    """
     with opened(address) as source:
         story(source, "async")
         crew(source).invoke({"messages": ["another"]}, where("asks"))
@@ -153,7 +156,7 @@ def test_a_copy_tells_what_the_source_tells(
 
 
 def test_a_second_run_takes_what_is_new(address: str, target: HawserSaver) -> None:
-    """Copy while the source changes: a waiting run resumes, and a delta channel gets a late write."""
+    """Copy while the source changes: a run resumes, and a delta channel gets a late write."""
     with opened(address) as source:
         graph = crew(source)
         graph.invoke({"messages": ["first"]}, where("thread"))
@@ -182,7 +185,10 @@ def test_a_second_run_takes_what_is_new(address: str, target: HawserSaver) -> No
 def test_a_killed_copy_is_continued(
     address: str, hawser: testing.Server, target: HawserSaver
 ) -> None:
-    """Kill the process that copies, with kill -9, while it saves. The second run copies the rest, and nothing twice."""
+    """Kill the process that copies, with kill -9, while it saves.
+
+    The second run copies the rest, and nothing twice.
+    """
     with opened(address) as source:
         fill(source, 5, 30)
     program = """
@@ -297,7 +303,10 @@ def test_threads_of_javascript_are_left(address: str, target: HawserSaver) -> No
 def test_objects_are_copied_without_their_classes(
     address: str, target: HawserSaver, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Copy an object whose class only the user's program has. That program can load the object from the copy."""
+    """Copy an object whose class only the user's program has.
+
+    That program can load the object from the copy.
+    """
     (tmp_path / "ropes.py").write_text(
         "import dataclasses\n\n@dataclasses.dataclass\nclass Rope:\n    length: int\n"
     )

@@ -23,9 +23,8 @@ SERDE = EncryptedSerializer.from_pycryptodome_aes(key=b"0123456789abcdef")
 def test_an_encrypted_thread_tells_the_same(hawser: testing.Server) -> None:
     saver = HawserSaver(hawser, prefix="secret", serde=SERDE)
     assert story(saver, "async") == story(InMemorySaver(), "async")
-    graph = crew(
-        HawserSaver(hawser, prefix="secret", serde=SERDE)
-    )  # a new saver, with an empty cache
+    # A new saver, with an empty cache.
+    graph = crew(HawserSaver(hawser, prefix="secret", serde=SERDE))
     assert (
         graph.get_state({"configurable": {"thread_id": "story"}}).values["messages"][0] == "turn 0"
     )
@@ -34,7 +33,10 @@ def test_an_encrypted_thread_tells_the_same(hawser: testing.Server) -> None:
 
 
 def test_an_encrypted_thread_grows_by_what_is_new(hawser: testing.Server) -> None:
-    """After 25 turns of 1 KB each, an encrypted thread takes less than five times the bytes of an unencrypted one."""
+    """An encrypted thread takes less than five times the bytes of an unencrypted one.
+
+    The test compares them after 25 turns of 1 KB each.
+    """
 
     def stored(prefix: str, **more: Any) -> int:
         builder = StateGraph(State)

@@ -180,7 +180,10 @@ def test_thread_id_in_metadata(hawser, prefix):
 
 
 def test_fork_of_a_version_that_names_a_missing_checkpoint(hawser, prefix):
-    """A late write to an old checkpoint saves a version that names a newer checkpoint, which the fork lacks."""
+    """A late write to an old checkpoint saves a version that names a newer checkpoint.
+
+    The fork lacks that newer checkpoint.
+    """
     saver = HawserSaver(hawser, prefix=prefix)
     graph = echo(saver)
     graph.invoke({"messages": ["first"]}, at("real"))

@@ -187,7 +187,10 @@ def test_labels_tell_nothing_of_encrypted_metadata(saver: HawserSaver) -> None:
 def test_a_large_thread_gets_the_time_that_it_needs(
     saver: HawserSaver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A node needs seconds to load a state of 40 MB, so the timeout must grow. The test scales sizes down by 1,000."""
+    """A node needs seconds to load a state of 40 MB, so the timeout must grow.
+
+    The test scales sizes down by 1,000.
+    """
     echo(saver).invoke({"messages": ["x" * 40_000]}, at())
     call = saver.hawser.call
 

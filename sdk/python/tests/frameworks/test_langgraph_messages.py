@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The cache of messages changes neither the bytes that are saved nor the objects that are loaded."""
+"""The cache of messages changes neither the saved bytes nor the loaded objects."""
 
 import datetime
 import enum
@@ -74,7 +74,8 @@ SERIALIZERS = {
     "encrypted subclass": encrypted(Reversed()),
 }
 
-# Many of these values are equal, or have the same plain msgpack, although LangGraph serializes them differently.
+# Many of these values are equal, or have the same plain msgpack, although LangGraph serializes them
+# differently.
 SCALARS = [
     0,
     False,
@@ -152,9 +153,8 @@ def change(rng, items):
         case 9:
             message.extra = some_value(rng)
         case 10:
-            getattr(
-                message, "tool_calls", []
-            ).clear()  # parsing restores the calls from additional_kwargs
+            # Parsing restores the calls from additional_kwargs.
+            getattr(message, "tool_calls", []).clear()
         case 11:
             message.id = rng.choice([None, "a", "b"])
 

@@ -59,9 +59,8 @@ def test_a_run_fails_after_a_purge(db, durability, node, is_reused):
     graph = graph_of(db, hooks)
 
     def purge():
-        db.call(
-            "DELETE", "state/langgraph/7", query={"purge": "true"}, write=True
-        )  # whichever version is the newest
+        # Whichever version is the newest.
+        db.call("DELETE", "state/langgraph/7", query={"purge": "true"}, write=True)
         if is_reused:
             graph_of(db, {}).invoke({"log": ["new"]}, config)
 

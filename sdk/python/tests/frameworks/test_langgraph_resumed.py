@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A resumed run behaves as the interrupted run would have. In these tests, SystemExit stands for a crash."""
+"""A resumed run behaves as the interrupted run would have.
+
+In these tests, SystemExit stands for a crash.
+"""
 
 from __future__ import annotations
 

@@ -69,7 +69,10 @@ def test_a_subgraph_does_not_forget_what_was_removed(saver: HawserSaver) -> None
 
 @pytest.mark.parametrize("other", ["0", "z"], ids=["late", "early"])
 def test_retention_keeps_the_newest_checkpoint(saver: HawserSaver, other: str) -> None:
-    """A write to another checkpoint comes last. Then all versions except the newest one are removed."""
+    """A write to another checkpoint comes last.
+
+    Then all versions except the newest one are removed.
+    """
     values = echo(saver, channel="log").invoke({"log": ["hello"]}, at())
     saver.put_writes(at(checkpoint_id=other), [("log", ["stray"])], "task")
     agent = saver.hawser.agent(f"{saver._prefix}/t")
@@ -148,7 +151,10 @@ def test_a_run_waits_for_one_that_ends_soon(
 
 
 def test_a_run_is_refused_if_its_thread_has_gone_on(saver: HawserSaver) -> None:
-    """A saver with writers="any" takes no lock. Then the check of the newest checkpoint protects the thread."""
+    """A saver with writers="any" takes no lock.
+
+    Then the check of the newest checkpoint protects the thread.
+    """
 
     def overtaken(_: State) -> None:
         newest = saver.get_tuple(at()).config

@@ -24,7 +24,10 @@ FIRST = {"configurable": {**THREAD["configurable"], "checkpoint_id": "1"}}
 
 @pytest.fixture
 def saver(hawser, monkeypatch):
-    """A saver that knows its empty thread, and in which a change waits for its counterpart for longer than a test takes."""
+    """A saver that knows its empty thread.
+
+    A change waits for its counterpart for longer than a test takes.
+    """
     monkeypatch.setattr(_thread, "BATCH_WAIT", 600)
     monkeypatch.setattr(_thread, "INPUT_WAIT", 600)
     saver = HawserSaver(hawser, prefix=uuid.uuid4().hex)

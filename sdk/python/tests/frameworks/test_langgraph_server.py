@@ -22,7 +22,10 @@ from hawserdb.langgraph import saver as module
 
 
 class InServer(HawserSaver):
-    """Behaves as langgraph-api 0.16 makes a checkpointer behave: with its own versions, and its own walk over parents."""
+    """Behaves as langgraph-api 0.16 makes a checkpointer behave.
+
+    It has its own versions, and its own walk over parents.
+    """
 
     get_delta_channel_history = BaseCheckpointSaver.get_delta_channel_history
     aget_delta_channel_history = BaseCheckpointSaver.aget_delta_channel_history
@@ -34,7 +37,10 @@ class InServer(HawserSaver):
 def test_continues_threads_of_programs(
     hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The thread starts with the short versions of an earlier release, which later continues it once more."""
+    """The thread starts with the short versions of an earlier release.
+
+    That release later continues the thread once more.
+    """
     prefix, expected = f"server-{uuid.uuid4()}", []
     for who in ("released", "server", "program", "released", "program", "server"):
         with monkeypatch.context() as patch:
@@ -73,7 +79,7 @@ def test_reads_delta_channels_whose_checkpoints_are_gone(hawser: testing.Server)
         .add_node("node", lambda _: {"seeded": ["a"], "log": ["b"]})
         .add_edge(START, "node")
     )
-    graph, expected = builder.compile(checkpointer=saver), {"seeded": [], "log": []}  # type: ignore[var-annotated]
+    graph, expected = builder.compile(checkpointer=saver), {("seeded"): [], "log": []}  # type: ignore[var-annotated]
     for turn in map(str, range(6)):
         expected = {
             "seeded": [*expected["seeded"], turn, "a"],

@@ -129,7 +129,7 @@ def test_says_what_it_cannot_do(store: HawserStore) -> None:
         assert [item.key for item in store.search(("n",), query="knot")] == ["a"]
     for ttl in (-1, math.nan, math.inf, "5"):
         with pytest.raises(Invalid, match="ttl must be a non-negative number of minutes"):
-            store.batch([PutOp(("n",), "b", {}), PutOp(("m",), "b", {}, ttl=ttl)])  # type: ignore[arg-type]
+            store.batch([PutOp((("n"),), "b", {}), PutOp(("m",), "b", {}, ttl=ttl)])  # type: ignore[arg-type]
     assert store.get(("n",), "b") is None
     with pytest.raises(InvalidNamespaceError):
         store.batch([SearchOp(("",))])
@@ -209,7 +209,7 @@ def embed(texts: Any) -> list[list[float]]:
 
 
 def test_finds_by_meaning_what_the_store_in_memory_finds(store: HawserStore) -> None:
-    """One namespace is large enough to be cached, and another process changes it between two searches."""
+    """One namespace is large enough to be cached; another process changes it between searches."""
     index: Any = {"embed": embed, "dims": 384, "fields": ["title", "parts[*]"]}
     writer, reader = (
         HawserStore(store.hawser, prefix=store._prefix, index=index) for _ in range(2)

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""LangGraph's own tests of its stores, from the source of the installed releases, with HawserStore in their place."""
+"""LangGraph's own tests of its stores, with HawserStore in their place.
+
+The tests come from the source of the installed releases.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,8 @@ from hawserdb.langgraph import HawserStore, _namespace
 
 pytestmark = pytest.mark.filterwarnings("ignore:HawserStore does not support semantic search")
 
-# These tests hold SqliteStore to rules that InMemoryStore does not have: which keys a filter may have, dots in them, tables.
+# These tests hold SqliteStore to rules that InMemoryStore does not have: which keys a filter may
+# have, dots in them, tables.
 RULES_OF_SQLITE = (
     "test_sql_injection_vulnerability",
     "test_filter_keys_with_hyphens_and_digits",
@@ -38,7 +42,10 @@ RULES_OF_SQLITE = (
 
 
 def is_for_sqlite(test: Any, case: dict[str, Any]) -> bool:
-    """Report whether a case must fail. SqliteStore also joins namespaces with dots, so its batch refuses a dot."""
+    """Report whether a case must fail.
+
+    SqliteStore also joins namespaces with dots, so its batch refuses a dot.
+    """
     has_dot = test.__name__ == "test_batch_rejects_invalid_namespace_labels" and case[
         "namespace"
     ] == ("foo.bar",)
@@ -91,15 +98,17 @@ def load(package: str, name: str) -> dict[str, Any]:
     with pytest.MonkeyPatch.context() as patch:
         for module, stand_in in modules.items():
             patch.setitem(sys.modules, module, stand_in)
-        patch.setattr(
-            pytest, "mark", pytest.MarkGenerator(_ispytest=True)
-        )  # accepts the marks of LangGraph's plugins
+        # Accepts the marks of LangGraph's plugins.
+        patch.setattr(pytest, "mark", pytest.MarkGenerator(_ispytest=True))
         exec(compile(file.read_text(), file, "exec"), suite)
     return suite
 
 
 def store_for(hawser: Hawser, stores: list[Any]) -> Any:
-    """Return a class that is constructed like LangGraph's stores. Each instance starts empty, and is appended to ``stores``."""
+    """Return a class that is constructed like LangGraph's stores.
+
+    Each instance starts empty, and is appended to ``stores``.
+    """
 
     class Store(HawserStore):
         MIGRATIONS = ()
@@ -152,7 +161,10 @@ def check_store_for_sqlite(hawser: Hawser) -> None:
 
 
 def check_ttl(hawser: Hawser) -> None:
-    """Run SQLite's tests of TTL with a clock that only their sleeps move. The store gets the defaults of SqliteStore."""
+    """Run SQLite's tests of TTL with a clock that only their sleeps move.
+
+    The store gets the defaults of SqliteStore.
+    """
     clock, swept, stores = [time.time()], [0.0], list[HawserStore]()
 
     class Store(store_for(hawser, stores)):  # type: ignore[misc]

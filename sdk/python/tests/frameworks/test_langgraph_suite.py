@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""LangGraph's own graph tests, from the source of the installed release, with Hawser's saver and store."""
+"""LangGraph's own graph tests, with Hawser's saver and store.
+
+The tests come from the source of the installed release.
+"""
 
 import os
 import pathlib

@@ -143,10 +143,12 @@ def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_
         == 8
     )
     program = (
-        "import graphs, sys; from hawserdb import Hawser; from hawserdb.langgraph import HawserSaver\n"
+        "import graphs, sys; from hawserdb import Hawser; "
+        "from hawserdb.langgraph import HawserSaver\n"
         "saver = HawserSaver(Hawser(sys.argv[1]), prefix=sys.argv[2])\n"
         "assert not hasattr(saver, 'unfinished')\n"
-        "assert graphs.remembering(saver).invoke({'messages': []}, graphs.at('dies'))['rounds'] == 8"
+        "assert graphs.remembering(saver).invoke({'messages': []}, "
+        "graphs.at('dies'))['rounds'] == 8"
     )
     path = os.pathsep.join([str(released_package), str(pathlib.Path(__file__).parent)])
     subprocess.run(
@@ -170,9 +172,8 @@ def test_a_thread_that_keeps_crashing_is_left_to_a_person(saver, start, tmp_path
     assert calls(tmp_path, "poison") == ["plan", "search", "read", "read", "read", "read"]
     assert list(saver.unfinished()) == []
 
-    killed(
-        start(crashing.crash, "poison", "again")
-    )  # a manual attempt starts a new count, and is taken over in turn
+    # A manual attempt starts a new count, and is taken over in turn.
+    killed(start(crashing.crash, "poison", "again"))
     with saver.resume(supervisor(saver, tmp_path)):
         until(lambda: is_done(saver, "poison"))
 
@@ -181,7 +182,8 @@ def test_a_paused_process_cannot_write_after_the_takeover(saver, start, tmp_path
     with saver.resume(supervisor(saver, tmp_path)):
         process = start(crashing.crash, "paused")
         until(lambda: (tmp_path / "paused").exists() and "read" in calls(tmp_path, "paused"))
-        # A helper process may still be renewing the lease, so end the lease as a network partition would.
+        # A helper process may still be renewing the lease, so end the lease as a network partition
+        # would.
         first = list(saver.hawser.agent(f"{saver._prefix}/paused").versions())[-1]
         saver.hawser._transport.call("DELETE", "leases/" + first.labels["hawser.lease"])
         expired = time.monotonic() + TTL
@@ -275,9 +277,8 @@ def test_mistakes_in_run_are_reported(saver, start, tmp_path, caplog):
     with pytest.raises(TypeError, match="run must be a function"):
         saver.resume(graph, run="invoke")
     killed(start(crashing.crash, "t"))
-    with saver.resume(
-        graph, run=lambda config: graph.stream(None, config)
-    ):  # the stream is never read
+    # The stream is never read.
+    with saver.resume(graph, run=lambda config: graph.stream(None, config)):
         until(lambda: "run returned before it started the graph" in caplog.text)
     assert calls(tmp_path, "t") == ["plan", "search", "read"]
 

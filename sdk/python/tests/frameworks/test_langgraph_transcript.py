@@ -25,7 +25,10 @@ class Talk(TypedDict):
 
 
 def talk(saver: BaseCheckpointSaver[Any], other: BaseCheckpointSaver[Any]) -> list[Any]:
-    """Talk, edit a message, resume from an old checkpoint, and append from two runs at once. Return the observable results."""
+    """Talk, edit a message, resume from an old checkpoint, and append from two runs at once.
+
+    Return the observable results.
+    """
 
     def answer(state: Talk) -> Any:
         number = len(state["messages"])

@@ -55,7 +55,8 @@ def test_keeps_the_contract(hawser: testing.Server) -> None:
     session = HawserSession("user/7 ..", hawser)
     assert isinstance(session, Session)
     assert asyncio.run(story(session)) == [
-        [], None, items(1, 2, 3), items(2, 3), items(1, 2, 3), [], items(3)[0], items(1, 2), [], None, items(4),
+        [], None, items(1, 2, 3), items(2, 3), items(1, 2, 3),
+        [], items(3)[0], items(1, 2), [], None, items(4),
     ]  # fmt: skip
     short = HawserSession("user/7 ..", hawser, session_settings=SessionSettings(limit=0))
     assert asyncio.run(short.get_items()) == []
@@ -64,7 +65,10 @@ def test_keeps_the_contract(hawser: testing.Server) -> None:
 
 
 def test_loses_nothing_of_two_processes(hawser: testing.Server) -> None:
-    """Two sessions add items concurrently while a third pops. Each item is either stored or was popped."""
+    """Two sessions add items concurrently while a third pops.
+
+    Each item is either stored or was popped.
+    """
 
     async def run() -> None:
         one, two, three = (HawserSession("shared", hawser) for _ in range(3))
@@ -101,19 +105,16 @@ def test_keeps_the_contract_while_leaders_are_killed() -> None:
 
 
 def test_two_processes_begin_a_session_during_an_outage(hawser: testing.Server) -> None:
-    """One process gets no response to its first save, and another process adds items before the retry."""
+    """One process gets no response to its first save; another adds items before the retry."""
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         one, two = HawserSession("begun", client), HawserSession("begun", hawser)
-        relay.faults = [
-            None,
-            lambda: asyncio.run(two.add_items(items(1))),
-        ]  # the first request reads
+        # The first request reads.
+        relay.faults = [None, lambda: asyncio.run(two.add_items(items(1)))]
         asyncio.run(one.add_items(items(2)))
         assert asyncio.run(two.get_items()) == items(1, 2)
         assert relay.faults == []
-        assert (
-            relay.requests[1]["Content-Length"] == "0"
-        )  # so a retry that arrives after a delete leaves the session empty
+        # So a retry that arrives after a delete leaves the session empty.
+        assert relay.requests[1]["Content-Length"] == "0"
 
 
 def test_takes_only_a_client() -> None:

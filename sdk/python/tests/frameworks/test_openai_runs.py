@@ -49,7 +49,10 @@ def _no_tracing() -> None:
 
 
 def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Run the program of the guide with a model that needs no key. The second run does not call the model."""
+    """Run the program of the guide with a model that needs no key.
+
+    The second run does not call the model.
+    """
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "guide")
     [program] = [
@@ -60,7 +63,7 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
     names = {"agent": Agent(name="writer", model=ScriptedModel([[assistant_message("a rope")]]))}
     exec(program, names)
     for _ in range(2):
-        assert names["research"].run("research-7", "What is a hawser?") == "a rope"  # type: ignore[attr-defined]
+        assert names["research"].run("research-7", ("What is a hawser?")) == "a rope"  # type: ignore[attr-defined]
 
 
 def test_hands_over(hawser: testing.Server) -> None:
@@ -130,7 +133,10 @@ def test_a_tool_asks(hawser: testing.Server) -> None:
 
 
 def calling(*calls: Any) -> ScriptedModel:
-    """Return a model that makes calls one after the other, and then says "done". It fails if it is asked more often."""
+    """Return a model that makes calls one after the other, and then says "done".
+
+    It fails if it is asked more often.
+    """
     return ScriptedModel([*([call] for call in calls), [assistant_message("done")]])
 
 
@@ -304,7 +310,10 @@ def test_a_named_model_is_asked_as_by_the_runner(hawser: testing.Server) -> None
 
 
 def test_streams(hawser: testing.Server) -> None:
-    """Deltas arrive while the model writes. After an approval and a question the text is the same, and the session has it once."""
+    """Deltas arrive while the model writes.
+
+    After an approval and a question the text is the same, and the session has it once.
+    """
     arrived: list[str] = []
 
     class Model(ScriptedModel):
@@ -347,7 +356,10 @@ def test_streams(hawser: testing.Server) -> None:
 
 @pytest.mark.parametrize("has_added", [True, False])
 def test_a_session_gets_each_item_once(hawser: testing.Server, has_added: bool) -> None:
-    """The first attempt to add the input fails before or after it has added. The history ends with the same input."""
+    """The first attempt to add the input fails before or after it has added.
+
+    The history ends with the same input.
+    """
     failures = [ConnectionResetError()]
 
     class Session(SQLiteSession):

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Each adapter declares the private names that it uses, and its import fails clearly if a library lacks one of them."""
+"""Each adapter declares the private names that it uses.
+
+Its import fails clearly if a library lacks one of them.
+"""
 
 from __future__ import annotations
 
@@ -33,10 +36,12 @@ ADAPTERS = {
     "pydantic_ai": "pydantic_ai",
 }
 CLEAR_ERROR = re.compile(
-    r"Hawser's adapter does not work with .* \d+\.\d+\S*: .*\. The tested range is [\w-]+>=[\d.]+,<[\d.]+; "
+    r"Hawser's adapter does not work with .* \d+\.\d+\S*: .*\. "
+    r"The tested range is [\w-]+>=[\d.]+,<[\d.]+; "
     r"upgrade hawserdb, or install the tested release: pip install [\w-]+==[\d.]+"
 )
-POSTGRES_CURSOR = "langgraph.checkpoint.postgres.PostgresSaver._cursor"  # an optional library; a copy checks it when it starts
+# An optional library; a copy checks it when it starts.
+POSTGRES_CURSOR = "langgraph.checkpoint.postgres.PostgresSaver._cursor"
 NOT_NAMES = {
     "_call_output",  # the end of item types in OpenAI's public API
     "_blob_payloads",  # a channel that a graph may have
@@ -195,7 +200,10 @@ def test_older_releases_need_not_have_the_names_of_later_releases(monkeypatch):
 
 
 def undeclared_names(source: str, parts: dict[str, str]) -> set[str]:
-    """Return the private names of other libraries in a compat module that neither a part nor a checked import covers."""
+    """Return the private names of other libraries in a compat module that are not covered.
+
+    A part or a checked import covers a name.
+    """
     tree = ast.parse(source)
     used, own = set(), set()
     for node in ast.walk(tree):

@@ -47,7 +47,10 @@ def calls(*names: str) -> ModelResponse:
 
 
 def test_keeps_what_tools_tell(hawser: testing.Server) -> None:
-    """Tools return, request a retry, fail and ask a person. When the run resumes, the model sees the same messages."""
+    """Tools return, request a retry, fail and ask a person.
+
+    When the run resumes, the model sees the same messages.
+    """
     made: list[str] = []
     seen: list[list[Any]] = []
 
@@ -165,7 +168,10 @@ def test_a_person_refuses_and_two_calls_have_keys(hawser: testing.Server) -> Non
 
 
 def test_errors_are_outcomes(hawser: testing.Server) -> None:
-    """The model fails once, a tool raises to get an approval, and another tool fails. A resumed run repeats none of these calls."""
+    """The model fails once, a tool raises to get an approval, and another tool fails.
+
+    A resumed run repeats none of these calls.
+    """
     made: list[str] = []
 
     async def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
@@ -228,7 +234,10 @@ KINDS = {
 
 @pytest.mark.parametrize("kind", KINDS.values(), ids=KINDS)
 def test_summaries_and_queued_context_are_recorded(hawser: testing.Server, kind: Any) -> None:
-    """Each summary has different text, and a tool queues a note. The agent has no name, and gets model and tools for one run."""
+    """Each summary has different text, and a tool queues a note.
+
+    The agent has no name, and gets model and tools for one run.
+    """
     made: list[str] = []
     seen: list[str] = []
 
@@ -278,7 +287,10 @@ def test_summaries_and_queued_context_are_recorded(hawser: testing.Server, kind:
 
 
 def test_an_agent_has_the_capability(hawser: testing.Server) -> None:
-    """The agent runs outside a workflow, twice in parallel inside one, and streamed. A fallback does not wait for retries."""
+    """The agent runs outside a workflow, twice in parallel inside one, and streamed.
+
+    A fallback does not wait for retries.
+    """
     made: list[str] = []
 
     def away(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Pydantic AI publishes no tests of stores, so these compare HawserConversationStore with its store in memory."""
+"""Compares HawserConversationStore with the store in memory of Pydantic AI.
+
+Pydantic AI publishes no tests of stores.
+"""
 
 from __future__ import annotations
 
@@ -255,7 +258,10 @@ def test_a_list_reads_no_messages_and_a_load_no_other_conversation(hawser: testi
 def test_a_conversation_that_is_replaced_in_the_middle_of_a_call_stays_whole(
     hawser: testing.Server, method: str
 ) -> None:
-    """Just before a method of the store, another process deletes the conversation, and another user takes its id."""
+    """Another process deletes the conversation, and another user takes its id.
+
+    Both happen just before a method of the store.
+    """
 
     async def race(mine: ConversationStore, theirs: ConversationStore) -> Any:
         async def replace_first(*args: Any, **more: Any) -> Any:

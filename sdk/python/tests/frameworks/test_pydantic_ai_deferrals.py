@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A replay distinguishes a tool's request for its first approval from a request that follows an approval."""
+"""A replay distinguishes a tool's first request for approval from one after an approval."""
 
 from __future__ import annotations
 

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Tools and hooks of Pydantic AI can do the same with Hawser as without it, and a resumed run sees the same effects."""
+"""Tools and hooks of Pydantic AI can do the same with Hawser as without it.
+
+A resumed run sees the same effects.
+"""
 
 from __future__ import annotations
 
@@ -231,7 +234,10 @@ def test_a_continued_run_calls_nothing_again_and_ends_the_same(
 
 
 def test_a_stream_is_live_and_is_recorded(hawser: testing.Server) -> None:
-    """The model writes its second word only when the program has the first. The first stream breaks, and is not recorded."""
+    """The model writes its second word only when the program has the first.
+
+    The first stream breaks, and is not recorded.
+    """
     streams: list[asyncio.Event] = []
 
     async def write(messages: list[ModelMessage], info: AgentInfo) -> AsyncIterator[str]:

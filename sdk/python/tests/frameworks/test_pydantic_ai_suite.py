@@ -70,9 +70,7 @@ class TestSuite(DurableEngineSuite):
 
 
 def test_the_suite_is_whole() -> None:
-    assert (
-        len(TestSuite.cases) + len(TestSuite.scenarios) + 1 == 14
-    )  # one test is neither a case nor a scenario
-    assert (
-        not HawserDurability.engine_spec.steps_identified_by_start_order
-    )  # otherwise the suite would skip that test
+    # One test is neither a case nor a scenario.
+    assert len(TestSuite.cases) + len(TestSuite.scenarios) + 1 == 14
+    # Otherwise the suite would skip that test.
+    assert not HawserDurability.engine_spec.steps_identified_by_start_order

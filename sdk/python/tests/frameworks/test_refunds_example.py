@@ -89,7 +89,7 @@ class Reader:
         return self.curl("/ledger")
 
     def pay_without_response(self, order):
-        """Bring a refund to the moment at which the money has moved and the worker waits for the response."""
+        """Run a refund until the money has moved and the worker waits for the response."""
         assert self.curl("PUT .*/refunds", order)["run"] == f"refund/{order}"
         self.wait(lambda: self.status(order)["questions"])
         [question] = self.status(order)["questions"]

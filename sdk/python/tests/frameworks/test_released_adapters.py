@@ -18,7 +18,10 @@ def test_programs_for_released_adapters_still_work():
     "name", ["with_openai", "with_pydantic_ai", "with_a_hook", "with_langchain"]
 )
 def test_runs_of_commit_bc06c10a_continue(hawser, name):
-    """Runs of 0.1.0 ask only their own question and repeat no recorded call, although the adapters have more kinds of steps."""
+    """Runs of 0.1.0 ask only their own question and repeat no recorded call.
+
+    That holds although the adapters now have more kinds of steps.
+    """
     hawser.agent(f"runs/{name}").save(
         json.loads(pathlib.Path(__file__).with_name("old_agents.json").read_text())[name]
     )

@@ -45,7 +45,7 @@ def agent(run):
 
 async def reply(run, history, text):
     return (await agent(run).ainvoke({"messages": [*history, ("user", text)]}))["messages"][len(history):]
-"""
+"""  # noqa: E501
 TASK = """
 from hawserdb import durable
 

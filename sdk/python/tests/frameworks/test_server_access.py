@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The id objects of a stored user keep their text, and every kind of filter keeps a search among its user's records."""
+"""The id objects of a stored user keep their text.
+
+Every kind of filter keeps a search among its user's records.
+"""
 
 from __future__ import annotations
 
@@ -132,7 +135,10 @@ async def add_thread(records, name, metadata, *, is_from_0_4_0=False):
 
 @pytest.fixture
 def search(run, monkeypatch):  # noqa: F811
-    """Returns the names of a search's results, and the number of records that it has read. A search may read four."""
+    """Returns the names of a search's results, and the number of records that it has read.
+
+    A search may read four.
+    """
     read, matches = [], _records.matches
     monkeypatch.setattr(_records, "MAX_SCAN", 4)
     monkeypatch.setattr(
@@ -156,14 +162,14 @@ def search(run, monkeypatch):  # noqa: F811
 @pytest.mark.parametrize("is_from_0_4_0", [False, True])
 @pytest.mark.parametrize(("anns", "bens", "rule"), FILTERS)
 def test_a_search_reads_no_thread_of_another_user(
-    run,
+    run,  # noqa: F811
     search,
     anns,
     bens,
     rule,
     is_from_0_4_0,
-    others,  # noqa: F811
-):  # noqa: F811, RUF100
+    others,
+):
     async def fill(records):
         for name, value in {"ben": bens, **{f"ann{number}": anns for number in range(5)}}.items():
             await add_thread(records, name, {**others, "users": value}, is_from_0_4_0=is_from_0_4_0)
@@ -171,9 +177,8 @@ def test_a_search_reads_no_thread_of_another_user(
     run(fill)
     assert search({"users": rule})[0] == ["ben"]
     assert search({"users": rule}) == search({"users": rule}, status="idle") == (["ben"], 1)
-    run(
-        lambda records: add_thread(records, "late", {"users": bens}, is_from_0_4_0=True)
-    )  # during a rolling upgrade
+    # During a rolling upgrade.
+    run(lambda records: add_thread(records, "late", {"users": bens}, is_from_0_4_0=True))
     assert search({"users": rule}) == (["ben", "late"], 2)
 
 

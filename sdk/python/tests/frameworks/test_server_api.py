@@ -367,11 +367,8 @@ def test_a_cron_starts_one_run_for_each_time(server, sdk, thread):
         server.deployment.hawser.agent(f"server/{kind}/{key}") for kind in ("crons", "due/crons")
     )
     future = timer.load()
-    for year in (
-        2016,
-        2016,
-        2020,
-    ):  # a process that dies after the admission leaves the same time in the record
+    # A process that dies after the admission leaves the same time in the record.
+    for year in (2016, 2016, 2020):
         cron.save({**cron.load(), "next_run_date": f"{year}-02-29T03:07:00+00:00"})
         timer.save({"at": 1}, tags=["due"], order=due_order(1))
         until(lambda: timer.load() == future)
@@ -381,10 +378,8 @@ def test_a_cron_starts_one_run_for_each_time(server, sdk, thread):
 
 
 def test_deleting_a_thread_deletes_only_its_crons(sdk, thread):
-    other, metadata = (
-        sdk.threads.create()["thread_id"],
-        {f"key{i}": "x" for i in range(13)},
-    )  # the max with tags
+    # The max with tags.
+    other, metadata = sdk.threads.create()["thread_id"], {f"key{i}": "x" for i in range(13)}
     for each in (thread, other):
         sdk.crons.create_for_thread(each, "chat", schedule="7 3 29 2 *", metadata=metadata)
     sdk.threads.delete(thread)

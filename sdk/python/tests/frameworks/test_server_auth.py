@@ -157,9 +157,8 @@ def test_a_route_is_guarded(server, ada, shared_ids, route):
         assert result("bob") in NOTHING
         assert result("ada") not in NOTHING
     elif "{" in route:
-        assert status("bob") == (
-            409 if "commands" in route else 404
-        )  # run.start tries to create the thread
+        # run.start tries to create the thread.
+        assert status("bob") == (409 if "commands" in route else 404)
     assert status("ada") in (200, 204)
 
 
@@ -262,9 +261,8 @@ def test_a_reused_id_shows_nothing_of_its_other_owner(server, ada):
     assert "earlier " not in str([parts, carl.threads.get_history(thread, limit=100)])
     assert len(carl.runs.list(thread)) == 1
     assert "later " not in str(list(old_stream))
-    with pytest.raises(
-        (NotFound, VersionGone)
-    ):  # a slow reader may still have an event that names this version
+    # A slow reader may still have an event that names this version.
+    with pytest.raises((NotFound, VersionGone)):
         large.load(version=old_head, as_=bytes)
 
 

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Every method of LangGraph's Python client works, and no stream omits events silently. sdk/clienttest tests JavaScript."""
+"""Every method of LangGraph's Python client works, and no stream omits events silently.
+
+sdk/clienttest tests JavaScript.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,10 @@ def thread(sdk):
 
 
 def tracked(client, uncalled):
-    """Return the groups of a client with async methods. ``uncalled`` lists each method until its first call."""
+    """Return the groups of a client with async methods.
+
+    ``uncalled`` lists each method until its first call.
+    """
 
     def track(name, method):
         async def call(*args, **options):
@@ -251,9 +257,8 @@ def test_a_lost_large_event_gives_a_gap(server, sdk, thread):
         thread, "chat", input=say("x" * 20_000), stream_mode=["values", "updates"]
     )
     server.deployment.hawser.agent(f"server/large/{thread}/values").delete()
-    _, lost, *rest = sdk.runs.join_stream(
-        thread, first.data["run_id"]
-    )  # the process may have cached the later states
+    # The process may have cached the later states.
+    _, lost, *rest = sdk.runs.join_stream(thread, first.data["run_id"])
     assert (parts[0].event, lost.event) == ("values", "gap")
     assert [part for part in rest if part.event == "updates"] == [
         part for part in parts if part.event == "updates"

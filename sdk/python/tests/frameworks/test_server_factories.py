@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The LangGraph server builds graphs as their projects expect. One project, in ``aegra.json``, has all patterns."""
+"""The LangGraph server builds graphs as their projects expect.
+
+One project, in ``aegra.json``, has all patterns.
+"""
 
 from __future__ import annotations
 

@@ -265,9 +265,8 @@ def test_the_sync_node_of_a_paused_worker_writes_nothing(front, workers, thread,
     paused.send_signal(signal.SIGCONT)
     until(lambda: list(front.deployment.folder.glob(f"done-{hold.text}*")))
     assert written() == before
-    hawser.agent(f"server/large/{thread}/custom").save(
-        b'"stale"', overwrite=True
-    )  # a write that was already in flight
+    # A write that was already in flight.
+    hawser.agent(f"server/large/{thread}/custom").save(b'"stale"', overwrite=True)
     assert list(front.sdk.runs.join_stream(thread, run)) == parts
 
 

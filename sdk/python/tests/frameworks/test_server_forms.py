@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The LangGraph server accepts factories and contexts in their less usual forms, and locates a broken edit."""
+"""The LangGraph server accepts unusual factories and contexts, and locates a broken edit."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The LangGraph server with the operators' tools, and after failures of its cluster or its graphs."""
+"""The LangGraph server with the operators' tools, and after failures of its cluster or graphs."""
 
 from __future__ import annotations
 
@@ -145,9 +145,8 @@ def test_a_restore_continues_open_and_interrupted_runs(node, server, thread):
         for text in ("a", hold.text, "c")
     ]
     hold.await_workers()
-    cached = sdk.threads.create()[
-        "thread_id"
-    ]  # the process keeps its subgraph and the item in memory
+    # The process keeps its subgraph and the item in memory.
+    cached = sdk.threads.create()["thread_id"]
     sdk.runs.wait(cached, "nested", input=say("a"))
     sdk.store.put_item(["restored"], "a", {})
     archive = node.backup()

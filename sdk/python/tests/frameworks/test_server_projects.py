@@ -118,7 +118,10 @@ def test_an_encryption_key_is_refused(load):
 
 @pytest.mark.parametrize("handler", ["", "@auth.on.store\nasync def allow(ctx, value): pass"])
 def test_notes_name_variables_without_effect_and_missing_handlers(load, caplog, handler):
-    code = f"from langgraph_sdk import Auth\nauth = Auth()\n@auth.authenticate\ndef check(): return 'ada'\n{handler}"
+    code = (
+        "from langgraph_sdk import Auth\nauth = Auth()\n@auth.authenticate\ndef check(): "
+        f"return 'ada'\n{handler}"
+    )
     log_notes(
         load(
             {"my_auth.py": code},

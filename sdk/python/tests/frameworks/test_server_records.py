@@ -75,10 +75,8 @@ def test_the_metadata_of_one_user_does_not_enter_the_search_of_another(run, monk
     run(fill)
     ben = Filter.of({"owner": "ben"})
     found, read = search(ben)
-    assert (found, len(read)) == (
-        ["ben"],
-        1 if origin == "known key" else 6,
-    )  # this search renews the outdated tags
+    # This search renews the outdated tags.
+    assert (found, len(read)) == (["ben"], 1 if origin == "known key" else 6)
     assert (
         search(ben) == search(ben, metadata={"key19": "text"}, status="idle") == (["ben"], ["ben"])
     )

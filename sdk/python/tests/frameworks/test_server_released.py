@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The server continues the data folder that each release has recorded. See server_recording/record.py."""
+"""The server continues the data folder that each release has recorded.
+
+See server_recording/record.py.
+"""
 
 import json
 import tarfile
@@ -37,9 +40,8 @@ def old(request, tmp_path_factory):
     answers = json.loads((folder / "answers.json").read_text())
     with Deployment(folder, None, **CONFIG) as deployment:
         deployment.callback(stop_node, folder)
-        server = deployment.start(
-            "--ttl", "60"
-        )  # a busy machine must not cause a takeover, which would repeat a call
+        # A busy machine must not cause a takeover, which would repeat a call.
+        server = deployment.start("--ttl", "60")
         ada, bob = (deployment.client(server, authorization=name) for name in ("ada", "bob"))
         reads = {
             path: server.http.get(path, headers={"authorization": "ada"}).json()

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The LangGraph server after an operator has restored, rolled back, undeleted or erased its records."""
+"""The LangGraph server after an operator restores, rolls back, undeletes or erases its records."""
 
 from __future__ import annotations
 
@@ -75,7 +75,10 @@ def version_of(db, name):
 
 
 def save_silently(db, name, state):
-    """Save a record as the tools of release 0.4.0 restore it: with the agent's present tags, and without a message."""
+    """Save a record as the tools of release 0.4.0 restore it.
+
+    The save has the agent's present tags, and no message.
+    """
     db.agent(name).save(state, overwrite=True, labels={"hawser.archive": "test"})
 
 
@@ -97,9 +100,8 @@ def test_a_record_that_lists_an_ended_run_takes_the_next_message(
         save_silently(db, name, busy)
     assert texts(sdk.runs.wait(thread, "chat", input=say("c"))) == turns(hold.text, "b", "c")
     assert sdk.threads.get(thread)["status"] == "idle"
-    assert [each["attempt"] for each in db.agent(name).load()["ended"]][
-        -1
-    ] > 2  # the stream has the events of two attempts
+    # The stream has the events of two attempts.
+    assert [each["attempt"] for each in db.agent(name).load()["ended"]][-1] > 2
 
 
 def test_a_subscriber_receives_the_run_after_a_rollback(server, sdk, db, cli, thread):
@@ -120,7 +122,10 @@ def test_a_subscriber_receives_the_run_after_a_rollback(server, sdk, db, cli, th
 
 
 def save_cancellation(db, cli, state):
-    """Save the error of a cancelled task. LangGraph does that in a callback, which may come too late for the run."""
+    """Save the error of a cancelled task.
+
+    LangGraph does that in a callback, which may come too late for the run.
+    """
     config = {"configurable": state["checkpoint"]}
     cli("agent", "unclaim", f"langgraph/{state['checkpoint']['thread_id']}")
     HawserSaver(db).put_writes(

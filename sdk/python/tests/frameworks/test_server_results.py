@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A graph gives the same result on the server as in plain LangGraph: one answer for one question, and faults end with their run."""
+"""A graph gives the same result on the server as in plain LangGraph.
+
+One question gets one answer, and faults end with their run.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Approvals and repairs give the results of plain LangGraph, with every durability and in the forms that frontends send."""
+"""Approvals and repairs give the results of plain LangGraph.
+
+That holds with every durability, and in the forms that frontends send.
+"""
 
 from __future__ import annotations
 
@@ -133,9 +136,8 @@ def test_an_unused_answer_fails_a_run_that_saves_at_its_exit(server, graph):
 def test_a_run_that_saves_at_its_exit_loses_only_a_rejected_step(server, graph):
     chat = Chat(server, graph)
     chat.run(say("a"), durability="exit")
-    assert len(chat.sdk.threads.get_history(chat.id)) == (
-        2 if graph == "delta_trip" else 1
-    )  # deltas follow an empty checkpoint
+    # Deltas follow an empty checkpoint.
+    assert len(chat.sdk.threads.get_history(chat.id)) == (2 if graph == "delta_trip" else 1)
     assert error_of(chat.run(say("bad result"), durability="exit")) == "ValidationError"
     assert chat.read_everything() == ["a", *TURN, "bad result"]
     [question] = chat.run(say("ask"), durability="exit")["__interrupt__"]
@@ -173,9 +175,8 @@ def test_another_attempt_fails_without_any_other_untracked_value(server, graph):
     )
     saved = HawserSaver(server.deployment.hawser).list({"configurable": {"thread_id": chat.id}})
     assert "walrus" not in str([each.checkpoint.get("hawser_untracked") for each in saved])
-    assert chat.run()["seen"] == (
-        [] if graph == "sent_session" else [None]
-    )  # as plain LangGraph continues after a crash
+    # As plain LangGraph continues after a crash.
+    assert chat.run()["seen"] == ([] if graph == "sent_session" else [None])
 
 
 def test_another_attempt_takes_an_untracked_value_from_its_request(server):

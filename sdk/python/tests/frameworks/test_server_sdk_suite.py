@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The integration tests in the source distribution of langgraph-sdk. They have deadlines of 5 s, so CI runs them alone."""
+"""The integration tests in the source distribution of langgraph-sdk.
+
+They have deadlines of 5 s, so CI runs them alone.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,8 @@ from xml.etree import ElementTree
 import upstream
 from server_processes import Deployment
 
-PLUGIN = "pytest-asyncio==1.5.0"  # not in requirements.txt, because pytest would load it for the other suites too
+# Not in requirements.txt, because pytest would load it for the other suites too.
+PLUGIN = "pytest-asyncio==1.5.0"
 
 
 def test_the_suite_of_the_sdk(hawser, tmp_path):
@@ -24,9 +28,8 @@ def test_the_suite_of_the_sdk(hawser, tmp_path):
     )
     with Deployment(tmp_path, hawser) as deployment:
         server = deployment.start("--config", source / "integration/langgraph.json", "--ttl", "30")
-        for file in source.glob(
-            "tests/integration/*.py"
-        ):  # some tests ignore the variable for the URL
+        # Some tests ignore the variable for the URL.
+        for file in source.glob("tests/integration/*.py"):
             file.write_text(file.read_text().replace("http://localhost:2024", server.url))
         command = [
             sys.executable,

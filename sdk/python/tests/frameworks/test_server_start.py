@@ -36,7 +36,7 @@ import os
 from langgraph.graph import StateGraph
 from words import WORD
 graph = StateGraph(dict).add_node("echo", lambda _: {"seen": WORD + os.environ["MARK"]}).set_entry_point("echo")
-"""
+"""  # noqa: E501
 
 
 def read(tmp_path, **config):
@@ -81,7 +81,10 @@ def test_one_message_has_all_obstacles(tmp_path):
         "default_ttl must be above 0",
         "store.index.embed: the key must be",
         "http.app: .* does not define 'app'",
-        "graphs.keyed, graphs.again: keyed.py, line 2, raises KeyError: 'MY_KEY'; set the variables",
+        (
+            "graphs.keyed, graphs.again: keyed.py, line 2, raises KeyError: 'MY_KEY'; "
+            "set the variables"
+        ),
         "graphs.needy: .*my_missing_package.*install",
         "graphs.private: .*aegra_api.*get_client",
         "graphs.exits: .*SystemExit",
@@ -166,7 +169,10 @@ def test_the_sections_http_and_serde(tmp_path):
     ],
 )
 def test_the_note_on_the_isolation_of_aegra(load, caplog, handler, message):  # noqa: F811
-    code = "from langgraph_sdk import Auth\nauth = Auth()\n@auth.authenticate\ndef check(): return 'ada'\n"
+    code = (
+        "from langgraph_sdk import Auth\nauth = Auth()\n@auth.authenticate\ndef check(): "
+        "return 'ada'\n"
+    )
     code += f"@{handler}\nasync def allow(ctx, value): pass"
     log_notes(load({"my_auth.py": code, "aegra.json": "{}"}, auth={"path": "./my_auth.py:auth"}))
     assert message in caplog.text

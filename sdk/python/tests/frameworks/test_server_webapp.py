@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""``http.app`` is the project's own application, and request headers reach graphs without being stored."""
+"""``http.app`` is the project's own application.
+
+Request headers reach graphs without being stored.
+"""
 
 from __future__ import annotations
 
@@ -135,9 +138,8 @@ def test_only_an_exact_route_replaces_a_route_of_the_server(api):
 
 def test_a_route_that_the_server_has_added_does_not_hide_a_mount(site):
     assert site.http.get("/api/runs/7/stream").json() == "a job"
-    assert (
-        site.http.patch(f"/api/threads/{uuid.uuid4()}/state").status_code == 401
-    )  # the site's pages hide nothing
+    # The site's pages hide nothing.
+    assert site.http.patch(f"/api/threads/{uuid.uuid4()}/state").status_code == 401
 
 
 def test_get_store_acts_as_the_user_in_a_route_and_as_the_server_in_the_lifespan(api):
@@ -220,9 +222,8 @@ def test_the_prefix_and_disabled_routes(site):
         404,
         200,
     ]
-    assert (
-        site.http.post("/api/store/items/search", headers=ADA).status_code == 405
-    )  # from the site's pages
+    # From the site's pages.
+    assert site.http.post("/api/store/items/search", headers=ADA).status_code == 405
     groups = {row.path: row.group for row in ROUTES}
     assert set(groups.values()) == {"assistants", "threads", "runs", "store", "meta"}
     assert groups["/threads/{thread_id}/commands"] == groups["/runs/crons"] == "runs"
@@ -253,10 +254,8 @@ def test_a_header_cannot_set_or_hide_a_key_of_the_server(api):
     assert select_headers(
         Headers({"thread_id": "a", "thread_tags": "b", "team_id": "c"}), ["*"], None
     ) == {"team_id": "c"}
-    configurable = {
-        "thread_id": "a",
-        "__hawser_unstored": ["thread_id"],
-    }  # as RemoteGraph forwards headers
+    # As RemoteGraph forwards headers.
+    configurable = {"thread_id": "a", "__hawser_unstored": ["thread_id"]}
     body = {"assistant_id": "chat", "input": say("hi"), "config": {"configurable": configurable}}
     assert (
         api.http.post("/runs/wait", json=body, headers=ADA).json()["messages"][-1]["content"]
@@ -323,9 +322,8 @@ def test_a_stream_behind_middleware_stays_incomplete_at_a_shutdown(api):
     ) as response:
         hold.await_workers()
         front.terminate()
-        with pytest.raises(
-            httpx.RemoteProtocolError
-        ):  # after a complete response, no client would reconnect
+        # After a complete response, no client would reconnect.
+        with pytest.raises(httpx.RemoteProtocolError):
             response.read()
     hold.release()
 

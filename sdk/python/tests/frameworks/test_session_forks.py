@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A copied session, conversation or task has its own identity, and using it never changes the original."""
+"""A copied session, conversation or task has its own identity, and never changes the original."""
 
 from __future__ import annotations
 

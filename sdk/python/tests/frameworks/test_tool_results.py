@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Each result of a tool can be recorded and read again, and the model gets a JSON value as it does without Hawser."""
+"""Each result of a tool can be recorded and read again.
+
+The model gets a JSON value as it does without Hawser.
+"""
 
 from __future__ import annotations
 

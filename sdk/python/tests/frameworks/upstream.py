@@ -14,7 +14,10 @@ import tempfile
 
 
 def source(package: str) -> pathlib.Path:
-    """Return the unpacked source of the installed release of a package. pip downloads it once into the environment."""
+    """Return the unpacked source of the installed release of a package.
+
+    pip downloads the source once into the environment.
+    """
     release = f"{package}=={importlib.metadata.version(package)}"
     folder = pathlib.Path(sys.prefix, "sources", release)
     if not folder.exists():

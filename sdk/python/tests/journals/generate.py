@@ -3,8 +3,9 @@
 
 """Generates the source of workflows from blocks, which use the functions of workflows.py.
 
-A block is written for a coroutine; its plain form lacks ``await``, ``async`` and the suffix ``_async``. ``$key`` is unique in
-the run, ``$name`` names a call, and ``$kind`` selects a typed value. Each block appends what it has seen to ``seen``.
+A block is written for a coroutine; its plain form lacks ``await``, ``async`` and the suffix
+``_async``. ``$key`` is unique in the run, ``$name`` names a call, and ``$kind`` selects a typed
+value. Each block appends what it has seen to ``seen``.
 """
 
 from __future__ import annotations
@@ -131,7 +132,7 @@ run.on_cancel("undo $key", work, "${name}2", await search_async("${name}1"))
 remove = run.on_cancel("undo $key", work, "${name}2")
 seen.append(await search_async("${name}1"))
 remove()
-""")
+""")  # noqa: E501
 
 PLAIN = blocks("""
 seen += in_pool(search, ["${name}1", "${name}2", "${name}3"])
@@ -202,7 +203,7 @@ seen += await asyncio.gather(run.receive(), search_async("$name"))
 seen += await asyncio.gather(run.call(limited_child, "${name}1"), run.call(limited_child, "${name}2"))
 
 seen.append(await asyncio.to_thread(run.sync.step, "$key", work, "$name"))
-""")
+""")  # noqa: E501
 
 ENDINGS = blocks("""
 seen.append(await run.receive(timeout=0.05, default="silence"))
@@ -220,7 +221,10 @@ raise ValueError(await search_async("$name", seen))
 
 
 def generate(seed: int, count: int) -> str:
-    """Return the source of ``count`` workflows. The first ones contain each block alone, and the others combine blocks."""
+    """Return the source of ``count`` workflows.
+
+    The first ones contain each block alone, and the others combine blocks.
+    """
     choices = {False: COMMON + PLAIN, True: COMMON + CONCURRENT}
     programs = [
         (is_async, [block]) for is_async in choices for block in choices[is_async] + ENDINGS
@@ -260,7 +264,8 @@ def source_of(run: str, is_async: bool, parts: Sequence[str], chance: random.Ran
     if re.search(r"speak|run\.stream", body):
         options.append("streams=True")
     if "run.sleep(" in body.partition("wait_for(search")[2]:
-        # Before 3.12, wait_for runs the step in its own task, so the sleep follows another step than in the recording.
+        # Before 3.12, wait_for runs the step in its own task, so the sleep follows another step
+        # than in the recording.
         options.append("needs_python=(3, 12)")
     if not is_async:
         function = re.sub(r"await |async |_async", "", function)

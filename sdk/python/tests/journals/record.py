@@ -1,18 +1,21 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Records durable runs of the imported package, cut at every save: ``python -m journals.record FOLDER``.
+"""Records durable runs of the imported package, cut at every save.
+
+Usage: ``python -m journals.record FOLDER``.
 
 It writes the workflows to journals.py, and one object per run to journals.json.gz:
 
-    calls     the arguments of each call, by receipt; a cut has recorded a call if a version so far contains the receipt
+    calls     the arguments of each call, by receipt; a cut has recorded a call if a version so
+              far contains the receipt
     actions   the person's answers, messages, retries and cancellation, in order
     outcome   the result or the reason of the run, and of its children
     cuts      one object for each save or message:
         saved      the new versions by agent, each with its state, content type and labels
         inboxes    the unconsumed messages by agent
         actions    the number of actions that have taken effect
-        doubts     the number of questions about steps with once that this release asks after the cut
+        doubts     how many questions about steps with once this release asks after the cut
         streamed   the chunks that this release streams after the cut
 
 The recording is written only if this release finishes every cut as the replay requires.
@@ -51,13 +54,8 @@ from .replay import (
 )
 
 SEED, GENERATED = 1, 282
-WRITES = (
-    "state",
-    "append",
-    "save-all",
-    "save-each",
-    "messages",
-)  # the routes that change a version or an inbox
+# The routes that change a version or an inbox.
+WRITES = ("state", "append", "save-all", "save-each", "messages")
 
 
 class RecordingClient(Hawser):
@@ -67,9 +65,8 @@ class RecordingClient(Hawser):
         super().__init__(url, namespace=new_namespace(), timeout=60)
         self.cuts: list[Json] = []
         self.heads: dict[str, int] = {}
-        self.action = (
-            threading.local()
-        )  # number counts the person's actions, including the one in progress
+        # Number counts the person's actions, including the one in progress.
+        self.action = threading.local()
         self._writing = threading.Lock()
 
     def call(self, /, method: str, path: str, **options: Any) -> Any:
@@ -104,7 +101,7 @@ class RecordingClient(Hawser):
 
 
 class RecordedPerson(Person):
-    """A person whose actions appear in the cuts, and who sends a message only when the run sleeps for one."""
+    """A person whose actions appear in the cuts, and who sends messages only to a waiting run."""
 
     db: RecordingClient
 
@@ -177,7 +174,8 @@ def main(target: pathlib.Path) -> None:
         shutil.copy(pathlib.Path(scratch, SOURCE), target / SOURCE)
     (target / JOURNALS).write_bytes(gzip.compress(json.dumps(journals).encode(), mtime=0))
     sys.stdout.write(
-        f"recorded {len(journals)} runs with {sum(len(journal['cuts']) for journal in journals.values())} cuts\n"
+        f"recorded {len(journals)} runs with "
+        f"{sum(len(journal['cuts']) for journal in journals.values())} cuts\n"
     )
 
 

@@ -1,12 +1,16 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Continues every cut of a recording with the current package: ``python -m journals.replay FOLDER [PATTERN]``.
+"""Continues every cut of a recording with the current package.
 
-A cut is the cluster's state after one save or message of a run: the newest versions of the run and its children, and their
-inboxes. Each cut is stored in a cluster, and a worker finishes it. ``PATTERN`` selects runs by name.
+Usage: ``python -m journals.replay FOLDER [PATTERN]``.
 
-Each recording needs its own process, because a decorated step's identity depends on the other modules that define its name.
+A cut is the cluster's state after one save or message of a run: the newest versions of the run and
+its children, and their inboxes. Each cut is stored in a cluster, and a worker finishes it.
+``PATTERN`` selects runs by name.
+
+Each recording needs its own process, because a decorated step's identity depends on the other
+modules that define its name.
 """
 
 from __future__ import annotations
@@ -34,10 +38,8 @@ from hawserdb import Hawser, NotFound, durable, testing
 SOURCE, JOURNALS = "journals.py", "journals.json.gz"
 THREADS = 12  # runs that are replayed at a time
 TIMEOUT = 150  # seconds for one run
-POLL, FAST_POLL = (
-    2.0,
-    0.1,
-)  # seconds between two checks if the awaited run does not change, or no save shows the change
+# Seconds between two checks if the awaited run does not change, or no save shows the change.
+POLL, FAST_POLL = 2.0, 0.1
 
 Json = dict[str, Any]
 
@@ -91,9 +93,8 @@ class Person:
             )
 
     def cancel(self) -> None:
-        if (
-            "cancel" not in self.actions
-        ):  # after a cut inside of a cancellation, the worker has to complete it
+        # After a cut inside of a cancellation, the worker has to complete it.
+        if "cancel" not in self.actions:
             self.act(
                 "cancel", lambda: durable.cancel(self.run_id, reason="not needed", hawser=self.db)
             )
@@ -126,7 +127,10 @@ class Person:
             raise Mismatch(f"run {run_id!r} asks a person: {question}")
 
     def finish(self) -> Json:
-        """Attend to the run and its children until each has ended or finally failed, and return the outcome."""
+        """Attend to the run and its children until each has ended or finally failed.
+
+        Return the outcome.
+        """
         deadline, awaited, versions, runs = (
             time.monotonic() + TIMEOUT,
             self.run_id,
@@ -181,7 +185,10 @@ class Person:
         return {"run": own, "children": sorted(children, key=json.dumps)}
 
     def streamed(self) -> list[list[Any]]:
-        """Return the chunks that a reader keeps, each with its step. Call it after the run has ended."""
+        """Return the chunks that a reader keeps, each with its step.
+
+        Call it after the run has ended.
+        """
         chunks: list[list[Any]] = []
         for event in (
             self.db.agent(f"runs/{self.run_id}").follow_stream() if self.plan.streams else ()
@@ -202,7 +209,10 @@ def new_client(url: str) -> Hawser:
 
 
 def store_cut(db: Hawser, cuts: Sequence[Json], new_name: str = "") -> None:
-    """Store the last of some cuts. Each cut lists only the versions that are new in it. ``new_name`` renames its only agent."""
+    """Store the last of some cuts.
+
+    Each cut lists only the versions that are new in it. ``new_name`` renames its only agent.
+    """
     for agent, version in {
         agent: version for cut in cuts for agent, version in cut["saved"].items()
     }.items():
@@ -230,8 +240,9 @@ def continue_cuts(
 
     ``check`` gets each cut, and the parts of the run's behaviour that depend on the cut.
 
-    A cut that is one version is stored under a new id, for a worker that is already running. Any other cut keeps its ids
-    and must be complete before a worker sees it, so it gets its own namespace and worker, which doubles its CPU time.
+    A cut that is one version is stored under a new id, for a worker that is already running. Any
+    other cut keeps its ids and must be complete before a worker sees it, so it gets its own
+    namespace and worker, which doubles its CPU time.
     """
     plan, cuts = workflows.PLANS[name], journal["cuts"]
     with new_client(url) as shared, working(shared, *plan.workflows, threads=4):
@@ -244,9 +255,8 @@ def continue_cuts(
             world = workflows.WORLDS[name] = workflows.World(recorded)
             try:
                 with contextlib.ExitStack() as stack:
-                    if (
-                        plan.series_run or cut["inboxes"] or f"{name}/" in saved
-                    ):  # the ids of children begin with this
+                    # The ids of children begin with this.
+                    if plan.series_run or cut["inboxes"] or f"{name}/" in saved:
                         person = Person(stack.enter_context(new_client(url)), workflows, name, done)
                         store_cut(person.db, history)
                         stack.enter_context(working(person.db, *plan.workflows, threads=4))
@@ -295,11 +305,12 @@ def failures_of(check: Callable[[str], None], names: Sequence[str]) -> Iterator[
 
 
 def replay(folder: pathlib.Path, pattern: str = "") -> bool:
-    """Replay the cuts of a recording, print each run's first failure, and report whether all have passed."""
+    """Replay a recording's cuts, print each run's first failure, and report whether all pass."""
     workflows, journals = load_workflows(folder), load_journals(folder)
     if time.time() < workflows.SLEEP_ENDS.timestamp():
         sys.exit(
-            f"the clock is before {workflows.SLEEP_ENDS}, when the recorded sleeps end; set the clock"
+            f"the clock is before {workflows.SLEEP_ENDS}, when the recorded sleeps end; "
+            "set the clock"
         )
     names = [name for name in journals if re.search(pattern, name)]
     if skipped := [name for name in names if sys.version_info < workflows.PLANS[name].needs_python]:

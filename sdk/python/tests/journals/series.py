@@ -3,9 +3,10 @@
 
 """Records what the imported package stores for series: ``python -m journals.series FOLDER``.
 
-A worker runs the series of DECLARATIONS from BEGIN on a node with a test clock. At DEPLOY a second worker replaces it,
-and lacks the series that end. The second worker stops at END. The file series.json then gets the declarations, and the
-newest version of each agent. test_released_series.py continues those series.
+A worker runs the series of DECLARATIONS from BEGIN on a node with a test clock. At DEPLOY a second
+worker replaces it, and lacks the series that end. The second worker stops at END. The file
+series.json then gets the declarations, and the newest version of each agent.
+test_released_series.py continues those series.
 """
 
 from __future__ import annotations
@@ -25,7 +26,8 @@ from hawserdb.testing.workflows import Kit
 FILE = "series.json"
 UTC = datetime.timezone.utc
 
-# A test clock only moves forward, so the dates are in the far future. Berlin's summer time begins on Sunday, 28 March.
+# A test clock only moves forward, so the dates are in the far future. Berlin's summer time begins
+# on Sunday, 28 March.
 BEGIN = datetime.datetime(2060, 3, 22, 0, 30, tzinfo=UTC)  # a Monday
 DEPLOY = datetime.datetime(2060, 3, 23, 12, tzinfo=UTC)
 END = datetime.datetime(2060, 3, 24, 12, tzinfo=UTC)

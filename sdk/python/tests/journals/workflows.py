@@ -3,8 +3,9 @@
 
 """The workflows of a recording of durable runs, and the world that their steps call.
 
-The recorder copies this file into the recording, and appends the generated workflows. A recording is always replayed with
-its own copy. A run must have one outcome and one set of calls, wherever it is cut and however slow the machine is.
+The recorder copies this file into the recording, and appends the generated workflows. A recording
+is always replayed with its own copy. A run must have one outcome and one set of calls, wherever it
+is cut and however slow the machine is.
 """
 
 from __future__ import annotations
@@ -29,16 +30,18 @@ from hawserdb import NotDone, durable
 UTC = datetime.timezone.utc
 RECORDED_AT = datetime.datetime.fromtimestamp(0, UTC)  # the recorder sets the time
 PERIOD_BEGINS = RECORDED_AT + datetime.timedelta(seconds=15)
-SLEEP_ENDS = RECORDED_AT + datetime.timedelta(
-    seconds=80
-)  # a run leaves its worker for a sleep of over a minute
+# A run leaves its worker for a sleep of over a minute.
+SLEEP_ENDS = RECORDED_AT + datetime.timedelta(seconds=80)
 NEVER = datetime.datetime(9000, 1, 1, tzinfo=UTC)
 RECEIPT = re.compile(r"<[\w.]+#\d+>")
 
 
 @dataclasses.dataclass(frozen=True)
 class Plan:
-    """A run, and what a person does to it. The first workflow is the run's own, and the others are those of its children."""
+    """A run, and what a person does to it.
+
+    The first workflow is the run's own, and the others are those of its children.
+    """
 
     workflows: Sequence[Any]
     args: Sequence[Any] = ()
@@ -53,22 +56,23 @@ class Plan:
 
 
 class World:
-    """The services that one run calls. Each call gets a receipt, which the step's result or error contains."""
+    """The services that one run calls.
+
+    Each call gets a receipt, which the step's result or error contains.
+    """
 
     def __init__(self, earlier: Sequence[str] = (), *, has_crashes: bool = False) -> None:
         self.lock = threading.Lock()
         self.counts = collections.Counter(receipt[1:].partition("#")[0] for receipt in earlier)
         self.calls: dict[str, Any] = {}  # the arguments of each call, by receipt
-        self.hangs: set[str] = (
-            set()
-        )  # for each call that has hung, the receipt of the call that follows it
+        # For each call that has hung, the receipt of the call that follows it.
+        self.hangs: set[str] = set()
         self.has_crashes, self.crashed = has_crashes, set[str]()
 
 
 PLANS: dict[str, Plan] = {}
-WORLDS: dict[
-    str, World
-] = {}  # by plan; the name of a call begins with the name of its plan and a dot
+# By plan; the name of a call begins with the name of its plan and a dot.
+WORLDS: dict[str, World] = {}
 
 
 def world_of(name: str) -> World:
@@ -210,7 +214,10 @@ def crash(name: str) -> str:
 
 
 async def hang(following: str) -> None:
-    """Wait until the call is cancelled. It must not be repeated once the call that follows it is recorded."""
+    """Wait until the call is cancelled.
+
+    It must not be repeated once the call that follows it is recorded.
+    """
     world_of(following).hangs.add(f"<{following}#1>")
     await asyncio.Event().wait()
 

@@ -72,7 +72,10 @@ def parse() -> argparse.Namespace:
 
 
 def generated(subjects: list[str], options: argparse.Namespace) -> Iterator[tuple[str, Plan]]:
-    """Yield the plans of consecutive seeds. The subjects take turns, in proportion to their shares."""
+    """Yield the plans of consecutive seeds.
+
+    The subjects take turns, in proportion to their shares.
+    """
     deadline = time.monotonic() + 60 * options.minutes
     shares = {name: plans.SUBJECTS[name] if len(subjects) > 1 else 1 for name in subjects}
     turns = [
@@ -105,7 +108,8 @@ def select(options: argparse.Namespace) -> Iterable[tuple[str, Plan]]:
             jobs.append((word, cases.read(pathlib.Path(word))))
         else:
             raise ValueError(
-                f"{word!r} is neither a subject ({', '.join(plans.SUBJECTS)}), nor SUBJECT:SEED, nor a file"
+                f"{word!r} is neither a subject ({', '.join(plans.SUBJECTS)}), nor SUBJECT:SEED, "
+                "nor a file"
             )
     if options.cases:
         jobs += [(str(path), cases.read(path)) for name in subjects for path in cases.saved(name)]
@@ -124,9 +128,8 @@ def report(label: str, failure: Result, options: argparse.Namespace) -> None:
         smallest = shrink(
             failure, getattr(plans.subject(subject), "OPTIONAL", ()), play, options.shrink
         )
-        [(_, again)] = play_all(
-            [(label, smallest.plan)], 1
-        )  # with the full timeouts, in case it was only slow
+        # With the full timeouts, in case it was only slow.
+        [(_, again)] = play_all([(label, smallest.plan)], 1)
         failure = again if again.check == failure.check else failure
     name = f"{subject}_{failure.check}_{label.rpartition(':')[2]}".replace("/", "_")
     path = (
@@ -183,7 +186,8 @@ def main() -> int:
             or not options.shrink >= 0
         ):
             raise ValueError(
-                "--jobs and --plans must be positive, and --minutes and --shrink must not be negative"
+                "--jobs and --plans must be positive, "
+                "and --minutes and --shrink must not be negative"
             )
         if options.mutants:
             return mutants.hunt(mutants.select(options.what or plans.SUBJECTS), options.jobs)

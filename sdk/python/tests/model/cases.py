@@ -3,8 +3,8 @@
 
 """Cases: failing plans as text files that a person can read and the model test can play again.
 
-A case begins with the failure and its trace. Each further section begins with a line ``-- NAME --``. The sections
-are the sources and the plan, and only the plan is read back.
+A case begins with the failure and its trace. Each further section begins with a line
+``-- NAME --``. The sections are the sources and the plan, and only the plan is read back.
 """
 
 from __future__ import annotations
@@ -42,7 +42,8 @@ def read(path: pathlib.Path) -> Plan:
         raise ValueError(f"{path}: the plan is not JSON: {error}") from None
     if not isinstance(plan, dict) or plan.get("subject") not in plans.SUBJECTS:
         raise ValueError(
-            f"{path} is not a case: it must end with the line {PLAN!r} and a plan that names its subject"
+            f"{path} is not a case: it must end with the line {PLAN!r} and a plan "
+            "that names its subject"
         )
     return plan
 

@@ -34,7 +34,10 @@ def send(message: dict[str, Any]) -> Any:
 
 
 class Pool:
-    """An async client that keeps its connections. As in httpx, a connection works only on the loop that opened it."""
+    """An async client that keeps its connections.
+
+    As in httpx, a connection works only on the loop that opened it.
+    """
 
     def __init__(self) -> None:
         self.idle: list[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = []

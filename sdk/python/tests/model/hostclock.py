@@ -50,7 +50,10 @@ class _AnyDatetime(type):
 
 
 class _Datetime(datetime.datetime, metaclass=_AnyDatetime):
-    """Replaces the class ``datetime`` in one module. It creates only instances of the real class."""
+    """Replaces the class ``datetime`` in one module.
+
+    It creates only instances of the real class.
+    """
 
     def __new__(cls, *args, **kwargs):
         return datetime.datetime(*args, **kwargs)
@@ -61,7 +64,10 @@ class _Datetime(datetime.datetime, metaclass=_AnyDatetime):
 
 
 def _replace_datetime() -> None:
-    """Make ``datetime.now`` follow the node in the modules of series. It does not call ``time.time``."""
+    """Make ``datetime.now`` follow the node in the modules of series.
+
+    It does not call ``time.time``.
+    """
     import hawserdb.durable  # noqa: F401
 
     shifted = types.SimpleNamespace(**vars(datetime) | {"datetime": _Datetime})

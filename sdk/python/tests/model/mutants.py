@@ -3,8 +3,8 @@
 
 """Mutants: deliberate faults in an SDK, which a case must catch. README.md describes their files.
 
-The tree is never changed. Each mutant's case is played by a process that imports a copy of the Python package, and
-that builds the Go worker and the TypeScript package with an overlay.
+The tree is never changed. Each mutant's case is played by a process that imports a copy of the
+Python package, and that builds the Go worker and the TypeScript package with an overlay.
 """
 # ruff: noqa: T201
 
@@ -36,7 +36,10 @@ ATTEMPTS = 3  # real processes do not repeat their timing
 
 @dataclass(frozen=True)
 class Mutant:
-    """``files`` maps paths in the repository to their changed text. ``case`` must then fail with ``check``."""
+    """``files`` maps paths in the repository to their changed text.
+
+    ``case`` must then fail with ``check``.
+    """
 
     subject: str
     name: str
@@ -81,7 +84,8 @@ def _apply(edit: dict[str, str], files: dict[str, str]) -> None:
     text = files[name] if name in files else (ROOT / name).read_text(encoding="utf-8")
     if (count := text.count(edit["old"])) != 1:
         raise ValueError(
-            f"this text occurs {count} times in {name}, and must occur once; update the mutant:\n{edit['old']}"
+            f"this text occurs {count} times in {name}, and must occur once; update the mutant:\n"
+            f"{edit['old']}"
         )
     files[name] = text.replace(edit["old"], edit["new"])
     if name.endswith(".py"):
@@ -113,7 +117,8 @@ def hunt(mutants: list[Mutant], parallel: int) -> int:
         for mutant, done in zip(mutants, pool.map(_start, mutants), strict=True):
             survivors += done.returncode != 0
             print(
-                f"{'SURVIVED' if done.returncode else 'caught  '} {mutant.subject}/{mutant.name}: {done.stdout.strip()}"
+                f"{'SURVIVED' if done.returncode else 'caught  '} {mutant.subject}/{mutant.name}: "
+                f"{done.stdout.strip()}"
             )
     print(f"{len(mutants)} mutants: {survivors} survived")
     return 1 if survivors or not mutants else 0
@@ -146,7 +151,10 @@ def _start(mutant: Mutant) -> subprocess.CompletedProcess[str]:
 
 
 def _catch(case: pathlib.Path, check: str) -> int:
-    """Play a case in the process that ``_start`` has prepared. Return 0 if it fails with ``check``."""
+    """Play a case in the process that ``_start`` has prepared.
+
+    Return 0 if it fails with ``check``.
+    """
     plan = cases.read(case)
     plans.prepare(plan["subject"])
     for _ in range(ATTEMPTS):

@@ -31,7 +31,8 @@ PR_SET_PDEATHSIG = 1
 class Node:
     """A running node whose data, log and archives are in ``folder``. Call :meth:`close` to end it.
 
-    The node is the process that ``hawser dev --test-clock`` starts. It also ends when this process dies.
+    The node is the process that ``hawser dev --test-clock`` starts. It also ends when this process
+    dies.
     """
 
     def __init__(self, folder: str | os.PathLike[str]) -> None:
@@ -59,11 +60,13 @@ class Node:
             raise
 
     def now(self) -> float:
-        """Return the cluster's time in Unix seconds. While the node is down or paused, compute it from the offset."""
+        """Return the cluster's time in Unix seconds.
+
+        While the node is down or paused, compute it from the offset.
+        """
         if self._process is None or self._is_paused:
-            return (
-                time.time_ns() / 1e9 + self._offset_ms / 1000
-            )  # hostclock does not replace time_ns
+            # hostclock does not replace time_ns.
+            return time.time_ns() / 1e9 + self._offset_ms / 1000
         return self._advance(0)
 
     def advance(self, seconds: float) -> float:
@@ -113,7 +116,7 @@ class Node:
         return archive
 
     def restore(self, archive: str | os.PathLike[str]) -> None:
-        """Lose the cluster, and restore ``archive`` into a new node with the same addresses and time.
+        """Lose the cluster, and restore ``archive`` into a node with the same addresses and time.
 
         The new cluster continues the archive's cluster, so running clients switch to it.
         """
@@ -124,7 +127,10 @@ class Node:
         self.cli("snapshot", "restore", archive, "--continues", "archive")
 
     def cli(self, *args: str | os.PathLike[str]) -> str:
-        """Run a command of ``hawser`` against the node, and return its output. Raise RuntimeError if it fails."""
+        """Run a command of ``hawser`` against the node, and return its output.
+
+        Raise RuntimeError if it fails.
+        """
         environment = _environment() | {
             "HAWSER_ENDPOINTS": self.endpoint,
             "HAWSER_TIMEOUT": f"{TIMEOUT // 2}s",
@@ -140,7 +146,8 @@ class Node:
         )
         if done.returncode:
             raise RuntimeError(
-                f"hawser {' '.join(map(str, args))} exited with {done.returncode}: {done.stderr.strip()}"
+                f"hawser {' '.join(map(str, args))} exited with {done.returncode}: "
+                f"{done.stderr.strip()}"
             )
         return done.stdout
 
@@ -191,7 +198,8 @@ class Node:
             except (OSError, RuntimeError) as error:
                 if self._process.poll() is not None or time.monotonic() > deadline:
                     raise RuntimeError(
-                        f"the node did not start; its log ends with:\n{self.log.read_text()[-2000:]}"
+                        "the node did not start; its log ends with:\n"
+                        f"{self.log.read_text()[-2000:]}"
                     ) from error
                 time.sleep(0.01)
             else:
@@ -231,8 +239,8 @@ def _environment() -> dict[str, str]:
 def _reserve_ports() -> tuple[int, socket.socket]:
     """Return the first of four free ports, and a socket that reserves them until it is closed.
 
-    The socket is bound to the UDP port with the first number, which a node does not use. No other :class:`Node` can
-    therefore take the ports, even while this node is down.
+    The socket is bound to the UDP port with the first number, which a node does not use. No other
+    :class:`Node` can therefore take the ports, even while this node is down.
     """
     for port in random.SystemRandom().sample(PORTS, 200):
         reservation = socket.socket(type=socket.SOCK_DGRAM)
@@ -252,7 +260,9 @@ def _reserve_ports() -> tuple[int, socket.socket]:
 
 
 def _die_with_parent():
-    """Return a function that makes Linux kill the calling child when its parent dies, even if the child is paused.
+    """Return a function that makes Linux kill the calling child when its parent dies.
+
+    That also ends a paused child.
 
     On other systems the node only stops when its standard input closes.
     """

@@ -12,7 +12,8 @@ from typing import Any
 
 Plan = dict[str, Any]
 
-# The packages that generate plans, each with its share of an exploration. README.md describes their interface.
+# The packages that generate plans, each with its share of an exploration. README.md describes their
+# interface.
 SUBJECTS = {
     "runs": 5,
     "engine": 12,

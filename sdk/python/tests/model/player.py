@@ -48,7 +48,10 @@ class Result:
 def play_all(
     jobs: Iterable[tuple[T, Plan]], parallel: int, *, should_fail: bool = False
 ) -> Generator[tuple[T, Result], None, None]:
-    """Play labelled plans, and yield their results as they end. ``should_fail`` shortens the timeouts, and discards the logs."""
+    """Play labelled plans, and yield their results as they end.
+
+    ``should_fail`` shortens the timeouts, and discards the logs.
+    """
     context, jobs = multiprocessing.get_context("fork"), iter(jobs)
     running: dict[Any, tuple[T, Plan, multiprocessing.process.BaseProcess]] = {}
     try:
@@ -67,7 +70,8 @@ def play_all(
             )
             if ready is None:
                 raise TimeoutError(
-                    f"these plans neither end nor stop: {[label for label, _, _ in running.values()]}"
+                    "these plans neither end nor stop: "
+                    f"{[label for label, _, _ in running.values()]}"
                 )
             label, plan, process = running.pop(ready)
             with ready:
@@ -110,9 +114,8 @@ def _child(plan: Plan, should_fail: bool, pipe: Connection) -> None:
     folder, result = pathlib.Path(tempfile.mkdtemp(prefix="hawser-model-")), Result(plan)
     stage = Stage(folder, should_fail=should_fail)
     try:
-        signal.signal(
-            signal.SIGINT, lambda *_: None
-        )  # the parent ends its children; an ignored signal would be inherited
+        # The parent ends its children; an ignored signal would be inherited.
+        signal.signal(signal.SIGINT, lambda *_: None)
         signal.signal(signal.SIGTERM, interrupt)
         signal.signal(signal.SIGALRM, interrupt)
         signal.alarm(MAX_SECONDS)

@@ -18,7 +18,10 @@ _LAUNCHER = ["setpriv", "--pdeathsig", "KILL"] if shutil.which("setpriv") else [
 
 
 class Process:
-    """A process in a process group of its own. A kill or a pause reaches its children too, as in a container."""
+    """A process in a process group of its own.
+
+    A kill or a pause reaches its children too, as in a container.
+    """
 
     def __init__(
         self,
@@ -29,9 +32,8 @@ class Process:
     ) -> None:
         self.log = log
         self.is_paused = False
-        self.was_signalled = (
-            False  # the plan has killed or terminated the process, so its exit is expected
-        )
+        # The plan has killed or terminated the process, so its exit is expected.
+        self.was_signalled = False
         with log.open("ab") as output:
             self._popen = subprocess.Popen(
                 [*_LAUNCHER, *map(str, command)],

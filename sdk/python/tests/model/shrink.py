@@ -20,7 +20,10 @@ Player = Callable[[Iterable[tuple[Cut, Plan]]], Generator[tuple[Cut, Result], No
 
 
 def shrink(failure: Result, optional: Collection[str], play: Player, seconds: float) -> Result:
-    """Return the smallest failure found in the given time. ``optional`` names the keys that a plan may lack."""
+    """Return the smallest failure found in the given time.
+
+    ``optional`` names the keys that a plan may lack.
+    """
     deadline, tried = time.monotonic() + seconds, set[str]()
     is_last_pass = False
     while time.monotonic() < deadline:
@@ -43,15 +46,13 @@ def shrink(failure: Result, optional: Collection[str], play: Player, seconds: fl
             else:
                 if is_last_pass:
                     break
-                tried, is_last_pass = (
-                    set(),
-                    True,
-                )  # a part that was needed before may be needless now
+                # A part that was needed before may be needless now.
+                tried, is_last_pass = set(), True
     return failure
 
 
 def cuts_of(value: Any, optional: Collection[str], path: Path = ()) -> Iterator[Cut]:
-    """Yield the deletions of each optional key, of each list element, and of the halves of each longer list."""
+    """Yield the deletions of each optional key, list element, and half of a longer list."""
     if isinstance(value, dict):
         for key, item in value.items():
             if key in optional:

@@ -37,7 +37,10 @@ _IMPORT_PATH = os.pathsep.join(
 
 
 class Stage:
-    """The resources of one plan. ``should_fail`` shortens its timeouts, for the shrinker and for mutants."""
+    """The resources of one plan.
+
+    ``should_fail`` shortens its timeouts, for the shrinker and for mutants.
+    """
 
     def __init__(self, folder: pathlib.Path, *, should_fail: bool = False) -> None:
         self.folder = folder
@@ -46,14 +49,16 @@ class Stage:
         self.counts = collections.Counter[str]()
         self.processes: list[Process] = []
         self._resources = contextlib.ExitStack()
-        self._starter = self._resources.enter_context(
-            ThreadPoolExecutor(1)
-        )  # a process ends with the thread that started it
+        # A process ends with the thread that started it.
+        self._starter = self._resources.enter_context(ThreadPoolExecutor(1))
         self._world = World()
         self.port = self._world.server_address[1]
         """The world's port, which programs read from $WORLD."""
         self.lock = self._world.lock
-        """Guards the state that a handler shares with the plan. Never call the node while you hold it."""
+        """Guards the state that a handler shares with the plan.
+
+        Never call the node while you hold it.
+        """
         self.hold = self._world.hold
 
     @functools.cached_property
@@ -72,7 +77,10 @@ class Stage:
         return self._resources.enter_context(hawserdb.Hawser(self.node.url, timeout=120))
 
     def listen(self, handler: Handler) -> None:
-        """Set the world's handler. It runs under ``lock``, may raise a violation, and may wait with ``hold``."""
+        """Set the world's handler.
+
+        It runs under ``lock``, may raise a violation, and may wait with ``hold``.
+        """
         self._world.handler = handler
 
     def start(
@@ -82,7 +90,10 @@ class Stage:
         cwd: str = ".",
         env: Mapping[str, str] | None = None,
     ) -> Process:
-        """Start a process in a folder of the plan's sources. It gets the node's URL, unless ``env`` has another one."""
+        """Start a process in a folder of the plan's sources.
+
+        It gets the node's URL, unless ``env`` has another one.
+        """
         variables = {**os.environ, "PYTHONPATH": _IMPORT_PATH, "WORLD": str(self.port)}
         if "HAWSER_URL" not in (env or {}):
             variables |= {"HAWSER_URL": self.node.url, "CLOCK_OFFSET": str(self.node.offset_file)}
@@ -98,13 +109,17 @@ class Stage:
     def python(
         self, name: str, *arguments: object, cwd: str = ".", env: Mapping[str, str] | None = None
     ) -> Process:
-        """Start Python with arguments. Programs import ``model.clients``, which also sets up the clock for 0.3.0."""
+        """Start Python with arguments.
+
+        Programs import ``model.clients``, which also sets up the clock for 0.3.0.
+        """
         return self.start(name, [sys.executable, "-X", "faulthandler", *arguments], cwd, env)
 
     def until(self, pending: Callable[[], Violation | None], extra: float = 0) -> None:
-        """Wait until ``pending`` returns None. After the timeout and ``extra`` seconds, raise the violation that it returns.
+        """Wait until ``pending`` returns None.
 
-        ``pending`` runs without the lock, so it may call the node. Time counts more slowly on a busy machine.
+        After the timeout and ``extra`` seconds, raise the violation that it returns. ``pending``
+        runs without the lock, so it may call the node. Time counts more slowly on a busy machine.
         """
         waited, polls = 0.0, 0
         while True:

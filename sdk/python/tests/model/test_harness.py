@@ -28,8 +28,11 @@ def test_a_seed_gives_one_plan_which_survives_its_case(name, tmp_path):
 
 
 def test_a_seed_gives_the_same_plans_in_every_process(monkeypatch):
-    """The order of a set of strings differs between processes, so a generator must not depend on it."""
-    script = "from model import plans; print([plans.generate(name, seed) for name in plans.SUBJECTS for seed in range(20)])"
+    """The order of a set of strings differs between processes, so no generator may depend on it."""
+    script = (
+        "from model import plans; print([plans.generate(name, "
+        "seed) for name in plans.SUBJECTS for seed in range(20)])"
+    )
     outputs = set()
     for salt in "12":
         monkeypatch.setenv("PYTHONHASHSEED", salt)

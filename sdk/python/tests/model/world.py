@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The outside world: a server that receives one JSON message per line from the programs, and responds to each."""
+"""The outside world: a server that responds to the programs' JSON messages, one per line."""
 
 from __future__ import annotations
 
@@ -24,9 +24,8 @@ class _Connection(socketserver.StreamRequestHandler):
     disable_nagle_algorithm = True
 
     def handle(self) -> None:
-        with contextlib.suppress(
-            ConnectionError, json.JSONDecodeError, Closed
-        ):  # the caller was killed or cancelled
+        # The caller was killed or cancelled.
+        with contextlib.suppress(ConnectionError, json.JSONDecodeError, Closed):
             for line in self.rfile:
                 self.wfile.write(
                     json.dumps(self.server.dispatch(json.loads(line))).encode() + b"\n"
@@ -34,7 +33,10 @@ class _Connection(socketserver.StreamRequestHandler):
 
 
 class World(socketserver.ThreadingTCPServer):
-    """Calls ``handler`` for each message while it holds ``lock``. The handler's first exception ends the plan."""
+    """Calls ``handler`` for each message while it holds ``lock``.
+
+    The handler's first exception ends the plan.
+    """
 
     daemon_threads, request_queue_size = True, 256
 
@@ -63,7 +65,10 @@ class World(socketserver.ThreadingTCPServer):
             return self.hold(lambda: False)
 
     def hold(self, is_released: Callable[[], object]) -> None:
-        """Keep a handler waiting until a condition is true. Code that makes it true calls ``lock.notify_all``."""
+        """Keep a handler waiting until a condition is true.
+
+        Code that makes it true calls ``lock.notify_all``.
+        """
         self.lock.wait_for(lambda: self._is_closed or is_released())
         if self._is_closed:
             raise Closed

@@ -169,9 +169,8 @@ PROJECTS = (
     Project(
         "google-gemini/gemini-fullstack-langgraph-quickstart",
         "e34e569de465340e42f36cd3cab4fac0c3ce7036",
-        [
-            Case("agent", values={"is_sufficient": True}, routes={"/app/": 503})
-        ],  # 503: the frontend is not built
+        # 503: the frontend is not built.
+        [Case("agent", values={"is_sufficient": True}, routes={"/app/": 503})],
         tree="backend",
     ),
     Project(

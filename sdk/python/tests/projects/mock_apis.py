@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A mock of the APIs of OpenAI, Anthropic, Gemini and Supabase. A model's reply depends only on its request."""
+"""A mock of the APIs of OpenAI, Anthropic, Gemini and Supabase.
+
+A model's reply depends only on its request.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,10 @@ class Reply:
 
 
 class MockApis(ThreadingHTTPServer):
-    """Calls each of ``tools`` once in a conversation, and then answers. ``values`` are the values of fields, by their names."""
+    """Calls each of ``tools`` once in a conversation, and then answers.
+
+    ``values`` are the values of fields, by their names.
+    """
 
     def __init__(self, tools: Iterable[str], values: Json) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
@@ -46,7 +52,10 @@ class MockApis(ThreadingHTTPServer):
         self.is_holding, self._is_released = threading.Event(), threading.Event()
 
     def environment(self) -> dict[str, str]:
-        """Return the variables that select this mock. As the proxy for all other hosts, the mock refuses their requests."""
+        """Return the variables that select this mock.
+
+        As the proxy for all other hosts, the mock refuses their requests.
+        """
         urls = (
             "ANTHROPIC_BASE_URL",
             "GOOGLE_GEMINI_BASE_URL",
@@ -65,7 +74,10 @@ class MockApis(ThreadingHTTPServer):
         return {**dict.fromkeys(urls, self.url), **dict.fromkeys(keys, "a.mock.key"), **others}
 
     def hold(self, call: int) -> None:
-        """Count the calls of models from 1 again, and delay one call until ``release``. 0 delays no call."""
+        """Count the calls of models from 1 again, and delay one call until ``release``.
+
+        0 delays no call.
+        """
         self.calls, self._held_call, self._is_released = 0, call, threading.Event()
 
     def release(self) -> None:

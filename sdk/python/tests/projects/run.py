@@ -3,8 +3,9 @@
 
 """Serves public LangGraph projects unchanged, for ``make projects``: ``run.py CACHE [NAME...]``.
 
-Each conversation takes place three times: undisturbed, with a kill -9, and with a SIGTERM. All three must have one result.
-The projects come from GitHub, or from the git repositories ``$PROJECTS_GIT/NAME``.
+Each conversation takes place three times: undisturbed, with a kill -9, and with a SIGTERM. All
+three must have one result. The projects come from GitHub, or from the git repositories
+``$PROJECTS_GIT/NAME``.
 """
 
 # ruff: noqa: T201
@@ -49,9 +50,8 @@ NOT_INSTALLED = (
     "ipykernel",
 )
 TIMEOUT = 600  # seconds
-TTL = (
-    "15"  # seconds; on a busy machine, a live process could lose a shorter claim, and repeat a call
-)
+# Seconds; on a busy machine, a live process could lose a shorter claim, and repeat a call.
+TTL = "15"
 PERIOD = 1.0  # seconds between two checks
 
 
@@ -191,7 +191,10 @@ class Trial(contextlib.ExitStack):
         self.start()
 
     def converse(self, fault: Callable[[], None] | None = None, at_call: int = 0) -> Json:
-        """Make the runs of the case on a new thread, with a fault during one call of the model. Return the result."""
+        """Make the runs of the case on a new thread, with a fault during one call of the model.
+
+        Return the result.
+        """
         user, thread = uuid.uuid4().hex, f"/threads/{self.call('/threads', {})['thread_id']}"
         self.mock.hold(at_call)
         for options in json.loads(json.dumps(self.case.runs).replace(USER, user)):
@@ -290,7 +293,8 @@ def main() -> None:
     cache, names = Path(sys.argv[1]).resolve(), set(sys.argv[2:])
     if unknown := names - {project.name for project in PROJECTS}:
         sys.exit(
-            f"unknown projects: {', '.join(unknown)}; the projects are {', '.join(project.name for project in PROJECTS)}"
+            f"unknown projects: {', '.join(unknown)}; "
+            f"the projects are {', '.join(project.name for project in PROJECTS)}"
         )
     projects = [project for project in PROJECTS if project.name in names or not names]
     for project in projects:

@@ -23,7 +23,10 @@ async def research(state: MessagesState):
 
 
 async def reply(state: MessagesState):
-    """Repeat the last message. Wait while a file of that name exists, and fail for the message "fail"."""
+    """Repeat the last message.
+
+    Wait while a file of that name exists, and fail for the message "fail".
+    """
     text = state["messages"][-1].text
     note("reply", text)
     while pathlib.Path(text).exists():

@@ -1,7 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Records a data folder of the imported package's LangGraph server: ``python -m server_recording.record FOLDER``.
+"""Records a data folder of the imported package's LangGraph server.
+
+Usage: ``python -m server_recording.record FOLDER``.
 
 The server is killed while a run is open. It writes server.tar.xz, which contains:
 
@@ -107,7 +109,10 @@ def read(server, ids):
 
 
 def start_work(ada, folder):
-    """Start a run that stays open, a run behind it, and a cron for every minute. Return their ids by name."""
+    """Start a run that stays open, a run behind it, and a cron for every minute.
+
+    Return their ids by name.
+    """
     (folder / "held").touch()
     thread, cron_thread = (ada.threads.create()["thread_id"] for _ in range(2))
     ids = {"busy": thread, "cron thread": cron_thread}

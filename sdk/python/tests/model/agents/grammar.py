@@ -3,7 +3,8 @@
 
 """Generates plans. An absent key means the simplest behaviour.
 
-A plan has a framework, the versions of its approval rules, and runs, which are played one after the other.
+A plan has a framework, the versions of its approval rules, and runs, which are played one after the
+other.
 
     version  maps a tool to its rule; a tool without a rule needs no approval
     run      its script, and a list of changes for each of its stops; a stop is a question or a kill
@@ -36,9 +37,8 @@ OPTIONAL = {
     "auto",
 }
 BUDGETS = (0, 500, 1000)  # every amount is between the first and the last
-LIST_AMOUNT = (
-    500  # the rule "list" asks about all calls of its tool while the budget is below this amount
-)
+# The rule "list" asks about all calls of its tool while the budget is below this amount.
+LIST_AMOUNT = 500
 
 # A rule "always" asks about every call, and the other rules ask about amounts above the budget.
 RULES = {

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Imports a framework once, and then forks each process that the world requests: a worker, or the plain agent."""
+"""Imports a framework once, and then forks each worker or plain agent that the world requests."""
 
 from __future__ import annotations
 

@@ -123,9 +123,8 @@ def _converse_plainly(input: str) -> str:  # noqa: A002
 
 
 def _delegate_plainly(input: str) -> str:  # noqa: A002
-    return contextvars.Context().run(
-        _converse_plainly, input
-    )  # as a graph of its own, which answers its own interrupts
+    # As a graph of its own, which answers its own interrupts.
+    return contextvars.Context().run(_converse_plainly, input)
 
 
 async def converse_plainly(script: dict[str, Any], prompt: str) -> str:

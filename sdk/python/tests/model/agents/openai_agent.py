@@ -139,9 +139,8 @@ def _agent(
         )
     else:
         agent.mcp_servers.append(bank := Bank())
-        bank._get_needs_approval_for_tool = lambda *_: (
-            rule
-        )  # the public setting cannot see the arguments
+        # The public setting cannot see the arguments.
+        bank._get_needs_approval_for_tool = lambda *_: rule
     if name == "clerk":
         inner = _agent(rules, script, "assistant")
         agent.tools.append(

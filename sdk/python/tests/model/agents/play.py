@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Plays the runs of a plan on a worker, answers their questions, and then runs the plain agent with the same answers."""
+"""Plays the runs of a plan on a worker, and answers their questions.
+
+It then runs the plain agent with the same answers.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,8 @@ from model.invariants import Invariant, Violation
 from model.plans import Invalid, Plan
 from model.stage import Stage
 
-TTL = 600  # seconds; the test revokes the lease of a killed worker, so no claim expires on a busy machine
+# Seconds; the test revokes the lease of a killed worker, so no claim expires on a busy machine.
+TTL = 600
 STARTUP = 60  # further seconds for the import of a framework
 LAST_QUESTION = "Good?"
 
@@ -115,7 +119,10 @@ class Player:
             durable.answer(run_id, answer, question=text, hawser=self._stage.hawser)
 
     def _await_stop(self, run_id: str, seen: int) -> durable.RunStatus | None:
-        """Wait until an execution after the ``seen`` ones has ended, and return the status. Return None if a kill is due."""
+        """Wait until an execution after the ``seen`` ones has ended, and return the status.
+
+        Return None if a kill is due.
+        """
         found: list[durable.RunStatus] = []
 
         def pending() -> Violation | None:
@@ -185,7 +192,8 @@ class Player:
             self._plain = plain = Transcript(self._script)
         self._fork({"script": self._script})
         self._await(lambda: not self._has_child, "the plain agent has not ended")
-        # The order of results depends on the kind of a rule in Pydantic AI, and on the approvals in LangChain's middleware.
+        # The order of results depends on the kind of a rule in Pydantic AI, and on the approvals in
+        # LangChain's middleware.
         self._reference.compare(plain, is_ordered=self._framework == "openai")
         if outputs != self._plain_outputs:
             raise Violation(
@@ -269,7 +277,10 @@ class Player:
 
 
 def _workflow(script: dict[str, Any]) -> Any:
-    """Return a stand-in with the name of the worker's workflow, so that the test need not import a framework."""
+    """Return a stand-in with the name of the worker's workflow.
+
+    The test then need not import a framework.
+    """
     return durable.workflow(name="app:shop_sync" if script.get("sync") else "app:shop")(
         lambda run, script: None
     )

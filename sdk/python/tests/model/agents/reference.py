@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Checks the calls and questions of one run while they happen, and compares the run with the plain agent at its end."""
+"""Checks the calls and questions of one run while they happen.
+
+At the end, it compares the run with the plain agent.
+"""
 
 from __future__ import annotations
 
@@ -44,20 +47,21 @@ class CallState:
     answer: str | None = None
     executions: int = 0  # without those whose result a kill may have lost
     lost_executions: int = 0
-    is_unsaved: bool = (
-        False  # the call ran in this execution, and the model has not seen its result
-    )
+    # The call ran in this execution, and the model has not seen its result.
+    is_unsaved: bool = False
 
 
-Prompts = dict[
-    tuple[str, str, int], list[list[str]]
-]  # the results that the model gets, by conversation, owner and turn
+# The results that the model gets, by conversation, owner and turn.
+Prompts = dict[tuple[str, str, int], list[list[str]]]
 
 
 def calls_of(
     turns: list[list[dict[str, Any]]], owner: str
 ) -> Iterator[tuple[dict[str, Any], str, int]]:
-    """Yield each call with the name of its conversation and its turn. A delegated conversation has the id of its call."""
+    """Yield each call with the name of its conversation and its turn.
+
+    A delegated conversation has the id of its call.
+    """
     for turn, calls in enumerate(turns):
         for call in calls:
             yield call, owner, turn
@@ -94,7 +98,10 @@ class Transcript:
 
 
 class Reference(Transcript):
-    """The transcript of a durable run. Each method raises a violation for an event that must not happen."""
+    """The transcript of a durable run.
+
+    Each method raises a violation for an event that must not happen.
+    """
 
     def __init__(self, script: dict[str, Any], rules: Rules, *, repeats_refusals: bool) -> None:
         super().__init__(script)
@@ -102,7 +109,10 @@ class Reference(Transcript):
         self._requests = collections.Counter[tuple[str, int]]()
 
     def on_begin(self) -> None:
-        """Note a new execution. The previous one has saved its results, unless :meth:`on_kill` was called."""
+        """Note a new execution.
+
+        The previous one has saved its results, unless :meth:`on_kill` was called.
+        """
         for call in self.current():
             call.is_unsaved = False
             call.may_ask |= call.is_requested and self._rules.demand_approval(call.spec)
@@ -110,9 +120,8 @@ class Reference(Transcript):
     def on_model(self, name: str, turn: int, results: list[list[str]]) -> None:
         super().on_model(name, turn, results)
         self._requests[name, turn] += 1
-        if (
-            name in self.names and self._requests[name, turn] > 1
-        ):  # a question may cancel the request of a delegated agent
+        # A question may cancel the request of a delegated agent.
+        if name in self.names and self._requests[name, turn] > 1:
             raise Violation(
                 Invariant.ONCE, "repeated_request", f"the model got turn {turn} of {name!r} again"
             )
@@ -158,7 +167,10 @@ class Reference(Transcript):
         return call
 
     def on_kill(self, request: tuple[str, int] | None) -> None:
-        """Allow the work in progress to be repeated. ``request`` is the model request that the kill has interrupted."""
+        """Allow the work in progress to be repeated.
+
+        ``request`` is the model request that the kill has interrupted.
+        """
         if request:
             self._requests[request] -= 1
         for call in self.current():
@@ -182,7 +194,10 @@ class Reference(Transcript):
         return call
 
     def compare(self, plain: Transcript, *, is_ordered: bool) -> None:
-        """Check that the plain agent, which got the same answers, has made the same calls and sent the same prompts."""
+        """Check that the plain agent has made the same calls and sent the same prompts.
+
+        The plain agent got the same answers.
+        """
         for key, call in self.calls.items():
             if call.is_asked and call.answer is None:
                 raise Violation(

@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The model, the tools and the rules that the agents of all frameworks share. They report to the world.
+"""The model, the tools and the rules that the agents of all frameworks share.
 
-The user's prompt is a conversation as JSON: its name and its turns. An agent without a run is the plain framework,
-and its rule is the list of the calls about which the durable run has asked.
+They report to the world. The user's prompt is a conversation as JSON: its name and its turns. An
+agent without a run is the plain framework, and its rule is the list of the calls about which the
+durable run has asked.
 """
 
 from __future__ import annotations
@@ -30,7 +31,10 @@ def prompts(script: dict[str, Any]) -> dict[str, str]:
 
 
 def respond(prompt: str, results: dict[str, str]) -> list[Call] | str:
-    """Return the model's next calls, or its final text. ``results`` are those of the earlier calls, in the model's order."""
+    """Return the model's next calls, or its final text.
+
+    ``results`` are those of the earlier calls, in the model's order.
+    """
     conversation = json.loads(prompt)
     ids = {call["id"] for calls in conversation["turns"] for call in calls}
     results = {call_id: _normalized(text) for call_id, text in results.items() if call_id in ids}
@@ -57,7 +61,10 @@ def _arguments(call: dict[str, Any]) -> dict[str, Any]:
 
 
 def _normalized(text: str) -> str:
-    """Return a result without the framework's wrapping. The test fails on any other text, because the plain agent's differs."""
+    """Return a result without the framework's wrapping.
+
+    The test fails on any other text, because the plain agent's differs.
+    """
     if text.startswith("ok: "):
         return f"({text})"
     if "paid" in text:
@@ -83,7 +90,10 @@ def was_asked(call_id: str) -> bool:
 
 
 def answer_to(call_id: str) -> str | None:
-    """Return the person's answer about a call of the current conversation, or None if the durable run has not asked."""
+    """Return the person's answer about a call of the current conversation.
+
+    Return None if the durable run has not asked.
+    """
     answer: str | None = clients.send({"kind": "answer", "id": call_id})
     return answer
 

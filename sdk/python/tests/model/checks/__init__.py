@@ -3,8 +3,9 @@
 
 """The deploy check: its verdict on each run must equal what a worker with the same code then does.
 
-A plan is one of ``runs`` that ends before its first deploy. With ``bug``, the new code raises an error before that operation.
-With ``enclosed``, the whole body of each workflow is one step, like the turn of a chat.
+A plan is one of ``runs`` that ends before its first deploy. With ``bug``, the new code raises an
+error before that operation. With ``enclosed``, the whole body of each workflow is one step, like
+the turn of a chat.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from hawserdb import Hawser
 from hawserdb.durable import check
 
 pathlib.Path("findings.json").write_text(json.dumps(list(check.check_module("app", check.unfinished(Hawser())))))
-"""
+"""  # noqa: E501
 ENCLOSED = """\
 import functools
 import inspect
@@ -58,7 +59,8 @@ def generate(rng: random.Random) -> Plan:
             for workflow in programs.workflows_of(plan["workflows"])
             for op in programs.operations(workflow["body"])
         ]
-        # These operations and hosts wait for the world outside of steps, or block other runs while their calls are held.
+        # These operations and hosts wait for the world outside of steps, or block other runs while
+        # their calls are held.
         if any(op.get("edit") in edits for op in ops) and not any(
             "host" in op or op["kind"] in ("connect", "fork") for op in ops
         ):
@@ -73,7 +75,10 @@ def generate(rng: random.Random) -> Plan:
 
 
 def _enclose(plan: Plan) -> None:
-    """Keep only steps and questions, because a run does not leave its worker for other waits inside a step."""
+    """Keep only steps and questions.
+
+    A run does not leave its worker for other waits inside a step.
+    """
     plan["enclosed"] = True
     for number, workflow in enumerate(plan["workflows"]):
         kept = [

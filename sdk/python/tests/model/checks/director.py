@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Leaves runs unfinished, checks them against the new code, and then makes a worker of that code replay each one."""
+"""Leaves runs unfinished, and checks them against the new code.
+
+A worker of that code then replays each run.
+"""
 
 from __future__ import annotations
 
@@ -98,7 +101,10 @@ def _check(stage: Stage, runs: list[Run]) -> dict[str, str]:
 
 
 def _require_no_prediction(stage: Stage, runs: list[Run], verdicts: dict[str, str]) -> None:
-    """The check calls no step, so it cannot know whether the records inside an unfinished step fit the new code."""
+    """The check cannot know whether the records inside an unfinished step fit the new code.
+
+    The reason is that the check calls no step.
+    """
     for run in runs:
         if durable.status(run.id, hawser=stage.hawser).questions:
             if verdicts[run.id] != UNCHECKED:
@@ -139,7 +145,8 @@ def _compare(stage: Stage, run: Run, verdict: str, reports: Reports) -> Violatio
     if verdict in allowed:
         stage.count(f"verdict: {verdict}")
         return None
-    # The world can hold calls, but no spawn, child or message. A verdict does not cover the code behind their new outcomes.
+    # The world can hold calls, but no spawn, child or message. A verdict does not cover the code
+    # behind their new outcomes.
     passed = {
         name
         for name in reached
@@ -148,9 +155,8 @@ def _compare(stage: Stage, run: Run, verdict: str, reports: Reports) -> Violatio
     has_passed = (
         any(not run.records[name].outcomes for name in passed) or "RunFailed" in status.reason
     )
-    is_in_doubt = any(
-        text.endswith("or: again") for text in status.questions
-    )  # the check continues the other branches
+    # The check continues the other branches.
+    is_in_doubt = any(text.endswith("or: again") for text in status.questions)
     if (has_passed and verdict in (CONTINUES, ADDED)) or (
         (has_passed or is_in_doubt) and _has_branches(run)
     ):

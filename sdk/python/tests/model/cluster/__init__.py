@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Durable runs on three nodes, while nodes and workers are killed and paused at random moments, in real time.
+"""Durable runs on three nodes in real time, while nodes and workers are randomly killed and paused.
 
-The other subjects inject a fault between two events. This one injects faults during elections, saves and
-timeouts, and checks the history afterwards. Its plan is only a seed, so a failure does not shrink.
+The other subjects inject a fault between two events. This one injects faults during elections,
+saves and timeouts, and checks the history afterwards. Its plan is only a seed, so a failure does
+not shrink.
 """
 
 from __future__ import annotations

@@ -25,7 +25,10 @@ class Owners:
     exits: dict[int, float]
 
     def may_lose(self, call: Call, repeat: Call | None) -> bool:
-        """Report whether the result of a call may be lost: its process was killed, or lost the run while it was alive."""
+        """Report whether the result of a call may be lost.
+
+        It may be lost if its process was killed, or lost the run while it was alive.
+        """
         if call.pid in self.killed and not (repeat and repeat.pid == call.pid):
             return True
         start = max(
@@ -55,9 +58,8 @@ def check_run(
                 check_attempts(history, final[key])
                 check_no_result_is_lost(history, final[key], owners)
                 check_path(key, histories)
-            elif (
-                history.calls
-            ):  # steps without a listed outcome: a race's competitors, and the step before a sleep
+            elif history.calls:
+                # Steps without a listed outcome: a race's competitors, and the step before a sleep.
                 assert key.split()[0] in final, "a step was called that the result lacks"
                 assert history.node["kind"] != "step", "a step was called that the result lacks"
         except AssertionError as error:
@@ -139,9 +141,8 @@ def check_attempts(history: History, final: str) -> None:
     assert max(collections.Counter(call.execution for call in calls).values()) <= max_attempts, (
         "there were too many attempts"
     )
-    if (
-        final.startswith("ConnectionResetError") and not policy["timeout"]
-    ):  # an attempt may time out before its call arrives
+    # An attempt may time out before its call arrives.
+    if final.startswith("ConnectionResetError") and not policy["timeout"]:
         assert len(calls) >= max_attempts, "the step gave up early"
 
 
@@ -158,7 +159,10 @@ def check_failures(
 
 
 def check_no_result_is_lost(history: History, final: str, owners: Owners) -> None:
-    """Check that no successful call was needlessly repeated or left to a person, even after SIGTERM."""
+    """Check that no successful call was needlessly repeated or left to a person.
+
+    That must also hold after SIGTERM.
+    """
     if history.node.get("policy", {}).get("timeout"):  # on a busy machine any attempt may time out
         return
     lost: list[tuple[Call, Call | None]] = [(call, None) for call in history.doubts]

@@ -22,7 +22,7 @@ class Faults:
         self.ended = threading.Event()
 
     def disturb_nodes(self) -> None:
-        """Repeatedly kill or freeze one to three nodes during or just after a call, and heal them."""
+        """Repeatedly kill or freeze one to three nodes during or after a call, and heal them."""
         rng = random.Random(f"{self.seed} nodes")
         for fault, count in shuffled(
             rng, [(fault, count) for fault in ("kill", "freeze") for count in (1, 2, 2, 3)]
@@ -39,7 +39,10 @@ class Faults:
             self.ended.wait(rng.uniform(3.5, 5))
 
     def disturb_workers(self, team: str) -> None:
-        """Repeatedly stop, kill or freeze a worker of a team during or just after one of its calls, and heal it."""
+        """Repeatedly stop, kill or freeze a worker of a team, and heal it.
+
+        The fault comes during or just after one of the worker's calls.
+        """
         rng = random.Random(f"{self.seed} {team}")
         for fault in shuffled(rng, ["terminate", "terminate", "kill", "freeze"]):
             if not (name := self._await_call(rng, [name for name in TEAMS if TEAMS[name] == team])):
@@ -57,7 +60,7 @@ class Faults:
             self.ended.wait(rng.uniform(1.5, 5))
 
     def _await_call(self, rng: random.Random, workers: list[str]) -> str:
-        """Return one of the workers as soon as it has a call in flight, or an empty string at the end of the round."""
+        """Return a worker as soon as it has a call in flight, or "" at the end of the round."""
         with self.world.lock:
             while not self.ended.is_set():
                 if callers := [

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The world's handler: it receives the calls of steps, chooses how they end, and records the history."""
+"""The world's handler: it receives the calls of steps, chooses their ends, and records them."""
 
 from __future__ import annotations
 
@@ -48,22 +48,17 @@ class History:
     node: Node = field(default_factory=dict)
     calls: list[Call] = field(default_factory=list)
     seen: list[str] = field(default_factory=list)  # the outcome that each execution saw
-    codes: list[str] = field(
-        default_factory=list
-    )  # the version of the code in each of these executions
-    paths: list[str] = field(
-        default_factory=list
-    )  # the path that each execution took through a race or wait_for
-    sleeps: list[float] = field(
-        default_factory=list
-    )  # times just before executions reached the long sleep
+    # The version of the code in each of these executions.
+    codes: list[str] = field(default_factory=list)
+    # The path that each execution took through a race or wait_for.
+    paths: list[str] = field(default_factory=list)
+    # Times just before executions reached the long sleep.
+    sleeps: list[float] = field(default_factory=list)
     answers: list[str] = field(default_factory=list)  # results that a person gave
-    doubts: list[Call] = field(
-        default_factory=list
-    )  # calls whose outcome a person had to supply or repeat
-    retries: set[object] = field(
-        default_factory=set
-    )  # the attempts and errors to which a person answered "again"
+    # Calls whose outcome a person had to supply or repeat.
+    doubts: list[Call] = field(default_factory=list)
+    # The attempts and errors to which a person answered "again".
+    retries: set[object] = field(default_factory=set)
 
 
 class World:
@@ -134,7 +129,8 @@ class World:
             if message["kind"] == "outcome":
                 if history.calls and history.codes and history.codes[-1] != message["code"]:
                     self.count(
-                        f"{'sleeps' if history.sleeps else 'steps'} replayed after a change to {message['code']} code"
+                        f"{'sleeps' if history.sleeps else 'steps'} replayed after a change to "
+                        f"{message['code']} code"
                     )
                 history.seen.append(message["outcome"])
                 history.codes.append(message["code"])
@@ -150,7 +146,10 @@ class World:
 
     @contextlib.contextmanager
     def stopping(self, pid: int) -> Iterator[None]:
-        """Hold the calls of a process while the block sends SIGTERM. Afterwards half of its calls fail, as if a child died."""
+        """Hold the calls of a process while the block sends SIGTERM.
+
+        Afterwards half of its calls fail, as if a child died.
+        """
         with self.lock:
             self._held.add(pid)
         try:

@@ -24,7 +24,7 @@ NUMBER = "Number for "  # the prefix of the programs' questions
 
 
 class SlowAnswer:
-    """A call of ``durable.answer`` without ``question``, which is delayed after it has read the run."""
+    """A call of ``durable.answer`` without ``question``, delayed after it has read the run."""
 
     def __init__(self, run: str, value: Any, hawser: Hawser) -> None:
         has_read, self._released = threading.Event(), threading.Event()
@@ -51,13 +51,15 @@ class Person:
     def __init__(self, world: World, hawser: Hawser, exited: Container[int]) -> None:
         self.world, self.hawser, self.exited = world, hawser, exited
         self._numbers = itertools.count()
-        self._last: dict[
-            str, tuple[str, Line]
-        ] = {}  # the last question of each run, and its answer
+        # The last question of each run, and its answer.
+        self._last: dict[str, tuple[str, Line]] = {}
         self._slow: dict[str, SlowAnswer] = {}
 
     def answer(self, run: str, state: dict[str, Any]) -> None:
-        """Answer the open questions of a run. Before that, deliver duplicates of its last answer."""
+        """Answer the open questions of a run.
+
+        Before that, deliver duplicates of its last answer.
+        """
         questions = [text for text, asked in state["questions"].items() if "answer" not in asked]
         if questions:
             self._send_duplicates(run)
@@ -73,9 +75,8 @@ class Person:
                 if len(questions) == 1:
                     self._slow[run] = SlowAnswer(run, value, self.hawser)
             if value is not None:
-                with contextlib.suppress(
-                    HawserError
-                ):  # a late outcome or a fault came first; the run asks again if it must
+                # A late outcome or a fault came first; the run asks again if it must.
+                with contextlib.suppress(HawserError):
                     durable.answer(run, value, question=question, hawser=self.hawser)
                     self.world.count("answers")
 
@@ -84,7 +85,10 @@ class Person:
             slow.finish()
 
     def _send_duplicates(self, run: str) -> None:
-        """Send duplicates while a later question is open. Each answer is unique, so the checks find a misdirected one."""
+        """Send duplicates while a later question is open.
+
+        Each answer is unique, so the checks find a misdirected one.
+        """
         if slow := self._slow.pop(run, None):
             slow.finish()
             self.world.count("delayed duplicate answers")
@@ -94,7 +98,7 @@ class Person:
             self.world.count("repeated answers")
 
     def _decide(self, run: str, question: str, state: dict[str, Any]) -> Any:
-        """Return the answer to a question, or None to wait because a live process has the outcome."""
+        """Return a question's answer, or None to wait because a live process has the outcome."""
         histories = self.world.runs[run]
         if question.startswith(NUMBER):
             line = Line(decimal.Decimal(next(self._numbers)), (1,))
@@ -126,7 +130,8 @@ class Person:
             if call.pid not in self.exited and not (
                 is_coroutine and history.node["policy"]["timeout"]
             ):
-                return None  # a timeout cancels a coroutine, but any other call records its outcome late
+                # A timeout cancels a coroutine, but any other call records its outcome late.
+                return None
             history.doubts.append(call)
         if call and call.receipt % 2:
             history.answers.append(show(result := [call.receipt, {"by a person"}]))

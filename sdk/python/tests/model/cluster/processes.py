@@ -100,9 +100,8 @@ class Processes:
         self.exits[process.pid] = time.time()
 
     def freeze(self, name: str) -> None:
-        os.kill(
-            self.running[name].pid, signal.SIGSTOP
-        )  # a worker's renewer continues, and must notice
+        # A worker's renewer continues, and must notice.
+        os.kill(self.running[name].pid, signal.SIGSTOP)
 
     def heal(self, name: str) -> None:
         process = self.running[name]

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The module that the workers import: workflows that interpret programs. CODE selects its old or its new version."""
+"""The module that the workers import: workflows that interpret programs.
+
+CODE selects its old or its new version.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +71,10 @@ async def async_twin(function: Callable[[Order], Any], order: Order) -> Any:
 
 
 class Interpreter:
-    """One execution of a program. It reports every outcome to the world, and returns them as ``key=outcome``."""
+    """One execution of a program.
+
+    It reports every outcome to the world, and returns them as ``key=outcome``.
+    """
 
     def __init__(self, run: Any) -> None:
         self.run, self.id = run, secrets.token_hex(8)
@@ -216,7 +222,10 @@ class AsyncInterpreter(Interpreter):
 
     async def do_wait_for(self, key: str, node: Node) -> list[str]:
         try:
-            path = f"step {(await asyncio.wait_for(self.step(f'{key} first', node), node['seconds']))[0]}"
+            path = (
+                "step "
+                f"{(await asyncio.wait_for(self.step(f'{key} first', node), node['seconds']))[0]}"
+            )
         except asyncio.TimeoutError:
             path = "timeout"
         return await self.act_on(path, key, node)

@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 REQUEST = re.compile(rb"([A-Z]+) /v1/([^ ?]*)\S* HTTP/1\.1\r\n")
-# These requests grow with time instead of work: renewals, locks, and the polls of queues and children.
-# Each other poll counts only if its response contains the given text.
+# These requests grow with time instead of work: renewals, locks, and the polls of queues and
+# children. Each other poll counts only if its response contains the given text.
 PERIODIC = re.compile(rb"POST renew|GET queues|GET agents/.*|PUT leases/.*|\w+ locks/.*")
 POLLS = {
     re.compile(rb"POST queues/claim"): b'"agent"',
@@ -65,7 +65,10 @@ class _Connection(socketserver.BaseRequestHandler):
 
 
 class Meter(socketserver.ThreadingTCPServer):
-    """Relays the connections to ``url``. Each connection ends when its client or the node closes it."""
+    """Relays the connections to ``url``.
+
+    Each connection ends when its client or the node closes it.
+    """
 
     daemon_threads, request_queue_size = True, 256
 

@@ -22,9 +22,10 @@ from model.stage import Stage
 
 SCALE, MAX_GROWTH = 10, 15
 TTL = 600  # seconds; no claim expires, even on a busy machine
-# A worker may keep a waiting run for a time, to save replays. Before each of the events that come one by one, the plan
-# gives the run GAP seconds to leave its worker. If a busy machine may have made the run wait there for over MAX_GAP,
-# the worker has the right to drop the run, and the larger play is not charged for the next event.
+# A worker may keep a waiting run for a time, to save replays. Before each of the events that come
+# one by one, the plan gives the run GAP seconds to leave its worker. If a busy machine may have
+# made the run wait there for over MAX_GAP, the worker has the right to drop the run, and the larger
+# play is not charged for the next event.
 GAP, MAX_GAP = 0.5, 1.0
 
 Place = tuple[Any, ...]
@@ -42,7 +43,8 @@ def play(plan: Plan, stage: Stage) -> None:
         small, _ = driver.measure(plan["size"])
         large, excused = driver.measure(SCALE * plan["size"])
     large -= excused
-    # The larger play may have one more replay, because the time at which a waiting run leaves its worker varies.
+    # The larger play may have one more replay, because the time at which a waiting run leaves its
+    # worker varies.
     small["operations"] += plan["size"] * len(plan["parts"])
     if exceeded := [
         name
@@ -54,7 +56,10 @@ def play(plan: Plan, stage: Stage) -> None:
 
 
 class Driver:
-    """Ends the waits of the program in lockstep. It has a method for each kind of part that waits."""
+    """Ends the waits of the program in lockstep.
+
+    It has a method for each kind of part that waits.
+    """
 
     def __init__(self, plan: Plan, stage: Stage, meter: Meter, client: hawserdb.Hawser) -> None:
         self.plan, self.stage, self.meter, self.client = plan, stage, meter, client
@@ -90,7 +95,10 @@ class Driver:
             self.operations = max(self.operations, message["operations"])
 
     def measure(self, n: int) -> tuple[Costs, Costs]:
-        """Play the program at a size, and return its costs and the part of them that a busy machine may have caused."""
+        """Play the program at a size, and return its costs.
+
+        Also return the part of the costs that a busy machine may have caused.
+        """
         self.n, self.id, self.excused, before = n, f"size-{n}", Costs(), self.costs()
         self.app["main"].start(self.id, n, hawser=self.client)
         for index, part in enumerate(self.plan["parts"]):
@@ -120,9 +128,8 @@ class Driver:
         violation = Violation(
             Invariant.PROGRESS, "part", f"the run of size {self.n} has not reached {goal}"
         )
-        self.stage.until(
-            lambda: None if is_reached() else violation, extra=self.n
-        )  # a wait may include n operations
+        # A wait may include n operations.
+        self.stage.until(lambda: None if is_reached() else violation, extra=self.n)
 
     def is_in(self, run_id: str, state: str) -> bool:
         status = durable.status(run_id, hawser=self.stage.hawser)
@@ -146,7 +153,10 @@ class Driver:
             durable.answer(self.id, "yes", hawser=self.client)
 
     def gather(self, _: dict[str, Any], index: int) -> None:
-        """End the steps one by one, because the number of saves for simultaneous outcomes depends on timing."""
+        """End the steps one by one.
+
+        The number of saves for simultaneous outcomes depends on timing.
+        """
         self.wait("all gathered steps", lambda: len(self.held) == self.n)
         for number in range(self.n):
             self.release(place := (self.n, index, number))
@@ -183,7 +193,7 @@ class Driver:
 
     @contextlib.contextmanager
     def gate(self, part: dict[str, Any], index: int) -> Iterator[None]:
-        """Take the run's slot for the duration of a block, so that the run sees the block's events together."""
+        """Take the run's slot during a block, so that the run sees its events together."""
         if "one_by_one" in part:
             yield
             return

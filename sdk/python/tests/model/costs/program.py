@@ -3,9 +3,9 @@
 
 """Generates programs that take a size n, and renders their source.
 
-A program is a sequence of parts. Most parts have n operations. A run leaves its worker at each question and each long
-sleep, and is replayed afterwards, so n of them in one run are quadratic by design. A part therefore has either one such
-wait, or n children with one each.
+A program is a sequence of parts. Most parts have n operations. A run leaves its worker at each
+question and each long sleep, and is replayed afterwards, so n of them in one run are quadratic by
+design. A part therefore has either one such wait, or n children with one each.
 """
 
 from __future__ import annotations
@@ -86,9 +86,8 @@ def generate(rng: random.Random) -> Plan:
         *["gather"] * 2 * len(plan),
     ]
     parts = [_part(rng, kind) for kind in rng.choices(kinds, k=rng.choice([1, 1, 2, 3]))]
-    is_quick = (
-        len(parts) == 1 and "one_by_one" not in parts[0]
-    )  # a larger size shows growth that fixed costs hide
+    # A larger size shows growth that fixed costs hide.
+    is_quick = len(parts) == 1 and "one_by_one" not in parts[0]
     return plan | {"size": rng.choice([3, 10]) if is_quick else 3, "parts": parts}
 
 
@@ -101,9 +100,8 @@ def _part(rng: random.Random, kind: str) -> dict[str, Any]:
     part: dict[str, Any] = {"kind": kind} | {
         option: True for option in options if rng.random() < 0.5
     }
-    if (
-        kind in ("pause", "children") and rng.random() < 0.5
-    ):  # a parent polls its children whenever the clock advances
+    # A parent polls its children whenever the clock advances.
+    if kind in ("pause", "children") and rng.random() < 0.5:
         part["wait"] = "ask" if "one_by_one" in part else rng.choice(["ask", "sleep"])
     return part
 
@@ -124,7 +122,10 @@ def kind_of(part: dict[str, Any], *, is_async: bool) -> str:
 
 
 def _lines(part: dict[str, Any], index: int, *, is_async: bool) -> list[str]:
-    """Return the lines of a part. The place of an operation is the size, the index of its part, and its number."""
+    """Return the lines of a part.
+
+    The place of an operation is the size, the index of its part, and its number.
+    """
     kind, wait, place = (
         kind_of(part, is_async=is_async),
         "await " if is_async else "",

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The engine of durable runs: the workflows of the subject runs, in memory, with a crash before every command."""
+"""The engine of durable runs, in memory and with a crash before every command.
+
+The workflows are those of the subject runs.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ __all__ = ["OPTIONAL", "generate", "play", "sources"]
 
 
 def play(plan: Plan, stage: Stage) -> None:
-    """The first crash of a run deploys the edits of its workflow. A second crash follows soon, and may roll them back."""
+    """The first crash of a run deploys the edits of its workflow.
+
+    A second crash follows soon, and may roll them back.
+    """
     if not programs.is_sound(plan):
         raise Invalid
     for workflow in programs.workflows_of(plan["workflows"]):

@@ -3,8 +3,9 @@
 
 """Plays the workflows of a plan against the engine alone, in memory and in virtual time.
 
-An interpreter takes the place of the workflow and of asyncio, and a random order of events takes the place of the world.
-The process can crash before any command. The reference checks the run as it does for real workers. A child is opaque here.
+An interpreter takes the place of the workflow and of asyncio, and a random order of events takes
+the place of the world. The process can crash before any command. The reference checks the run as it
+does for real workers. A child is opaque here.
 """
 
 from __future__ import annotations
@@ -98,7 +99,10 @@ class World:
     """One run, with everything that outlasts its processes."""
 
     def __init__(self, workflow, seed, crashes, versions):
-        """The process crashes before the commands with the numbers in ``crashes``, and then has the next of ``versions``."""
+        """The process crashes before the commands with the numbers in ``crashes``.
+
+        After each crash, the process has the next of ``versions``.
+        """
         self.workflow = workflow = copy.deepcopy(workflow)
         for op in programs.operations(workflow["body"]):
             op |= {"body": []} if op["kind"] == "child" else {}
@@ -151,20 +155,15 @@ class Process:
         lines = {line_of(op) for op in self.ops.values() if op["kind"] in programs.WAITS}
         code = Code(f"v{version}", functions.__contains__, lines.__contains__)
         self.engine = Engine(self.journal, code, Settings(3, 60), f"{self.execution.id}.", 0)
-        self.labels, self.racing = (
-            set(),
-            [],
-        )  # of the running tasks; the tasks that continue in a random order
+        # Of the running tasks; the tasks that continue in a random order.
+        self.labels, self.racing = set(), []
         self.ended = set()  # the labels of the other tasks
         self.tasks, self.posted, self.started, self.clock = [], {}, {}, 0.0
-        self.pending, self.timers = (
-            [],
-            {},
-        )  # the slow work that the world has yet to end, and the time of each wait
+        # The slow work that the world has yet to end, and the time of each wait.
+        self.pending, self.timers = [], {}
         self.listeners = self.connections = self.calls = 0
-        self.shares_object = not programs.edits_of(
-            world.workflow
-        )  # its calls change that object, and a replay does not
+        # Its calls change that object, and a replay does not.
+        self.shares_object = not programs.edits_of(world.workflow)
         world.trace.append(f"version {version}")
 
     @property
@@ -202,7 +201,10 @@ class Process:
         self.note_consumed()
 
     def note_consumed(self):
-        """Count a saved message as received: it stays consumed, even if a deploy removes its receive."""
+        """Count a saved message as received.
+
+        The message stays consumed, even if a deploy removes its receive.
+        """
         stored = Journal(self.world.stored)
         for step, op in self.started.items():
             if (
@@ -212,7 +214,7 @@ class Process:
                 self.saw(op, self.run.inbox[0][0])
 
     def settle(self):
-        """Run the tasks until none is ready, and the engine has nothing more to do until the world moves."""
+        """Run the tasks until none is ready, and the engine must wait for the world."""
         for _ in range(10 * MAX_IDLE):
             while task := next(
                 (task for task in self.tasks if not task.is_done and task.is_ready()), None
@@ -238,7 +240,10 @@ class Process:
         )
 
     def move_world(self):
-        """End some slow work. Without any, send a message or advance the clock, and perhaps do both during a suspension."""
+        """End some slow work.
+
+        Without any, send a message or advance the clock, and perhaps do both during a suspension.
+        """
         world, rng = self.world, self.rng
         if self.pending:
             self.pending.pop(rng.randrange(len(self.pending)))
@@ -268,7 +273,8 @@ class Process:
         self.pending.append(token := object())
         yield lambda: token not in self.pending
 
-    # The interpreter. Each method is a generator that yields the condition under which its task continues.
+    # The interpreter. Each method is a generator that yields the condition under which its task
+    # continues.
 
     def spawn(self, parent, label, flow, *args):
         task = Task(

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Generated LangGraph graphs on HawserSaver, compared with uninterrupted runs of the same source on InMemorySaver."""
+"""Generated LangGraph graphs on HawserSaver.
+
+They are compared with uninterrupted runs of the same source on InMemorySaver.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ def generate(rng: random.Random) -> Plan:
 
 
 def prepare() -> None:
-    """Build the reader of the manual's page, and import LangGraph and LangChain once. Plans and their servers are forked."""
+    """Build the reader of the manual's page, and import LangGraph and LangChain once.
+
+    Plans and their servers are forked.
+    """
     typescript_package()
     for name in (
         "model.graphs.player",

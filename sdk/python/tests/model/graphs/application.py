@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Performs requests on a generated graph. Servers, the reference and the checks share this code, and differ in their savers."""
+"""Performs requests on a generated graph.
+
+Servers, the reference and the checks share this code, and differ in their savers.
+"""
 
 from __future__ import annotations
 
@@ -96,10 +99,14 @@ class Application:
         )
 
     def origins(self, request: Part) -> dict[str, dict[str, Any]]:
-        """Describe the checkpoints from which a thread can run again, newest first. The values are their configs."""
+        """Describe the checkpoints from which a thread can run again, newest first.
+
+        The values are their configs.
+        """
         found: dict[str, dict[str, Any]] = {}
         for age, state in enumerate(self.graph.get_state_history(config_of(request))):
-            # LangGraph runs from a newest fork or update in place, so a crash would mix the writes of two runs.
+            # LangGraph runs from a newest fork or update in place, so a crash would mix the writes
+            # of two runs.
             if state.next and (age or state.metadata["source"] not in ("fork", "update")):
                 place = f"step {state.metadata['step']} before {sorted(state.next)}"
                 found.setdefault(
@@ -131,7 +138,7 @@ class Application:
         )
 
     def _answer(self, request: Part) -> None:
-        """Answer a question as the console does, and resume the thread without the arguments of the request."""
+        """Answer as the console does, and resume the thread without the request's arguments."""
         agent = self._saver.agent(request["thread"])
         body = {"version": agent.show().head, "answer": self.input_of(request).resume}
         self._saver.hawser.call("POST", "answers/" + agent.name, body=json.dumps(body).encode())
@@ -144,7 +151,10 @@ class Application:
         self.invoke(None, config, **self.options(config))
 
     def has_old_answer(self, request: Part) -> bool:
-        """Report whether the newest checkpoint keeps an answer without an id. LangGraph gives it to any further question."""
+        """Report whether the newest checkpoint keeps an answer without an id.
+
+        LangGraph gives it to any further question.
+        """
         writes = self._saver.get_tuple(
             self.graph.get_state(config_of(request)).config
         ).pending_writes
@@ -157,7 +167,7 @@ class Application:
             self.graph.invoke(*arguments, **options)
 
     def _stream(self, *arguments: Any, **options: Any) -> None:
-        """Run the graph as a server that shows a breakpoint to its user as soon as the run reaches it."""
+        """Run the graph as a server that shows its user a breakpoint as soon as it is reached."""
 
         def show(update: dict[str, Any]) -> None:
             if update.get("__interrupt__") == ():
@@ -182,9 +192,8 @@ class Application:
             if request["kind"] == "continue"
             else ()
         )
-        approval = {
-            "decisions": [{"type": "approve"}]
-        }  # for LangChain's middleware, whose questions are dicts
+        # For LangChain's middleware, whose questions are dicts.
+        approval = {"decisions": [{"type": "approve"}]}
         answers = {
             each.id: f"yes to {each.value} in event {request['number']}"
             if isinstance(each.value, str)

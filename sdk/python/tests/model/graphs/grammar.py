@@ -3,13 +3,15 @@
 
 """Generates plans: a graph, the requests of its users, and the faults during those requests.
 
-``graph`` is a list of blocks, which run in order. A block is a ``node`` with a list of actions, a ``subgraph``, an
-``agent``, a ``loop`` or a ``parallel`` block. source.py shows the code of each.
+``graph`` is a list of blocks, which run in order. A block is a ``node`` with a list of actions, a
+``subgraph``, an ``agent``, a ``loop`` or a ``parallel`` block. source.py shows the code of each.
 
-An event is a request for a thread, or a ``deploy``. The ``at`` of a fault selects a call of the request's run, during which the
-fault happens. Each further fault happens at the same call or a later one, so it hits the takeover.
+An event is a request for a thread, or a ``deploy``. The ``at`` of a fault selects a call of the
+request's run, during which the fault happens. Each further fault happens at the same call or a
+later one, so it hits the takeover.
 
-A ``continue`` with ``console`` answers a single question through the node, and resumes the thread with ``saver.answered``.
+A ``continue`` with ``console`` answers a single question through the node, and resumes the thread
+with ``saver.answered``.
 """
 
 from __future__ import annotations
@@ -55,9 +57,9 @@ OPTIONAL = (
 
 # A plan enables a few features, which it draws with these weights.
 FEATURES = {
-    "parallel": 3, "subgraph": 3, "loop": 1, "agent": 2, "ask": 3, "retry": 2, "outage": 2, "deploy": 1,
-    "compiled-breakpoint": 2, "request-breakpoint": 2, "regenerate": 2, "edit": 1, "durability": 1, "unusual-id": 1,
-    "console": 2, "send": 1,
+    "parallel": 3, "subgraph": 3, "loop": 1, "agent": 2, "ask": 3, "retry": 2, "outage": 2,
+    "deploy": 1, "compiled-breakpoint": 2, "request-breakpoint": 2, "regenerate": 2, "edit": 1,
+    "durability": 1, "unusual-id": 1, "console": 2, "send": 1,
 }  # fmt: skip
 STREAM_FEATURES = {
     "cache": 6,
@@ -175,11 +177,15 @@ class Generator:
     def _blocks(
         self, count: int, depth: int, *, is_retried: bool = False, is_parallel: bool = False
     ) -> list[Part]:
-        """Return blocks in a chain. ``is_retried`` means that an enclosing node has a retry policy."""
+        """Return blocks in a chain.
+
+        ``is_retried`` means that an enclosing node has a retry policy.
+        """
         blocks = []
         for _ in range(count):
             if depth < 2 and not is_parallel and self._uses("parallel", 0.5):
-                # If a node fails, the fate of its siblings depends on timing. So each branch retries by itself.
+                # If a node fails, the fate of its siblings depends on timing. So each branch
+                # retries by itself.
                 branches = [
                     self._node(depth + 1, is_retried=False, is_parallel=True)
                     for _ in range(self._rng.randint(2, 3))
@@ -284,9 +290,8 @@ class Generator:
                 [{"tools": ["search"]}, {"budget": {"euros": 5}, "model": "small"}]
             ),
             "metadata": rng.choice([{"trace": "t-1"}, {"model": "label"}]),
-            "recursion_limit": 50
-            if self._uses("parallel")
-            else rng.choice([2, 50, 50]),  # a parallel node must not fail
+            # A parallel node must not fail.
+            "recursion_limit": 50 if self._uses("parallel") else rng.choice([2, 50, 50]),
         }
         if rng.random() < 0.3:
             request["configurable"] = {"model": "small", "attempts": 3}
@@ -305,9 +310,8 @@ class Generator:
             if part["kind"] in ("node", "say")
         ]
         if parts and self._uses("outage", 0.2 if kind == "continue" else 0.7):
-            request["outage"] = parts[max(rng.randrange(len(parts)) for _ in range(2))][
-                "name"
-            ]  # more often a late part
+            # More often a late part.
+            request["outage"] = parts[max(rng.randrange(len(parts)) for _ in range(2))]["name"]
         if self._has_faults and rng.random() < (0.4 if kind == "continue" else 0.7):
             request["faults"] = self._faults(
                 has_breakpoint=bool({"before", "after"} & {*plan, *request})

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The parts that generated graphs import: a scripted chat model, and calls that report to the world."""
+"""The parts that generated graphs import: a scripted chat model, and calls to the world."""
 
 from __future__ import annotations
 
@@ -23,14 +23,8 @@ from langgraph.runtime import get_runtime
 from model import clients
 
 SECRET = "ada@example.com"  # only models whose text must stay out of the stream write this address
-KEYS = (
-    "model",
-    "attempts",
-    "tools",
-    "budget",
-    "trace",
-    "user",
-)  # the keys of configurable and metadata that requests use
+# The keys of configurable and metadata that requests use.
+KEYS = ("model", "attempts", "tools", "budget", "trace", "user")
 
 IN_REQUEST = contextvars.ContextVar("in request", default=False)  # false in a takeover
 
@@ -114,7 +108,10 @@ def _number(response: dict[str, Any]) -> int:
 
 
 def report(name: str, messages: Sequence[BaseMessage], **flags: bool) -> int:
-    """Report a call with its input and config, and return the number of the current event. The world may hold or fail the call."""
+    """Report a call with its input and config, and return the number of the current event.
+
+    The world may hold or fail the call.
+    """
     return _number(clients.send(_call(name, messages, flags)))
 
 
@@ -127,11 +124,15 @@ async def areport(name: str, messages: Sequence[BaseMessage], **flags: bool) -> 
 
 
 class Model(BaseChatModel):
-    """A model that calls the world in the middle of its answer. Each answer is enclosed in angle brackets."""
+    """A model that calls the world in the middle of its answer.
+
+    Each answer is enclosed in angle brackets.
+    """
 
     tool: str = ""  # the model calls this tool before it answers
     is_private: bool = False  # the answer contains SECRET
-    is_cached: bool = False  # the answer and its id depend only on the topic, and the model does not call the world
+    # The answer and its id depend only on the topic, and the model does not call the world.
+    is_cached: bool = False
 
     @property
     def _llm_type(self) -> str:

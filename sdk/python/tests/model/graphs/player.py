@@ -1,9 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Plays a plan. The reference performs each request first, and then a server performs it under the request's faults.
+"""Plays a plan.
 
-Only one running server takes over threads at a time. So a lease that expires on a busy machine moves no thread to another server.
+The reference performs each request first, and then a server performs it under the request's faults.
+Only one running server takes over threads at a time. So a lease that expires on a busy machine
+moves no thread to another server.
 """
 
 from __future__ import annotations
@@ -28,19 +30,14 @@ from model.invariants import Invariant, Violation
 from model.plans import Plan
 from model.stage import Stage
 
-SHORT_TTL, LONG_TTL = (
-    1,
-    3,
-)  # seconds; the short TTL is for servers whose lease a later fault may end
+# Seconds; the short TTL is for servers whose lease a later fault may end.
+SHORT_TTL, LONG_TTL = 1, 3
 MAX_TAKEOVERS = 3  # at one checkpoint, as the manual states
 OVERLAP_NUMBER = 100  # is added to an event's number for the request that overlaps the event
 # These waits, in seconds, only make an order of events likely. Every order is correct.
 PEER_WAIT, OVERLAP_WAIT, LOCKED_WAIT, NODE_PAUSE = 2, 6, 0.3, SHORT_TTL
-MESSAGE_ERRORS = (
-    "",
-    "Outage",
-    "GraphRecursionError",
-)  # any other error of a new run is a mistake of the generator
+# Any other error of a new run is a mistake of the generator.
+MESSAGE_ERRORS = ("", "Outage", "GraphRecursionError")
 ARGUMENTS = (
     "context",
     "configurable",
@@ -54,7 +51,11 @@ ENDS_SERVER = ("kill", "pause", "drain")
 
 
 class Player:
-    """Plays one plan. The world's handler and the main thread share the fields of the current event under the stage's lock."""
+    """Plays one plan.
+
+    The world's handler and the main thread share the fields of the current event under the stage's
+    lock.
+    """
 
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self._plan, self._stage = plan, stage
@@ -128,9 +129,8 @@ class Player:
             self._target, self._held = None, message
             stage.lock.notify_all()
             stage.hold(lambda: self._held is not message and server not in self._paused)
-        elif (
-            server and message.get("is_model") and self._plan.get("stream")
-        ):  # let parallel models overlap
+        elif server and message.get("is_model") and self._plan.get("stream"):
+            # Let parallel models overlap.
             stage.lock.notify_all()
             stage.lock.wait_for(
                 lambda: self._held or run.peers(message) >= self._expected.peers(message), PEER_WAIT
@@ -139,12 +139,16 @@ class Player:
 
     def _observe(self, server: Server, call: Part) -> None:
         self._stage.note(
-            f"    {server.name} calls {call['name']}{' in a takeover' if call['is_takeover'] else ''}"
+            f"    {server.name} calls "
+            f"{call['name']}{' in a takeover' if call['is_takeover'] else ''}"
         )
         if call["is_takeover"]:
             self._actual.is_taken_over = True
             if server is self._server and call["checkpoint"] < self._floor:
-                message = f"the takeover calls {call['name']} again, although a later checkpoint was saved"
+                message = (
+                    f"the takeover calls {call['name']} again, "
+                    "although a later checkpoint was saved"
+                )
                 raise Violation(Invariant.TRANSPARENCY, "repeat", message)
 
     def _until(self, what: str, is_reached: Callable[[], object]) -> None:
@@ -220,7 +224,10 @@ class Player:
     # Threads
 
     def _agent(self) -> AgentInfo | None:
-        """Describe the agent of the current thread. It is the first agent that appears after the thread's first request."""
+        """Describe the agent of the current thread.
+
+        It is the first agent that appears after the thread's first request.
+        """
         hawser, thread = self._stage.hawser, str(self._request["thread"])
         if thread not in self._agents:
             names = [
@@ -237,7 +244,7 @@ class Player:
         return agent.head if (agent := self._agent()) else 0
 
     def _is_idle(self) -> bool:
-        """Report whether the request has ended, and the thread neither has a takeover nor waits for one."""
+        """Report whether the request has ended, and the thread has and awaits no takeover."""
         if (
             self._requested is self._server
             and self._request["number"] not in self._requested.outcomes
@@ -264,20 +271,21 @@ class Player:
             if not (origins := list(self._reference.origins(request))):
                 return None
             request["origin"] = origins[event["back"] % len(origins)]
-        if (
-            "context" in event and self._rebuilds_context
-        ):  # the program rebuilds the context from this key
+        # The program rebuilds the context from this key.
+        if "context" in event and self._rebuilds_context:
             request["configurable"] = {**event.get("configurable", {}), **event["context"]}
         last = self._last.get(str(request["thread"]))
         if request.pop("console", False) and last and len(view.questions) == 1 and not view.failed:
-            # The reference passes the arguments of the run that has asked, and the server must find them in the thread.
+            # The reference passes the arguments of the run that has asked, and the server must find
+            # them in the thread.
             request = {key: request[key] for key in request if key not in (*ARGUMENTS, "by_id")} | {
                 "console": True
             }
             request |= {key: last[key] for key in ARGUMENTS if key in last}
             self._stage.count("answer in the console")
         if "by_id" in request or len(view.questions) > 1:
-            # LangGraph would use an old answer for a new question, whereas a takeover asks that question.
+            # LangGraph would use an old answer for a new question, whereas a takeover asks that
+            # question.
             request["faults"] = (
                 [] if self._reference.has_old_answer(request) else request.get("faults", [])
             )
@@ -287,7 +295,8 @@ class Player:
     def _play(self, request: Part) -> None:
         stage, thread = self._stage, str(request["thread"])
         stage.note(
-            f"event {request['number']}: { {key: request[key] for key in request if key not in ('number', 'faults')} }"
+            f"event {request['number']}: "
+            f"{ {key: request[key] for key in request if key not in ('number', 'faults')} }"
         )
         stage.count(request["kind"])
         before = self._reference.view(request)
@@ -337,7 +346,8 @@ class Player:
             self._check_results(start.checkpoint["id"] if start else "")
         if actual.may_repeat or self._has_overlap:
             self._cut_short.add(thread)
-        # After a crash, a run that fails still withholds the answers that the crashed run has not sent.
+        # After a crash, a run that fails still withholds the answers that the crashed run has not
+        # sent.
         if (
             "stream" in self._plan
             and thread in self._agents
@@ -347,10 +357,9 @@ class Player:
             stage.count("stream checked")
 
     def _check_results(self, start: str) -> None:
-        """Check that the history has the writes of each step that has ended since the checkpoint ``start``."""
-        if (
-            self._request.get("durability") == "exit" or self._actual.may_repeat
-        ):  # a crash loses late writes
+        """Check that the history has the writes of each step that has ended since ``start``."""
+        # A crash loses late writes.
+        if self._request.get("durability") == "exit" or self._actual.may_repeat:
             return
         config: Any = {
             "configurable": {**config_of(self._request)["configurable"], "checkpoint_ns": ""}
@@ -379,12 +388,14 @@ class Player:
             )
 
     def _is_declined(self, labels: Mapping[str, str]) -> bool:
-        """Report whether the thread is listed as no longer resumed. Raise a violation unless it has a reason for that."""
+        """Report whether the thread is listed as no longer resumed.
+
+        Raise a violation unless it has a reason for that.
+        """
         if (crashes := labels.get("hawser.crashed")) is None:
             return False
-        is_exhausted = (
-            crashes.isdecimal() and int(crashes) > MAX_TAKEOVERS
-        )  # claims have expired on a busy machine
+        # Claims have expired on a busy machine.
+        is_exhausted = crashes.isdecimal() and int(crashes) > MAX_TAKEOVERS
         lacks_context = (
             "context" in self._request
             and not self._rebuilds_context
@@ -402,7 +413,10 @@ class Player:
         return True
 
     def _is_locked_out(self) -> bool:
-        """Report whether the lock of a killed server has outlasted the wait of the request, as it can on a busy machine."""
+        """Report whether the lock of a killed server has outlasted the wait of the request.
+
+        That can happen on a busy machine.
+        """
         outcome, has_killed = (
             self._actual.outcome,
             any(server.is_killed for server in self._servers.values()),
@@ -422,13 +436,11 @@ class Player:
         has_renamed = any(
             event.get("change") == "rename" for event in self._plan["events"][: request["number"]]
         )
-        if (
-            has_renamed and request["kind"] != "message"
-        ):  # a takeover skips a thread whose next node is not in its graph
+        # A takeover skips a thread whose next node is not in its graph.
+        if has_renamed and request["kind"] != "message":
             faults = []
-        if (
-            request.get("durability") == "exit"
-        ):  # such a run saves nothing that could survive a crash
+        # Such a run saves nothing that could survive a crash.
+        if request.get("durability") == "exit":
             faults = [
                 fault for fault in faults if fault["kind"] in ("drain", "kill-node", "pause-node")
             ]
@@ -468,7 +480,10 @@ class Player:
             self._stage.lock.notify_all()
 
     def _await_save(self, call: Part, head: int) -> bool:
-        """Wait for the checkpoint of a call. Return False if the call's takeover has lost its claim, and so cannot save it."""
+        """Wait for the checkpoint of a call.
+
+        Return False if the call's takeover has lost its claim, and so cannot save it.
+        """
 
         def is_lost() -> bool:
             return bool(call.get("is_takeover") and (agent := self._agent()) and not agent.owner)
@@ -479,7 +494,10 @@ class Player:
         return self._is_saved(call, head)
 
     def _is_saved(self, call: Part, head: int) -> bool:
-        """Report whether LangGraph's background saves have reached the step of a call. An earlier crash may lose the request."""
+        """Report whether LangGraph's background saves have reached the step of a call.
+
+        An earlier crash may lose the request.
+        """
         if call["type"] == "breakpoint":
             return True
         config: Any = {
@@ -493,7 +511,8 @@ class Player:
     def _inject(self, fault: Part, call: Part) -> None:
         stage, kind, server = self._stage, fault["kind"], self._server
         is_overlap = kind in ("message", "edit")
-        # With writers="any", two ordinary runs may erase each other's work, as with other checkpointers.
+        # With writers="any", two ordinary runs may erase each other's work, as with other
+        # checkpointers.
         if (is_overlap and not (call.get("is_takeover") or "writers" in self._plan)) or (
             kind == "wake" and not self._paused
         ):
@@ -559,7 +578,10 @@ class Player:
             self._stop(server)
 
     def _overlap(self, fault: Part) -> None:
-        """Write to the thread during a call, and release the call. The second writer may proceed, wait or be refused."""
+        """Write to the thread during a call, and release the call.
+
+        The second writer may proceed, wait or be refused.
+        """
         stage, number = self._stage, self._request["number"] + OVERLAP_NUMBER
         second = {
             "kind": fault["kind"],

@@ -26,20 +26,22 @@ PAGE_TIMEOUT = 300  # seconds
 
 
 def check(saver: HawserSaver, thread: Any, stored_as: str, view: View) -> None:
-    """Compare a stream with its thread's messages. The thread has no run, and ``stored_as`` is the name of its agent.
+    """Compare a stream with its thread's messages.
 
-    A run stores all its events before it ends, so this function waits for nothing.
+    The thread has no run, and ``stored_as`` is the name of its agent. A run stores all its events
+    before it ends, so this function waits for nothing.
     """
     answers = [
         text
         for message in view.messages
         if message.startswith("ai: ") and (text := message.removeprefix("ai: "))
     ]
+    # 0.3.0 lacks the call.
     agent = (
         saver.agent(thread)
         if hasattr(saver, "agent")
         else saver.hawser.agent(f"langgraph/{thread}")
-    )  # 0.3.0 lacks the call
+    )
     count = _count(saver, agent.name)
     if not count and _count(saver, stored_as):
         raise Violation(
@@ -61,9 +63,8 @@ def check(saver: HawserSaver, thread: Any, stored_as: str, view: View) -> None:
         elif event.type == "reset":
             steps.pop(event.step, None)
     last = {event.step: event.type for event in events}
-    if (
-        view.failed or view.questions
-    ):  # the text of an unfinished step of the graph is still a preview
+    # The text of an unfinished step of the graph is still a preview.
+    if view.failed or view.questions:
         _compare("".join(text for step, text in steps.items() if last[step] == "commit"), answers)
         return
     _compare("".join(steps.values()), answers)

@@ -27,12 +27,10 @@ class Run:
     calls: list[Part] = field(default_factory=list)
     outcome: Part | None = None
     view: View | None = None
-    has_failed_outside_nodes: bool = (
-        False  # the thread's status is "failed", and no node has a new error
-    )
-    is_orphaned: bool = (
-        False  # the run's last server has ended, and no other server has continued the run
-    )
+    # The thread's status is "failed", and no node has a new error.
+    has_failed_outside_nodes: bool = False
+    # The run's last server has ended, and no other server has continued the run.
+    is_orphaned: bool = False
     is_interrupted: bool = False  # the plan has killed, paused or drained the run's server
     is_taken_over: bool = False
     _failed: set[tuple[int, Key]] = field(default_factory=set)
@@ -43,7 +41,10 @@ class Run:
         return self.is_interrupted or self.is_taken_over
 
     def respond(self, request: Part, call: Part) -> Part:
-        """Return the world's response. An outage lasts for the whole request, and a flaky call fails once in each process."""
+        """Return the world's response.
+
+        An outage lasts for the whole request, and a flaky call fails once in each process.
+        """
         failure = "outage" if call["name"] == request.get("outage") else ""
         if call.get("is_flaky") and (attempt := (call["pid"], key_of(call))) not in self._failed:
             self._failed.add(attempt)
@@ -78,7 +79,10 @@ def compare(request: Part, expected: Run, actual: Run) -> None:
         return Violation(Invariant.TRANSPARENCY, check, f"event {request['number']}: {message}")
 
     if actual.outcome and actual.outcome["error"] != expected.outcome["error"]:
-        message = f"the request ends with {actual.outcome['error'] or 'success'}, not {expected.outcome['error'] or 'success'}"
+        message = (
+            f"the request ends with {actual.outcome['error'] or 'success'}, "
+            f"not {expected.outcome['error'] or 'success'}"
+        )
         raise violation("outcome", f"{message}\n{actual.outcome['trace']}")
     steps = actual.view.step or 0, expected.view.step or 0
     if actual.is_orphaned and actual.view != expected.view and steps[0] <= steps[1]:
@@ -114,7 +118,10 @@ def compare(request: Part, expected: Run, actual: Run) -> None:
     if not actual.may_repeat and made != wanted:
         raise violation(
             "calls",
-            f"the numbers of these calls differ from the reference: {[*(made - wanted), *(wanted - made)]}",
+            (
+                "the numbers of these calls differ from the reference: "
+                f"{[*(made - wanted), *(wanted - made)]}"
+            ),
         )
     configs = {key_of(call): call["config"] for call in expected.calls}
     for call in actual.calls:

@@ -1,9 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The server processes of a plan. Each gets requests from the world, and takes over crashed threads.
+"""The server processes of a plan.
 
-Importing LangGraph takes seconds. So a plan forks all its servers before it begins, and each waits for its settings.
+Each gets requests from the world, and takes over crashed threads. Importing LangGraph takes
+seconds. So a plan forks all its servers before it begins, and each waits for its settings.
 """
 
 from __future__ import annotations
@@ -32,7 +33,10 @@ SCAN = 0.2  # seconds between two calls of ``saver.unfinished``
 
 
 class Server:
-    """A forked process. The world's lock guards ``inbox`` and the fields that the server's messages set."""
+    """A forked process.
+
+    The world's lock guards ``inbox`` and the fields that the server's messages set.
+    """
 
     def __init__(
         self, name: str, folder: pathlib.Path, serve: Callable[[Part], None] | None = None
@@ -66,7 +70,10 @@ class Server:
 
 
 def outcome_of(application: Application, request: Part) -> Part:
-    """Perform a request, and describe its error. ``is_refusal`` means that Hawser has raised that error."""
+    """Perform a request, and describe its error.
+
+    ``is_refusal`` means that Hawser has raised that error.
+    """
     try:
         application.perform(request)
     except Exception as error:
@@ -79,9 +86,8 @@ def outcome_of(application: Application, request: Part) -> Part:
 
 
 def _main(log: pathlib.Path, serve: Callable[[Part], None]) -> None:
-    os.setpgid(
-        0, 0
-    )  # if the test is killed, the kernel sends SIGHUP to a paused process in an orphaned group
+    # If the test is killed, the kernel sends SIGHUP to a paused process in an orphaned group.
+    os.setpgid(0, 0)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     descriptor = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
     os.dup2(descriptor, 1)
@@ -137,7 +143,10 @@ def _serve(settings: Part) -> None:
 
 
 def _take_over(application: Application, saver: HawserSaver, settings: Part) -> Callable[[], None]:
-    """Start to resume threads in one of the manual's three ways, and return a function that stops after the current runs."""
+    """Start to resume threads in one of the manual's three ways.
+
+    Return a function that stops after the current runs.
+    """
     graph, is_async, is_stopped = application.graph, settings["async"], threading.Event()
 
     def run(config: Any) -> Any:

@@ -21,14 +21,18 @@ IMPORTS = {
     "model.graphs.kit": ["Context", "Model", "State", "last_answer", "report", "areport", "topic"],
 }
 
-# The statements of each action. "~" stands for "await " in an async graph, and "^" for the "a" of an async function's name.
+# The statements of each action. "~" stands for "await " in an async graph, and "^" for the "a" of
+# an async function's name.
 ACTIONS = {
     "say": ['new.append(~Model(name="{name}").^invoke(messages))'],
     "draft": ['~Model(name="{name}").^invoke(messages)'],
     "whisper": ['~Model(name="{name}", tags=["nostream"], is_private=True).^invoke(messages)'],
     "redact": [
         'answer = ~Model(name="{name}", tags=["nostream"], is_private=True).^invoke(messages)',
-        'new.append(AIMessage(answer.text.replace("ada@example.com", "[REDACTED_EMAIL]"), id=answer.id))',
+        (
+            'new.append(AIMessage(answer.text.replace("ada@example.com", "[REDACTED_EMAIL]"), '
+            "id=answer.id))"
+        ),
     ],
     "write": ['new.append(AIMessage("<written by {name}>"))'],
     "replace": [
@@ -47,7 +51,10 @@ MIDDLEWARE = {
     "approval": 'HumanInTheLoopMiddleware({{"{agent}_tool": True}})',
     "guardrail": "{name}",
 }
-RETRY = "RetryPolicy(initial_interval=0.01, backoff_factor=1, jitter=False, max_attempts=20, retry_on=ConnectionError)"
+RETRY = (
+    "RetryPolicy(initial_interval=0.01, backoff_factor=1, jitter=False, max_attempts=20, "
+    "retry_on=ConnectionError)"
+)
 
 
 def sources(plan: Plan) -> dict[str, str]:
@@ -77,7 +84,10 @@ def sources(plan: Plan) -> dict[str, str]:
 
 
 class Module:
-    """One version of the program. ``names`` has the new names of the nodes that a deploy has renamed."""
+    """One version of the program.
+
+    ``names`` has the new names of the nodes that a deploy has renamed.
+    """
 
     imports, middleware = IMPORTS, MIDDLEWARE
 
@@ -153,7 +163,10 @@ class Module:
     def _chain(
         self, builder: str, blocks: list[Part], targets: list[str], lines: list[str]
     ) -> list[str]:
-        """Prepend the statements for blocks that lead to ``targets``, and return the first nodes as expressions."""
+        """Prepend the statements for blocks that lead to ``targets``.
+
+        Return the first nodes as expressions.
+        """
         for block in reversed(blocks):
             name = block["name"]
             if block["kind"] == "parallel":
@@ -171,9 +184,13 @@ class Module:
             elif block["kind"] == "loop":
                 body: list[str] = []
                 first = self._chain(builder, block["body"], [f'"{name}"'], body)
-                route = f'lambda state: [{", ".join(first)}] if state["laps"] % 2 else [{", ".join(targets)}]'
+                route = (
+                    f'lambda state: [{", ".join(first)}] if state["laps"] % 2 else '
+                    f"[{', '.join(targets)}]"
+                )
                 body.append(
-                    f'{builder}.add_node("{name}", lambda state: {{"laps": state.get("laps", 0) + 1}})'
+                    f'{builder}.add_node("{name}", lambda state: {{"laps": state.get("laps", '
+                    f"0) + 1}})"
                 )
                 lines[:0] = [*body, f'{builder}.add_conditional_edges("{name}", {route})']
                 targets = first
@@ -220,7 +237,7 @@ class Module:
             self._function(f"{name}(state)", [*lines, 'return {"messages": new}'])
 
     def _agent(self, block: Part) -> str:
-        """Define the tool and the middleware of an agent, and return the arguments of ``create_agent``."""
+        """Define an agent's tool and middleware, and return the arguments of ``create_agent``."""
         name, tool = block["name"], f"{block['name']}_tool" * ("tool" in block)
         if tool:
             self._tool(tool, block)
@@ -229,7 +246,10 @@ class Module:
                 blocked = f'AIMessage("<written by {part["name"]}>", id=old.id)'
                 lines = [
                     'old = state["messages"][-1]',
-                    f'return None if old.type != "ai" or old.tool_calls else {{"messages": [{blocked}]}}',
+                    (
+                        f'return None if old.type != "ai" or old.tool_calls else {{"messages": '
+                        f"[{blocked}]}}"
+                    ),
                 ]
                 self._function(f"{part['name']}(state, runtime)", lines, "@after_model\n")
         parts = [part for part in block["body"] if part["kind"] in self.middleware]

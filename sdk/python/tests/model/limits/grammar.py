@@ -3,9 +3,10 @@
 
 """Generates plans. Each plan uses a small random subset of the features.
 
-limits      the definitions of the first version, by id; ``hours`` is the interval of a rate, and 0 means 1,000 per second
-workflows   each has a name, the id of its limit, and a body; a step precedes the body and follows each of its operations
-events      what the operator, the service and the machines do; ``play.Operator`` has a method for each kind
+limits      the definitions of the first version, by id; ``hours`` is the interval of a rate, and 0
+means 1,000 per second workflows   each has a name, the id of its limit, and a body; a step precedes
+the body and follows each of its operations events      what the operator, the service and the
+machines do; ``play.Operator`` has a method for each kind
 """
 
 from __future__ import annotations
@@ -67,9 +68,8 @@ class _Grammar:
     def __init__(self, rng: random.Random) -> None:
         self.rng = rng
         self.on = {name for name, probability in FEATURES.items() if rng.random() < probability}
-        if (
-            "script" in self.on and rng.random() < 0.8
-        ):  # limits do not apply to the run of a script, only to its children
+        # Limits do not apply to the run of a script, only to its children.
+        if "script" in self.on and rng.random() < 0.8:
             self.on.add("children")
         names = [
             f"w{number}"
@@ -203,9 +203,8 @@ class _Grammar:
         if kind in ("deploy", "rollback"):
             return event | ({"overlap": True} if self.maybe("overlap") else {})
         return event | {
-            "worker": {
-                "threads": rng.choice([1, 1, 1, 2, 2, 4, 8]) + 2 * ("cancel" in self.on)
-            },  # a cancel frees no thread
+            # A cancel frees no thread.
+            "worker": {"threads": rng.choice([1, 1, 1, 2, 2, 4, 8]) + 2 * ("cancel" in self.on)},
             "advance": {"hours": rng.choice([1, 1, 2, 4])},
             "outage": {"how": rng.choice(["kill", "pause"]), "long": rng.random() < 0.5},
             "retry": rng.choice([{"pick": rng.randrange(8)}, {"prefix": True}]),

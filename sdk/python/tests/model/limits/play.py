@@ -20,14 +20,14 @@ T = TypeVar("T")
 Event = dict[str, Any]
 
 PREFIX = "jobs"
-SHORT_TTL, LONG_TTL = (
-    2.0,
-    30.0,
-)  # seconds; only the plans that take claims from workers have to wait for a TTL
-REST = 3.0  # the max seconds to wait for unexpected calls; a shorter wait only makes the checks more lenient
+# Seconds; only the plans that take claims from workers have to wait for a TTL.
+SHORT_TTL, LONG_TTL = 2.0, 30.0
+# The max seconds to wait for unexpected calls; a shorter wait only makes the checks more lenient.
+REST = 3.0
 PROTECTION = 25.0  # seconds after a restore in which the calls in progress surely keep their slots
 RECONNECT = 30.0  # seconds for which a worker may back off after an outage
-IN_USE = 2  # seconds of the node's clock for which a limit counts as deployed after its last worker has gone
+# Seconds of the node's clock for which a limit counts as deployed after its last worker has gone.
+IN_USE = 2
 MAX_ROUNDS = 30  # in which the remaining runs finish after the last event
 
 
@@ -66,9 +66,8 @@ class Operator:
         )
         self.is_at_rest = True  # the node has made no grant that the world has not observed
         self.extra = 0.0  # seconds that are added to each wait
-        self.victims: set[str] = (
-            set()
-        )  # the instances and agents whose claims the plan has made expire
+        # The instances and agents whose claims the plan has made expire.
+        self.victims: set[str] = set()
         self.modules: dict[int, dict[str, Any]] = {}
         self.violation: Violation | None = None  # the first one that a call has caused
         stage.listen(self.on_message)
@@ -137,7 +136,10 @@ class Operator:
             return self.reference.stalled()
 
     def _await_rest(self) -> bool:
-        """Wait until the node's queues show only the calls that the world holds. Report whether no grant can be in flight."""
+        """Wait until the node's queues show only the calls that the world holds.
+
+        Report whether no grant can be in flight.
+        """
         reference, deadline = self.reference, time.monotonic() + REST
         while time.monotonic() < deadline and not self.violation:
             with self.stage.lock:
@@ -179,7 +181,10 @@ class Operator:
         return False
 
     def has_lost_claims(self) -> bool:
-        """Report whether a claim has expired only because the machine is busy. The reference is wrong after that."""
+        """Report whether a claim has expired only because the machine is busy.
+
+        The reference is wrong after that.
+        """
         moments = self.stage.hawser.call(
             "GET", "cluster/history", query={"agent": "runs/", "limit": 1000}
         ).json()["moments"]
@@ -269,7 +274,10 @@ class Operator:
             run.is_left_to_script = True
             self._note(
                 "script",
-                f"{run.script.name} executes {run.name} of {event['workflow']} with v{self.current}",
+                (
+                    f"{run.script.name} executes {run.name} of {event['workflow']} "
+                    f"with v{self.current}"
+                ),
             )
 
     def _add(self, event: Event) -> Run:
@@ -308,7 +316,10 @@ class Operator:
             durable.retry(runs[0].id, hawser=self.stage.hawser)
 
     def cancel(self, event: Event) -> None:
-        """Cancel a run with its children. With ``held``, choose a run that is in a call, or whose descendant is."""
+        """Cancel a run with its children.
+
+        With ``held``, choose a run that is in a call, or whose descendant is.
+        """
         with self.stage.lock:
             busy = {run.name.partition(".")[0] for run in self._held()}
             roots = [
@@ -362,7 +373,10 @@ class Operator:
         return self.reference.hosts[-1]
 
     def deploy(self, event: Event) -> None:
-        """Replace the workers by one of the next version. With ``overlap``, the old workers continue."""
+        """Replace the workers by one of the next version.
+
+        With ``overlap``, the old workers continue.
+        """
         self.current, old = self.current + 1, self._workers()
         self._note(event["kind"], f"v{self.current}")
         if not event.get("overlap"):
@@ -385,7 +399,10 @@ class Operator:
             self.worker({"threads": host.threads})
 
     def _drain(self, hosts: list[Host]) -> None:
-        """Send SIGTERM to workers, and wait until each has logged it or has exited. Their calls continue."""
+        """Send SIGTERM to workers, and wait until each has logged it or has exited.
+
+        Their calls continue.
+        """
         for host in hosts:
             with self.stage.lock:
                 if not self.is_at_rest:  # a grant may be on its way to the host
@@ -402,9 +419,10 @@ class Operator:
             )
 
     def _interrupt(self, hosts: list[Host], kind: str, text: str) -> bool:
-        """Record a fault that may take the claims of some hosts, and report whether the fault applies.
+        """Record a fault that may take the claims of some hosts, and report whether it applies.
 
-        A step is interrupted only once, because workers execute a run that has crashed twice apart from other runs.
+        A step is interrupted only once, because workers execute a run that has crashed twice apart
+        from other runs.
         """
         with self.stage.lock:
             if not self.is_at_rest or any(
@@ -467,8 +485,7 @@ class Operator:
         with self.stage.lock:
             if applies := self._interrupt(self.reference.hosts, kind, text):
                 self.victims |= {f"runs/{call.run.id}" for call in self.reference.calls}
-                self.reference.doubt(
-                    self.reference.unfinished()
-                )  # the response with any grant may be lost
+                # The response with any grant may be lost.
+                self.reference.doubt(self.reference.unfinished())
                 self.extra = RECONNECT
             return applies

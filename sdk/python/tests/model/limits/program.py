@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The versions of a plan's program, and their source files. Versions differ only in their limits."""
+"""The versions of a plan's program, and their source files.
+
+Versions differ only in their limits.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +72,10 @@ Version = dict[str, Limit]  # by the id of the limit
 
 
 def versions(plan: Plan) -> list[Version]:
-    """Return the first version, and one for each deploy or rollback. A rollback repeats the version before the last."""
+    """Return the first version, and one for each deploy or rollback.
+
+    A rollback repeats the version before the last.
+    """
     found = [{id_: Limit.of(options) for id_, options in plan["limits"].items()}]
     for event in plan["events"]:
         if event["kind"] == "deploy":
@@ -100,7 +106,10 @@ def _function(workflow: dict[str, Any], limit: Limit) -> str:
     pause = HOUR if workflow.get("backoff") else 0
 
     def step(number: int) -> str:
-        return f'{wait}run.step("step {number}", {function}, run.id, name, {number}, retries=100, pause={pause})'
+        return (
+            f'{wait}run.step("step {number}", {function}, run.id, name, {number}, retries=100, '
+            f"pause={pause})"
+        )
 
     lines = [step(0)]
     for number, operation in enumerate(workflow["body"], 1):
@@ -117,5 +126,8 @@ def _function(workflow: dict[str, Any], limit: Limit) -> str:
                 f"    {wait}child.result()",
             ]
         lines.append(step(number))
-    head = f'@durable.workflow(name="{name}", limit={limit})\n{"async " if wait else ""}def {name}(run, tenant, name):\n'
+    head = (
+        f'@durable.workflow(name="{name}", limit={limit})\n'
+        f"{'async ' if wait else ''}def {name}(run, tenant, name):\n"
+    )
     return head + "".join(f"    {line}\n" for line in lines)

@@ -1,13 +1,15 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The reference: which calls the limits allow, and which runs the workers owe a start. It does no I/O.
+"""The reference: which calls the limits allow, and which runs the workers owe a start.
 
-The reference predicts no order of starts. Where it cannot know a state, it uses two bounds: a start is forbidden only
-by the slots and starts that are *surely* taken, and is owed only if none is *possibly* taken. While workers with
-different limits run together, a start is forbidden or owed only if all their limits agree.
+It does no I/O. The reference predicts no order of starts. Where it cannot know a state, it uses two
+bounds: a start is forbidden only by the slots and starts that are *surely* taken, and is owed only
+if none is *possibly* taken. While workers with different limits run together, a start is forbidden
+or owed only if all their limits agree.
 
-Time is the number of hours by which the plan has advanced the clock. A plan lasts much less than a real hour.
+Time is the number of hours by which the plan has advanced the clock. A plan lasts much less than a
+real hour.
 """
 
 from __future__ import annotations
@@ -28,14 +30,16 @@ from model.process import Process
 MAX_TURNS = 3  # grants to any one other key, while a key with a free slot waits for a thread
 
 Key = tuple[str, str]  # the name of a limit, and the tenant or ""
-Phase = enum.Enum(
-    "Phase", "UNBORN DUE SLEEPING ASKING JOINING FAILED ENDED"
-)  # a run in a call is DUE
+# A run in a call is DUE.
+Phase = enum.Enum("Phase", "UNBORN DUE SLEEPING ASKING JOINING FAILED ENDED")
 
 
 @dataclass(eq=False)
 class Host:
-    """A worker, or a script that executes one run with ``run()``. A script has no threads for other runs."""
+    """A worker, or a script that executes one run with ``run()``.
+
+    A script has no threads for other runs.
+    """
 
     name: str
     process: Process
@@ -64,24 +68,22 @@ class Run:
     phase: Phase = Phase.DUE
     step: int = 0  # the next step, or the step in progress
     furthest: int = -1  # the last step that has had a call
-    goal: str = ""  # the state that the run reaches before its next call: a state of its status, or "spawned"
+    # The state that the run reaches before its next call: a state of its status, or "spawned".
+    goal: str = ""
     wake: int = 0
     charge: str = "start"  # why the next call counts against the rate; after a "crash" it may count
     inside: Host | None = None  # the host in which the run continues without another grant
     keys: frozenset[Key] = frozenset()  # the keys under which the last grant may have been made
-    lapsed_in: set[Host] = field(
-        default_factory=set
-    )  # the hosts that may execute the run without a slot
+    # The hosts that may execute the run without a slot.
+    lapsed_in: set[Host] = field(default_factory=set)
     repeatable: set[int] = field(default_factory=set)  # the steps that a crash has interrupted
     children: list[Run] = field(default_factory=list)  # of the last operation that spawned any
     is_cancelled: bool = False
 
     def key(self, limit: Limit) -> Key:
         if limit == Limit():
-            return (
-                "",
-                "",
-            )  # a run that was granted without a limit has no slot of a limit that a deploy adds
+            # A run that was granted without a limit has no slot of a limit that a deploy adds.
+            return "", ""
         return limit.shared or self.workflow["name"], self.tenant if limit.keyed else ""
 
     @property
@@ -118,25 +120,21 @@ class Reference:
         self.runs: dict[str, Run] = {}
         self.calls: list[Call] = []
         self.hosts: list[Host] = []
-        self.in_force: list[
-            Version
-        ] = []  # the versions under which the next observed grant may have been made
+        # The versions under which the next observed grant may have been made.
+        self.in_force: list[Version] = []
         self.now = 0
         self.earliest = 0  # the earliest time of a grant that the world has not observed yet
         self.is_restored = False  # a restore holds back the runs that have a limit
         self.restored_at = -math.inf  # a restore counts as a start under every rate and key
         self._order = itertools.count()
         self._spent: dict[Key, int] = {}  # the last possible start
-        self._doubted: dict[
-            Key, int
-        ] = {}  # the last time at which a rate may have granted a start that led to no call
-        self._started: dict[
-            Key, tuple[int, int]
-        ] = {}  # the last sure start, and the interval at that time
+        # The last time at which a rate may have granted a start that led to no call.
+        self._doubted: dict[Key, int] = {}
+        # The last sure start, and the interval at that time.
+        self._started: dict[Key, tuple[int, int]] = {}
         self._grants: list[Run] = []  # since the last check of the turns
-        self._passed: dict[
-            tuple[str, Key], collections.Counter[Key]
-        ] = {}  # for each workflow and key that waits for a thread
+        # For each workflow and key that waits for a thread.
+        self._passed: dict[tuple[str, Key], collections.Counter[Key]] = {}
 
     def add(self, name: str, workflow: str, tenant: str, **fields: Any) -> Run:
         run = self.runs.setdefault(
@@ -170,7 +168,10 @@ class Reference:
         return any(host.process.is_paused for host in self.hosts)
 
     def may_hide_grant(self, run: Run) -> bool:
-        """Report whether a run's grant may lead to no call: it may go to a paused worker, or to one with another limit."""
+        """Report whether a run's grant may lead to no call.
+
+        The grant may go to a paused worker, or to a worker with another limit.
+        """
         return self.has_paused_host() or len(self.limits_of(run)) > 1
 
     def doubt(self, runs: Iterable[Run]) -> None:
@@ -193,9 +194,8 @@ class Reference:
             is_lapsed=host in run.lapsed_in,
         )
         self._check_once(run, step)
-        if (
-            step < run.furthest
-        ):  # an interrupted host has repeated a step that another host has passed
+        # An interrupted host has repeated a step that another host has passed.
+        if step < run.furthest:
             call.outcome = "ok"
             return call
         if call.is_lapsed:
@@ -221,11 +221,15 @@ class Reference:
         return call
 
     def release(self, run: Run, outcome: str) -> str:
-        """Respond to the calls of a run, and return the outcome. A call succeeds if the effect of its failure is not certain."""
+        """Respond to the calls of a run, and return the outcome.
+
+        A call succeeds if the effect of its failure is not certain.
+        """
         calls = [call for call in self.calls if call.run is run]
+        # It would retry the run.
         is_script_waiting = (
             run.has_script and not run.parent and any(call.host.threads for call in calls)
-        )  # it would retry the run
+        )
         is_child_failure = outcome == "fatal" and run.parent  # the subject "runs" covers that
         if (
             is_script_waiting
@@ -303,7 +307,8 @@ class Reference:
             )
         for call in self.calls:
             call.protected_until = 0
-        # A start may go to the waiting call of a paused worker, or to a run whose own start a fault has lost.
+        # A start may go to the waiting call of a paused worker, or to a run whose own start a fault
+        # has lost.
         self.doubt(
             self.unfinished()
             if self.has_paused_host()
@@ -360,7 +365,10 @@ class Reference:
             names = ", ".join(
                 other.run.name + " (cancelled)" * other.run.is_cancelled for other in rivals(limit)
             )
-            message = f"run {run.name} began a call under {limit}, while calls of {names} were in progress"
+            message = (
+                f"run {run.name} began a call under {limit}, "
+                f"while calls of {names} were in progress"
+            )
             raise Violation(Invariant.LIMITS, "concurrency", message)
 
     def _check_rate(self, call: Call, limits: set[Limit]) -> None:
@@ -368,9 +376,8 @@ class Reference:
 
         def is_early(limit: Limit) -> bool:
             last, interval = self._started.get(run.key(limit), (0, 0))
-            return self.now < last + min(
-                interval, limit.hours or 0
-            )  # a lowered rate counts from its first start
+            # A lowered rate counts from its first start.
+            return self.now < last + min(interval, limit.hours or 0)
 
         if all(map(is_early, limits)):
             limit = call.host.version[run.workflow["limit"]]
@@ -383,7 +390,10 @@ class Reference:
             self._started[keys.pop()] = self.earliest, min(limit.hours or 0 for limit in limits)
 
     def stalled(self) -> Violation | None:
-        """Return the violation that remains if nothing more happens: a run that is owed a start or its next state."""
+        """Return the violation that remains if nothing more happens.
+
+        It names a run that is owed a start or its next state.
+        """
         has_thread = self.has_free_thread()
         for run in self._due():
             is_in_script = run.is_left_to_script and run.has_script
@@ -396,7 +406,10 @@ class Reference:
             if is_continuing or is_exempt or ((has_thread or is_in_script) and self._has_slot(run)):
                 limits = " or ".join(sorted(map(str, self.limits_of(run))))
                 expected = f"the state {run.goal!r}" if run.goal else f"step {run.step}"
-                message = f"run {run.name} has not reached {expected} at hour {self.now}, although {limits} allows it"
+                message = (
+                    f"run {run.name} has not reached {expected} at hour {self.now}, "
+                    f"although {limits} allows it"
+                )
                 return Violation(Invariant.PROGRESS, "start", message)
         return None
 
@@ -411,7 +424,10 @@ class Reference:
         )
 
     def _is_full(self, run: Run, limit: Limit) -> bool:
-        """Report whether other runs possibly have all slots. A run may keep its slot while it waits in a script."""
+        """Report whether other runs possibly have all slots.
+
+        A run may keep its slot while it waits in a script.
+        """
         taken = [
             call.run for call in self.calls if run.key(limit) in call.keys and call.run is not run
         ]
@@ -438,7 +454,10 @@ class Reference:
         return bool(run.charge and limit.hours) and self.now < last + (limit.hours or 0)
 
     def check_turns(self) -> None:
-        """Count the grants that have passed the keys which waited for a thread. Call it when no start is owed."""
+        """Count the grants that have passed the keys which waited for a thread.
+
+        Call it when no start is owed.
+        """
         grants, self._grants, waiting = self._grants, [], {}
         for run in self._due():
             if (
@@ -454,9 +473,8 @@ class Reference:
                 for other in self.runs.values()
                 if other.key(limit) == key and other.phase is not Phase.ENDED
             ]
-            if any(
-                other.goal or other.phase is Phase.JOINING for other in family
-            ):  # a replay takes a turn and makes no call
+            # A replay takes a turn and makes no call.
+            if any(other.goal or other.phase is Phase.JOINING for other in family):
                 continue
             turns = self._passed[workflow, key] = collections.Counter[Key]()
             if (workflow, key) in passed and key not in (other.key(limit) for other in grants):

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The boundary of the reference's doubt: a start that may have been lost excuses only the rate of its own key."""
+"""The boundary of the reference's doubt: a possibly lost start excuses only its own key's rate."""
 
 import types
 

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The operator of the subjects ``graphs`` and ``server``, who restores, undeletes and erases conversations. See README.md."""
+"""The operator of the subjects ``graphs`` and ``server``.
+
+The operator restores, undeletes and erases conversations. See README.md.
+"""
 
 OPTIONAL = (
     "during",

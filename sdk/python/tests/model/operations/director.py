@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Plays the turns and the commands of a plan with an operator, and compares each thread with the view that it must have."""
+"""Plays the turns and the commands of a plan with an operator.
+
+It compares each thread with the view that the thread must have.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +60,10 @@ def play(plan: Plan, stage: Stage, new_service: Callable[[Plan, Stage], Service]
 
 
 class Director:
-    """``_views`` has the view that each thread must show. A thread is missing while an event leaves its state open."""
+    """``_views`` has the view that each thread must show.
+
+    A thread is missing while an event leaves its state open.
+    """
 
     def __init__(self, plan: Plan, stage: Stage, service: Service) -> None:
         self._plan, self._stage, self._service, self._numbers = (
@@ -97,7 +103,10 @@ class Director:
         self._check()
 
     def check_remains(self) -> None:
-        """Search the cluster, its trash and the archives for the erased users, after all writers have stopped."""
+        """Search the cluster, its trash and the archives for the erased users.
+
+        All writers have stopped by then.
+        """
         archives = [backup.archive for backup in self._backups]
         if self._schedule and self._erased:
             archives += self._schedule.stop()
@@ -221,7 +230,11 @@ class Director:
         )
 
     def _restore(self, event: Part, thread: Thread) -> None:
-        """Lose the cluster. After an outage that is longer than its time to live, a thread must last until retention resumes."""
+        """Lose the cluster.
+
+        After an outage that is longer than its time to live, a thread must last until retention
+        resumes.
+        """
         node = self._stage.node
         if "outage_hours" not in event:
             if self._backups:
@@ -241,7 +254,7 @@ class Director:
         self._until("a thread outlasts its time to live", lambda: not self._exists(expiring.name))
 
     def _partial(self, event: Part, _: Thread) -> None:
-        """Restore a part of the namespace from the last archive, or from a new archive as of that time."""
+        """Restore a part of the namespace from the last archive, or a new one as of that time."""
         if not self._backups:
             return
         node, backup, part = self._stage.node, self._backups[-1], event["part"]
@@ -296,7 +309,10 @@ class Director:
             raise Violation(Invariant.RESTORES, "undelete", f"{thread.name} stays deleted")
 
     def _retention(self, _: Part, __: Thread) -> None:
-        """Keep only the newest versions of the server's records. Each change of a policy applies it at once."""
+        """Keep only the newest versions of the server's records.
+
+        Each change of a policy applies it at once.
+        """
         for prefix, last in (
             ("server/runs", 2),
             ("server/runs", 1),
@@ -307,7 +323,10 @@ class Director:
         self._stage.node.cli("retention", "set", "langgraph", "--keep-within", "24h")
 
     def _erase(self, _: Part, thread: Thread) -> None:
-        """Erase a user from the cluster, from the operator's own archives, and from the location that the erasure names."""
+        """Erase a user from the cluster and from the backups.
+
+        The backups are the operator's own archives, and the location that the erasure names.
+        """
         user, node = thread.user, self._stage.node
         if self._schedule:
             self._schedule.add_increment()
@@ -351,7 +370,10 @@ class Director:
             return False
 
     def _try(self, *arguments: Any) -> str | None:
-        """Run a command, and return its output, or None if it refuses. The threads must work in both cases."""
+        """Run a command, and return its output, or None if it refuses.
+
+        The threads must work in both cases.
+        """
         try:
             return self._stage.node.cli(*arguments)
         except RuntimeError as error:

@@ -21,7 +21,10 @@ from model.stage import Stage
 
 
 class Embedded(Service):
-    """One saver performs all turns, so that its caches meet the operator's changes. Another saver reads the threads."""
+    """One saver performs all turns, so that its caches meet the operator's changes.
+
+    Another saver reads the threads.
+    """
 
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self._stage, self._ids, self._path = (

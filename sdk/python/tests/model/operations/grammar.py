@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Replaces the events of a plan by the turns of two users and the commands of an operator. README.md describes them."""
+"""Replaces the events of a plan by the turns of two users and the commands of an operator.
+
+README.md describes them.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +15,8 @@ from model.plans import Plan
 
 SHARE = 0.3  # of the plans that can have an operator
 MARKERS = {"ann": "walrus7391", "bob": "heron2846"}
-OUTSIDE_THREADS = (
-    "remember",
-    "recall",
-    "browse",
-    "client",
-)  # these parts use data that an erasure only names
+# These parts use data that an erasure only names.
+OUTSIDE_THREADS = ("remember", "recall", "browse", "client")
 PROGRAM = (
     "graph",
     "async",

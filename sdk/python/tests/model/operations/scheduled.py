@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The archives and increments that the node writes on its schedule, and that it must purge by itself."""
+"""The archives and increments that the node writes on its schedule, and must purge by itself."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from model.invariants import Invariant, Violation
 from model.node import TIMEOUT
 from model.stage import Stage
 
-# These intervals are in real seconds. A purge starts after the next archive, and the test restores every file.
+# These intervals are in real seconds. A purge starts after the next archive, and the test restores
+# every file.
 ARCHIVE_EVERY, INCREMENT_EVERY = 10, 4
 PURGED = re.compile(r"^hawser_backup_purged_timestamp_seconds\S* (\S+)$", re.MULTILINE)
 
@@ -37,7 +38,7 @@ class Schedule:
         self._stage.node.cli("backup", "now", "--incremental", "--backup-to", self._location)
 
     def await_purge(self) -> None:
-        """Wait until the node reports that its backups lack the agents that have been purged so far."""
+        """Wait until the node reports that its backups lack the agents purged so far."""
         now = self._stage.node.now()
         behind = Violation(Invariant.ERASURE, "behind", "the node does not purge its backups")
         self._stage.until(

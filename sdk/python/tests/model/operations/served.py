@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The application of the subject ``server``: two processes of the LangGraph server, and the requests of its users."""
+"""The application of the subject ``server``.
+
+It has two processes of the LangGraph server, and the requests of its users.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,10 @@ def _thread(user: str, thread_id: str) -> Thread:
 
 
 class Served(Service):
-    """Each turn also renames its thread, so that a restore changes the metadata by which a search finds the thread."""
+    """Each turn also renames its thread.
+
+    A restore therefore changes the metadata by which a search finds the thread.
+    """
 
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self._plan, self._stage, self._uses_tags = plan, stage, "thread_tags" in plan["operator"]
@@ -53,7 +59,11 @@ class Served(Service):
         return _thread(user, self._users[user].call("/threads", body)["thread_id"])
 
     def _title(self, user: str, turn: int) -> str:
-        """Return a title. It has no marker if the erasure selects by ``thread_tags``, which a thread without runs lacks."""
+        """Return a title.
+
+        It has no marker if the erasure selects by ``thread_tags``, which a thread without runs
+        lacks.
+        """
         return f"turn {turn} of {user if self._uses_tags else MARKERS[user]}"
 
     def _body(self, user: str, request: Part) -> Part:
@@ -112,7 +122,10 @@ class Served(Service):
         return views[-1]
 
     def _read(self, thread: Thread, views: list[View | None]) -> Violation | None:
-        """Append a thread's view if the searches agree with its state. They precede the GET, which could repair the thread."""
+        """Append a thread's view if the searches agree with its state.
+
+        They precede the GET, which could repair the thread.
+        """
         user, path = self._users[thread.user], f"/threads/{thread.id}"
 
         def search(**query: object) -> list[Part]:

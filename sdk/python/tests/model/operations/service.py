@@ -47,11 +47,17 @@ class Service(abc.ABC):
 
     @abc.abstractmethod
     def begin(self, thread: Thread, request: Part) -> Callable[[], str | None]:
-        """Start a turn. The result returns None until the run has ended, and then "success" or another outcome."""
+        """Start a turn.
+
+        The result returns None until the run has ended, and then "success" or another outcome.
+        """
 
     @abc.abstractmethod
     def view(self, thread: Thread) -> View | None:
-        """Wait until a thread has no run, check its status and the searches for it, and return it. None means deleted."""
+        """Wait until a thread has no run, check its status and the searches for it, and return it.
+
+        None means deleted.
+        """
 
     @abc.abstractmethod
     def delete(self, thread: Thread) -> None:

@@ -3,9 +3,10 @@
 
 """Durable runs: generated workflows under deploys, messages, operators and faults.
 
-programs.py defines the plans, generator.py draws them, and render.py turns them into source. That source imports
-probe.py and hosts.py. director.py plays the events, with workers.py. observer.py passes the workers' reports to
-reference.py, session.py waits until the runs agree with it, and results.py checks the finished runs.
+programs.py defines the plans, generator.py draws them, and render.py turns them into source. That
+source imports probe.py and hosts.py. director.py plays the events, with workers.py. observer.py
+passes the workers' reports to reference.py, session.py waits until the runs agree with it, and
+results.py checks the finished runs.
 """
 
 from model.runs.director import play

@@ -54,18 +54,17 @@ class Director:
         self.workers.fill()
         for event in self.plan["events"]:
             self.apply(event)
-            if self.has_edits or not event.get(
-                "hasty"
-            ):  # otherwise the next event races with this one's consequences
+            # Otherwise the next event races with this one's consequences.
+            if self.has_edits or not event.get("hasty"):
                 self.session.settle()
         self.finish()
 
     def apply(self, event: Event) -> None:
         kind = event["kind"]
         if _is_crash(event) and self.has_crashed_run():
-            if (
-                kind != "deploy"
-            ):  # workers execute runs that have crashed twice one at a time, and held calls would stall that
+            # Workers execute runs that have crashed twice one at a time, and held calls would stall
+            # that.
+            if kind != "deploy":
                 self.session.note("skipped", kind)
                 return
             event = {**event, "stop": "terminate"}
@@ -93,7 +92,7 @@ class Director:
                 self.feed(inner, self.session.reference.runs[name])
 
     def feed(self, event: Event, root: Run | None = None) -> bool:
-        """Give a run or its children one thing that they wait for, and report whether there was any."""
+        """Give a run or its children one thing that they await; report whether there was any."""
         with self.stage.lock:
             runs = [
                 run
@@ -141,9 +140,8 @@ class Director:
         with self.stage.lock:
             run.inbox.append(message)
         try:
-            with hawserdb.Hawser(
-                self.stage.node.url, timeout=120
-            ) as sender:  # the subject served tests lasting senders
+            # The subject served tests lasting senders.
+            with hawserdb.Hawser(self.stage.node.url, timeout=120) as sender:
                 durable.send(run.id, message[0], hawser=sender)
         except hawserdb.Invalid as error:
             if durable.status(run.id, hawser=self.hawser).state not in ("done", "cancelled"):
@@ -152,7 +150,10 @@ class Director:
                 run.inbox.remove(message)
 
     def questions(self) -> list[tuple[Run, str]]:
-        """Return the questions that can be answered at once. One that the code no longer reaches may be withdrawn."""
+        """Return the questions that can be answered at once.
+
+        One that the code no longer reaches may be withdrawn.
+        """
         self.session.statuses |= {
             run.name: durable.status(run.id, hawser=self.hawser)
             for run in self.session.in_state("waiting")
@@ -182,19 +183,22 @@ class Director:
             value, run.repeats = "again", run.repeats + 1
         elif (name := text.removesuffix("?")) in run.ops():
             run.records[name].answers = [value := f"answer {next(self.numbers)}"]
-        else:  # the rules allow this question, and the reference does not follow a person's decision
+        else:
+            # The rules allow this question, and the reference does not follow a person's decision.
             self.session.note("allowed question", text)
             self.cancel_tree(self.session.reference.runs[run.name.partition("/")[0]])
             self.cancel_tree(run)
             return
         self.session.note("answer", f"{run.name} {text} {value}")
-        with contextlib.suppress(
-            *[hawserdb.Invalid] * text.endswith(DOUBT)
-        ):  # a late outcome has answered it
+        # A late outcome has answered it.
+        with contextlib.suppress(*[hawserdb.Invalid] * text.endswith(DOUBT)):
             durable.answer(run.id, value, question=text, hawser=self.hawser)
 
     def is_answered_late(self, run: Run, text: str) -> bool:
-        """Give a worker that has lost a run time to record the outcome of its call, and report whether it has done so."""
+        """Give a worker that has lost a run time to record the outcome of its call.
+
+        Report whether the worker has recorded it.
+        """
         resumed = self.session.observer.resumed - self.session.observer.gone
         with self.stage.lock:
             calls = [
@@ -252,7 +256,10 @@ class Director:
     # Operators.
 
     def retry(self, event: Event) -> None:
-        """Retry a run or the prefix. A child whose error its parent has seen continues only through its parent."""
+        """Retry a run or the prefix.
+
+        A child whose error its parent has seen continues only through its parent.
+        """
         failed = [run for run in self.session.in_state("failed") if not run.retry]
         needed = [run for run in failed if not self.is_seen_by_parent(run)]
         if not event.get("prefix"):
@@ -324,7 +331,10 @@ class Director:
                 )
 
     def restore(self, _: Event) -> None:
-        """Lose the cluster and the workers. The reference returns to the time of the backup, and the clock does not."""
+        """Lose the cluster and the workers.
+
+        The reference returns to the time of the backup, and the clock does not.
+        """
         if not self.archive:
             return
         (archive, reference, statuses), self.archive = self.archive, None
@@ -367,7 +377,10 @@ class Director:
         self.workers.fill()
 
     def deploy(self, event: Event) -> None:
-        """Switch to the other version. Without ``stop``, a worker of the old version continues beside the new one."""
+        """Switch to the other version.
+
+        Without ``stop``, a worker of the old version continues beside the new one.
+        """
         self.workers.version = 1 - self.workers.version
         self.session.note("deploy", f"version {self.workers.version}")
         if "stop" in event:
@@ -399,9 +412,8 @@ class Director:
             raise Violation(
                 Invariant.PROGRESS, "endless", f"the runs do not end: {self.session.statuses}"
             )
-        self.retry(
-            {"prefix": True}
-        )  # every failure that is left was handled, so this must change nothing
+        # Every failure that is left was handled, so this must change nothing.
+        self.retry({"prefix": True})
         self.session.settle()
         for run in self.session.in_state("done"):
             check_result(self.session, run)

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Draws plans. Each plan has a random subset of the features, so that one fault does not hide the others."""
+"""Draws plans.
+
+Each plan has a random subset of the features, so that one fault does not hide the others.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +65,8 @@ FAULTS = {
 STYLES = [None, None, "decorated", "decorated", "decorated", "decorated", "named", "object"]
 MAX_OPERATIONS = 12
 
-# A plan's theme makes some features likelier, and its focus makes some kinds of operations frequent.
+# A plan's theme makes some features likelier, and its focus makes some kinds of operations
+# frequent.
 FOCUS = {
     "deploys": [
         ["step"],
@@ -105,9 +109,8 @@ THEMES = [
 def generate(rng: random.Random) -> Plan:
     while True:
         state = rng.getrandbits(64)
-        for _ in range(
-            30
-        ):  # keep the features, so that rejections do not make the demanding ones rare
+        # Keep the features, so that rejections do not make the demanding ones rare.
+        for _ in range(30):
             if programs.is_sound(plan := Generator(random.Random(state), rng).plan()):
                 return plan
 
@@ -141,11 +144,8 @@ class Generator:
         self.failures = 0.4 * has(0.2, failures=1)
         self.once, self.stream = 0.3 * has(0.2, failures=0.4), 0.5 * has(0.2)
         if theme == "streams":
-            self.once, self.stream, self.kinds = (
-                0.7,
-                0.9,
-                {"step": 10},
-            )  # the stream would expire during a wait
+            # The stream would expire during a wait.
+            self.once, self.stream, self.kinds = 0.7, 0.9, {"step": 10}
         self.edits = features.choice([1, 1, 2, 3]) * has(0.15, deploys=1)
         self.edited = [kind for kind in focus if kind in EDITS] if has(0.7) else []
         self.faults = {
@@ -210,9 +210,8 @@ class Generator:
                     else rng.choice(["final", "final", "final", "transient"])
                 )
         elif kind in ("sleep", "receive", "ask"):
-            op["hours"] = rng.choice([1, 30, 900]) + int(
-                op["id"].removeprefix(kind)
-            )  # each wait has its own duration
+            # Each wait has its own duration.
+            op["hours"] = rng.choice([1, 30, 900]) + int(op["id"].removeprefix(kind))
             op |= self.some(key=1 if is_branch and not is_async else 0.2) if kind == "sleep" else {}
         elif kind == "child":
             op = self.workflow(op | self.some(spawn=0.3), depth + 1)
@@ -251,7 +250,10 @@ class Generator:
         return {"kind": kind, "id": f"{kind}{next(self.numbers)}"}
 
     def function(self, is_async: bool) -> Op:
-        """Return the function of a step. Different functions often have the same name in different modules."""
+        """Return the function of a step.
+
+        Different functions often have the same name in different modules.
+        """
         free = [
             (home, name)
             for name in self.names
@@ -269,7 +271,10 @@ class Generator:
         }
 
     def edit(self, workflow: Op) -> None:
-        """Add edits to a workflow and its children. An early edit meets more runs in progress, so it is likelier."""
+        """Add edits to a workflow and its children.
+
+        An early edit meets more runs in progress, so it is likelier.
+        """
         bodies = [each["body"] for each in programs.workflows_of([workflow])][::-1]
         bodies += [
             branch
@@ -284,9 +289,8 @@ class Generator:
             op.pop("kept", None)  # from an earlier edit
             if op["edit"] == "key":
                 op["key"] = True
-            if (
-                op["edit"] in ("duration", "key") and self.rng.random() < 0.6
-            ):  # the anchor of the wait changes too
+            # The anchor of the wait changes too.
+            if op["edit"] in ("duration", "key") and self.rng.random() < 0.6:
                 body = next(body for body in bodies if op in body)
                 step = (
                     self.head("step")
@@ -320,9 +324,8 @@ class Generator:
         events = [
             self.event(self.draw(weights), inputs, workflows) for _ in range(rng.randint(3, 10))
         ]
-        for number in range(
-            rng.choice([1, 1, 2]) if self.edits else 0
-        ):  # the second deploy is a rollback
+        # The second deploy is a rollback.
+        for number in range(rng.choice([1, 1, 2]) if self.edits else 0):
             events.insert(
                 rng.randint(0, len(events) if number else 2),
                 self.event("deploy", inputs, workflows),

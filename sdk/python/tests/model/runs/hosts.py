@@ -23,16 +23,18 @@ from model.clients import POOL, send
 from model.runs.probe import Declined, Probe
 
 BLOCK = 2.0  # seconds for which the host "blocking" blocks its loop
-LINGER = 0.3  # seconds for which a database stays in use after its call, so that other steps can begin to block
-SLICE, SLICES = (
-    0.6,
-    8,
-)  # the host "slices" blocks its loop this long and this often, and yields in between
+# Seconds for which a database stays in use after its call, so that other steps can begin to block.
+LINGER = 0.3
+# The host "slices" blocks its loop this long and this often, and yields in between.
+SLICE, SLICES = 0.6, 8
 BLOCKERS, MAX_BLOCK = ["blocking", "slices"], SLICE * SLICES
 MAX_LATE_SLICES = 4  # asyncio wakes a sleeper within three iterations of its loop
 
 operation: contextvars.ContextVar[tuple[Probe, str]] = contextvars.ContextVar("operation")
-"""The probe and the id of a step whose calls must be equal. The probe differs in each execution, so it is no argument either."""
+"""The probe and the id of a step whose calls must be equal.
+
+The probe differs in each execution, so it is no argument either.
+"""
 
 _numbers = 0  # the last number that a coroutine has taken
 _slices: list[float] = []  # the start of each slice
@@ -59,7 +61,10 @@ def _guard(at: Probe, op: str) -> Iterator[None]:
 
 
 def _take_number(at: Probe, op: str, seconds: float = 0) -> None:
-    """Read and raise a counter with no await in between, and report if another coroutine has done the same meanwhile."""
+    """Read and raise a counter with no await in between.
+
+    Report to the world if another coroutine has done the same meanwhile.
+    """
     global _numbers
     number = _numbers + 1
     if seconds:
@@ -238,7 +243,7 @@ def run(function: Callable[[], None]) -> None:
 
 
 async def first(*functions: Callable[[], Coroutine[Any, Any, None]]) -> str:
-    """Run coroutine functions until one has ended, cancel the others, and return the name of that one."""
+    """Run coroutine functions until one has ended, cancel the others, and return its name."""
     ended: list[str] = []
 
     async def compete(function: Callable[[], Coroutine[Any, Any, None]]) -> None:
@@ -257,6 +262,9 @@ async def first(*functions: Callable[[], Coroutine[Any, Any, None]]) -> str:
 
 
 def coroutines(function: Callable[[str], Any], items: list[str]) -> list[Any]:
-    """Return a coroutine for each item, in order. They are allocated in a random order, as on a heap that is in use."""
+    """Return a coroutine for each item, in order.
+
+    They are allocated in a random order, as on a heap that is in use.
+    """
     made = {item: function(item) for item in random.sample(items, len(items))}
     return [made[item] for item in items]

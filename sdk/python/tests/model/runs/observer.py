@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The world's handler for generated runs, and the comparison of the runs' statuses with the reference."""
+"""The world's handler for generated runs, and the check of their statuses against the reference."""
 
 from __future__ import annotations
 
@@ -27,9 +27,8 @@ class Observer:
         self.stage, self.reference, self.threads = stage, reference, threads
         self.receipts = itertools.count(1)
         self.gone: set[int] = set()  # the processes whose reports no longer count
-        self.resumed: set[int] = (
-            set()
-        )  # the processes that were paused, and may begin a run that they have lost
+        # The processes that were paused, and may begin a run that they have lost.
+        self.resumed: set[int] = set()
         self._ignored: set[str] = set()  # such executions
         stage.listen(self.handle)
 
@@ -46,7 +45,8 @@ class Observer:
         run = reference.runs[message["run"]]
         if kind == "begin":
             self.stage.note(
-                f"  {run.name} {'replays' if run.executions else 'begins'} in version {message['version']}"
+                f"  {run.name} {'replays' if run.executions else 'begins'} in version "
+                f"{message['version']}"
             )
             reference.begin(
                 run.name,
@@ -75,9 +75,8 @@ class Observer:
             raise run.violation(
                 Invariant.ISOLATION, message["check"], f"{op['id']}: {message['text']}"
             )
-        elif kind == "call" or not any(
-            not call.is_held for call in record.calls
-        ):  # only the first connection is slow
+        elif kind == "call" or not any(not call.is_held for call in record.calls):
+            # Only the first connection is slow.
             call = Call(
                 f"{op['id']}#{next(self.receipts)}", message["pid"], execution.id, reference.now
             )
@@ -103,7 +102,10 @@ class Observer:
             self.stage.lock.acquire()
 
     def compare(self, run: Run, status: RunStatus | None) -> Violation | None:
-        """Return what a run has yet to do before it waits for the next event. Raise if it has done something wrong."""
+        """Return what a run has yet to do before it waits for the next event.
+
+        Raise if it has done something wrong.
+        """
         if run.is_cancelled:
             is_over = not status or status.state in ("cancelled", "done", "failed")
             return (
@@ -117,9 +119,8 @@ class Observer:
             if each is not run and _has_calls_in_flight(each)
         ]
         if not status or not run.executions or run.retry == "due":
-            is_due = len(busy) < self.threads and (
-                run.retry or "/" not in run.name
-            )  # a parent answers for the start of its child
+            # A parent answers for the start of its child.
+            is_due = len(busy) < self.threads and (run.retry or "/" not in run.name)
             return (
                 run.violation(Invariant.PROGRESS, "not-started", "no worker executes it")
                 if is_due
@@ -135,7 +136,10 @@ class Observer:
         return None if len(busy) >= self.threads and not status.owner else stuck
 
     def _is_regained(self, run: Run, status: RunStatus) -> bool:
-        """Report whether a worker has claimed its run again after a pause, and still waits for its earlier calls."""
+        """Report whether a worker still waits for its earlier calls in a run.
+
+        The worker has claimed that run again after a pause.
+        """
         last = run.executions[-1]
         calls = [
             call
@@ -154,9 +158,8 @@ class Observer:
             return run.violation(
                 Invariant.PROGRESS, "not-ended", f"its code has ended, but {status}"
             )
-        if held and self._may_be_asking(
-            run
-        ):  # a question stops all branches, and appears when their steps have ended
+        # A question stops all branches, and appears when their steps have ended.
+        if held and self._may_be_asking(run):
             return None
         ready = [
             op
@@ -182,7 +185,10 @@ class Observer:
         return None
 
     def _lacks_thread(self, run: Run, op: Op) -> bool:
-        """Report whether an operation waits for a due child while held calls, also the parent's, occupy all threads."""
+        """Report whether an operation waits for a due child while held calls occupy all threads.
+
+        The held calls include those of the parent.
+        """
         child = self.reference.runs.get(f"{run.name}/{op['id']}")
         is_due = bool(child and (child.retry or not child.executions))
         return (
@@ -198,7 +204,10 @@ class Observer:
         return run.has_crossed
 
     def _compare_questions(self, run: Run, status: RunStatus) -> Violation | None:
-        """Check the questions of a run that has left its worker. It must wait for one that its code has reached."""
+        """Check the questions of a run that has left its worker.
+
+        It must wait for one that its code has reached.
+        """
         for text in status.questions:
             if text.removesuffix("?") not in run.ops() and not self.is_expected(run, text):
                 raise run.violation(Invariant.QUESTIONS, "needless", f"it asks: {text}")

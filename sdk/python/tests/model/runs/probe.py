@@ -17,7 +17,10 @@ class Declined(Exception):
 
 
 class Probe:
-    """One execution of a workflow. ``at("step1").saw(...)`` reports that it has reached an operation, and then the outcome."""
+    """One execution of a workflow.
+
+    ``at("step1").saw(...)`` reports that it has reached an operation, and then the outcome.
+    """
 
     def __init__(self, run: Any, name: str) -> None:
         self.run, self._name, self._execution = run, name, secrets.token_hex(8)
@@ -47,6 +50,5 @@ class Reached:
         self._probe, self._op = probe, op
 
     def saw(self, outcome: Any) -> None:
-        self._probe.report(
-            self._op, outcome["run"] if isinstance(outcome, dict) else outcome
-        )  # a child is known by its name
+        # A child is known by its name.
+        self._probe.report(self._op, outcome["run"] if isinstance(outcome, dict) else outcome)

@@ -3,25 +3,28 @@
 
 """The programs of a plan, in their two versions.
 
-A plan has ``workflows`` and ``events``. A workflow has an ``id``, a ``body`` of operations, and may be ``async``.
-Each operation has a unique ``id`` and one of these kinds:
+A plan has ``workflows`` and ``events``. A workflow has an ``id``, a ``body`` of operations, and may
+be ``async``. Each operation has a unique ``id`` and one of these kinds:
 
-    step     calls the world. ``style`` selects its identity, ``home`` and ``name`` its function, and ``host`` its
-             surroundings. It may run ``once``, write to the ``stream``, and end its first call with a ``failure``.
+    step     calls the world. ``style`` selects its identity, ``home`` and ``name`` its function,
+             and ``host`` its surroundings. It may run ``once``, write to the ``stream``, and end
+             its first call with a ``failure``.
     sleep    waits for ``hours``, with or without a ``key``
     receive  waits for a message, for at most ``hours``
     ask      waits for a person, for at most ``hours``
     child    is a workflow itself, which the parent calls, or spawns and awaits
     gather   runs ``branches`` in parallel
     race     runs the single operations of its ``body`` until the first one ends
-    pool     runs the steps of its ``body``, which share a function, ``width`` at a time: with gather, ``as_completed``,
-             a task ``group`` or threads. If it is ``chained``, each branch first makes a call that equals those of the other
-             branches, and passes the result to its step. With ``jitter``, the branches race for those calls.
+    pool     runs the steps of its ``body``, which share a function, ``width`` at a time: with
+             gather, ``as_completed``, a task ``group`` or threads. If it is ``chained``, each
+             branch first makes a call that equals those of the other branches, and passes the
+             result to its step. With ``jitter``, the branches race for those calls.
              If it is ``keyed``, those calls share a key of ``run.step``.
     connect  waits for the world outside of any step
     fork     maps a decorated step over a pool of forked processes
 
-A step or child with a ``handler`` catches its error. An ``edit`` makes version 1 differ from version 0.
+A step or child with a ``handler`` catches its error. An ``edit`` makes version 1 differ from
+version 0.
 """
 
 from __future__ import annotations
@@ -70,10 +73,8 @@ WAITS = ("sleep", "receive")
 ANCHORS = ("step", "child", "ask")
 ASYNC_KINDS = ("race", "connect")
 BLOCKING_HOSTS = (None, "subprocess")
-REPLACING_EDITS = (
-    "rekey",
-    "argument",
-)  # after these edits, the old record must not count for the new operation
+# After these edits, the old record must not count for the new operation.
+REPLACING_EDITS = ("rekey", "argument")
 
 
 def version_of(body: list[Op], version: int) -> list[Op]:
@@ -164,7 +165,10 @@ def can_fail(op: Op) -> bool:
 
 
 def is_sound(plan: Plan) -> bool:
-    """Report whether a plan can be rendered, and whether the replay rules give it exactly the results of the reference."""
+    """Report whether a plan can be rendered, and must give the reference's results exactly.
+
+    The replay rules determine those results.
+    """
     if _may_look_moved(
         [op for each in workflows_of(plan["workflows"]) for op in operations(each["body"])]
     ):
@@ -222,7 +226,7 @@ _EDITABLE_STYLES = {
 
 
 def _is_unambiguous(workflow: Op, rolls_back: bool) -> bool:
-    """Report whether no edit looks like another one, such as an added wait like a changed duration."""
+    """Report whether no edit looks like another, such as an added wait and a changed duration."""
     ops = list(operations(workflow["body"]))
     for body in [workflow["body"], *(branch for op in ops for branch in op.get("branches", ()))]:
         old, new = version_of(body, 0), version_of(body, 1)
@@ -252,7 +256,10 @@ def _needs_its_place(op: Op) -> bool:
 
 
 def _moves_wait_back(old: list[Op], new: list[Op]) -> bool:
-    """Report whether a wait without a key moves behind an anchor. That looks like a removed wait, followed by another one."""
+    """Report whether a wait without a key moves behind an anchor.
+
+    That looks like a removed wait, followed by another one.
+    """
     positions = {op["id"]: position for position, op in enumerate(new)}
     return any(
         second["kind"] in ANCHORS
@@ -263,7 +270,10 @@ def _moves_wait_back(old: list[Op], new: list[Op]) -> bool:
 
 
 def _may_look_moved(ops: list[Op]) -> bool:
-    """Report whether a function vanishes while another one with its name appears. That looks like a move."""
+    """Report whether a function vanishes while another one with its name appears.
+
+    That looks like a move.
+    """
     changes = collections.defaultdict(dict)  # by name, the edit of each function
     for op in ops:
         if op.get("edit") in ("add", "remove", "move", "rekey", "rename"):

@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The reference: an ideal journal, in which each operation is known by its id. It imports nothing of the product.
+"""The reference: an ideal journal, in which each operation is known by its id.
 
-Workers report what their executions reach, call and see. The reference checks each report at once, and computes
-which operations must still make progress. Time is the sum of the clock's advances, in hours.
+It imports nothing of the product. Workers report what their executions reach, call and see. The
+reference checks each report at once, and computes which operations must still make progress. Time
+is the sum of the clock's advances, in hours.
 """
 
 from __future__ import annotations
@@ -19,7 +20,8 @@ from model.invariants import Invariant, Violation
 from model.runs import programs
 from model.runs.programs import Op
 
-SLACK = 0.2  # hours; more than the real time of a plan, and less than any difference between two durations
+# Hours; more than the real time of a plan, and less than any difference between two durations.
+SLACK = 0.2
 
 
 @dataclass
@@ -43,9 +45,8 @@ class Record:
     """The history of one operation of a run."""
 
     calls: list[Call] = field(default_factory=list)
-    outcomes: list[Any] = field(
-        default_factory=list
-    )  # empty, or the outcome that executions have seen
+    # Empty, or the outcome that executions have seen.
+    outcomes: list[Any] = field(default_factory=list)
     answers: list[str] = field(default_factory=list)  # empty, or the answer that a person gave
     has_failed: bool = False  # the world has made a call fail, which it does once
     earliest: float = math.inf  # a wait cannot have begun before this time
@@ -68,16 +69,15 @@ class Run:
     id: str = ""  # known when the run has begun
     executions: list[Execution] = field(default_factory=list)
     records: dict[str, Record] = field(default_factory=lambda: collections.defaultdict(Record))
-    inbox: list[tuple[str, float]] = field(
-        default_factory=list
-    )  # each unread message, and when it was sent
+    # Each unread message, and when it was sent.
+    inbox: list[tuple[str, float]] = field(default_factory=list)
     events: set[str] = field(default_factory=set)  # the kinds of events that have touched the run
-    retry: str = ""  # "due" after a retry, and "allowed" after the retry of a parent that its error has failed
+    # "due" after a retry, and "allowed" after the retry of a parent that its error has failed.
+    retry: str = ""
     repeats: int = 0  # the repetitions of steps with once that a person has allowed
     is_cancelled: bool = False
-    before_cancel: set[str] = field(
-        default_factory=set
-    )  # the operations that were reached before that
+    # The operations that were reached before that.
+    before_cancel: set[str] = field(default_factory=set)
     bodies: dict[int, list[Op]] = field(default_factory=dict)  # a cache, by version
 
     def body(self, version: int | None = None) -> list[Op]:
@@ -87,7 +87,10 @@ class Run:
         return self.bodies[version]
 
     def ops(self, *versions: int) -> dict[str, Op]:
-        """Return the operations of some versions, by default of both. An item of a pool is a step."""
+        """Return the operations of some versions, by default of both.
+
+        An item of a pool is a step.
+        """
         ops = {
             op["id"]: op
             for version in versions or (0, 1)
@@ -123,7 +126,10 @@ class Run:
         ]
 
     def pending(self, body: list[Op] | None = None) -> list[Op]:
-        """Interpret a body, and return the operations at which the newest execution is. An uncaught error stays pending."""
+        """Interpret a body, and return the operations at which the newest execution is.
+
+        An uncaught error stays pending.
+        """
         execution = self.executions[-1]
         for op in self.body() if body is None else body:
             if op["kind"] == "gather":
@@ -167,7 +173,10 @@ class Run:
         )
 
     def may_ask_about_replay(self) -> bool:
-        """Report whether the replay rules allow a question: a new operation may replace a recorded one."""
+        """Report whether the replay rules allow a question.
+
+        They do if a new operation may replace a recorded one.
+        """
         if not self.has_crossed:
             return False
         current, everything = self.ops(self.executions[-1].version), self.ops()
@@ -178,9 +187,8 @@ class Run:
             for name, op in everything.items()
             if op["kind"] in ("step", "child") and self.records[name].earliest < math.inf
         ]
-        if any(
-            op.get("style") == "object" for op in recorded
-        ):  # the digests of the file and of self have both changed
+        # The digests of the file and of self have both changed.
+        if any(op.get("style") == "object" for op in recorded):
             return True
         if any(op["id"] not in current and not op.get("kept") for op in recorded):
             return True
@@ -188,14 +196,16 @@ class Run:
             op["edit"] not in ("rename", "move", "duration")
             for op in programs.edits_of(self.workflow)
         )
-        if has_other_edit and any(
-            op.get("edit") in ("rename", "move") for op in recorded
-        ):  # their functions no longer exist
+        # Their functions no longer exist.
+        if has_other_edit and any(op.get("edit") in ("rename", "move") for op in recorded):
             return True
         return sum(bool(op.get("once")) for op in recorded) > 1
 
     def _may_replace_wait(self, current: dict[str, Op]) -> bool:
-        """Report whether the run is at a wait that may be a recorded one, whose source line a deploy has changed or removed."""
+        """Report whether the run is at a wait that may be a recorded one.
+
+        A deploy has changed or removed the source line of that recorded wait.
+        """
         has_two_edits = len(programs.edits_of(self.workflow)) > 1
         recorded = [
             op
@@ -212,9 +222,8 @@ class Run:
 
 class Reference:
     def __init__(self, has_short_claims: bool) -> None:
-        self.has_short_claims = (
-            has_short_claims  # a claim can then expire on a busy machine, without a fault
-        )
+        # A claim can then expire on a busy machine, without a fault.
+        self.has_short_claims = has_short_claims
         self.runs: dict[str, Run] = {}
         self.now = 0.0
         self.advancing = 0.0  # the hours of ``now`` that the node may not have reached yet
@@ -352,7 +361,10 @@ class Reference:
             )
 
     def _check_timeout(self, run: Run, op: Op, receives: list[Op]) -> None:
-        """Check that a wait has not ended early, and has not overtaken an answer or a message for one of the receives."""
+        """Check that a wait has not ended early.
+
+        It also must not have overtaken an answer, or a message for one of the receives.
+        """
         record = run.records[op["id"]]
         deadline = record.earliest + run.ops(1, 0)[op["id"]]["hours"] - SLACK
         if self.now < deadline:

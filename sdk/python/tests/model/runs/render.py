@@ -59,9 +59,8 @@ def _indent(lines: list[str]) -> list[str]:
 class Renderer:
     def __init__(self, plan: Plan, version: int) -> None:
         self.plan, self.version = plan, version
-        self.homes: dict[str, list[str]] = collections.defaultdict(
-            list
-        )  # the definitions in each module
+        # The definitions in each module.
+        self.homes: dict[str, list[str]] = collections.defaultdict(list)
         self.is_async = False  # of the workflow that is being rendered
 
     def modules(self) -> dict[str, str]:
@@ -75,9 +74,8 @@ class Renderer:
             else []
         )
         app.append("\n".join(["@dataclasses.dataclass", "class Order:", *_indent(fields)]))
-        for workflow in programs.workflows_of(
-            self.plan["workflows"]
-        ):  # a child that is no longer called may still have runs
+        # A child that is no longer called may still have runs.
+        for workflow in programs.workflows_of(self.plan["workflows"]):
             app.append(self.workflow(workflow))
             for op in programs.operations(workflow["body"]):
                 if op.get("kept") and op.get("edit") == ("add", "remove")[self.version]:
@@ -152,7 +150,8 @@ class Renderer:
             else []
         )
         lines.append(
-            f"{'async ' * is_coroutine}def {op['name']}(at, {'item, key=None' if is_pool else 'order'}):"
+            f"{'async ' * is_coroutine}def {op['name']}(at, "
+            f"{'item, key=None' if is_pool else 'order'}):"
         )
         self.homes[op["home"]].append("\n".join([*lines, f"    return {host}(at, {arguments})"]))
 
@@ -164,10 +163,14 @@ class Renderer:
     def call(self, op: Op, key: str, argument: str) -> str:
         self.define(op)
         if op.get("style") == "object" and op["kind"] == "step":
-            return f'services.Service("{op["id"]}").{"acheck" if self.is_async else "check"}(at, {argument})'
+            return (
+                f'services.Service("{op["id"]}").{"acheck" if self.is_async else "check"}(at, '
+                f"{argument})"
+            )
         if op.get("style"):
             return f"{op['home']}.{op['name']}(at, {argument})"
-        return f"run.step({', '.join([key, op['home'] + '.' + op['name'], 'at', argument, *self.options(op)])})"
+        arguments = [key, f"{op['home']}.{op['name']}", "at", argument, *self.options(op)]
+        return f"run.step({', '.join(arguments)})"
 
     def render_step(self, op: Op) -> list[str]:
         has_new_argument = self.version and op.get("edit") == "argument"

@@ -55,7 +55,10 @@ def read_stream(session: Session, run: Run) -> tuple[dict[str, list[Any]], bool]
 
 
 def check_announcements(session: Session, run: Run) -> None:
-    """Check that a reader has each question once, followed by the answer that the program got, and no open question."""
+    """Check that a reader has each question once, and no open question.
+
+    Each question must be followed by the answer that the program got.
+    """
     steps, is_whole = read_stream(session, run)
     shown = collections.defaultdict(list)
     for value in (
@@ -84,7 +87,10 @@ def check_announcements(session: Session, run: Run) -> None:
 
 
 def check_stream(session: Session, run: Run) -> None:
-    """Check that after the resets a reader has exactly the text of each step's recorded call, and never a part of it."""
+    """Check that after the resets a reader has exactly the text of each step's recorded call.
+
+    A part of that text is a violation.
+    """
     if session.announces:
         check_announcements(session, run)
     calls = [
@@ -108,9 +114,8 @@ def check_stream(session: Session, run: Run) -> None:
             if isinstance(value, str) and re.match(rf"{name}[ #]", value)
         ]
         expected, op = [f"{name} begins", call.receipt], run.ops()[name]
-        is_late = (
-            op.get("once") and call.is_interrupted
-        )  # a former owner records such an outcome, and resets its chunks
+        # A former owner records such an outcome, and resets its chunks.
+        is_late = op.get("once") and call.is_interrupted
         if shown != expected and (shown or not is_late):
             raise run.violation(
                 Invariant.STREAMS, "text", f"a reader has {shown} for {call.receipt}"

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The state of a plan in progress, and the wait until its runs have done what the reference expects."""
+"""The state of a plan in progress, and the wait until its runs match the reference."""
 
 from __future__ import annotations
 
@@ -82,9 +82,8 @@ class Session:
             if not worker.is_alive:
                 raise exited(worker)
         with self.stage.lock:
-            for _ in range(
-                MAX_QUIET_WAITS
-            ):  # reading the statuses costs CPU time, so let the reports end first
+            # Reading the statuses costs CPU time, so let the reports end first.
+            for _ in range(MAX_QUIET_WAITS):
                 if not self.stage.lock.wait(QUIET):
                     break
             changes, ids = (
@@ -107,9 +106,8 @@ class Session:
                 self.observer.compare(run, self.statuses.get(name))
                 for name, run in self.reference.runs.items()
             ]
-        return next(
-            filter(None, reversed(found)), None
-        )  # a child comes after its parent, and is the likelier cause
+        # A child comes after its parent, and is the likelier cause.
+        return next(filter(None, reversed(found)), None)
 
     def held(self) -> list[tuple[Run, str, Call]]:
         with self.stage.lock:
@@ -134,9 +132,8 @@ class Session:
                     None if record.has_failed else run.ops()[op].get("failure"),
                 )
                 record.has_failed |= bool(call.failure)
-                call.is_interrupted |= bool(
-                    is_draining and call.failure
-                )  # an error during a shutdown is not the step's outcome
+                # An error during a shutdown is not the step's outcome.
+                call.is_interrupted |= bool(is_draining and call.failure)
                 self.extra += hosts.MAX_BLOCK * (run.ops()[op].get("host") in hosts.BLOCKERS)
                 self.note(
                     "release",

@@ -82,9 +82,8 @@ class Workers:
                 else None
             )
 
-        with (
-            self.stage.lock
-        ):  # an error that the worker has not recorded yet may count as caused by the shutdown
+        # An error that the worker has not recorded yet may count as caused by the shutdown.
+        with self.stage.lock:
             for record in [
                 record
                 for run in self.session.reference.runs.values()
@@ -96,10 +95,8 @@ class Workers:
                     )
         worker.terminate()
         self.stage.until(running, extra=self.session.extra + 3 * hosts.MAX_BLOCK)
-        if worker.code not in (
-            0,
-            -signal.SIGTERM,
-        ):  # a worker that is still starting has no handler
+        # A worker that is still starting has no handler.
+        if worker.code not in (0, -signal.SIGTERM):
             raise exited(worker)
 
     def replace(self, event: Event) -> None:

@@ -71,7 +71,10 @@ def _series(rng: random.Random, name: str, features: set[str]) -> dict[str, Any]
 
 
 def _schedule(rng: random.Random) -> dict[str, Any]:
-    """Return an interval or a cron expression. Fixed times avoid the hours in which a plan's zone changes its clock."""
+    """Return an interval or a cron expression.
+
+    Fixed times avoid the hours in which a plan's zone changes its clock.
+    """
     if rng.random() < 0.4:
         return {"every": rng.choice([8, 12, 24, 24, 36, 48]), "at": rng.choice([6, 9, 18])}
     hours = rng.choice(["9", "9", "6", "9,18", "*/12", "*/6"])
@@ -104,7 +107,10 @@ def _event(
 
 
 def _change(rng: random.Random, name: str, features: set[str]) -> dict[str, Any] | None:
-    """Return an edit, a removal or nothing. A deploy also adds again each removed series that it does not remove."""
+    """Return an edit, a removal or nothing.
+
+    A deploy also adds again each removed series that it does not remove.
+    """
     if "remove" in features and rng.random() < 0.4:
         return {"name": name, "remove": True}
     if "edit" in features and rng.random() < 0.6:

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Plays a plan in lockstep: after each event, and after each period, the runs must equal those of the reference."""
+"""Plays a plan in lockstep.
+
+After each event, and after each period, the runs must equal those of the reference.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,10 @@ def _run_id(series: Series, period: int) -> str:
 
 
 class Operator:
-    """Has a method for each kind of event. Between two events, at least one worker is running and idle."""
+    """Has a method for each kind of event.
+
+    Between two events, at least one worker is running and idle.
+    """
 
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self.stage, self.versions, self.current = stage, versions(plan), 0
@@ -51,9 +57,8 @@ class Operator:
         ]
         self.now = int(BEGINNINGS[zone_of(plan)].timestamp()) // 3600
         self.workers: list[Process] = []
-        self.saved: tuple[pathlib.Path, int, list[Series]] | None = (
-            None  # a backup, its hour, and the reference at that hour
-        )
+        # A backup, its hour, and the reference at that hour.
+        self.saved: tuple[pathlib.Path, int, list[Series]] | None = None
         self._move_clock()
 
     # Time.
@@ -111,7 +116,10 @@ class Operator:
         self.start_worker()
 
     def restart(self, event: Event) -> None:
-        """Replace the workers by one of the current version. A deploy that removes a series does not roll."""
+        """Replace the workers by one of the current version.
+
+        A deploy that removes a series does not roll.
+        """
         old = self.workers.copy()
         removed = [
             series
@@ -129,7 +137,11 @@ class Operator:
         self._start_alone()
 
     def _start_alone(self) -> None:
-        """Start a worker. If it lacks a series, first wait until the cluster has noticed that the series' workers are gone."""
+        """Start a worker.
+
+        If it lacks a series, first wait until the cluster has noticed that the series' workers are
+        gone.
+        """
         for series in self.series:
             if series.schedule and series.name not in self.versions[self.current]:
                 late = Violation(
@@ -153,7 +165,10 @@ class Operator:
     rollback = deploy
 
     def crash(self, _: Event) -> None:
-        """Kill the workers just after the next period has begun, so that the kill races with the start of its run."""
+        """Kill the workers just after the next period has begun.
+
+        The kill then races with the start of that period's run.
+        """
         for _hour in range(MAX_CRASH_DISTANCE):
             if self._tick():
                 break
@@ -193,7 +208,10 @@ class Operator:
         self.saved = self.stage.node.backup(), self.now, copy.deepcopy(self.series)
 
     def restore(self, _: Event) -> None:
-        """Lose the cluster and its workers. For the restored cluster, the time since the backup was downtime."""
+        """Lose the cluster and its workers.
+
+        For the restored cluster, the time since the backup was downtime.
+        """
         if not self.saved:
             return
         archive, hour, series = self.saved
@@ -206,7 +224,10 @@ class Operator:
         self.start_worker()
 
     def rival(self, _: Event) -> None:
-        """Start a second program with the same series names. The reference cannot follow it, so this is the last event."""
+        """Start a second program with the same series names.
+
+        The reference cannot follow it, so this is the last event.
+        """
         self._await_conflicts(set())
         self._note("a second program starts")
         self._start("rival")
@@ -229,7 +250,10 @@ class Operator:
             }
             if found == expected and (done.returncode or not expected):
                 return None
-            text = f"the doctor exits with {done.returncode}, and reports conflicts of {sorted(found)}, not of {sorted(expected)}"
+            text = (
+                f"the doctor exits with {done.returncode}, "
+                f"and reports conflicts of {sorted(found)}, not of {sorted(expected)}"
+            )
             return Violation(Invariant.QUESTIONS, "conflict", text)
 
         self.stage.until(pending, LOCK_TTL)
@@ -237,7 +261,7 @@ class Operator:
     # The checks.
 
     def settle(self) -> None:
-        """Wait until the workers have set their timers, and the runs equal those of the reference."""
+        """Wait until the workers have set their timers, and the runs equal the reference's."""
         for series in self.series:
             for situation in series.work(self.now):
                 self.stage.count(situation)
@@ -251,9 +275,8 @@ class Operator:
                 return Violation(
                     Invariant.PROGRESS, "timer", f"the timer {agent.name} is still due"
                 )
-        handled = {
-            series.name: self._last_handled(series) for series in self.series
-        }  # before the runs, which precede it
+        # Before the runs, which precede it.
+        handled = {series.name: self._last_handled(series) for series in self.series}
         found = self._runs()
         expected = {
             _run_id(series, period): (series, period, run)

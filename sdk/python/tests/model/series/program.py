@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The versions of a plan's program, and their source files. Versions differ only in their schedules."""
+"""The versions of a plan's program, and their source files.
+
+Versions differ only in their schedules.
+"""
 
 from __future__ import annotations
 
@@ -15,15 +18,14 @@ from model.plans import Plan
 UTC = datetime.timezone.utc
 HOUR = datetime.timedelta(hours=1)
 
-# Hour 0 of a plan, by its zone: shortly before summer time begins. A test clock only moves forward, so it is in the far future.
+# Hour 0 of a plan, by its zone: shortly before summer time begins. A test clock only moves forward,
+# so it is in the far future.
 BEGINNINGS = {
     "UTC": datetime.datetime(2060, 3, 22, tzinfo=UTC),
-    "Europe/Berlin": datetime.datetime(
-        2060, 3, 25, tzinfo=UTC
-    ),  # the clock skips 02:00 on 28 March
-    "Africa/Cairo": datetime.datetime(
-        2060, 4, 28, tzinfo=UTC
-    ),  # the clock skips midnight on 30 April
+    # The clock skips 02:00 on 28 March.
+    "Europe/Berlin": datetime.datetime(2060, 3, 25, tzinfo=UTC),
+    # The clock skips midnight on 30 April.
+    "Africa/Cairo": datetime.datetime(2060, 4, 28, tzinfo=UTC),
 }
 
 HEAD = """\
@@ -50,12 +52,15 @@ def zz(run, period):
 
 # A worker checks its series in order, so the timer of this one shows that the worker has started.
 zz.every(os.environ["HAWSER_INSTANCE"], timedelta(days=36500), since=datetime(2050, 1, 1, tzinfo=ZONE))
-"""
+"""  # noqa: E501
 
 
 @dataclass(frozen=True)
 class Schedule:
-    """An interval of ``every`` hours that counts from the local hour ``at`` of 1 January 2060, or else a cron expression."""
+    """An interval of ``every`` hours, or else a cron expression.
+
+    The interval counts from the local hour ``at`` of 1 January 2060.
+    """
 
     zone: str
     every: int = 0

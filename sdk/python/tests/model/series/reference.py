@@ -3,8 +3,9 @@
 
 """The reference: which periods of a series have a run. It does no I/O, and has no tolerance.
 
-Time is a number of hours since 1970. Periods begin on the hour, and everything else happens half an hour later.
-The reference reads the clock at every hour, and keeps a list of the periods that it has seen.
+Time is a number of hours since 1970. Periods begin on the hour, and everything else happens half an
+hour later. The reference reads the clock at every hour, and keeps a list of the periods that it has
+seen.
 """
 
 from __future__ import annotations
@@ -47,7 +48,10 @@ def _newest(schedule: Schedule, hour: int) -> int:
 
 
 def _length(schedule: Schedule, hour: int) -> int:
-    """Return the hours of the period that contains an hour. A change of the clock does not shorten whole days."""
+    """Return the hours of the period that contains an hour.
+
+    A change of the clock does not shorten whole days.
+    """
     if schedule.every:
         return schedule.every
     begin = _newest(schedule, hour)
@@ -69,9 +73,8 @@ class Series:
     skip_if_running: bool = False
     asks: int = 0  # the runs of this many in seven hours ask a person
     schedule: Schedule | None = None  # of the last worker that has started
-    owed: list[int] = field(
-        default_factory=list
-    )  # the periods that have begun since the last one that was handled
+    # The periods that have begun since the last one that was handled.
+    owed: list[int] = field(default_factory=list)
     last: tuple[int, int] | None = None  # the last period that was run or skipped, and its length
     runs: dict[int, Run] = field(default_factory=dict)  # by their periods, in order
 
@@ -82,7 +85,7 @@ class Series:
             self.owed.clear()
 
     def tick(self, hour: int) -> bool:
-        """Note the beginning of an hour, with or without a worker, and report whether a period begins."""
+        """Note the start of an hour, with or without a worker; report whether a period begins."""
         if self.schedule and has_period(self.schedule, hour):
             self.owed.append(hour)
         return hour in self.owed
@@ -110,7 +113,10 @@ class Series:
         return situations
 
     def _is_too_soon(self, schedule: Schedule, period: int) -> bool:
-        """Report whether a period is closer to the last period of another schedule than the shorter of both periods."""
+        """Report whether a period is too close to the last period of another schedule.
+
+        The least distance is the shorter of both periods.
+        """
         if self.last is None or has_period(schedule, self.last[0]):
             return False
         last, old_length = self.last

@@ -6,13 +6,14 @@
 A plan has these keys:
 
 - ``language``, ``async``, ``schema`` and ``slots`` configure the workers.
-- ``fields`` is the typed state of the first build, and ``steps`` lists the operations for each kind of message.
+- ``fields`` is the typed state of the first build, and ``steps`` lists the operations for each kind
+  of message.
 - ``agents`` names the agents, and may save them from outside, with a wake time.
-- ``events`` are played in order. After each event without ``hurry``, the test waits until no agent has work that a
-  running worker can do.
+- ``events`` are played in order. After each event without ``hurry``, the test waits until no agent
+  has work that a running worker can do.
 
-Each step appends the world's receipt to the agent's state. The saved versions therefore show which attempts took
-effect, and the reference checks each version against its predecessor.
+Each step appends the world's receipt to the agent's state. The saved versions therefore show which
+attempts took effect, and the reference checks each version against its predecessor.
 """
 
 from model.served.generator import generate

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The world's record of workers and of their attempts at steps. It holds attempts at gates, and checks their effects."""
+"""The world's record of workers and of their attempts at steps.
+
+It holds attempts at gates, and checks their effects.
+"""
 
 from __future__ import annotations
 
@@ -50,9 +53,8 @@ class Attempt:
     era: int  # the number of restores before the attempt
     at: str = "begin"  # the kind of the last report
     is_open: bool = True
-    is_overtaken: bool = (
-        False  # another attempt of the agent began while this attempt could still act
-    )
+    # Another attempt of the agent began while this attempt could still act.
+    is_overtaken: bool = False
     asks: str = ""  # the agent whose answer the attempt waits for
     answers: dict[str, int] = field(default_factory=dict)  # by the id of the question
 
@@ -68,18 +70,15 @@ class Attempts:
         self._stage = stage
         self.workers: dict[str, Worker] = {}
         self.all: dict[int, Attempt] = {}
-        self.gates: set[tuple[str, str]] = (
-            set()
-        )  # the kind of a report, and an agent or "" for all agents
+        # The kind of a report, and an agent or "" for all agents.
+        self.gates: set[tuple[str, str]] = set()
         self.askers = collections.defaultdict[str, list[Attempt]](list)  # by the id of the question
-        self.results: dict[
-            str, tuple[int, int]
-        ] = {}  # an effect's recorded result, and the last attempt that had begun by then
+        # An effect's recorded result, and the last attempt that had begun by then.
+        self.results: dict[str, tuple[int, int]] = {}
         self.now = self.since = 0.0
         self.era = 0
-        self._calls: dict[
-            int, str
-        ] = {}  # the id of the effect for each result that the world has issued
+        # The id of the effect for each result that the world has issued.
+        self._calls: dict[int, str] = {}
         self._failed: set[str] = set()
         self._receipts = itertools.count(1)
 
@@ -145,14 +144,21 @@ class Attempts:
         )
         self.all[receipt] = attempt
         self._stage.note(
-            f"  attempt {receipt}: {worker.name} runs {attempt.step} of {attempt.agent} for {attempt.cause}"
+            f"  attempt {receipt}: {worker.name} runs {attempt.step} of "
+            f"{attempt.agent} for {attempt.cause}"
         )
         return attempt
 
     def _call_effect(self, attempt: Attempt, effect: str) -> int:
-        """Issue a result. An attempt that had begun before the result was recorded may be a former owner's late call."""
+        """Issue a result.
+
+        An attempt that had begun before the result was recorded may be a former owner's late call.
+        """
         if effect in self.results and attempt.receipt > self.results[effect][1]:
-            text = f"attempt {attempt.receipt} calls the effect {effect} again, although its result was recorded"
+            text = (
+                f"attempt {attempt.receipt} calls the effect {effect} again, "
+                "although its result was recorded"
+            )
             raise Violation(Invariant.ONCE, "effect-repeats", text)
         self._calls[result := next(self._receipts)] = effect
         return result
@@ -162,5 +168,8 @@ class Attempts:
             return
         recorded, _ = self.results.setdefault(effect, (result, len(self.all)))
         if self._calls.get(result) != effect or result != recorded:
-            text = f"attempt {attempt.receipt} got {result!r} from the effect {effect}, which is not that effect's only result"
+            text = (
+                f"attempt {attempt.receipt} got {result!r} from the effect {effect}, "
+                "which is not that effect's only result"
+            )
             raise Violation(Invariant.ONCE, "effect-result", text)

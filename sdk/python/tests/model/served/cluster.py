@@ -20,7 +20,10 @@ from model.stage import Stage
 
 @dataclass
 class Reader:
-    """A reader of an agent's stream, which keeps its position. It has the chunks of each step, and the committed steps."""
+    """A reader of an agent's stream, which keeps its position.
+
+    It has the chunks of each step, and the committed steps.
+    """
 
     offset: str = "-1"
     chunks: dict[str, list[str]] = field(default_factory=dict)
@@ -45,7 +48,10 @@ class Cluster:
         self._offset = self._stage.node.advance(seconds) - time.monotonic()
 
     def now(self) -> float:
-        """Estimate the cluster's time. A call of the test clock could wake the dispatcher, and hide a lost wake-up."""
+        """Estimate the cluster's time.
+
+        A call of the test clock could wake the dispatcher, and hide a lost wake-up.
+        """
         return time.monotonic() + self._offset
 
     def queue(self) -> collections.Counter[str]:

@@ -15,13 +15,15 @@ from model.served.program import WOKE, Field, Op
 LANGUAGES = {"python": 11, "go": 6, "typescript": 4}
 # The probability that a plan has each feature.
 FEATURES = {
-    "timers": 0.6, "send": 0.35, "ask": 0.35, "effect": 0.3, "stream": 0.35, "fail": 0.25, "finish": 0.12,
-    "outage": 0.6, "deploy": 0.55, "hold": 0.35, "node": 0.15, "restore": 0.15, "hurry": 0.25,
+    "timers": 0.6, "send": 0.35, "ask": 0.35, "effect": 0.3, "stream": 0.35, "fail": 0.25,
+    "finish": 0.12, "outage": 0.6, "deploy": 0.55, "hold": 0.35, "node": 0.15, "restore": 0.15,
+    "hurry": 0.25,
 }  # fmt: skip
 EDITS = {"add": 4, "extend": 7, "remove": 1, "reorder": 1, "rename": 1, "move": 1}
 TYPES = ("number", "text", "enum", "list")
 RECORDS = ("", "", "profile", "profile.address")
-# Minutes. Together with MAX_EVENTS they keep a plan below a day, the lifetime of streams and of senders' sessions.
+# Minutes. Together with MAX_EVENTS they keep a plan below a day, the lifetime of streams and of
+# senders' sessions.
 SLEEPS, ADVANCES = (10, 20, 40), (15, 45, 45, 60)
 MAX_EVENTS = 20
 

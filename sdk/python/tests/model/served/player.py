@@ -28,10 +28,11 @@ from model.stage import Stage
 MIN_RETRY_DELAY, MAX_RETRY_DELAY = 1, 61  # seconds
 MAX_SKIPPED = 6000  # seconds of retry delays that one plan may skip by advancing the clock
 SKIP_AFTER = 0.2  # seconds between two skips
-GO_RESTORE_TIMEOUT = (
-    10  # seconds; as documented, a Go worker exits if a local cluster is not restored within 15 s
-)
-LINGER = 1.5  # seconds that a pause of the node lasts, and that the test waits for activity that it does not require
+# Seconds; as documented, a Go worker exits if a local cluster is not restored within 15 s.
+GO_RESTORE_TIMEOUT = 10
+# Seconds that a pause of the node lasts, and that the test waits for activity that it does not
+# require.
+LINGER = 1.5
 
 
 @dataclass
@@ -64,9 +65,8 @@ class _Player:
         self.has_streams = any(
             op["kind"] == "stream" for step in plan["steps"] for op in step["ops"]
         )
-        self.newest = self.current = (
-            0  # the last build that was deployed, and the build that new workers run
-        )
+        # The last build that was deployed, and the build that new workers run.
+        self.newest = self.current = 0
         self.backup: Backup | None = None
         self.sent = self.skipped = 0
         self.attempts.now = self.attempts.since = self.cluster.now()
@@ -216,7 +216,10 @@ class _Player:
         self.backup = Backup(archive, before, list(self.reference.history), results)
 
     def on_restore(self, event: Op) -> None:
-        """Lose the cluster and restore the last backup. The workers and the sender restart, unless the event keeps them."""
+        """Lose the cluster and restore the last backup.
+
+        The workers and the sender restart, unless the event keeps them.
+        """
         backup, self.backup = self.backup, None
         if not backup:
             return
@@ -233,9 +236,8 @@ class _Player:
         self.advance(0)
         self.rewind(backup)
         if event.get("keep_sender"):
-            list(
-                self.sender.agents(PREFIX)
-            )  # reconnect; a send on the broken connection would retry until its timeout
+            # Reconnect; a send on the broken connection would retry until its timeout.
+            list(self.sender.agents(PREFIX))
         else:
             self.sender.close()
             self.sender = Hawser(self.stage.node.url, timeout=120)
@@ -251,7 +253,10 @@ class _Player:
         for name, head in backup.before.items():
             numbers = sorted(version.number for version in restored if version.agent == name)
             if numbers != list(range(1, max(len(numbers), head) + 1)):
-                text = f"{name} had {head} versions before the backup, but only the versions {numbers} are restored unchanged"
+                text = (
+                    f"{name} had {head} versions before the backup, "
+                    f"but only the versions {numbers} are restored unchanged"
+                )
                 raise Violation(Invariant.RESTORES, "versions", text)
         self.reference = self.new_reference()
         with self.stage.lock:
@@ -334,7 +339,10 @@ class _Player:
     def check_workers(self) -> None:
         for worker in self.attempts.workers.values():
             if not (worker.process.is_alive or worker.process.was_signalled):
-                text = f"{worker.name} exited with {worker.process.code}: {worker.process.output()[-600:]}"
+                text = (
+                    f"{worker.name} exited with {worker.process.code}: "
+                    f"{worker.process.output()[-600:]}"
+                )
                 raise Violation(Invariant.PROGRESS, "worker-exit", text)
 
     # Comparisons.
@@ -359,7 +367,8 @@ class _Player:
             for version in versions:
                 if version.number > 1:
                     self.stage.note(
-                        f"  {version.writer} saves version {version.number} of {version.agent}: {version.state}"
+                        f"  {version.writer} saves version {version.number} of {version.agent}: "
+                        f"{version.state}"
                     )
                     self.stage.count("saves")
                 self.reference.apply(version)
@@ -367,13 +376,11 @@ class _Player:
     def settle(self) -> None:
         """Wait until no agent has work that it could do. Skip the delays of retries.
 
-        Like those delays, the skips double until an attempt begins. Longer skips would reach wake times, and so
-        could add work faster than the workers finish it.
+        Like those delays, the skips double until an attempt begins. Longer skips would reach wake
+        times, and so could add work faster than the workers finish it.
         """
-        skipped_at, skips = (
-            time.monotonic(),
-            collections.Counter[int](),
-        )  # by the number of attempts that had begun
+        # By the number of attempts that had begun.
+        skipped_at, skips = time.monotonic(), collections.Counter[int]()
 
         def pending() -> Violation | None:
             nonlocal skipped_at
@@ -421,7 +428,7 @@ class _Player:
                 self.cluster.read(name, self.readers[name])
 
     def linger(self) -> None:
-        """Give the workers a moment to release their agents, and to try the agents whose states they cannot read."""
+        """Give the workers a moment to release their agents, and to try those they cannot read."""
         deadline = time.monotonic() + LINGER
         while True:
             now, queue = self.cluster.now(), self.cluster.queue()
@@ -448,6 +455,9 @@ class _Player:
             for who, reader in readers.items() if self.has_streams and agent.versions else ():
                 self.cluster.read(name, reader)
                 if reader.shown() != agent.text:
-                    text = f"{who} shows {reader.shown()} for {name}, but the saved steps have streamed {agent.text}"
+                    text = (
+                        f"{who} shows {reader.shown()} for {name}, "
+                        f"but the saved steps have streamed {agent.text}"
+                    )
                     return Violation(Invariant.STREAMS, "text", text)
         return None

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The builds of a plan: the fields and steps of each deploy, in a form that no language has shaped."""
+"""The builds of a plan: the fields and steps of each deploy, in a language-neutral form."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ PREFIX = "team"
 WOKE, IDLE = "woke", "idle"  # the step for a wake time, and a step without operations
 GRACE = 1  # seconds that a stopped worker gives its steps
 
-# The state types of the Go worker: these fields, and the result of each further edit. See worker/states.go.
+# The state types of the Go worker: these fields, and the result of each further edit. See
+# worker/states.go.
 GO_FIELDS = [
     {"name": "count", "type": "number"},
     {"name": "status", "type": "enum"},
@@ -37,7 +38,10 @@ GO_EDITS = [
 
 @dataclass(frozen=True)
 class Field:
-    """A field of the state. Plans refer to it by ``id``, its first name. ``record`` is the dotted path of its record."""
+    """A field of the state.
+
+    Plans refer to it by ``id``, its first name. ``record`` is the dotted path of its record.
+    """
 
     id: str
     name: str
@@ -63,7 +67,10 @@ class Field:
 
 @dataclass(frozen=True)
 class Build:
-    """One version of the program. ``migrations`` maps each older schema to its moves; a move to "" drops a field."""
+    """One version of the program.
+
+    ``migrations`` maps each older schema to its moves; a move to "" drops a field.
+    """
 
     number: int
     fields: list[Field]
@@ -135,7 +142,10 @@ def agents(plan: Plan) -> list[str]:
 
 
 def asked(plan: Plan) -> set[str]:
-    """Return the agents that steps ask. They exist from the start and never finish, so each question gets an answer."""
+    """Return the agents that steps ask.
+
+    They exist from the start and never finish, so each question gets an answer.
+    """
     return {op["to"] for step in plan["steps"] for op in step["ops"] if op["kind"] == "ask"}
 
 
@@ -153,7 +163,10 @@ def ttl(plan: Plan) -> int:
 
 
 def records(fields: list[Field]) -> dict[str, dict[str, Field | str]]:
-    """Return the members of each record by name, inner records first. A member is a field or the path of a record."""
+    """Return the members of each record by name, inner records first.
+
+    A member is a field or the path of a record.
+    """
     members: dict[str, dict[str, Field | str]] = {"": {}}
     for field in fields:
         outer = ""

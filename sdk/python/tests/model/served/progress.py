@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Decides which agents must make progress, given the running workers and the attempts that the world holds."""
+"""Decides which agents must make progress, given the running workers and the held attempts."""
 
 from __future__ import annotations
 
@@ -43,7 +43,10 @@ class Progress:
         return is_stuck or self._are_full(self._able(agent), occupies)
 
     def _is_stuck(self, attempt: Attempt) -> bool:
-        """Report whether an attempt is held, or waits for an agent that is blocked. Askers must not block that agent."""
+        """Report whether an attempt is held, or waits for an agent that is blocked.
+
+        Askers must not block that agent.
+        """
         is_held = self._attempts.is_held
         return is_held(attempt) or bool(
             attempt.asks and self._is_blocked(self._agents[attempt.asks], is_held)

@@ -43,7 +43,10 @@ async def main():
 
 def render(plan: Plan, build: Build) -> dict[str, str]:
     """Return the module of a build."""
-    options = f"{PREFIX!r}, step, start=State(), concurrency={program.slots(plan)}, ttl={program.ttl(plan)}, grace={program.GRACE}"
+    options = (
+        f"{PREFIX!r}, step, start=State(), concurrency={program.slots(plan)}, "
+        f"ttl={program.ttl(plan)}, grace={program.GRACE}"
+    )
     if build.schema:
         migrations = ", ".join(
             f"{schema!r}: migration({moves})" for schema, moves in build.migrations.items()
@@ -81,7 +84,10 @@ def _class(path: str) -> str:
 def _types(fields: list[Field]) -> list[str]:
     enums = [field for field in fields if field.type == "enum"]
     types = [
-        f"{_class(f.path)} = enum.Enum({_class(f.path)!r}, { {value: value for value in f.values} })\n"
+        (
+            f"{_class(f.path)} = enum.Enum({_class(f.path)!r}, "
+            f"{ {value: value for value in f.values} })\n"
+        )
         for f in enums
     ]
     for path, members in program.records(fields).items():
@@ -118,7 +124,10 @@ def _lines(op: Op) -> list[str]:
     if kind == "set":
         values = {"number": "world.receipt", "text": "world.cause", "list": "[world.receipt]"}
         return [
-            f"turn.state.{op['path']} = {values.get(op['type']) or _class(op['path']) + '.' + op['value']}"
+            (
+                f"turn.state.{op['path']} = "
+                f"{values.get(op['type']) or _class(op['path']) + '.' + op['value']}"
+            )
         ]
     if kind == "sleep":
         seconds = 60 * op["minutes"]
@@ -134,12 +143,18 @@ def _lines(op: Op) -> list[str]:
     if kind == "ask":
         return [
             f"await world.report('ask', {index}, {op['to']!r})",
-            f"answer = await turn.ask('{PREFIX}/{op['to']}', world.message({index}, {op['step']!r}))",
+            (
+                f"answer = await turn.ask('{PREFIX}/{op['to']}', world.message({index}, "
+                f"{op['step']!r}))"
+            ),
             f"await world.report('answer', {index}, answer.json())",
         ]
     if kind == "effect":
         return [
-            f"result = await turn.effect(world.id({index}), world.report, 'effect', {index}, on_unknown='retry')",
+            (
+                f"result = await turn.effect(world.id({index}), world.report, 'effect', {index}, "
+                "on_unknown='retry')"
+            ),
             f"await world.report('result', {index}, result)",
         ]
     return {

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The reference: it computes each agent's state, inbox, wake time and text, and checks every saved version."""
+"""The reference: it computes each agent's state, inbox, wake time and text.
+
+It also checks every saved version.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,9 @@ from model.invariants import Invariant, Violation
 from model.served.attempts import Attempt, Attempts
 from model.served.program import Build, Op
 
-SLACK = 60  # seconds by which the estimates of the cluster's time may differ; all durations of a plan are far longer
+# Seconds by which the estimates of the cluster's time may differ; all durations of a plan are far
+# longer.
+SLACK = 60
 DEFAULTS = (0, "", "v0", [], None)
 
 
@@ -31,7 +36,10 @@ class Mail:
 
 @dataclass(frozen=True)
 class Saved:
-    """A version, as the node reports it. ``state`` is empty for the version with which a message has created the agent."""
+    """A version, as the node reports it.
+
+    ``state`` is empty for the version with which a message has created the agent.
+    """
 
     agent: str
     number: int
@@ -53,9 +61,8 @@ class Agent:
     schema: str = ""
     wake: float | None = None
     inbox: list[Mail] = field(default_factory=list)
-    handled: dict[str, list[int]] = field(
-        default_factory=dict
-    )  # the saved attempts for each message and question
+    # The saved attempts for each message and question.
+    handled: dict[str, list[int]] = field(default_factory=dict)
     text: list[str] = field(default_factory=list)  # the chunks of the saved attempts
     is_finished: bool = False
 
@@ -172,7 +179,10 @@ class Reference:
             raise self._violation(Invariant.MESSAGES, "timer-is-not-due", saved, text)
         for mail in agent.inbox:
             if mail.latest < agent.wake - SLACK:
-                text = f"handles the wake time before {mail.id}, which arrived {(agent.wake - mail.latest) / 60:.0f} minutes earlier"
+                text = (
+                    f"handles the wake time before {mail.id}, "
+                    f"which arrived {(agent.wake - mail.latest) / 60:.0f} minutes earlier"
+                )
                 raise self._violation(Invariant.MESSAGES, "timer-overtakes", saved, text)
 
     def _take_message(self, agent: Agent, attempt: Attempt, saved: Saved) -> None:
@@ -204,7 +214,8 @@ class Reference:
                 saved,
                 f"handles {mail.id} before {first.id} of the same sender",
             )
-        # A worker learns the cluster's time with its claim, so it cannot notice a later advance of the test clock.
+        # A worker learns the cluster's time with its claim, so it cannot notice a later advance of
+        # the test clock.
         if agent.wake is not None and agent.wake + SLACK < min(mail.earliest, attempt.since):
             raise self._violation(
                 Invariant.MESSAGES,
@@ -217,8 +228,8 @@ class Reference:
     def _may_ask_again(self, askers: list[Attempt]) -> bool:
         """Report whether the attempts may have sent their question more than once.
 
-        A question needs no claim, so an owner that has just lost its agent may still send it. A question also
-        becomes a new one if its agent has saved another step between two attempts.
+        A question needs no claim, so an owner that has just lost its agent may still send it. A
+        question also becomes a new one if its agent has saved another step between two attempts.
         """
         receipts = sorted(asker.receipt for asker in askers)
         between = [
@@ -255,7 +266,10 @@ class Reference:
             elif kind == "ask" and attempt.answers[name] not in self.agents[op["to"]].handled.get(
                 name, ()
             ):
-                text = f"got the answer {attempt.answers[name]!r} to {name}, which no saved step of {op['to']} has given"
+                text = (
+                    f"got the answer {attempt.answers[name]!r} to {name}, "
+                    f"which no saved step of {op['to']} has given"
+                )
                 raise self._violation(Invariant.MESSAGES, "wrong-answer", saved, text)
             elif kind == "finish":
                 agent.is_finished = True
@@ -263,7 +277,10 @@ class Reference:
         return wake
 
     def _check_values(self, agent: Agent, build: Build, saved: Saved) -> None:
-        """Compare the fields. A field that the writer's own history has removed may stay or disappear."""
+        """Compare the fields.
+
+        A field that the writer's own history has removed may stay or disappear.
+        """
         values, known = dict(flatten(saved.state)), {each.path for each in build.fields}
         removed = {
             each.path for older in self._builds[: build.number] for each in older.fields

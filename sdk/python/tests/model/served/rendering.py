@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Renders the builds of a plan: as modules in Python and JavaScript, and as data for the Go worker."""
+"""Renders the builds of a plan: as Python and JavaScript modules, and as data for the Go worker."""
 
 from __future__ import annotations
 

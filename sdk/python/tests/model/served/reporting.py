@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The part of a Python worker that all builds share: its reports to the world, and its migrations."""
+"""The part of a Python worker that all builds share: its reports to the world, and migrations."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def ready() -> None:
 
 
 def migration(moves: list[tuple[str, str]]) -> Callable[[Any], Any]:
-    """Return a function that moves fields to new dotted paths, or drops them if the new path is empty."""
+    """Return a function that moves fields to new dotted paths, or drops them for an empty path."""
 
     def locate(state: Any, path: str) -> tuple[dict[str, Any], str]:
         *records, name = path.split(".")

@@ -25,7 +25,10 @@ MAX_UNUSED = 2 * 86400  # seconds after which an unused entry of the cache is re
 
 
 def prepare() -> None:
-    """Build the programs that plans need. The first call for a version of package-lock.json runs ``npm ci``."""
+    """Build the programs that plans need.
+
+    The first call for a version of package-lock.json runs ``npm ci``.
+    """
     go_worker()
     typescript_package()
 
@@ -75,7 +78,10 @@ def _copy(files: Iterable[pathlib.Path], folder: pathlib.Path) -> None:
 
 
 def _cached(name: str, key: bytes, fill: Callable[[pathlib.Path], object]) -> pathlib.Path:
-    """Return the cache's folder for a key, and fill it if it is missing. Several processes may call this at once."""
+    """Return the cache's folder for a key, and fill it if it is missing.
+
+    Several processes may call this at once.
+    """
     cache = (
         pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
         / "hawser-served"

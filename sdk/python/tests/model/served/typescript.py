@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Renders a build as a module that uses the TypeScript package. It has no type annotations, so it needs no compiler."""
+"""Renders a build as a module that uses the TypeScript package.
+
+It has no type annotations, so it needs no compiler.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,10 @@ process.exit(0); // the world may still hold a step that has lost its agent
 
 def render(plan: Plan, build: Build) -> dict[str, str]:
     """Return the module of a build."""
-    options = f"concurrency: {program.slots(plan)}, ttl: {1000 * program.ttl(plan)}, grace: {1000 * program.GRACE}"
+    options = (
+        f"concurrency: {program.slots(plan)}, ttl: {1000 * program.ttl(plan)}, grace: "
+        f"{1000 * program.GRACE}"
+    )
     if build.schema:
         migrations = ", ".join(
             f'"{schema}": migration({json.dumps(moves)})'
@@ -47,7 +53,10 @@ def render(plan: Plan, build: Build) -> dict[str, str]:
     parse = _parser(program.records(build.fields), "", "  ")
     parts = [
         HEAD,
-        "// As a zod schema does, parse fills in defaults, drops unknown keys, and rejects unknown values of an enum.",
+        (
+            "// As a zod schema does, parse fills in defaults, drops unknown keys, "
+            "and rejects unknown values of an enum."
+        ),
         f"const parse = (state) => ({{\n{parse}  log: state.log ?? [],\n}});\n",
         "const steps = {",
     ]
@@ -114,13 +123,19 @@ def _lines(op: Op) -> list[str]:
             f'await world.report("answer", {index}, (await turn.ask({arguments})).json());',
         ]
     if kind == "effect":
-        effect = f'turn.effect(world.id({index}), () => world.report("effect", {index}), {{ onUnknown: "retry" }})'
+        effect = (
+            f'turn.effect(world.id({index}), () => world.report("effect", {index}), {{ onUnknown: '
+            f'"retry" }})'
+        )
         return [f'await world.report("result", {index}, await {effect});']
     return {
         "clear": ["turn.sleepUntil(null);"],
         "stream": [f"await turn.stream(`${{world.receipt}}.{index}`);"],
         "fail": [
-            f'if (await world.report("fail", {index})) throw new Error("the plan fails this attempt");'
+            (
+                'if (await world.report("fail", '
+                f'{index})) throw new Error("the plan fails this attempt");'
+            )
         ],
         "finish": ["return done;"],
     }[kind]

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Generated projects with two users on two processes of the LangGraph server, compared with plain LangGraph. See README.md."""
+"""Generated projects on the LangGraph server, compared with plain LangGraph.
+
+Two users call two processes of the server. See README.md.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Plays the events of one user. The servers perform a request under its faults, and the oracle then gets the admitted runs."""
+"""Plays the events of one user.
+
+The servers perform a request under its faults, and the oracle then gets the admitted runs.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,10 @@ class Host(Protocol):
 
 
 def client_namespace(plan: Plan, user: User) -> list[str] | None:
-    """Return the namespace in which a client finds the graph's memories, or None if the handlers refuse clients."""
+    """Return the namespace in which a client finds the graph's memories.
+
+    Return None if the handlers refuse clients.
+    """
     if "store_handler" not in plan and plan.get("handlers") == "general":
         return None
     return (
@@ -87,9 +93,8 @@ class Conversation:
             )
         self._pages: list[Page] = []  # that have shown questions, oldest first
         self.faults: Faults | None = None  # of the current event
-        self.turns: list[
-            Turn
-        ] = []  # the runs of the current event, in the order of their admission
+        # The runs of the current event, in the order of their admission.
+        self.turns: list[Turn] = []
 
     def save(self) -> Callable[[], None]:
         """Return a function that takes the oracle back to its present state."""
@@ -169,7 +174,10 @@ class Conversation:
             self._answer_restarted_node()
 
     def _answer_restarted_node(self) -> None:
-        """Answer a node's later question, after an edit has restarted the node. Its first question must not get the answer."""
+        """Answer a node's later question, after an edit has restarted the node.
+
+        Its first question must not get the answer.
+        """
         self._stage.count("answer for a restarted node")
         for options in ({"by_id": True}, {"without_answer": True}):
             path, body = self.remote.encode(
@@ -191,9 +199,8 @@ class Conversation:
         ):
             return
         page = pages[turn.request["back"] % len(pages)]
-        if (
-            page.checkpoint_id == now.checkpoint_id
-        ):  # only an id can tell two questions of one step apart
+        # Only an id can tell two questions of one step apart.
+        if page.checkpoint_id == now.checkpoint_id:
             turn.request["by_id"] = True
         path, body = self.remote.encode_stale(turn.request, page)
         self._stage.note(f"{self._user.name} answers an old page: {path} {body}")
@@ -302,9 +309,8 @@ class Conversation:
         if kind in ("interrupt", "rollback"):
             for turn in self.turns:
                 turn.cancel = kind
-        if (
-            kind != "undo"
-        ):  # timing decides which tasks of a cancelled step have finished, and a message discards them
+        # Timing decides which tasks of a cancelled step have finished, and a message discards them.
+        if kind != "undo":
             self.turns.append(second)
             self._admit(second, *self.remote.encode(second.request, first.cancel or "enqueue"))
         if kind in ("cancel", "undo"):
@@ -373,9 +379,8 @@ class Conversation:
         view = last.expected.view
         right = "error" if last.fails else "idle"
         is_node_error = "wrong" not in last.request and last.expected.outcome["error"]
-        if (
-            view.next or view.questions
-        ) and not is_node_error:  # a refused or unused answer leaves the thread waiting
+        # A refused or unused answer leaves the thread waiting.
+        if (view.next or view.questions) and not is_node_error:
             right = "interrupted"
         if (status := self.remote.call("")["status"]) != right:
             raise Violation(Invariant.TURNS, "status", f"the thread is {status}, not {right}")

@@ -37,7 +37,10 @@ def _serve(settings: Part) -> None:
 
 
 class Deployment:
-    """Forks ``size`` processes, each of which waits for its settings. ``flags`` are further flags of ``serve``."""
+    """Forks ``size`` processes, each of which waits for its settings.
+
+    ``flags`` are further flags of ``serve``.
+    """
 
     def __init__(self, stage: Stage, size: int, flags: list[str]) -> None:
         self._stage, self._flags, self._turns = stage, flags, itertools.count()

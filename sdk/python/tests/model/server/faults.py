@@ -20,7 +20,10 @@ from model.stage import Stage
 
 
 class Faults:
-    """The faults of the first of ``turns``. The world's handler and the main thread share the fields under the stage's lock."""
+    """The faults of the first of ``turns``.
+
+    The world's handler and the main thread share the fields under the stage's lock.
+    """
 
     def __init__(self, stage: Stage, remote: Remote, turns: list[Turn]) -> None:
         self._stage, self._remote, self._deployment = stage, remote, remote.user.deployment
@@ -49,7 +52,10 @@ class Faults:
             self._stage.hold(lambda: key_of(call) != self.target or server.is_draining)
 
     def inject(self) -> Iterator[Part]:
-        """Inject each fault of a process when the run reaches its call. Yield the other faults, while the run is held."""
+        """Inject each fault of a process when the run reaches its call.
+
+        Yield the other faults, while the run is held.
+        """
         for fault in self._faults:
             kind, server = fault["kind"], None
             if "at" in fault:
@@ -108,7 +114,10 @@ class Faults:
                 turn.reader.reconnect()
 
     def _expire(self, server: Server) -> None:
-        """Stall a process until it has lost its run, as a busy machine does. The checks do not learn of this fault."""
+        """Stall a process until it has lost its run, as a busy machine does.
+
+        The checks do not learn of this fault.
+        """
         server.signal(signal.SIGSTOP)
         self._deployment.until(
             "no process takes the run over",

@@ -3,8 +3,8 @@
 
 """Generates plans: a project, the requests of its two users, and the faults during those requests.
 
-README.md describes the events and the faults. A fault happens during the call that its ``at`` selects. Without ``at``, it
-happens directly after the previous fault.
+README.md describes the events and the faults. A fault happens during the call that its ``at``
+selects. Without ``at``, it happens directly after the previous fault.
 """
 
 from __future__ import annotations
@@ -50,21 +50,18 @@ OPTIONAL = (
 )
 CRASHES = ("kill", "pause", "drain", "overdue")  # each needs another process
 CANCELS = ("interrupt", "rollback", "cancel", "undo")
-PLACES = (
-    "checkpoint",
-    "checkpoint_id",
-    "configurable",
-    "thread protocol",
-)  # in which a request can name a checkpoint
+# In which a request can name a checkpoint.
+PLACES = ("checkpoint", "checkpoint_id", "configurable", "thread protocol")
 MODES = ("updates", "custom", "tasks", "checkpoints", "debug", "events")
 
 # A plan enables a few features, which it draws with these weights.
 FEATURES = {
-    "parallel": 3, "send": 2, "subgraph": 3, "loop": 1, "agent": 2, "retry": 1, "redact": 1, "rewrite": 1, "whisper": 1,
-    "react": 1, "subagent": 3, "catch": 4, "gather": 2, "goto": 2, "tasks": 1, "notes": 2, "store": 5, "client": 1,
-    "ask": 4, "form": 3, "waiver": 2, "inner-edit": 3, "compiled-breakpoint": 1, "request-breakpoint": 1,
-    "outage": 2, "exit": 3, "validation": 4, "regenerate": 3, "edit": 1, "durability": 1, "config": 2,
-    "restore": 4, "overdue": 1, "untracked": 2, "unsaved": 2, "watch": 1, "functional": 1, "cron": 2,
+    "parallel": 3, "send": 2, "subgraph": 3, "loop": 1, "agent": 2, "retry": 1, "redact": 1,
+    "rewrite": 1, "whisper": 1, "react": 1, ( "subagent" ): 3, "catch": 4, "gather": 2, "goto": 2,
+    "tasks": 1, "notes": 2, "store": 5, "client": 1, "ask": 4, "form": 3, "waiver": 2,
+    "inner-edit": 3, ( "compiled-breakpoint" ): 1, "request-breakpoint": 1, "outage": 2, "exit": 3,
+    ( "validation" ): 4, "regenerate": 3, "edit": 1, "durability": 1, "config": 2, "restore": 4,
+    "overdue": 1, "untracked": 2, "unsaved": 2, "watch": 1, ( "functional" ): 1, "cron": 2,
 }  # fmt: skip
 BREAKPOINTS = {"compiled-breakpoint", "request-breakpoint"}
 IMPLIED = {"send": "parallel", "subagent": "agent"}
@@ -97,9 +94,8 @@ class _Generator:
         rng = self._rng
         self._plan = plan = {"graph": self._programs.graph(), **self._project(), **self._auth()}
         if plan.get("handlers") == "general" and "store_handler" not in plan:
-            for part in walk(
-                plan["graph"]
-            ):  # no client can create a namespace, so a repeated node would find its own
+            # No client can create a namespace, so a repeated node would find its own.
+            for part in walk(plan["graph"]):
                 part["kind"] = "recall" if part["kind"] == "browse" else part["kind"]
         if self._uses("compiled-breakpoint"):
             plan |= self._programs.breakpoint(plan)
@@ -162,7 +158,10 @@ class _Generator:
         events.insert(first, {"kind": "backup"})
 
     def _turn(self) -> Iterator[Part]:
-        """Yield a user's message, and the events that follow it. The player skips those that do not apply."""
+        """Yield a user's message, and the events that follow it.
+
+        The player skips those that do not apply.
+        """
         rng, plan = self._rng, self._plan
         if self._uses("validation", 0.25):
             yield {"kind": "invalid", **self._protocol()}
@@ -230,9 +229,8 @@ class _Generator:
 
     def _faults(self, request_kind: str) -> list[Part]:
         rng = self._rng
-        if not self._crashes and self._uses(
-            "overdue", 0.5
-        ):  # three crashes at one checkpoint would fail the run
+        # Three crashes at one checkpoint would fail the run.
+        if not self._crashes and self._uses("overdue", 0.5):
             self._crashes = MAX_CRASHES
             return [{"kind": "overdue", "at": at} for at in (rng.randrange(60), 0, 0)]
         count = min(rng.choice([0, 0, 0, 1, 1, 2]), MAX_CRASHES - self._crashes)

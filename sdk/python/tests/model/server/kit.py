@@ -25,7 +25,8 @@ from model.graphs.kit import areport, report
 
 UNUSUAL = -1  # the world's response that waives a question, or spoils a result
 INVALID = "plenty"  # a budget that ModelState rejects
-TITLES = "titles"  # the key of configurable in which the reference gets the result of the server's client
+# The key of configurable in which the reference gets the result of the server's client.
+TITLES = "titles"
 
 
 class DictState(MessagesState):
@@ -112,7 +113,10 @@ def about(messages: Sequence[BaseMessage]) -> str:
 
 
 def recalled(items: Sequence[Item | None], messages: Sequence[BaseMessage]) -> AIMessage:
-    """Describe the memories of other turns. A node that repeats must not see what its first attempt has stored."""
+    """Describe the memories of other turns.
+
+    A node that repeats must not see what its first attempt has stored.
+    """
     earlier = [item for item in items if item and not item.key.endswith(about(messages))]
     return AIMessage(
         f"<recalls {sorted((item.namespace, item.key, item.value['event']) for item in earlier)}>"

@@ -19,29 +19,22 @@ from model.server.programs import kinds_of
 from model.server.states import ThreadView, questions_of, view_of
 from model.server.turns import Turn
 
-ERRORS = (
-    "",
-    "Outage",
-    "Halt",
-    "GraphRecursionError",
-    "ValidationError",
-)  # any other error is a mistake of the generator
+# Any other error is a mistake of the generator.
+ERRORS = ("", "Outage", "Halt", "GraphRecursionError", "ValidationError")
 
 
 @dataclass
 class Knowledge:
     """What the oracle knows about a thread, besides its state in plain LangGraph."""
 
-    used: set[str] = field(
-        default_factory=set
-    )  # the ids of questions whose answer a failed run has stored
-    breakpoints: set[str] = field(
-        default_factory=set
-    )  # the ids of the checkpoints at which runs have stopped
-    repair: Snapshot | None = (
-        None  # the thread without its last step, whose result the state will reject
-    )
-    needs_message: bool = False  # plain LangGraph cannot end a run as the server has, so only a message makes them equal again
+    # The ids of questions whose answer a failed run has stored.
+    used: set[str] = field(default_factory=set)
+    # The ids of the checkpoints at which runs have stopped.
+    breakpoints: set[str] = field(default_factory=set)
+    # The thread without its last step, whose result the state will reject.
+    repair: Snapshot | None = None
+    # Plain LangGraph cannot end a run as the server has, so only a message makes them equal again.
+    needs_message: bool = False
     has_extra_steps: bool = False  # the server has added checkpoints to drop a step
 
 
@@ -99,13 +92,12 @@ class Oracle:
             request.keys() & {"before", "after"} or request.get("durability", "sync") != "sync"
         )
         if has_options or (event["kind"] in ("message", "invalid") and view.questions):
-            request.pop(
-                "protocol", None
-            )  # the thread protocol lacks those options, and takes that message as an answer
+            # The thread protocol lacks those options, and takes that message as an answer.
+            request.pop("protocol", None)
         return request
 
     def _is_passed(self, checkpoint_id: str) -> bool:
-        """Report whether the thread has stopped at a checkpoint's breakpoint, and has continued since."""
+        """Report whether the thread stopped at a checkpoint's breakpoint, and then continued."""
         is_newest = checkpoint_id == self.plain.state()["checkpoint"]["checkpoint_id"]
         return not is_newest and self.plain.follows_by_edits(checkpoint_id, self.known.breakpoints)
 
@@ -119,17 +111,15 @@ class Oracle:
         questions = questions_of(self.plain.state())
         if not (view.next or questions):
             return False
-        if not questions or self.known.used.intersection(
-            questions
-        ):  # LangGraph ignores another answer to a failed node
+        # LangGraph ignores another answer to a failed node.
+        if not questions or self.known.used.intersection(questions):
             request["without_answer"] = True
             request.pop("pinned", None)  # with a checkpoint, this request would regenerate
         if self._is_parallel and any(
             fault["kind"] == "repeat" for fault in request.get("faults", [])
         ):
-            request["by_id"] = (
-                True  # a plain answer would belong to the new question of another branch
-            )
+            # A plain answer would belong to the new question of another branch.
+            request["by_id"] = True
         only = view.questions[0] if len(questions) == 1 and "without_answer" not in request else ""
         if request.pop("waived", False) and only.startswith("rule"):
             request["waived"] = only.removesuffix("?")
@@ -191,9 +181,10 @@ class Oracle:
         return not turn.expected.outcome["error"]
 
     def edit_subgraph(self, values: Part, probe: Turn) -> bool:
-        """Update the state of the subgraph that has asked. Do nothing and return False unless the same node then asks.
+        """Update the state of the subgraph that has asked.
 
-        The update gives the question a new id, which plain LangGraph accepts only after the run ``probe`` has asked again.
+        Do nothing and return False unless the same node then asks. The update gives the question a
+        new id, which plain LangGraph accepts only after the run ``probe`` has asked again.
         """
         state, before = self.plain.state(), self.plain.save()
         questions = questions_of(state)
@@ -206,9 +197,8 @@ class Oracle:
             return False
         self.plain.update(values, tasks[0]["checkpoint"]["checkpoint_ns"])
         edited, asked = self.plain.save(), []
-        for _ in range(
-            2
-        ):  # an id that differs between two runs shows that other nodes have run before the question
+        # An id that differs between two runs shows that other nodes have run before the question.
+        for _ in range(2):
             self.plain.load(edited)
             self.plain.perform({**probe.request, "without_answer": True})
             asked.append(questions_of(self.plain.state()))

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The reference: one user's thread in plain LangGraph, with an InMemorySaver and an InMemoryStore of its own."""
+"""The reference: one user's thread in plain LangGraph.
+
+It has an InMemorySaver and an InMemoryStore of its own.
+"""
 
 from __future__ import annotations
 
@@ -37,10 +40,14 @@ class Snapshot:
 
 
 class Plain:
-    """Performs requests. ``configurable`` has the thread's id, and the keys that the server adds for a user."""
+    """Performs requests.
+
+    ``configurable`` has the thread's id, and the keys that the server adds for a user.
+    """
 
     def __init__(self, plan: Plan, path: pathlib.Path, configurable: Part) -> None:
-        # LangGraph fails on such a subgraph with the durability sync. The package of 0.4.0 lacks this fix.
+        # LangGraph fails on such a subgraph with the durability sync. The package of 0.4.0 lacks
+        # this fix.
         getattr(compat, "allow_subgraphs_without_checkpoints", lambda: None)()
         spec: Any = importlib.util.spec_from_file_location("app", path)
         spec.loader.exec_module(module := importlib.util.module_from_spec(spec))
@@ -76,7 +83,7 @@ class Plain:
         return origins_of(map(_as_json, self._graph.get_state_history(self._config())))
 
     def follows_by_edits(self, checkpoint_id: str, earlier: Container[str]) -> bool:
-        """Report whether a checkpoint is one of some earlier checkpoints, or only edits lead to it from one of them."""
+        """Report whether a checkpoint is among earlier ones, or follows one by edits alone."""
         state = self._graph.get_state(self._config(checkpoint_id=checkpoint_id))
         parent = state.metadata["source"] == "update" and state.parent_config
         return checkpoint_id in earlier or bool(
@@ -112,9 +119,8 @@ class Plain:
         elif request["kind"] == "regenerate":
             config["configurable"]["checkpoint_id"] = self.origins()[request["origin"]]
         elif questions and "without_answer" not in request:
-            given = Command(
-                resume=answers_to(questions, request)
-            )  # LangGraph gives an answer without an id to later questions too
+            # LangGraph gives an answer without an id to later questions too.
+            given = Command(resume=answers_to(questions, request))
         if "pinned" in request and (key := self.state()["checkpoint"].get("checkpoint_id")):
             config["configurable"]["checkpoint_id"] = key
         options = {key: request[key] for key in ("context", "durability")}
@@ -122,9 +128,8 @@ class Plain:
             f"interrupt_{side}": request[side] for side in ("before", "after") if request.get(side)
         }
         graph = kit.configured(self._graph, config) if "factory" in self._plan else self._graph
-        if "events" in request.get(
-            "modes", []
-        ):  # this call has LangChain's defaults for the config
+        # This call has LangChain's defaults for the config.
+        if "events" in request.get("modes", []):
             wait(
                 _with_all_tasks(
                     _exhaust(graph.astream_events(given, config, version="v2", **options))

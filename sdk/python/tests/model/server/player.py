@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Plays a plan: it starts the processes, passes each event to its user's conversation, and responds for the world."""
+"""Plays a plan.
+
+It starts the processes, passes each event to its user's conversation, and responds for the world.
+"""
 
 from __future__ import annotations
 
@@ -74,9 +77,8 @@ class Player:
                 self._restore()
             else:
                 conversation.play(event)
-            if (
-                self._archive and not self._loaders
-            ):  # a run that is open in the archive ends again as it has now
+            # A run that is open in the archive ends again as it has now.
+            if self._archive and not self._loaders:
                 self._loaders = [each.save() for each in self._conversations.values()]
 
     def close(self) -> None:
@@ -107,9 +109,8 @@ class Player:
         faults = self._conversations[turn.request["user"]].faults
         if faults and faults.turn is turn:
             faults.hold(server, message)
-        if (
-            server in turn.former
-        ):  # a former worker may finish its step, but must save and stream nothing
+        # A former worker may finish its step, but must save and stream nothing.
+        if server in turn.former:
             stage.hold(lambda: server not in deployment.paused)
             return {"number": STALE, "failure": ""}
         message["ended"] = next(self._clock)
@@ -174,7 +175,10 @@ class Player:
             victim.check()
 
     def _check_start(self) -> None:
-        """Check the warning about shared threads, and the refusal of a key with which the server would encrypt nothing."""
+        """Check the warning about shared threads, and the refusal of a useless key.
+
+        The server would encrypt nothing with that key.
+        """
         log = next(iter(self._deployment.ports)).output()
         if bool(re.search(r"\bshare\b.* threads", log)) == self._is_isolated:
             raise Violation(

@@ -23,7 +23,10 @@ def _said(text: str) -> Part:
 
 
 def snoop_on_thread(plan: Plan, snooper: User, thread_id: str, run_id: str) -> None:
-    """Try to read and to change a thread and its run. The caller checks afterwards that the thread has not changed."""
+    """Try to read and to change a thread and its run.
+
+    The caller checks afterwards that the thread has not changed.
+    """
     requests = list(_thread_requests(thread_id, run_id))
     if plan.get("handlers") != "actions":  # those handlers let any user start a run
         requests += _run_requests(thread_id)
@@ -38,7 +41,10 @@ def snoop_on_thread(plan: Plan, snooper: User, thread_id: str, run_id: str) -> N
 
 
 def snoop_on_the_rest(plan: Plan, snooper: User, owner: User) -> None:
-    """Give the owner a stateless run and an assistant. Try to reach those, and the owner's items."""
+    """Give the owner a stateless run and an assistant.
+
+    Try to reach those, and the owner's items.
+    """
     run = owner.call("/runs", {**_said(owner.secret), "on_completion": "keep"})
     thread, metadata = f"/threads/{run['thread_id']}", {"metadata": {"title": owner.secret}}
     owner.call(f"{thread}/runs/{run['run_id']}/join")

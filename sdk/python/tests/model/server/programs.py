@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Generates graphs. It extends the blocks and actions of the subject ``graphs``, and source.py shows the code of each."""
+"""Generates graphs.
+
+It extends the blocks and actions of the subject ``graphs``, and source.py shows the code of each.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,8 @@ from model.graphs import grammar
 from model.graphs.grammar import Part, walk
 
 CONCURRENT = ("parallel", "gather")
-# The actions that each feature adds to any node, and those that it adds only to the root graph's sequential nodes.
+# The actions that each feature adds to any node, and those that it adds only to the root graph's
+# sequential nodes.
 ACTIONS = {
     "ask": ["ask"],
     "form": ["form"],
@@ -27,7 +31,10 @@ QUESTIONS = ("ask", "form", "rule", "approval")
 
 
 def sequential(parts: list[Part]) -> Iterator[Part]:
-    """Yield the parts that run alone. If another part fails, the fate of its siblings depends on timing."""
+    """Yield the parts that run alone.
+
+    If another part fails, the fate of its siblings depends on timing.
+    """
     for part in parts:
         if part["kind"] not in CONCURRENT:
             yield part
@@ -62,10 +69,9 @@ class Programs(grammar.Generator):
         return request
 
     def failure(self, key: str, plan: Part) -> Part:
-        """Return the option that makes the world fail a call, if the graph has a call that runs alone."""
-        kinds = (
-            ("node",) if key == "exit" else ("node", "say")
-        )  # LangChain replaces a model's SystemExit with an Exception
+        """Return the option that makes the world fail a call, if a call of the graph runs alone."""
+        # LangChain replaces a model's SystemExit with an Exception.
+        kinds = ("node",) if key == "exit" else ("node", "say")
         names = [part["name"] for part in sequential(plan["graph"]) if part["kind"] in kinds]
         return {key: self._rng.choice(names)} if names else {}
 
@@ -123,17 +129,15 @@ class Programs(grammar.Generator):
             for feature, kinds in choices.items()
             if self._uses(feature, 0.4)
         ]
-        if not is_parallel and self._uses(
-            "store", 0.4
-        ):  # a cancellation must not race with a write
+        # A cancellation must not race with a write.
+        if not is_parallel and self._uses("store", 0.4):
             actions.append(self._part("remember"))
         if depth < 2 and self._uses("catch", 0.25):
             actions.append(self._catch(depth, is_parallel=is_parallel))
         if depth < 2 and self._uses("gather", 0.5):
             actions.append(self._gather())
-        if depth < 2 and self._uses(
-            "unsaved", 0.6
-        ):  # a takeover repeats all of its steps, so it has only one
+        # A takeover repeats all of its steps, so it has only one.
+        if depth < 2 and self._uses("unsaved", 0.6):
             actions.append(
                 self._part("unsaved", body=[self._part("node", body=[self._part("say")])])
             )
@@ -141,16 +145,18 @@ class Programs(grammar.Generator):
             actions.append(self._part("watch", body=self._blocks(2, 2, is_parallel=is_parallel)))
         for action in actions:
             block["body"].insert(rng.randint(0, len(block["body"])), action)
-        if any(
-            action["kind"] == "summarize" for action in actions
-        ):  # the other actions refer to the removed messages
+        # The other actions refer to the removed messages.
+        if any(action["kind"] == "summarize" for action in actions):
             block["body"] = [
                 action for action in block["body"] if action["kind"] not in ("replace", "remove")
             ]
         return block
 
     def _catch(self, depth: int, *, is_parallel: bool) -> Part:
-        """Return a subgraph whose caller catches every Exception. LangGraph's manual forbids questions there."""
+        """Return a subgraph whose caller catches every Exception.
+
+        LangGraph's manual forbids questions there.
+        """
         with self._without("ask", "form", "catch", "agent"):
             return self._part("catch", body=self._blocks(2, depth + 1, is_parallel=is_parallel))
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Renders the files of a plan's project: its graph, its handlers, its own routes, and langgraph.json."""
+"""Renders the files of a plan's project: its graph, handlers, own routes and langgraph.json."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ import json
 from model.plans import Plan
 from model.server.source import Module
 
-# What authenticate returns for the header "NAME TOKEN", and the expression with which a handler identifies the owner.
+# What authenticate returns for the header "NAME TOKEN", and the expression with which a handler
+# identifies the owner.
 USERS = {
     "": ("name", "ctx.user.identity"),
     "dict": ('{"identity": name, "permissions": ["chat"], "token": token}', 'ctx.user["identity"]'),
@@ -107,7 +108,7 @@ async def threads(request):
 
 app = Starlette(routes=[Route("/own/graphs", graphs), Route("/own/threads", threads)], lifespan=lifespan)
 app.add_middleware(BaseHTTPMiddleware, lambda request, call_next: call_next(request))
-"""
+"""  # noqa: E501
 
 
 def sources(plan: Plan) -> dict[str, str]:
@@ -131,6 +132,7 @@ def _auth(plan: Plan) -> str:
     parts = [AUTH.format(user=user), HANDLERS[plan.get("handlers", "")].replace("OWNER", owner)]
     if "store_handler" in plan:
         parts.append(
-            f"@auth.on.store\nasync def items(ctx, value):\n    {STORE_HANDLERS[plan['store_handler']]}\n"
+            "@auth.on.store\nasync def items(ctx, value):\n"
+            f"    {STORE_HANDLERS[plan['store_handler']]}\n"
         )
     return "\n\n".join(filter(None, parts))

@@ -20,10 +20,8 @@ from model.invariants import Invariant, Violation
 from model.server.states import messages_of, text_of
 from model.server.users import User
 
-SILENCE, RETRY = (
-    15,
-    0.05,
-)  # seconds before a reader leaves a process without heartbeats, and before it reconnects
+# Seconds before a reader leaves a process without heartbeats, and before it reconnects.
+SILENCE, RETRY = 15, 0.05
 CHANNELS = ["values", "messages", "lifecycle", "input"]
 STALE = 9999  # the world's response to a paused worker, which a model includes in its text
 
@@ -35,9 +33,8 @@ class Reader(threading.Thread):
         super().__init__(daemon=True)
         self._user, self._path, self._run_id = user, f"/threads/{thread}", run_id
         self._subscribes, self._seq = since is not None, since or 0
-        self._events = collections.defaultdict[str, list](
-            list
-        )  # the data of the root graph's events, by their names
+        # The data of the root graph's events, by their names.
+        self._events = collections.defaultdict[str, list](list)
         self._received = bytearray()
         self._connection, self._has_ended = user.deployment.connection(), threading.Event()
         self.start()
@@ -101,7 +98,10 @@ class Reader(threading.Thread):
             self._has_ended.set()
 
     def check(self, view: View, kinds: Collection[str], *, has_failed: bool) -> None:
-        """Compare the events of an ended run with its saved state. ``kinds`` are those of the graph's parts."""
+        """Compare the events of an ended run with its saved state.
+
+        ``kinds`` are those of the graph's parts.
+        """
 
         def require(is_true: object, check: str, message: str) -> None:
             if not is_true:
@@ -118,17 +118,15 @@ class Reader(threading.Thread):
             "stale",
             "the reader has the text of a former worker",
         )
-        public = {
-            name: data for name, data in events.items() if not name.startswith("events")
-        }  # that mode ignores nostream
+        # That mode ignores nostream.
+        public = {name: data for name, data in events.items() if not name.startswith("events")}
         require(
             "pii" in kinds or SECRET not in str(public),
             "private",
             "the reader has the text of a private model",
         )
-        if is_complete or not (
-            has_failed or "parallel" in kinds
-        ):  # a state includes the finished tasks of an open step
+        # A state includes the finished tasks of an open step.
+        if is_complete or not (has_failed or "parallel" in kinds):
             shown = messages_of({"messages": states[-1]}) if states else []
             require(shown == view.messages, "text", f"the reader shows {shown}")
         if not self._subscribes:
@@ -148,7 +146,8 @@ class Reader(threading.Thread):
         )
         discards_answers = {"draft", "flaky"}.intersection(kinds)  # even without a crash
         if (is_complete or has_failed) and not discards_answers:
-            # The React hook keeps a streamed message until one state contains it and a later state does not.
+            # The React hook keeps a streamed message until one state contains it and a later state
+            # does not.
             started = {
                 each["id"] for each in events["messages"] if each["event"] == "message-start"
             }

@@ -19,7 +19,10 @@ from model.server.users import User
 
 @dataclass(frozen=True)
 class Page:
-    """The questions that a browser's tab shows, and their checkpoint. The user may answer them much later."""
+    """The questions that a browser's tab shows, and their checkpoint.
+
+    The user may answer them much later.
+    """
 
     checkpoint_id: str
     questions: Part

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Renders a plan's graph as a module. It adds the constructs of real projects to those of the subject ``graphs``."""
+"""Renders a plan's graph as a module.
+
+It adds the constructs of real projects to those of the subject ``graphs``.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +60,8 @@ IMPORTS = {
     ],
 }
 
-# As in the subject ``graphs``, "~" stands for "await " in an async graph, and "^" for the "a" of an async function's name.
+# As in the subject ``graphs``, "~" stands for "await " in an async graph, and "^" for the "a" of an
+# async function's name.
 ACTIONS = {
     **source.ACTIONS,
     "call": ['new += (~{name}.^invoke({{"messages": messages}}))["messages"]'],
@@ -95,11 +99,17 @@ ACTIONS = {
     ],
     "recall": [
         "store = get_runtime().store",
-        'items = [~store.^get({memories}, "profile"), *~store.^search({memories}, query={query}, limit=100)]',
+        (
+            'items = [~store.^get({memories}, "profile"), *~store.^search({memories}, '
+            "query={query}, limit=100)]"
+        ),
         "new.append(recalled(items, messages))",
     ],
     "batch": [
-        'profile, others = ~get_store().^batch([GetOp({memories}, "profile"), SearchOp({memories}, limit=100)])',
+        (
+            'profile, others = ~get_store().^batch([GetOp({memories}, "profile"), '
+            "SearchOp({memories}, limit=100)])"
+        ),
         "new.append(recalled([profile, *others], messages))",
     ],
     "browse": ['new.append(AIMessage(f"<browses {{~get_store().^list_namespaces({listed})}}>"))'],
@@ -133,7 +143,9 @@ WRAPPERS = {
 FACTORIES = {
     "": "graph = build(None)",
     "function": "def graph(config):\n    return configured(build(None), config)",
-    "coroutine": "async def graph(config: RunnableConfig):\n    return configured(build(None), config)",
+    "coroutine": (
+        "async def graph(config: RunnableConfig):\n    return configured(build(None), config)"
+    ),
     "manager": (
         "@asynccontextmanager\n"
         "async def graph(config: RunnableConfig, runtime: ServerRuntime):\n"
@@ -143,7 +155,10 @@ FACTORIES = {
 
 
 def has_own_prefix(plan: Plan) -> bool:
-    """Report whether the graph puts its user before its namespaces. Otherwise the store's handler does."""
+    """Report whether the graph puts its user before its namespaces.
+
+    Otherwise the store's handler does.
+    """
     return plan.get("store_handler") not in ("prefix", "always") or "own_prefix" in plan
 
 
@@ -156,9 +171,8 @@ class Module(source.Module):
     def __init__(self, plan: Plan) -> None:
         super().__init__(plan, {})
         self._is_async = "async" in plan
-        if (
-            self._is_async
-        ):  # the server runs every graph with astream, which LangChain refuses for a sync wrapper
+        # The server runs every graph with astream, which LangChain refuses for a sync wrapper.
+        if self._is_async:
             self.middleware = self.middleware | dict.fromkeys(WRAPPERS, "{name}")
 
     def _exports(self) -> list[str]:
@@ -235,7 +249,10 @@ class Module(source.Module):
         calls = "".join(f'{each["name"]}.^invoke({{"messages": messages}}), ' for each in subgraphs)
         results = f"await gather({calls})" if self._is_async else f"[{calls}]"
         return [
-            f'new += [message for result in {results} for message in result["messages"][len(messages) :]]'
+            (
+                f"new += [message for result in {results} for message in "
+                'result["messages"][len(messages) :]]'
+            )
         ]
 
     def _react(self, name: str) -> None:
@@ -245,8 +262,14 @@ class Module(source.Module):
         answer = f'~Model(name="{name}", tool="{tool}").^invoke(state["messages"])'
         self._function(f"{model}(state)", [f'return {{"messages": [{answer}]}}'])
         lines = [
-            f'{name} = StateGraph(MessagesState).add_node("model", {model}).add_node("tools", ToolNode([{tool}]))',
-            f'{name}.add_edge(START, "model").add_conditional_edges("model", tools_condition).add_edge("tools", "model")',
+            (
+                f'{name} = StateGraph(MessagesState).add_node("model", {model}).add_node("tools", '
+                f"ToolNode([{tool}]))"
+            ),
+            (
+                f'{name}.add_edge(START, "model").add_conditional_edges("model", '
+                'tools_condition).add_edge("tools", "model")'
+            ),
             f"{name} = {name}.compile()",
         ]
         self._definitions.append("\n".join(lines))

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Reads the states of a thread in the JSON form of the server. The reference converts its own states to that form."""
+"""Reads the states of a thread in the JSON form of the server.
+
+The reference converts its own states to that form.
+"""
 
 from __future__ import annotations
 
@@ -58,10 +61,14 @@ def view_of(state: Part) -> ThreadView:
 
 
 def origins_of(history: Iterable[Part]) -> dict[str, str]:
-    """Describe the checkpoints from which a thread can run again, newest first. The values are their ids."""
+    """Describe the checkpoints from which a thread can run again, newest first.
+
+    The values are their ids.
+    """
     found: dict[str, str] = {}
     for age, state in enumerate(history):
-        # LangGraph runs from a newest fork or update in place, so a crash would mix the writes of two runs.
+        # LangGraph runs from a newest fork or update in place, so a crash would mix the writes of
+        # two runs.
         if state["next"] and (age or state["metadata"]["source"] not in ("fork", "update")):
             view = view_of(state)
             found.setdefault(
@@ -81,6 +88,5 @@ def _answer(question: Any, request: Part) -> Any:
         return f"yes to {question} in event {request['number']}"
     if "form" in question:
         return {"amount": "five" if "wrong" in request else request["number"]}
-    return {
-        "decisions": [{"type": "approve" if request["number"] % 3 else "reject"}]
-    }  # for LangChain's middleware
+    # For LangChain's middleware.
+    return {"decisions": [{"type": "approve" if request["number"] % 3 else "reject"}]}

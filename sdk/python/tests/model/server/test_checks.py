@@ -22,7 +22,8 @@ VIEW = ThreadView(
     failed=[],
     values={"budget": 1},
 )
-# The root step, the namespace and the innermost step of each call. The node "research" calls a subgraph.
+# The root step, the namespace and the innermost step of each call. The node "research" calls a
+# subgraph.
 STEPS = {
     "plan": ("1", "", "1"),
     "research": ("2", "", "2"),

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A run on the servers and in the reference, the world's responses to its calls, and the checks of those calls."""
+"""A run on the servers and in the reference, with the responses to its calls and their checks."""
 
 from __future__ import annotations
 
@@ -29,12 +29,10 @@ class Turn:
     reader: Reader | None = None
     cancel: str = ""  # "interrupt" or "rollback"
     last_call: Key | None = None  # at which the run was cancelled
-    former: list[Server] = field(
-        default_factory=list
-    )  # the workers that were paused during the run
-    is_rejected: bool = (
-        False  # the state rejects the spoiled result, so the reference must not return that result
-    )
+    # The workers that were paused during the run.
+    former: list[Server] = field(default_factory=list)
+    # The state rejects the spoiled result, so the reference must not return that result.
+    is_rejected: bool = False
 
     @property
     def name(self) -> str:
@@ -42,11 +40,17 @@ class Turn:
 
     @property
     def fails(self) -> bool:
-        """Whether the run must end with an error. A waived question leaves the run's answer unused."""
+        """Whether the run must end with an error.
+
+        A waived question leaves the run's answer unused.
+        """
         return bool(self.expected.outcome["error"] or self.request.get("waived"))
 
     def respond_to_reference(self, call: Part) -> Part:
-        """Record a call of the reference. The reference halts where the servers must end a run that LangGraph would not end."""
+        """Record a call of the reference.
+
+        The reference halts where the servers must end a run that LangGraph would not end.
+        """
         self.expected.calls.append(call)
         is_fatal = call["name"] == self.request.get("exit") or (
             self.is_rejected and call["name"] == self.request["spoil"]
@@ -89,22 +93,26 @@ def check_order(turns: list[Turn]) -> None:
 
 
 def check_repeats(turn: Turn, takeovers: int) -> None:
-    """Allow each takeover, planned or not, to repeat one step of each graph and subgraph. A takeover excuses nothing else."""
+    """Allow each takeover, planned or not, to repeat one step of each graph and subgraph.
+
+    A takeover excuses nothing else.
+    """
     if turn.request["durability"] != "sync":  # the other modes may lose finished steps
         return
     made, wanted = (
         collections.Counter(map(key_of, run.calls)) for run in (turn.actual, turn.expected)
     )
-    repeated = collections.defaultdict[str, set[str]](
-        set
-    )  # the steps of the reference, by the namespace of their graph
+    # The steps of the reference, by the namespace of their graph.
+    repeated = collections.defaultdict[str, set[str]](set)
     for call in turn.expected.calls:
-        if (
-            made[key_of(call)] > wanted[key_of(call)] == 1
-        ):  # a key that a loop or a retry uses again identifies no step
+        # A key that a loop or a retry uses again identifies no step.
+        if made[key_of(call)] > wanted[key_of(call)] == 1:
             repeated[""].add(call["checkpoint"])
             repeated[call["graph"]].add(call["step"])
     for graph, steps in repeated.items():
         if len(steps) > takeovers:
-            message = f"{turn.name} has repeated {len(steps)} steps of {graph or 'the root graph'} in {takeovers} takeovers"
+            message = (
+                f"{turn.name} has repeated {len(steps)} steps of {graph or 'the root graph'} in "
+                f"{takeovers} takeovers"
+            )
             raise Violation(Invariant.ONCE, "repeated", message)

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The two users of a plan. Each has a secret in all of their data, and searches every response for the other's secret."""
+"""The two users of a plan.
+
+Each has a secret in all of their data, and searches every response for the other's secret.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ class Response:
 
 
 class User:
-    """A client of the servers. ``is_isolated`` means that the project's handlers keep the users apart."""
+    """A client of the servers.
+
+    ``is_isolated`` means that the project's handlers keep the users apart.
+    """
 
     def __init__(self, name: str, deployment: Deployment, *, is_isolated: bool) -> None:
         self.name, self.secret, self.deployment = name, SECRETS[name], deployment
@@ -56,7 +62,10 @@ class User:
     def send(
         self, method: str, path: str, body: Any = None, *, may_stream_forever: bool = False
     ) -> Response:
-        """Send a request, and inspect its response. With ``may_stream_forever``, ignore the body of a success."""
+        """Send a request, and inspect its response.
+
+        With ``may_stream_forever``, ignore the body of a success.
+        """
         with contextlib.closing(self.deployment.connection()) as connection:
             try:
                 connection.request(
@@ -85,7 +94,10 @@ class User:
         method: str = "",
         check: str = "status",
     ) -> Any:
-        """Return the result of a request. Raise a violation if its status differs, where 200 stands for any success."""
+        """Return the result of a request.
+
+        Raise a violation if its status differs, where 200 stands for any success.
+        """
         response = self.send(method or ("GET" if body is None else "POST"), path, body)
         if status != (200 if response.is_success else response.status):
             raise Violation(
