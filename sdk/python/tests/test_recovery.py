@@ -14,6 +14,7 @@ from wait import until
 from hawserdb import Hawser, HawserError, Invalid, testing
 from hawserdb._transport.http import Transport
 from hawserdb.dev import binary
+from model.layout import Layout
 
 
 def answers(url):
@@ -23,31 +24,15 @@ def answers(url):
 
 
 def test_never_returns_to_the_cluster_that_a_recovery_has_replaced(tmp_path):
-    base = testing._free_base(3)
-    ports = [base + testing.STEP * i for i in range(3)]
-    urls = [f"http://127.0.0.1:{port + testing.PORTS}" for port in ports]
-
-    subprocess.run([binary(), "secret", "generate", "-f", tmp_path / "secret"], check=True)
+    names = ["n0", "n1", "n2"]
+    layout = Layout(tmp_path, names)
+    urls = [layout.url(name) for name in names]
 
     @contextlib.contextmanager
     def running(*nodes):
         with contextlib.ExitStack() as stack:
             for i in nodes:
-                flags = {"name": f"n{i}", "data-dir": tmp_path / f"n{i}", "bootstrap-expect": 3}
-                flags["cluster-secret-file"] = tmp_path / "secret"
-                flags["join"] = ",".join(f"127.0.0.1:{port + 1}" for port in ports)
-                for kind, offset in {
-                    "client": 0,
-                    "peer": 1,
-                    "gossip": 2,
-                    "http": testing.PORTS,
-                }.items():
-                    flags[kind + "-addr"] = f"127.0.0.1:{ports[i] + offset}"
-                process = stack.enter_context(
-                    subprocess.Popen(
-                        [binary(), "server", *(f"--{k}={v}" for k, v in flags.items())]
-                    )
-                )
+                process = stack.enter_context(subprocess.Popen(layout.command(names[i])))
                 stack.callback(process.kill)
             until(lambda: all(answers(urls[i]) for i in nodes))
             yield

@@ -8,14 +8,8 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import pathlib
 import socket
 from typing import Any
-
-from model import hostclock
-
-if "CLOCK_OFFSET" in os.environ:
-    hostclock.follow(pathlib.Path(os.environ["CLOCK_OFFSET"]))
 
 
 def address() -> tuple[str, int]:

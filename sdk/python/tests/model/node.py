@@ -39,13 +39,11 @@ class Node:
         self.folder = pathlib.Path(folder).absolute()
         self.folder.mkdir(parents=True, exist_ok=True)
         self.log = self.folder / "node.log"
-        self.offset_file = self.folder / "node.offset"
-        """Holds the seconds by which the cluster's time is ahead of the host's clock."""
         self.flags: list[str] = []
         """Further flags of ``hawser server``, which apply from the next start."""
         self._data = self.folder / "node-data"
-        self._offset_ms = self._archives = 0
-        self._publish(0)
+        self._offset_ms = 0  # by which the cluster's time is ahead of the host's clock
+        self._archives = 0
         self._process: subprocess.Popen[bytes] | None = None
         # Linux sends the parent-death signal when the *thread* that started the child ends.
         self._starter = ThreadPoolExecutor(1, "node-starter")
@@ -65,8 +63,7 @@ class Node:
         While the node is down or paused, compute it from the offset.
         """
         if self._process is None or self._is_paused:
-            # hostclock does not replace time_ns.
-            return time.time_ns() / 1e9 + self._offset_ms / 1000
+            return time.time() + self._offset_ms / 1000
         return self._advance(0)
 
     def advance(self, seconds: float) -> float:
@@ -75,12 +72,12 @@ class Node:
             raise RuntimeError("cannot advance the clock of a node that is down or paused")
         if seconds < 0:
             raise ValueError(f"cannot advance the clock by {seconds} s")
-        by_ms, before = math.ceil(seconds * 1000), self._offset_ms
-        self._publish(before + by_ms)
+        by_ms = math.ceil(seconds * 1000)
+        self._offset_ms += by_ms
         try:
             return self._advance(by_ms)
         except RuntimeError:
-            self._publish(before)
+            self._offset_ms -= by_ms
             raise
 
     def kill(self) -> None:
@@ -159,26 +156,9 @@ class Node:
 
     def _start(self, *flags: str) -> None:
         """Start the node, and wait until it leads."""
-        command = [
-            dev.binary(),
-            "server",
-            "--test-clock",
-            "--stop-with-stdin",
-            "--name",
-            "n1",
-            "--bootstrap-expect",
-            "1",
-        ]
-        command += [
-            "--data-dir",
-            str(self._data),
-            "--min-free-disk",
-            "-1",
-            "--cache-size",
-            "32MiB",
-            *self.flags,
-            *flags,
-        ]
+        command = [dev.binary(), "server", "--test-clock", "--stop-with-stdin", "--name", "n1"]
+        command += ["--bootstrap-expect", "1", "--data-dir", str(self._data)]
+        command += ["--min-free-disk", "-1", "--cache-size", "32MiB", *self.flags, *flags]
         for offset, name in enumerate(["http", "client", "peer", "gossip"]):
             command += [f"--{name}-addr", f"{HOST}:{self._port + offset}"]
         with self.log.open("ab") as log:
@@ -223,12 +203,6 @@ class Node:
                 f"advance the clock by {by_ms} ms: status {response.status}: {body.decode()}"
             )
         return json.loads(body)["time_ms"] / 1000
-
-    def _publish(self, offset_ms: int) -> None:
-        self._offset_ms = offset_ms
-        partial = self.offset_file.with_suffix(".partial")
-        partial.write_text(str(offset_ms / 1000))
-        partial.replace(self.offset_file)
 
 
 def _environment() -> dict[str, str]:

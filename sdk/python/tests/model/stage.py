@@ -64,12 +64,9 @@ class Stage:
     @functools.cached_property
     def node(self) -> Node:
         """The node with a test clock, which starts at its first use."""
-        from model import hostclock
         from model.node import Node
 
-        node = self._resources.enter_context(contextlib.closing(Node(self.folder)))
-        hostclock.follow(node.offset_file)
-        return node
+        return self._resources.enter_context(contextlib.closing(Node(self.folder)))
 
     @functools.cached_property
     def hawser(self) -> hawserdb.Hawser:
@@ -96,7 +93,7 @@ class Stage:
         """
         variables = {**os.environ, "PYTHONPATH": _IMPORT_PATH, "WORLD": str(self.port)}
         if "HAWSER_URL" not in (env or {}):
-            variables |= {"HAWSER_URL": self.node.url, "CLOCK_OFFSET": str(self.node.offset_file)}
+            variables["HAWSER_URL"] = self.node.url
         arguments = (
             command,
             self.folder / cwd,
@@ -109,10 +106,7 @@ class Stage:
     def python(
         self, name: str, *arguments: object, cwd: str = ".", env: Mapping[str, str] | None = None
     ) -> Process:
-        """Start Python with arguments.
-
-        Programs import ``model.clients``, which also sets up the clock for 0.3.0.
-        """
+        """Start Python with arguments."""
         return self.start(name, [sys.executable, "-X", "faulthandler", *arguments], cwd, env)
 
     def until(self, pending: Callable[[], Violation | None], extra: float = 0) -> None:

@@ -6,13 +6,12 @@
 from __future__ import annotations
 
 import os
-import secrets
 import signal
 import subprocess
 import sys
 import time
 
-from hawserdb import dev, testing
+from model.layout import Layout
 from model.process import Process
 from model.stage import Stage
 
@@ -24,50 +23,13 @@ WORKER = [sys.executable, "-X", "faulthandler", "-m", "hawserdb.durable"]
 
 class Processes:
     def __init__(self, stage: Stage) -> None:
-        folder = stage.folder
         self.stage, self.running, self.killed = stage, dict[str, Process](), set[int]()
         self.stopped = set[int]()  # the processes that were stopped by SIGTERM
         self.exits: dict[int, float] = {}  # the time at which each process was found to have exited
         self.code = {"w1": "old", "w2": "new", "w3": "old"}  # w3 changes its code at each restart
-        base = testing._free_base(len(NODES))
-        at = {
-            name: [f"127.0.0.1:{base + testing.STEP * n + i}" for i in (0, 1, 2, testing.PORTS)]
-            for n, name in enumerate(NODES)
-        }
-        self.url = ",".join(f"http://{addresses[3]}" for addresses in at.values())
-        (folder / "secret").touch(0o600)
-        (folder / "secret").write_text(secrets.token_hex(32))
-        self._commands = {
-            name: [
-                *(
-                    dev.binary(),
-                    "server",
-                    "--name",
-                    name,
-                    "--data-dir",
-                    folder / name,
-                    "--cluster-secret-file",
-                    folder / "secret",
-                ),
-                *(
-                    "--client-addr",
-                    client,
-                    "--peer-addr",
-                    peer,
-                    "--gossip-addr",
-                    gossip,
-                    "--http-addr",
-                    http,
-                ),
-                *(
-                    "--bootstrap-expect",
-                    "3",
-                    "--join",
-                    ",".join(addresses[1] for addresses in at.values()),
-                ),
-            ]
-            for name, (client, peer, gossip, http) in at.items()
-        }
+        layout = Layout(stage.folder, NODES)
+        self.url = ",".join(map(layout.url, NODES))
+        self._commands = {name: layout.command(name) for name in NODES}
         self._commands |= {
             name: [*WORKER, "work", "model.cluster.workflows", "--ttl", "2"] for name in TEAMS
         }

@@ -70,7 +70,7 @@ class Driver:
         self.operations = 0  # that the worker has reached, including those in replays
         self.n, self.id, self.excused = 0, "", Costs()
         stage.listen(self.on_message)
-        environment = {"HAWSER_URL": meter.url, "CLOCK_OFFSET": str(stage.node.offset_file)}
+        environment = {"HAWSER_URL": meter.url}
         threads = SCALE * plan["size"] + 2
         stage.python(
             "worker",

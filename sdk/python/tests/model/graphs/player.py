@@ -185,7 +185,6 @@ class Player:
         )
         settings = {
             "url": node.url,
-            "clock": str(node.offset_file),
             "path": str(self._path),
             "async": "async" in plan,
         }

@@ -23,7 +23,7 @@ from typing import Any
 
 from hawserdb import Hawser, HawserError
 from hawserdb.langgraph import HawserSaver
-from model import clients, hostclock
+from model import clients
 from model.graphs.application import Application, wait
 from model.graphs.grammar import Part
 
@@ -104,7 +104,6 @@ def _main(log: pathlib.Path, serve: Callable[[Part], None]) -> None:
 
 
 def _serve(settings: Part) -> None:
-    hostclock.follow(pathlib.Path(settings["clock"]))
     saver = HawserSaver(Hawser(settings["url"], timeout=120), **settings["saver"])
     application = Application(
         pathlib.Path(settings["path"]),
