@@ -32,6 +32,7 @@ from ._api.routes import ADDED_ROUTES, ROUTES
 from ._common.log import log
 from ._common.response import error_response, json_response
 from ._common.tasks import background
+from ._common.traces import TraceHeaders
 from ._graph.exits import catch_exits_of_tasks
 from ._project.loader import Project
 from ._resources.backend import Backend
@@ -137,6 +138,7 @@ def create_app(
         app.add_middleware(OwnMiddleware, backend, project.app)
     if project.http.mount_prefix:
         app.add_middleware(_Prefix, project.http.mount_prefix)
+    app.add_middleware(TraceHeaders)
     app.add_middleware(Guard, project, allow_unauthenticated, allow_origins)
     app.router.default, app.state.backend = functools.partial(dispatch_other, backend), backend
     return app

@@ -28,6 +28,7 @@ from ..._base.program import find_program
 from ...errors import HawserError
 from ._api.guard import is_loopback
 from ._app import FOLDER, create_app
+from ._common import traces
 from ._common.log import log
 from ._project.config import LANGGRAPH_FILE, CannotStart, Findings, read_config
 from ._project.loader import Project
@@ -110,6 +111,7 @@ class _Server(uvicorn.Server):
                 )
                 excusing.start()
                 excusing.join(EXCUSE_TIMEOUT)
+            traces.flush()
             sys.stdout.flush()
             if self.reloader:
                 self.reloader.restart()
@@ -231,6 +233,7 @@ def listen(host: str, port: int, grace: float = GRACE, reload: bool = False, **o
         if not reloader:
             raise
     if server.reloader:
+        traces.flush()
         server.reloader.restart()
     if reloader and not server.started and not server.has_signal:
         reloader.restart_after_change()
