@@ -6,8 +6,8 @@
 Usage: ``python npm.py FOLDER [ADAPTER...]``, which is `make npm`.
 
 The program has one package per platform. Only a release makes them optional dependencies of
-hawserdb:
-npm looks up every dependency in its registry, and a checkout's version may not be published there.
+hawserdb: npm looks up every dependency in its registry, and a checkout's version may not be
+published there.
 """
 
 from __future__ import annotations

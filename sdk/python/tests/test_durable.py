@@ -301,7 +301,7 @@ def test_the_guide_runs(
     with python(*work.split(), folder=tmp_path) as worker:
         try:
             run(start)
-            until(lambda: mine.show().version.labels["run"] == ("waiting"))  # type: ignore[union-attr]
+            until(lambda: mine.show().version.labels["run"] == "waiting")  # type: ignore[union-attr]
             assert "Ship order 17? (yes, no)" in run(show)
             run(reply)
             until(lambda: "result" in mine.load() and not mine.show().owner)

@@ -147,7 +147,7 @@ def test_steps_take_and_send_messages(hawser: testing.Server, agent: Agent) -> N
     left = hawser.agent(agent.name).receive()
     assert left is not None
     assert left.json() == 4
-    assert [other.receive().json() for _ in range(3)] == [{("got"): n} for n in (1, 2, 3)]  # type: ignore[union-attr]
+    assert [other.receive().json() for _ in range(3)] == [{"got": n} for n in (1, 2, 3)]  # type: ignore[union-attr]
     assert other.receive(timeout=0) is None
 
 

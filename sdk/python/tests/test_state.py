@@ -81,7 +81,7 @@ class Opaque:
         ({"a": {1: 2}}, r"state\['a'\]: the key 1 is not a string"),
         ({"a": {1, 2}}, r"state\['a'\]: set is not JSON serializable; use a sorted list"),
         ({"a": b"x"}, r"state\['a'\]: bytes is not JSON serializable; .*base64"),
-        (Note("x", at=Opaque()), (r"state\.at: Opaque is not JSON serializable")),  # type: ignore[arg-type]
+        (Note("x", at=Opaque()), r"state\.at: Opaque is not JSON serializable"),  # type: ignore[arg-type]
         ([10**5000], "digits"),
     ],
 )

@@ -213,7 +213,7 @@ def test_an_error_comes_back(error: BaseException, attributes: list[str]) -> Non
 
 
 def test_an_error_of_http_keeps_its_status() -> None:
-    error = urllib.error.HTTPError(("http://a/?key=hunter2"), 402, "Pay", None, None)  # type: ignore[arg-type]
+    error = urllib.error.HTTPError("http://a/?key=hunter2", 402, "Pay", None, None)  # type: ignore[arg-type]
     kept = stored(pack_error(error))
     back: Any = unpack_error(kept)
     assert (type(back), back.code, str(back)) == (urllib.error.HTTPError, 402, str(error))

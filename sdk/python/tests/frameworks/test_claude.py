@@ -82,7 +82,7 @@ def test_lists_sessions_by_their_summaries(hawser: testing.Server) -> None:
         for n, session in sessions.items():
             await store.append({"project_key": project, "session_id": session}, [entry(n)])
         title = {"type": "custom-title", "customTitle": "long " * 2000}
-        await store.append({("project_key"): project, "session_id": sessions[2]}, [title])  # type: ignore[list-item]
+        await store.append({"project_key": project, "session_id": sessions[2]}, [title])  # type: ignore[list-item]
         found = await list_sessions_from_store(store, "/")
         assert [s.summary.strip()[:10] for s in found] == ["long long ", "question 1", "question 0"]
         assert loaded == [sessions[2]]

@@ -282,7 +282,7 @@ def test_an_owner_pays_once(saver: HawserSaver) -> None:
     paid = []
 
     def pay() -> None:
-        assert own.effect("pay", lambda: paid.append(1) or ("receipt")) == "receipt"  # type: ignore[func-returns-value]
+        assert own.effect("pay", lambda: paid.append(1) or "receipt") == "receipt"  # type: ignore[func-returns-value]
 
     for _ in range(2):
         with saver.own("thread") as own:

@@ -140,7 +140,7 @@ def test_lists_the_threads_of_a_user_without_reading_others(
         saver.hawser,
         "call",
         lambda method, path, **more: paths.append(path) or call(method, path, **more),
-    )  # type: ignore[func-returns-value]
+    )
     assert list(saver.threads(filter={"user": "u1"})) == ["t1", "t4"]
     assert list(saver.threads(filter={"user": "u1", "team": 0})) == ["t4"]
     assert list(saver.threads(filter={"user": ""})) == []

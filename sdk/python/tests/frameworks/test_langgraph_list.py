@@ -120,7 +120,7 @@ def test_a_listed_checkpoint_is_a_tuple_like_others() -> None:
         unpacked.append(1)
         return {"id": "1"}
 
-    plain: Any = CheckpointTuple({}, {"id": "1"}, {("step"): 1}, None, [])  # type: ignore[typeddict-item]
+    plain: Any = CheckpointTuple({}, {"id": "1"}, {"step": 1}, None, [])  # type: ignore[typeddict-item]
     listed: Any = Listed.of(
         unpack, config={}, metadata={"step": 1}, parent_config=None, pending_writes=[]
     )
@@ -151,7 +151,7 @@ def test_continues_a_thread_of_typescript(hawser: testing.Server) -> None:
     saver, where = HawserSaver(hawser, prefix="list"), {"configurable": {"thread_id": "rec"}}
     graph = talk(saver)
     for turn in range(2):
-        graph.invoke({"messages": [HumanMessage((f"turn {turn}"), id=f"q{turn}")]}, where)  # type: ignore[arg-type]
+        graph.invoke({"messages": [HumanMessage(f"turn {turn}", id=f"q{turn}")]}, where)  # type: ignore[arg-type]
     ids = [message.id for message in graph.get_state(where).values["messages"]]
     assert ids == ["hello", "a1", "q0", "a3", "q1", "a5"]
     assert [found.metadata["step"] for found in graph.get_state_history(where)] == [

@@ -63,7 +63,7 @@ def test_continues_a_thread_of_typescript(hawser: testing.Server) -> None:
     )
     found = builder.compile(checkpointer=InServer(hawser, prefix="server")).invoke(
         {"messages": ["more"]}, at("rec")
-    )  # type: ignore[list-item]
+    )
     assert [message.content for message in found["messages"]][2:] == ["more", "answer"]
 
 
@@ -79,7 +79,7 @@ def test_reads_delta_channels_whose_checkpoints_are_gone(hawser: testing.Server)
         .add_node("node", lambda _: {"seeded": ["a"], "log": ["b"]})
         .add_edge(START, "node")
     )
-    graph, expected = builder.compile(checkpointer=saver), {("seeded"): [], "log": []}  # type: ignore[var-annotated]
+    graph, expected = builder.compile(checkpointer=saver), {"seeded": [], "log": []}  # type: ignore[var-annotated]
     for turn in map(str, range(6)):
         expected = {
             "seeded": [*expected["seeded"], turn, "a"],

@@ -129,7 +129,7 @@ def test_says_what_it_cannot_do(store: HawserStore) -> None:
         assert [item.key for item in store.search(("n",), query="knot")] == ["a"]
     for ttl in (-1, math.nan, math.inf, "5"):
         with pytest.raises(Invalid, match="ttl must be a non-negative number of minutes"):
-            store.batch([PutOp((("n"),), "b", {}), PutOp(("m",), "b", {}, ttl=ttl)])  # type: ignore[arg-type]
+            store.batch([PutOp(("n",), "b", {}), PutOp(("m",), "b", {}, ttl=ttl)])  # type: ignore[arg-type]
     assert store.get(("n",), "b") is None
     with pytest.raises(InvalidNamespaceError):
         store.batch([SearchOp(("",))])
@@ -235,7 +235,7 @@ def test_finds_by_meaning_what_the_store_in_memory_finds(store: HawserStore) -> 
         ):
             mine, theirs = (
                 one.search(("docs",), query=query, **more) for one in (reader, reference)
-            )  # type: ignore[arg-type]
+            )
             assert [(item.key, item.value) for item in mine] == [
                 (item.key, item.value) for item in theirs
             ]

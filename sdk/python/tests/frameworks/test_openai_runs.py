@@ -63,7 +63,7 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
     names = {"agent": Agent(name="writer", model=ScriptedModel([[assistant_message("a rope")]]))}
     exec(program, names)
     for _ in range(2):
-        assert names["research"].run("research-7", ("What is a hawser?")) == "a rope"  # type: ignore[attr-defined]
+        assert names["research"].run("research-7", "What is a hawser?") == "a rope"  # type: ignore[attr-defined]
 
 
 def test_hands_over(hawser: testing.Server) -> None:
@@ -121,7 +121,7 @@ def test_a_tool_asks(hawser: testing.Server) -> None:
             item["output"]
             for item in result.to_input_list()
             if item.get("type") == "function_call_output"
-        ]  # type: ignore[misc]
+        ]
 
     decide.start("decide", hawser=hawser)
     with pytest.raises(Stopped), hawser.agent("runs/decide").claim(ttl=60) as own:

@@ -57,11 +57,11 @@ MODES = ("updates", "custom", "tasks", "checkpoints", "debug", "events")
 # A plan enables a few features, which it draws with these weights.
 FEATURES = {
     "parallel": 3, "send": 2, "subgraph": 3, "loop": 1, "agent": 2, "retry": 1, "redact": 1,
-    "rewrite": 1, "whisper": 1, "react": 1, ( "subagent" ): 3, "catch": 4, "gather": 2, "goto": 2,
+    "rewrite": 1, "whisper": 1, "react": 1, "subagent": 3, "catch": 4, "gather": 2, "goto": 2,
     "tasks": 1, "notes": 2, "store": 5, "client": 1, "ask": 4, "form": 3, "waiver": 2,
-    "inner-edit": 3, ( "compiled-breakpoint" ): 1, "request-breakpoint": 1, "outage": 2, "exit": 3,
-    ( "validation" ): 4, "regenerate": 3, "edit": 1, "durability": 1, "config": 2, "restore": 4,
-    "overdue": 1, "untracked": 2, "unsaved": 2, "watch": 1, ( "functional" ): 1, "cron": 2,
+    "inner-edit": 3, "compiled-breakpoint": 1, "request-breakpoint": 1, "outage": 2, "exit": 3,
+    "validation": 4, "regenerate": 3, "edit": 1, "durability": 1, "config": 2, "restore": 4,
+    "overdue": 1, "untracked": 2, "unsaved": 2, "watch": 1, "functional": 1, "cron": 2,
 }  # fmt: skip
 BREAKPOINTS = {"compiled-breakpoint", "request-breakpoint"}
 IMPLIED = {"send": "parallel", "subagent": "agent"}
