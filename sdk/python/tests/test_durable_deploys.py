@@ -14,7 +14,7 @@ import pytest
 from hawserdb import durable
 from hawserdb._codec.values import Values
 from hawserdb.durable._driver import replay
-from hawserdb.durable._driver.execution import Clock
+from hawserdb.durable._driver.clock import Clock
 from hawserdb.durable.stopped import Stopped
 
 pytestmark = pytest.mark.usefixtures("each_format")

@@ -230,7 +230,9 @@ def clock(monkeypatch):
     monkeypatch.setattr(shared_loop, "time", clock)
     monkeypatch.setattr(blocks, "time", clock)
     monkeypatch.setattr(shared_loop.SharedLoop, "time", lambda _: clock.monotonic())
-    monkeypatch.setattr(Execution, "now", lambda execution: now() + clock.skipped - execution.lag())
+    monkeypatch.setattr(
+        Execution, "now", lambda execution: now() + clock.skipped - execution.host.lag()
+    )
     return clock
 
 

@@ -16,9 +16,8 @@ from wait import until
 
 from hawserdb import Invalid, OutcomeUnknown, durable
 from hawserdb.durable._asyncio.async_steps import AsyncStep, Scheduler
-from hawserdb.durable._driver.execution import Execution
+from hawserdb.durable._driver import suspension
 from hawserdb.durable._driver.mailbox import Mailbox
-from hawserdb.durable._driver.stay import Stay
 from hawserdb.durable._journal.appends import Appender
 
 DAY = datetime.timedelta(days=1)
@@ -30,20 +29,20 @@ def collect(run, count):
 
 
 def test_a_run_is_not_suspended_before_it_has_read_its_inbox(db, monkeypatch):
-    checks, fetch, suspend = [], Mailbox.fetch, Execution._suspend
+    checks, fetch, suspend = [], Mailbox.fetch, suspension._suspend
 
     def late_fetch(self, *args):
         until(lambda: checks)
         return fetch(self, *args)
 
-    def counted_suspend(self, wake):
+    def counted_suspend(execution, wake):
         try:
-            suspend(self, wake)
+            suspend(execution, wake)
         finally:
             checks.append(wake)
 
     monkeypatch.setattr(Mailbox, "fetch", late_fetch)
-    monkeypatch.setattr(Execution, "_suspend", counted_suspend)
+    monkeypatch.setattr(suspension, "_suspend", counted_suspend)
     collect.start("a", 1).send(7)
     assert advance(db, collect, "a", args=[1]) == [7]
 
@@ -167,7 +166,7 @@ def test_a_timeout_that_fires_just_before_a_suspension_ends_the_wait(db, monkeyp
         execution = step._execution
         if (
             seconds
-            and execution._idle[0] == execution._pauses.transitions
+            and execution.pauses._idle_transitions == execution.pauses.transitions
             and execution.mailbox.has_read
         ):
             for timer in execution.timers._pending():
@@ -181,5 +180,5 @@ def test_a_timeout_that_fires_just_before_a_suspension_ends_the_wait(db, monkeyp
             return "timed out"
 
     monkeypatch.setattr(AsyncStep, "_wait", wait_and_expire)
-    monkeypatch.setattr(Stay, "to_save_replays", lambda *_, **__: 0)
+    monkeypatch.setattr(suspension, "_delay_for_replay", lambda *_, **__: 0)
     assert advance(db, impatient, "a") == "timed out"

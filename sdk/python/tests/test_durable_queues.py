@@ -24,7 +24,7 @@ from hawserdb._tasks.calls import in_thread
 from hawserdb._transport.http import Transport
 from hawserdb._workers import queue as _queue
 from hawserdb._workers.queue import Claimer
-from hawserdb.durable._driver import execution
+from hawserdb.durable._driver import suspension
 from hawserdb.durable._worker.capacity import Capacity, Job
 
 SECOND = datetime.timedelta(seconds=1)
@@ -369,7 +369,7 @@ def test_a_cancelled_run_shows_a_step_as_begun_only_while_a_process_is_in_it(db)
 
 
 def test_a_short_sleep_gives_way_to_a_run_that_the_limit_holds_back(db, monkeypatch):
-    monkeypatch.setattr(execution, "LONG", 7200)
+    monkeypatch.setattr(suspension, "LONG", 7200)
     job = durable.workflow(limit=durable.Limit(1))(lambda run, seconds: run.sleep(seconds))
     job.start("a", 3600)
     with working(db, job):

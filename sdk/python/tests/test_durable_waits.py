@@ -23,7 +23,8 @@ from hawserdb import Hawser, Invalid, NotFound, durable
 from hawserdb._tasks.calls import in_thread
 from hawserdb.durable import inspection
 from hawserdb.durable.__main__ import work
-from hawserdb.durable._driver import execution
+from hawserdb.durable._driver import suspension
+from hawserdb.durable._driver.clock import TICK
 from hawserdb.durable.worker import Worker
 
 DAY = datetime.timedelta(1)
@@ -57,7 +58,7 @@ def test_other_branches_go_on_beside_a_sleep(db: Hawser) -> None:
             await run.step(f"after {days}", made.append, f"after {days}")
 
         async def work() -> None:
-            await run.step("long", asyncio.sleep, 3 * execution.TICK)
+            await run.step("long", asyncio.sleep, 3 * TICK)
             await run.step("next", made.append, "next")
 
         await asyncio.gather(later(4), later(2), work())
@@ -94,7 +95,7 @@ def test_a_question_gets_its_default_unless_somebody_answers(db: Hawser) -> None
 
 
 def test_workers_and_callers_wake_runs(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(execution, "LONG", 0)
+    monkeypatch.setattr(suspension, "LONG", 0)
 
     @durable.workflow
     def nap(run: durable.Run) -> Any:
@@ -111,7 +112,7 @@ def test_workers_and_callers_wake_runs(db: Any, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_runs_that_wait_for_a_retry_make_room(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(execution, "LONG", math.inf)
+    monkeypatch.setattr(suspension, "LONG", math.inf)
     made: list[str] = []
 
     def send(run: str) -> None:

@@ -265,7 +265,13 @@ class Run:
             branch = execution.branch_of(is_side=is_side)
             execution.replay.feed(
                 scope,
-                Asked(question, previous.get() or "", bool(execution.handled()), is_side, branch),
+                Asked(
+                    question,
+                    previous.get() or "",
+                    bool(execution.errors.handled()),
+                    is_side,
+                    branch,
+                ),
             )
         if previous.get() is not None:
             previous.set(name_of_question(question))

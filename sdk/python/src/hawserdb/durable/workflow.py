@@ -40,7 +40,8 @@ from ._asyncio.loops import LoopRunner, run_on_default_loop, run_on_new_loop, ru
 from ._asyncio.main_loop import MainLoopCall, is_main_thread
 from ._concurrency.futures import await_thread, fire
 from ._driver.callee import Callee
-from ._driver.execution import Clock, Execution
+from ._driver.clock import Clock
+from ._driver.execution import Execution
 from ._driver.policy import PAUSE
 from ._journal import functions
 from ._journal.claim import log
@@ -462,7 +463,7 @@ class WorkflowFunction(Callee[P, R]):
             nonlocal executions
             executions += 1
             execution.clock, execution.draining = clock, stop or execution.draining
-            execution.run_child, execution.journal.claim.gives_way = run_child, gives_way
+            execution.host.run_child, execution.journal.claim.gives_way = run_child, gives_way
 
         def remaining(version: Version, _: str) -> float:
             is_due = (

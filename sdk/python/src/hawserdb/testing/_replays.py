@@ -54,7 +54,7 @@ class ForcedReplay:
             and self._started.pop(step.key, None) is step
             and self._may_stop_after(step)
         ):
-            self.is_forced = execution.is_to_replay = True
+            self.is_forced = execution.ending.is_to_replay = True
             with contextlib.suppress(Stopped):
                 execution.stop()
         return found
@@ -87,7 +87,7 @@ class ForcedReplay:
         reached.append((op.name, op.args))
 
     def _compare_end(self, _: object) -> None:
-        if self._execution.has_ended and (
+        if self._execution.ending.has_ended and (
             rest := self._expected.get("", [])[len(self.reached[""]) :]
         ):
             self._fail(f"ends before {rest[0][0]!r}")

@@ -11,8 +11,10 @@ from collections.abc import Sequence
 from .._client.client import Hawser
 from .._tasks.calls import in_thread
 from .._workers.queue import RATE
-from ..durable._driver.execution import SHORT, TICK, Execution
+from ..durable._driver.clock import TICK
+from ..durable._driver.execution import Execution
 from ..durable._driver.pauses import Pause
+from ..durable._driver.suspension import SHORT
 from ..durable._runner.resume import BODY_RETRY
 from ..durable._worker.worker import Worker
 from ..durable.workflow import AnyWorkflow
@@ -48,7 +50,7 @@ class KitWorker(Worker):
 
     def _prepare(self, execution: Execution) -> None:
         self.executions += 1
-        execution.clock.tick, execution.is_blocking_others = TICK / 10, lambda: True
+        execution.clock.tick, execution.host.is_blocking_others = TICK / 10, lambda: True
         if rate := execution.journal.about.get("limit", {}).get(RATE):
             starts, millis = map(int, rate.split("/"))
             self.rates.append((self._clock(), millis / starts / 1000))
@@ -79,7 +81,7 @@ def _paused_until(execution: Execution) -> float | None:
     Such a pause is short, is inside of a step, or precedes a retry of the workflow. A wait without a timeout ends at infinity.
     """
     with execution.lock:
-        pauses, running = dict(execution._pauses.by_key), execution.running.copy()
+        pauses, running = dict(execution.pauses.by_key), execution.running.copy()
     if BODY_RETRY in pauses:
         due = pauses[BODY_RETRY].due
         return due if due > execution.clock() else None
@@ -123,4 +125,4 @@ def _may_continue(execution: Execution, pauses: dict[str, Pause]) -> bool:
     with journal.changing:
         is_ready = any(pause.wait.is_ready() for pause in pauses.values() if pause.wait)
     with execution.lock:
-        return is_ready or execution._pauses.by_key != pauses
+        return is_ready or execution.pauses.by_key != pauses

@@ -32,7 +32,8 @@ from ..._engine.scope import Scope
 from ..._engine.step import is_seen
 from ..._tasks.calls import in_thread
 from .._concurrency.futures import fire, wait_for_future
-from .._driver.execution import TICK, Execution, inside, setting
+from .._driver.clock import TICK
+from .._driver.execution import Execution, inside, setting
 from .._driver.idle import SETTLE_ITERATIONS, IdleReporter
 from .._driver.mailbox import MESSAGES, Wait
 from .._driver.steps import Ended, Step, StepCall
@@ -113,7 +114,7 @@ class Scheduler:
         """Wait until the running steps are recorded. If another process has the run, cancel those that it will repeat."""
         execution = self.execution
         while self.working:
-            if execution.journal.claim.over.done() and not execution.is_abandoned:
+            if execution.journal.claim.over.done() and not execution.ending.is_abandoned:
                 for task, step in self.working.items():
                     if step.is_interruptible():
                         task.cancel()
@@ -163,7 +164,7 @@ class AsyncStep(Step):
         except asyncio.CancelledError as error:
             self.cancel()
             if "cancelled" in self._state.record:
-                self._execution.note_error(self.key, error)
+                self._execution.errors.note(self.key, error)
             raise
         finally:
             tasks.leave(caller)
@@ -270,7 +271,7 @@ class AsyncStep(Step):
     async def _deliver(self) -> None:
         """Wait until the workflow may see the outcome, and record that it has."""
         await self._scheduler.await_delivery(self._wait)
-        if self._call.kind is Kind.RECEIVE and self._execution.has_ended:
+        if self._call.kind is Kind.RECEIVE and self._execution.ending.has_ended:
             self._execution.stop()  # the workflow cannot react to the message, which therefore stays unseen
         self._execution.timers.note_delivery()
         if self._deferred and (task := asyncio.current_task()):
@@ -298,13 +299,17 @@ class AsyncStep(Step):
     def cancel(self) -> None:
         """Record that the program has cancelled the caller, and stop the call if that is safe."""
         execution = self._execution
-        if self._is_cancelled or execution.has_raised_stopped or self._journal.claim.over.done():
+        if (
+            self._is_cancelled
+            or execution.ending.has_raised_stopped
+            or self._journal.claim.over.done()
+        ):
             return  # the end of an execution cancels its branches, but lets their steps finish
         is_recorded, child = not (self._parent and self._parent.is_over), self._call.child
         if (
             execution.is_caller_leaving()
         ):  # as at Ctrl-C: the next execution continues the step, and keeps its child
-            execution.is_stopped, is_recorded, child = True, False, None
+            execution.ending.is_stopped, is_recorded, child = True, False, None
         with self._journal.changing:
             self._feed(
                 events.Cancelled(

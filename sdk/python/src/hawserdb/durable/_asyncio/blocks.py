@@ -224,7 +224,9 @@ class BlockMonitor:
 
 def _is_unsupervised(call: Call) -> bool:
     """Report whether no step's timeout covers a callback: it is outside of steps, or its run has been given up."""
-    return call.tenant.execution.is_abandoned or call.tenant.is_outside_of_steps(call.context)
+    return call.tenant.execution.ending.is_abandoned or call.tenant.is_outside_of_steps(
+        call.context
+    )
 
 
 def _is_among(run_id: str, runs: set[str]) -> bool:

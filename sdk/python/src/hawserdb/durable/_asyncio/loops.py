@@ -54,7 +54,7 @@ def run_as_guest(
     """Run a workflow on the loop of a monitor, which another thread drives."""
     tenant, outcome = Tenant(execution), Future[T]()
     with setting(current_tenant, tenant), monitor.hosting(tenant, outcome) as guest:
-        execution.lag = lambda: guest.lag
+        execution.host.lag = lambda: guest.lag
         _submit(monitor.loop, lambda: _as_tenant(tenant, workflow), outcome)
         with contextlib.suppress(concurrent.futures.CancelledError):
             outcome.exception()
@@ -109,7 +109,7 @@ def main_loop_monitor(_pid: int) -> BlockMonitor:
 
 async def _as_tenant(tenant: Tenant, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Await a workflow, and then cancel the tasks that it left behind, as ``asyncio.run`` does."""
-    tenant.execution.loop = asyncio.get_running_loop()
+    tenant.execution.host.loop = asyncio.get_running_loop()
     try:
         return await workflow()
     finally:

@@ -224,8 +224,8 @@ class Checker:
                 "result", invoke(workflow._function, execution, runner), "the result of the run"
             )
         except BaseException as error:
-            if execution.error or not execution.is_stopped:
-                return FAILS, describe(execution.error or error)
+            if execution.ending.error or not execution.ending.is_stopped:
+                return FAILS, describe(execution.ending.error or error)
         asked = execution.replay.shared.asked
         opened = [text for text in journal.open_questions() if text not in earlier]
         if unplanned := dry_run.questions or [text for text in opened if text not in asked]:

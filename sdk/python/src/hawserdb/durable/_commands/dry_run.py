@@ -24,7 +24,8 @@ from ..._engine.journal import is_answered, is_dormant
 from ..._engine.operation import Kind
 from ..._engine.scope import Scope, Step
 from ..._store.agent import Agent, Owned
-from .._driver.execution import TICK, Execution
+from .._driver.clock import TICK
+from .._driver.execution import Execution
 from .._driver.idle import SETTLE_ITERATIONS, ProgramView
 from .._driver.replay import Commands
 from .._journal.claim import Claim

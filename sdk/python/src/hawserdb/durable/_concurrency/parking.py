@@ -1,7 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Tells a worker that one of its runs only waits for another run, so that the worker can execute that run meanwhile."""
+"""A run is *parked* while it keeps its thread but only waits, usually for another run.
+
+A parked run does not count against its worker's limit of threads. Otherwise a worker full of
+waiting runs could never execute the runs that they wait for.
+"""
 
 from __future__ import annotations
 
@@ -12,25 +16,25 @@ import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-Counter = Callable[[int], None]  # gets 1 when a wait begins, and -1 when it ends
+Counter = Callable[[int], None]  # is called with 1 when a wait begins, and with -1 when it ends
 
 run_counter: contextvars.ContextVar[Counter | None] = contextvars.ContextVar(
     "hawserdb parking", default=None
 )
-"""Counts the waits of the caller's run."""
+"""Reports the waits of the caller's run to its worker. It is None outside of workers."""
 worker_counters: set[Counter] = set()
-"""Count the waits on threads that a run has started without its context, for each worker of this process."""
+"""One counter per worker in this process, for waits on threads whose run is unknown."""
 run_of_caller: contextvars.ContextVar[str] = contextvars.ContextVar("hawserdb run id", default="")
 
 
 @dataclass(eq=False)
 class Awaited:
-    """A wait for a run."""
+    """A call that is waiting for the result of a run."""
 
-    run_id: str
+    run_id: str  # the id of the awaited run
     waiter: str  # the id of the waiting run, or an empty string
     thread: threading.Thread | None  # the thread that the wait blocks
-    context: contextvars.Context
+    context: contextvars.Context  # the context of the waiting call
     refuse: Callable[[str], object]  # makes the wait fail with a reason
 
 
@@ -41,7 +45,10 @@ awaited_runs: set[Awaited] = set()
 def awaiting(
     run_id: str, *, blocks: bool = True, refuse: Callable[[str], object] = lambda _: None
 ) -> Iterator[None]:
-    """Record that the caller waits for a run, which therefore must not depend on an event loop that the caller blocks."""
+    """Register in ``awaited_runs`` that the caller waits for a run.
+
+    If the caller blocks an event loop, the entry shows that the awaited run needs another loop.
+    """
     wait = Awaited(
         run_id,
         run_of_caller.get(),
@@ -59,18 +66,35 @@ def awaiting(
 def counters_of_caller() -> list[Counter]:
     """Return the counters of the workers whose capacity the caller may be using."""
     own = run_counter.get()
-    return (
-        [own]
-        if own
-        else []
-        if threading.current_thread() is threading.main_thread()
-        else [*worker_counters]
-    )
+    if own:
+        return [own]
+    if threading.current_thread() is threading.main_thread():
+        return []
+    return [*worker_counters]
+
+
+class WorkerSlot:
+    """The place of the caller's run among the threads of its worker."""
+
+    def __init__(self) -> None:
+        self._count_wait = run_counter.get()
+        self._is_parked = False
+
+    @property
+    def is_in_worker(self) -> bool:
+        """Whether a worker executes the run, and not a call of ``run()``."""
+        return self._count_wait is not None
+
+    def park(self, *, is_parked: bool) -> None:
+        """Let the worker use the slot for another run, or take the slot back."""
+        if self._count_wait and self._is_parked != is_parked:
+            self._is_parked = is_parked
+            self._count_wait(1 if is_parked else -1)
 
 
 @contextlib.contextmanager
 def parked() -> Iterator[None]:
-    """Give the worker's capacity for the caller's run to other runs, for the duration of a block."""
+    """Park the caller's run for the duration of a block."""
     counters = counters_of_caller()
     for count in counters:
         count(1)
@@ -87,7 +111,6 @@ def _forget_workers() -> None:
     awaited_runs.clear()
 
 
-if hasattr(
-    os, "register_at_fork"
-):  # the workers stay in the parent, and their threads may have held locks
+# A forked child has none of the workers' threads, which may have held the counters' locks.
+if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_forget_workers)

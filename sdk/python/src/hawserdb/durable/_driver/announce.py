@@ -28,7 +28,7 @@ def reached(execution: Execution, question: str, data: Any, choices: list[Any]) 
     journal, question_id = execution.journal, _id_of(question)
     with journal.changing:
         if _progress(execution, question_id) == UNCONFIRMED:
-            execution.unannounced[question_id] = _encode(
+            execution.output.unannounced[question_id] = _encode(
                 execution, QUESTION, question, choices=choices, data=data
             )
         if is_answered(journal, question):
@@ -38,7 +38,7 @@ def reached(execution: Execution, question: str, data: Any, choices: list[Any]) 
 def settle(execution: Execution) -> None:
     """Queue the remaining announcements of an execution that has ended, and reset those of withdrawn questions."""
     journal = execution.journal
-    if not (execution.unannounced or ANNOUNCED in journal.about):
+    if not (execution.output.unannounced or ANNOUNCED in journal.about):
         return
     questions = {_id_of(question): question for question in journal.questions}
     withdrawn = {
@@ -51,7 +51,7 @@ def settle(execution: Execution) -> None:
             and is_answered(journal, questions[question_id])
         )
     }
-    if changed := sorted(withdrawn | execution.unannounced.keys()):
+    if changed := sorted(withdrawn | execution.output.unannounced.keys()):
         for question_id in changed:
             journal.note_announced(question_id, UNCONFIRMED)
         journal.save()  # a reader may answer as soon as it sees a question
@@ -89,7 +89,7 @@ def _announce(execution: Execution, question: str) -> None:
         (output := Output(stream.writer, f"({kind} {question_id})")).add(chunk)
         stream.announcing.append((output, question_id, kind))
 
-    if chunk := execution.unannounced.pop(question_id, None):
+    if chunk := execution.output.unannounced.pop(question_id, None):
         queue(QUESTION, chunk)
     if is_answered(journal, question) and _progress(execution, question_id) == QUESTION:
         queue(

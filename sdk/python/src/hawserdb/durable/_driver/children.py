@@ -88,9 +88,9 @@ class ChildWait(Wait):
                 parent,
                 execution.journal.claim.tags,
             )
-        if execution.run_child and not self.mailbox.has_stopped(self.source):
-            execution.run_child(call.workflow, self.source)
-        elif execution.run_child:
+        if execution.host.run_child and not self.mailbox.has_stopped(self.source):
+            execution.host.run_child(call.workflow, self.source)
+        elif execution.host.run_child:
             self.seen = UNSEEN  # the notice may never come, and no worker polls for it
 
     def poll(self) -> None:

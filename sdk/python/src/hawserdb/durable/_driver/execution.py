@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""One call of a workflow in this process, and the state that its steps share."""
+"""An *execution*: one call of a workflow's function in this process.
+
+A run has a new execution after each crash, suspension or retry. Each replays the run's journal.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,8 @@ import contextvars
 import functools
 import math
 import os
-import sys
 import threading
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
@@ -28,9 +30,9 @@ from ..._engine.labels import MAIN, Branch
 from ..._engine.operation import Deadline
 from ..._engine.scope import Scope
 from ..._store.stream_writer import Halves, Output, encode_chunk
-from ..._transport.clock import ClusterClock
 from .._concurrency.futures import fire
-from .._concurrency.tasks import Awaits, Tasks
+from .._concurrency.parking import WorkerSlot
+from .._concurrency.tasks import Tasks
 from .._concurrency.timers import Timers
 from .._journal.claim import MAX_PAUSE, log
 from .._journal.failure import members_of
@@ -38,41 +40,62 @@ from .._journal.journal import AT_ONCE, OPEN, WAITING, Journal, failure_question
 from ..handle import handle_as_none
 from ..stopped import Stopped
 from .branch_labels import BranchLabels
-from .mailbox import MESSAGES, Mailbox, Wait
-from .pauses import Pause, Pauses
-from .policy import MAX_CAUSES, is_final
+from .clock import Clock
+from .mailbox import Mailbox
+from .pauses import Pauses
+from .policy import is_final
 from .replay import Replay
-from .stay import MAX_FOR_TASKS, Stay
+from .step_errors import StepErrors
 
 T = TypeVar("T")
 
-TICK = 0.25  # seconds between two checks of the claim and the attempts
-LIMIT = 3600.0  # seconds for an attempt without a timeout
-SHORT, LONG = (
-    1.0,
-    60.0,
-)  # seconds; a run always keeps its thread for a SHORT pause, and may keep it for a LONG one
-CLEANUP = "(cancel)"  # the scope of the cleanup steps
+LIMIT = 3600.0  # seconds after which an attempt of a step without a timeout counts as hung
+CLEANUP = "(cancel)"  # the key under which the cleanup steps of a cancelled run are recorded
 
 
-class Clock:
-    """The cluster's time in seconds since 1970. For tests it skips the time for which a run only waits."""
+@dataclass(eq=False)
+class Host:
+    """What the worker, or the caller of ``run()``, provides to an execution."""
 
-    def __init__(self, cluster: ClusterClock, *, skips: bool = False) -> None:
-        self.cluster, self.skips, self._skipped = cluster, skips, 0.0
-        self.tick = TICK / 10 if skips else TICK
+    # The seconds by which a shutdown signal may arrive later than an error that it caused.
+    signal_delay: float = 0.0
+    # Returns the seconds for which other runs have blocked this run's event loop.
+    lag: Callable[[], float] = lambda: 0.0
+    # Executes a child run in this process. It is None in a worker, whose children are queued.
+    run_child: Callable[[Any, str], None] | None = None
+    # Reports whether other runs are waiting for this run's thread.
+    is_blocking_others: Callable[[], bool] = lambda: False
+    # The event loop of the workflow's tasks, or None if the loop belongs to the application.
+    loop: asyncio.AbstractEventLoop | None = None
 
-    def __call__(self) -> float:
-        """Return the time."""
-        return self.cluster() + self._skipped
 
-    def read(self) -> float:
-        """Return the time from which a new deadline counts. The call makes a request if the node has a test clock."""
-        return self.cluster.read() + self._skipped
+@dataclass(eq=False)
+class Ending:
+    """How an execution ends, and what will continue its run."""
 
-    def skip_to(self, moment: float) -> None:
-        """Advance the clock to a time, unless that time has passed."""
-        self._skipped += max(moment - self(), 0)
+    has_ended: bool = False  # the workflow's function has returned or failed
+    is_stopped: bool = False  # Stopped was raised before the workflow's function ended
+    has_raised_stopped: bool = False  # Stopped was raised, perhaps only in a leftover task
+    is_waiting: bool = False  # the run waits for a person to answer a question
+    is_abandoned: bool = False  # the run was given up while the workflow or a step was running
+    is_to_replay: bool = False  # the workflow must be called again before a step is retried
+    wake: float = math.inf  # the cluster's time at which the suspended run continues
+    # The sources that the suspended run waits for: its inbox, or children. Each has the value of
+    # Mailbox.count at the run's last poll, and a change of that count continues the run.
+    awaited: dict[str, int] = field(default_factory=dict)
+    # The error that stopped the execution, if the caller of the run is to receive it.
+    error: Exception | None = None
+
+
+@dataclass(eq=False)
+class WorkflowOutput:
+    """The state of the output that a workflow streams outside of its steps."""
+
+    count: int = 0  # the number of values streamed so far
+    halves: Halves = field(default_factory=Halves)  # rejoins surrogate pairs split between strings
+    # The chunks that announce open questions and are not in the stream yet, by question id. The
+    # journal's lock guards them.
+    unannounced: dict[str, bytes] = field(default_factory=dict)
 
 
 @dataclass(eq=False)
@@ -80,18 +103,17 @@ class Attempt:
     """One call of a step's function."""
 
     execution: Execution
-    key: str
-    began: float
-    due: float
+    key: str  # the key of the step's record
+    began: float  # the start, by Execution.now
+    due: float  # the end of the attempt's time limit, by Execution.now
     branch: object = None  # the task or thread that executes the function
-    scope: Scope | None = None  # of the attempt's inner steps
-    is_over: bool = (
-        False  # the attempt timed out or was cancelled, or an inner step or question stopped
-    )
-    is_slow: bool = False
-    overdue: int = 0
+    scope: Scope | None = None  # the engine's state for steps that the function calls itself
+    # The attempt has timed out or was cancelled, or a step or question inside it raised Stopped.
+    is_over: bool = False
+    is_slow: bool = False  # the monitor has logged the attempt as slow
+    overdue: int = 0  # the number of the monitor's checks since ``due``
     output: Output | None = None  # the chunks that the attempt has streamed
-    halves: Halves = field(default_factory=Halves)
+    halves: Halves = field(default_factory=Halves)  # rejoins surrogate pairs split between strings
 
     @functools.cached_property
     def labels(self) -> BranchLabels:
@@ -102,10 +124,14 @@ class Attempt:
 inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar(
     "hawserdb attempt", default=None
 )
+"""The attempt whose function the caller is executing, or None outside of steps."""
 previous: contextvars.ContextVar[str | None] = contextvars.ContextVar(
     "hawserdb previous", default=None
 )
-"""The last step or question of the caller's branch. It is None on threads of a pool, which serve any branch."""
+"""The key of the last step or question that the caller's task or thread has passed.
+
+It is None on the threads of a pool, which execute calls for many branches of a workflow.
+"""
 
 
 @contextlib.contextmanager
@@ -119,77 +145,47 @@ def setting(variable: contextvars.ContextVar[T], value: T) -> Iterator[None]:
 
 
 class Execution:
-    """The state that the steps and questions of one call of a workflow share, on any thread."""
+    """The state that all steps and questions of one execution share. Any thread may use it."""
 
     def __init__(self, journal: Journal) -> None:
-        self.journal, self.id = journal, journal.claim.own.name.partition("/")[2]
-        self.pid = (
-            os.getpid()
-        )  # not in Run, whose simple attributes identify the decorated steps that capture it
+        self.journal = journal
+        self.id = journal.claim.own.name.partition("/")[2]
+        # The pid must not be an attribute of Run. If a decorated step's closure contains the Run,
+        # its plain attributes become part of the step's identity, which must survive a restart.
+        self.pid = os.getpid()
         self.values = values_of(journal.format, handle_as_none)
-        self.lock = threading.Condition()  # guards the collections below
-        self.streamed = 0  # the number of values that the program has streamed outside of steps
-        self.halves = Halves()  # of the strings outside of steps
-        self.unannounced: dict[
-            str, bytes
-        ] = {}  # the chunks of open questions, by id; the journal's lock guards them
+        self.host = Host()
+        self.ending = Ending()
+        self.output = WorkflowOutput()
+
         self.draining: Future[None] = Future()
         """Done when the process shuts down. Running steps finish, and no others begin."""
-        self.signal_delay = (
-            0.0  # seconds by which a shutdown may become known after an error that it caused
-        )
-        self.lag: Callable[[], float] = lambda: (
-            0.0
-        )  # seconds for which other runs have blocked this one
         self.closed: Future[None] = Future()
-        """Done when no more steps begin."""
+        """Done when the execution has ended or stopped, so that no more steps begin."""
         self.progressed: Future[None] = Future()
         """Done when the run has passed the place where its last process died."""
-        self.has_ended = False  # the workflow has returned or failed
-        self.is_stopped = False  # Stopped was raised before the workflow ended
-        self.has_raised_stopped = (
-            False  # Stopped was raised at any time, even in an abandoned branch
-        )
-        self.is_waiting = False  # the run waits for a person
-        self.wake = math.inf  # when the run is to continue by itself
+
         self.mailbox = Mailbox(journal)
-        self.awaited: dict[
-            str, int
-        ] = {}  # the sources that continue the suspended run, each with its count
-        self.run_child: Callable[[Any, str], None] | None = (
-            None  # executes a child in this process, if there is no worker
-        )
         self.clock = Clock(journal.clock)
-        self.is_blocking_others: Callable[[], bool] = lambda: (
-            False
-        )  # whether other runs need this run's thread
-        self.is_abandoned = False  # the run was given up while the workflow or a step was running
-        self.is_to_replay = False  # the next attempt of a step needs a new execution
-        self.error: Exception | None = None
-        """The reason why the execution stopped, if the caller of the run needs to know it."""
         self.timers = Timers(journal.about, journal.steps().values(), self.now)
         self.tasks = Tasks()
-        self.loop: asyncio.AbstractEventLoop | None = (
-            None  # the loop of these tasks, unless it is an application's
-        )
         self.branch: object = None  # the task or thread that executes the workflow's function
-        self.labels = BranchLabels()  # of the other tasks and threads outside of steps
+        self.labels = BranchLabels()  # for the tasks and threads that it starts outside of steps
         self.replay = Replay(journal, self.now)
-        self.running, self.cancelled = self.replay.shared.running, self.replay.shared.cancelled
-        # by id: each error, and the steps that raised it with the number of steps that had been reached
-        self._raised: dict[int, tuple[BaseException, dict[str, int]]] = {}
+        shared = self.replay.shared
+        self.running = shared.running  # the keys of the steps in progress
+        self.cancelled = shared.cancelled  # the keys of the steps that asyncio has cancelled
+
+        self.lock = threading.Condition()  # guards the attributes below
+        self.errors = StepErrors(self.lock, lambda: shared.count)
         self.attempts: set[Attempt] = set()
-        self._claim_due = math.inf
-        self.stay = Stay()
-        self._pauses = Pauses()
-        self._idle = (
-            -1,
-            0.0,
-        )  # the transitions at the last check at which all steps were pausing, and when that was first seen
+        self.pauses = Pauses()
+        self.slot = WorkerSlot()
+        self._claim_due = math.inf  # the last time that was passed to Claim.limit
 
     def now(self) -> float:
         """Return the monotonic time by which this run's attempts time out."""
-        return now() - self.lag()
+        return now() - self.host.lag()
 
     def scope(self) -> Scope:
         """Return the scope to which a step or question of the caller belongs."""
@@ -203,7 +199,7 @@ class Execution:
         return attempt.scope
 
     def is_side(self, branch: object) -> bool:
-        """Report whether the caller's task or thread differs from that of the function around it."""
+        """Report whether a task or thread runs beside the enclosing step or workflow function."""
         attempt = inside.get()
         return branch != (attempt.branch if attempt and attempt.execution is self else self.branch)
 
@@ -213,40 +209,46 @@ class Execution:
         return attempt.labels if attempt and attempt.execution is self else self.labels
 
     def branch_of(self, *, is_side: bool) -> Branch:
-        """Return the caller's branch."""
+        """Return the engine's description of the caller's task or thread."""
         labels = self.labels_of_caller()
-        return Branch(
-            labels.of_caller(is_side=is_side) if is_side or labels.unordered else MAIN,
-            labels,
-            labels.ended,
-        )
+        name = labels.of_caller(is_side=is_side) if is_side or labels.unordered else MAIN
+        return Branch(name, labels, labels.ended)
 
     def may_be_shutdown(self, error: BaseException) -> bool:
-        """Report whether a shutdown may have caused an error. The call blocks briefly, because the signal may still arrive."""
-        return not is_final(error) and bool(
-            concurrent.futures.wait([self.draining], self.signal_delay).done
-        )
+        """Report whether a shutdown may have caused an error.
+
+        The call blocks briefly, because the shutdown's signal may arrive after the error.
+        """
+        if is_final(error):
+            return False
+        return bool(concurrent.futures.wait([self.draining], self.host.signal_delay).done)
 
     def forget_cancellations(self, error: BaseException | None, scope: Scope | None = None) -> None:
-        """Forget the cancellations that the error of a scope has caused, as in a task group, so that a retry runs those steps.
+        """Let a retry repeat the steps that were cancelled because a workflow or step failed.
 
-        The cancellation by a timeout that the program has handled stays recorded.
+        A task group, for example, cancels its other steps when one fails. A cancellation by a
+        timeout that the program has handled stays recorded.
         """
-        if (
+        has_caused_cancellations = (
             not isinstance(error, Exception)
             or members_of(error)
-            or self.culprits(error) - self.cancelled
-        ):
+            or self.errors.culprits(error) - self.cancelled
+        )
+        if has_caused_cancellations:
             for key in (scope or self.replay.root).last_cancelled:
                 drop_fields(self.journal, key, "cancelled")
 
     def stop(self, error: Exception | None = None) -> NoReturn:
-        """End the execution. No more steps begin, even if the program catches this or has a finally block."""
-        self.has_raised_stopped = True
-        if not self.has_ended:  # a step that the workflow has left behind does not change its end
-            self.is_stopped, self.error = True, self.error or error
+        """End the execution by raising Stopped. No more steps begin, even in ``finally`` blocks."""
+        ending = self.ending
+        ending.has_raised_stopped = True
+        # A step that is still running after the workflow has returned cannot change its result.
+        if not ending.has_ended:
+            ending.is_stopped = True
+            ending.error = ending.error or error
         fire(self.closed)
-        if (attempt := inside.get()) and attempt.execution is self:
+        attempt = inside.get()
+        if attempt and attempt.execution is self:
             attempt.is_over = True
         raise Stopped
 
@@ -276,7 +278,7 @@ class Execution:
             self.check()
 
     def check(self) -> None:
-        """Stop if no more steps are to begin."""
+        """Raise Stopped if the execution has ended, or this process has lost the run."""
         if self.closed.done() or self.journal.claim.over.done():
             self.stop()
 
@@ -285,105 +287,14 @@ class Execution:
         return self.closed.done() or self.draining.done() or self.journal.claim.over.done()
 
     def is_caller_leaving(self) -> bool:
-        """Report whether the call of ``run()`` or ``run_async`` has been interrupted before the end of the workflow."""
-        return bool(self.run_child) and self.draining.done() and not self.has_ended
+        """Report whether ``run()`` or ``run_async()`` was interrupted before the workflow ended."""
+        return bool(self.host.run_child) and self.draining.done() and not self.ending.has_ended
 
     def note_left(self) -> None:
         """Record that a step is no longer running."""
         with self.lock:
-            self._pauses.transitions += 1
+            self.pauses.transitions += 1
             self.lock.notify_all()
-
-    def pause(self, pause: Pause) -> Generator[float | None, None, None]:
-        """Yield the seconds for which a step is to wait for ``pause.woken``, until its time, a shutdown or a ready wait.
-
-        Stop if the run is idle for long.
-        """
-        with self.lock:
-            self._pauses.add(pause)
-        try:
-            while (left := pause.due - self.clock()) > 0 and not (
-                pause.wait and pause.wait.is_ready()
-            ):
-                self.check()
-                if self.draining.done():
-                    return
-                with self.lock:
-                    pause.woken = Future()
-                    if polls := self._pauses.polls(pause):
-                        self._suspend_if_idle()
-                        self._pauses.wake_due(self.clock())
-                self.clock.cluster.poll()
-                yield min(left, self.clock.tick) if polls else left if left < math.inf else None
-            self.check()
-        finally:
-            with self.lock:
-                self._pauses.remove(pause)
-
-    def _suspend_if_idle(self) -> None:
-        pauses, transitions = self._pauses.by_key, self._pauses.transitions
-        is_idle = len(self.running) == len(pauses)
-        if self.clock.skips and not is_idle:  # a test also skips the pauses inside of steps
-            is_idle = all(
-                any(key.startswith(f"{one} / ") for key in pauses)
-                for one in self.running.copy() - pauses.keys()
-            )
-        if not is_idle or transitions != self._idle[0]:
-            self._idle = transitions if is_idle else -1, now()
-        elif now() - self._idle[1] >= self.clock.tick / 2:
-            self._suspend(min(pause.due for pause in pauses.values()))
-
-    def _suspend(self, wake: float) -> None:
-        """Suspend the run until a time, a message or the end of a child, if its thread justifies the cost of a replay."""
-        since = self.clock()
-        left = min(wake - since, self.timers.seconds_left())
-        wake = min(wake, since + left)
-        waits = [pause.wait for pause in self._pauses.by_key.values() if pause.wait]
-        if any(
-            not self.mailbox.has_read or wait.is_ready() for wait in waits
-        ):  # an unread message may end a wait
-            return
-        if self.clock.skips and wake < math.inf and all(wait.source == MESSAGES for wait in waits):
-            self.timers.suspend(since, wake)
-            self.clock.skip_to(wake)
-        elif (
-            waits and self.run_child and not self.journal.claim.gives_way
-        ):  # the caller of the run blocks anyway
-            return
-        elif left > LONG or (left > SHORT and (waits or self.is_blocking_others())):
-            if self._stays(waits):
-                return
-            self.timers.suspend(since, wake)
-            self.wake = min(self.wake, wake)
-            self.awaited |= {wait.source: wait.seen for wait in waits}
-            self.stop()
-
-    def _stays(self, waits: list[Wait]) -> bool:
-        """Report whether a run that could be suspended stays, for a task that can still continue or to save replays."""
-        idle, has_children = now() - self._idle[1], any(wait.source != MESSAGES for wait in waits)
-        tasks = (
-            set(self.tasks.waits())
-            if self.loop and self.loop is asyncio._get_running_loop()
-            else set()
-        )
-        polls = bool(waits) and Awaits.SLEEP in tasks and self.timers.has_transient()
-        if Awaits.OUTSIDE in tasks or polls:
-            self.stay.park(is_parked=True)
-            if idle < MAX_FOR_TASKS and (Awaits.OUTSIDE in tasks or not self._must_give_way()):
-                return True
-            log.warning(
-                "run %r leaves its worker and stops a task that waits outside of steps; move that wait into a step",
-                self.id,
-            )
-        elif waits and idle < self.stay.to_save_replays(
-            self.replay.shared.count + self.streamed, has_children=has_children
-        ):
-            self.stay.park(is_parked=has_children)
-            return not self._must_give_way()
-        return False
-
-    def _must_give_way(self) -> bool:
-        return self.journal.claim.gives_way or self.is_blocking_others()
 
     def ask(
         self,
@@ -396,8 +307,9 @@ class Execution:
         default: Any = None,
         **fields: Any,
     ) -> Any:
-        """Return the answer to a question, or stop until there is one. After the first ``deadline``, it is ``default``.
+        """Return the answer to a question, or stop the execution until there is an answer.
 
+        After the deadline that the question got when it was first asked, the answer is ``default``.
         The record of a new question stores ``kind`` and ``fields``.
         """
         question = printable(question)
@@ -406,9 +318,9 @@ class Execution:
         found = self.journal.ask(kind, question, [choice["answer"] for choice in offered], **fields)
         due = math.inf
         if "answer" not in found and deadline:
-            known = (
-                self.journal.about.get("asked", {}).get(name_of_question(question), {}) | found
-            )  # it may have been withdrawn
+            # A question that was withdrawn and is asked again keeps its first deadline.
+            earlier = self.journal.about.get("asked", {}).get(name_of_question(question), {})
+            known = earlier | found
             due = known["until"] if "until" in known else deadline(self.clock.read())
             is_late = self.clock.skips or self.clock() >= due
             found = self.journal.note(
@@ -418,12 +330,12 @@ class Execution:
                 self.clock.skip_to(due)
         if "answer" not in found:
             with self.lock:
-                self.is_waiting, self.wake = True, min(self.wake, due)
+                self.ending.is_waiting = True
+                self.ending.wake = min(self.ending.wake, due)
             self.stop(error)
-        return self.restore(
-            "answer",
-            next((choice for choice in offered if choice["answer"] == found["answer"]), found),
-        )
+        # An offered choice has its type recorded, which a person's answer lacks.
+        chosen = (choice for choice in offered if choice["answer"] == found["answer"])
+        return self.restore("answer", next(chosen, found))
 
     def decide(
         self,
@@ -433,65 +345,28 @@ class Execution:
         error: Exception | None = None,
         **fields: Any,
     ) -> Any:
-        """Ask a person, and return the answer. The answer is then forgotten, so the question can be asked again."""
+        """Return a person's answer and delete it, so that the question can be asked again."""
         decision = self.ask(kind, question, choices, error, **fields)
         self.journal.forget(question)
         return decision
 
     def restore(self, name: str, kept: dict[str, Any]) -> Any:
-        """Return a recorded value. If it cannot be restored, the run fails with an error that the workflow cannot catch."""
+        """Decode a recorded value. If that is impossible, fail the run as ``fail`` does."""
         try:
             return self.values.unpack(name, kept)
         except Invalid as cause:
             self.fail(Invalid(f"a recorded {name}{cause.detail}"))
 
     def fail(self, error: Exception) -> NoReturn:
-        """Fail the run with an error that the workflow cannot catch. The run continues after the answer ``again``."""
+        """Fail the run with an error that the workflow cannot catch.
+
+        The run continues when a person gives the answer ``again``.
+        """
         reason = printable(str(error))
         self.ask(kinds.FAILED, failure_question(reason), ["again"], error, reason=reason)
         raise AssertionError(
             "unreachable: resume clears the answer to a failure before it calls the workflow"
         )
-
-    def note_error(self, key: str, error: BaseException) -> None:
-        """Note that a step raises an error. The members of a group count too, because ``except*`` makes new groups."""
-        with self.lock:
-            self._raised.setdefault(id(error), (error, {}))[1][key] = self.replay.shared.count
-        for member in members_of(error):
-            self.note_error(key, member)
-
-    def culprits(
-        self, error: BaseException | None, *, is_sure: bool = True, depth: int = 0
-    ) -> set[str]:
-        """Return the steps that have raised an error, one of its members, or its cause.
-
-        The context of an error counts as its cause unless the program has reached another step in between.
-        """
-        if error is None or depth > MAX_CAUSES:
-            return set()
-        if id(error) in self._raised:
-            counts = self._raised[id(error)][1].copy()
-            return set(counts) if is_sure or self.replay.shared.count in counts.values() else set()
-        found = {
-            key
-            for member in members_of(error)
-            for key in self.culprits(member, is_sure=is_sure, depth=depth + 1)
-        }
-        cause = error.__cause__
-        return found or self.culprits(
-            cause or error.__context__, is_sure=is_sure and cause is not None, depth=depth + 1
-        )
-
-    def handled(self) -> list[str]:
-        """Return the steps whose errors the caller is handling in an ``except`` or ``finally`` block."""
-        found: set[str] = set()
-        error = sys.exc_info()[1]
-        for _ in range(MAX_CAUSES):
-            if error is None:
-                break
-            found |= self.culprits(error)
-            error = error.__context__
-        return sorted(found)
 
     @contextlib.contextmanager
     def attempt(self, key: str, limit: float) -> Iterator[Attempt]:
@@ -510,37 +385,47 @@ class Execution:
         finally:
             self._toggle(attempt)
             if attempt.output:
-                if rest := attempt.halves.end():
+                rest = attempt.halves.end()
+                if rest:
                     attempt.output.add(encode_chunk(rest))
                 attempt.output.is_closed = True
 
     def _toggle(self, attempt: Attempt) -> None:
+        """Add an attempt that begins, or remove an attempt that has ended."""
         with self.lock:
             self.attempts ^= {attempt}
-            self.stay.park(is_parked=False)
+            self.slot.park(is_parked=False)
             self.limit_claim()
 
     def limit_claim(self) -> None:
-        """Make the claim expire if an attempt hangs with the interpreter lock. The caller holds the lock."""
+        """Let the claim expire at the earliest time limit of the running attempts.
+
+        Another worker can then take the run even if an attempt hangs while it holds the GIL. The
+        caller holds ``self.lock``.
+        """
         moment = self.now()
-        due = min((attempt.due for attempt in self.attempts), default=moment + LIMIT) + self.lag()
-        if (
-            not 0 <= due - self._claim_due < (due - moment) / 1000
-        ):  # most short steps need no new limit
+        earliest = min((attempt.due for attempt in self.attempts), default=moment + LIMIT)
+        due = earliest + self.host.lag()
+        # An extension by less than 0.1 % is skipped, so most short steps set no new limit.
+        is_close_enough = 0 <= due - self._claim_due < (due - moment) / 1000
+        if not is_close_enough:
             self._claim_due = due
             self.journal.claim.limit(due)
 
     def hand_over(self) -> None:
-        """Abandon the run and leave it due, even if it has an open question. The next owner treats its steps as after a crash."""
-        if self.is_waiting:
+        """Abandon the run so that another worker takes it at once, even with an open question.
+
+        The next owner treats the unfinished steps as it does after a crash.
+        """
+        if self.ending.is_waiting:
             self.abandon(WAITING, AT_ONCE)
         else:
             self.abandon(OPEN)
 
     def abandon(self, status: str, wake: float = math.inf) -> None:
-        """Give up the run, although the workflow or a step is still running. That does not count as a crash."""
+        """Give up the run while its code is still running, without counting that as a crash."""
         fire(self.closed)
-        self.is_abandoned = True
+        self.ending.is_abandoned = True
         self.journal.about["starts"] = 0
         try:
             self.journal.save(status, wake)

@@ -13,7 +13,8 @@ from ..._engine.commands import AdvanceTimers
 from ..._engine.events import Idle
 from ..._engine.scope import Scope
 from .._concurrency.tasks import Awaits, awaits
-from .execution import TICK, Execution
+from .clock import TICK
+from .execution import Execution
 
 SETTLE_ITERATIONS = 16  # loop iterations in which a workflow reacts; each level of gather or wait_for needs about two
 MIN_INTERVAL = 0.005  # seconds until an Idle event is repeated; each further interval is twice as long, up to a TICK
@@ -27,7 +28,7 @@ class ProgramView:
         self._loop = asyncio._get_running_loop()
         self._tasks = (
             execution.tasks
-            if not scope.outer and self._loop and self._loop is execution.loop
+            if not scope.outer and self._loop and self._loop is execution.host.loop
             else None
         )
 

@@ -1,9 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The steps of an execution that only wait: for a time, a message or a child.
+"""A *pause* is the period in which a step only waits: for a time, a message or a child run.
 
-One of the coroutines polls for all of them, so that a run with 10,000 waits is as quiet as a run with one.
+A paused step must check its execution at every tick. Among the coroutines of one event loop and
+scope, one does that for all, so a run with 10,000 pauses uses as little CPU as a run with one.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import math
 from concurrent.futures import Future
 from dataclasses import dataclass, field
 
+from ..._base.monotonic import now
 from .._concurrency.futures import fire
 from .mailbox import Wait
 
@@ -20,11 +22,15 @@ from .mailbox import Wait
 class Pause:
     """The wait of one step."""
 
-    key: str
-    due: float
-    wait: Wait | None
-    group: object  # one pause of each group polls; None for a pause that blocks a thread
-    woken: Future[None] = field(default_factory=Future)
+    key: str  # the key of the step's record
+    due: float  # the cluster's time at which the pause ends at the latest
+    wait: Wait | None  # the message or child that ends the pause earlier
+    group: object  # equal for pauses that share one poller; None for a pause that blocks a thread
+    woken: Future[None] = field(default_factory=Future)  # done when the step is to check again
+
+    def is_ready(self) -> bool:
+        """Report whether the awaited message may have arrived, or the awaited child ended."""
+        return bool(self.wait and self.wait.is_ready())
 
 
 class Pauses:
@@ -35,16 +41,20 @@ class Pauses:
         self.transitions = 0
         """Counts the ends of steps, and the starts and ends of pauses."""
         self._groups: dict[object, dict[Pause, None]] = {}  # the newest pause of each group polls
-        self._earliest = math.inf  # no pause that has not been woken is due before this time
+        self._earliest = math.inf  # a lower bound for ``due`` of the pauses that are still asleep
+        # The value of ``transitions`` when the run was last seen idle, or -1 if it was seen busy.
+        self._idle_transitions = -1
+        self._idle_since = 0.0
 
     def add(self, pause: Pause) -> None:
         """Record the start of a pause."""
-        self.by_key[pause.key], self._earliest = pause, min(self._earliest, pause.due)
+        self.by_key[pause.key] = pause
+        self._earliest = min(self._earliest, pause.due)
         self._groups.setdefault(pause.group, {})[pause] = None
         self.transitions += 1
 
     def remove(self, pause: Pause) -> None:
-        """Record the end of a pause. If it has polled, another pause takes that over."""
+        """Record the end of a pause. If it was its group's poller, wake the next poller."""
         group, has_polled = self._groups[pause.group], self.polls(pause)
         del self.by_key[pause.key], group[pause]
         self.transitions += 1
@@ -57,12 +67,28 @@ class Pauses:
         """Report whether a pause has to check the execution at every tick."""
         return pause.group is None or pause is next(reversed(self._groups[pause.group]))
 
-    def wake_due(self, now: float) -> None:
-        """Wake the pauses whose time has come. The clock may have jumped."""
-        if now >= self._earliest:
+    def has_pause_inside(self, key: str) -> bool:
+        """Report whether a step that is nested in the step with ``key`` is pausing."""
+        return any(inner.startswith(f"{key} / ") for inner in self.by_key)
+
+    def observe(self, *, is_idle: bool) -> bool:
+        """Record whether all steps are pausing, and report whether they were since the last call."""
+        if is_idle and self.transitions == self._idle_transitions:
+            return True
+        self._idle_transitions = self.transitions if is_idle else -1
+        self._idle_since = now()
+        return False
+
+    def idle_seconds(self) -> float:
+        """Return the seconds since ``observe`` last found that a step had been active."""
+        return now() - self._idle_since
+
+    def wake_due(self, moment: float) -> None:
+        """Wake the pauses that are due, which their own timeouts miss if the clock has jumped."""
+        if moment >= self._earliest:
             self._earliest = math.inf
             for pause in self.by_key.values():
-                if pause.due <= now:
+                if pause.due <= moment:
                     fire(pause.woken)
                 else:
                     self._earliest = min(self._earliest, pause.due)

@@ -14,45 +14,39 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..._base.errors import Invalid, NotDone
-from ..._base.transient import field, is_transient, retry_after
+from ..._base.transient import MAX_CAUSES, field, is_transient, retry_after
 from .._journal.failure import members_of
 
-RETRIES, PAUSE, MAX_PAUSE = 5, 1.0, 60.0
-MAX_CAUSES = 20  # errors in a chain that are inspected
-FAILURES = (
-    Exception,
-    SystemExit,
-    asyncio.CancelledError,
-)  # errors that can be the outcome of a step or a run
+RETRIES = 5  # the default number of retries after transient errors
+PAUSE = 1.0  # the default seconds before the first retry; each further pause is twice as long
+MAX_PAUSE = 60.0  # seconds; the doubling of the pause ends here
+# The exceptions that can be recorded as the outcome of a step or a run.
+FAILURES = (Exception, SystemExit, asyncio.CancelledError)
 
 
 @dataclass(frozen=True)
 class Policy:
     """The options of a step."""
 
-    once: bool = False
-    retries: int | None = None
-    pause: float = PAUSE
-    timeout: float | None = None
-    replays: bool = False  # the function refuses a second call, so a retry replays the workflow to get a new function
-    attach: Callable[[], Any] | None = (
-        None  # returns JSON that an adapter saves with the outcome, or None
-    )
-    restore: Callable[[Any], None] | None = (
-        None  # gets that JSON just before the program gets the outcome
-    )
+    once: bool = False  # the function must not be called twice, not even after a crash
+    retries: int | None = None  # None retries only transient errors, up to RETRIES times
+    pause: float = PAUSE  # seconds before the first retry
+    timeout: float | None = None  # seconds for each attempt
+    # The function can be called only once, so a retry replays the workflow to get a new function.
+    replays: bool = False
+    # Returns JSON that an adapter wants to be saved with the step's outcome, or None.
+    attach: Callable[[], Any] | None = None
+    # Is called with the JSON from ``attach``, just before the workflow gets the outcome.
+    restore: Callable[[Any], None] | None = None
 
     def __post_init__(self) -> None:
-        if self.retries is not None and not (
-            isinstance(self.retries, (int, float)) and self.retries >= 0
-        ):
-            raise Invalid(f"retries must be a non-negative number, not {self.retries!r}")
-        if not (isinstance(self.pause, (int, float)) and 0 <= self.pause < math.inf):
-            raise Invalid(f"pause must be a non-negative number of seconds, not {self.pause!r}")
-        if self.timeout is not None and not (
-            isinstance(self.timeout, (int, float)) and self.timeout > 0
-        ):
-            raise Invalid(f"timeout must be a positive number of seconds, not {self.timeout!r}")
+        retries, pause, timeout = self.retries, self.pause, self.timeout
+        if retries is not None and not (isinstance(retries, (int, float)) and retries >= 0):
+            raise Invalid(f"retries must be a non-negative number, not {retries!r}")
+        if not (isinstance(pause, (int, float)) and 0 <= pause < math.inf):
+            raise Invalid(f"pause must be a non-negative number of seconds, not {pause!r}")
+        if timeout is not None and not (isinstance(timeout, (int, float)) and timeout > 0):
+            raise Invalid(f"timeout must be a positive number of seconds, not {timeout!r}")
 
     def repeats(self, error: BaseException, failures: int) -> bool:
         """Report whether another attempt follows after a number of failed attempts."""
@@ -60,17 +54,16 @@ class Policy:
             return False
         if self.retries is not None:
             return failures <= self.retries
-        with contextlib.suppress(
-            Exception
-        ):  # raised by the error's __getattr__; the error must still be recorded
+        # Inspecting the error can run its __getattr__. If that raises, the error is not retried.
+        with contextlib.suppress(Exception):
             return failures <= RETRIES and is_transient(error)
         return False
 
     def pause_after(self, failures: int, error: BaseException | None = None) -> float:
-        """Return the seconds until the next attempt: the backoff, or the error's ``Retry-After`` if that is longer."""
-        backoff = min(
-            self.pause * 2.0 ** min(failures - 1, 30), max(self.pause, MAX_PAUSE)
-        ) * random.uniform(0.75, 1)  # noqa: S311
+        """Return the seconds until the next attempt: the backoff, or a longer ``Retry-After``."""
+        doubled = self.pause * 2.0 ** min(failures - 1, 30)
+        jitter = random.uniform(0.75, 1)  # noqa: S311
+        backoff = min(doubled, max(self.pause, MAX_PAUSE)) * jitter
         return max(backoff, 0 if error is None else retry_after(error))
 
 
@@ -80,7 +73,8 @@ def is_final(error: BaseException) -> bool:
     for _ in range(MAX_CAUSES):
         if cause is None:
             break
-        if isinstance(is_marked_transient := field(cause, "transient"), bool):
+        is_marked_transient = field(cause, "transient")
+        if isinstance(is_marked_transient, bool):
             return not is_marked_transient
         if isinstance(cause, NotDone):
             return True

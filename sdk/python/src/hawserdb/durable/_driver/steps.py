@@ -39,12 +39,14 @@ from .._journal.failure import describe, message_of, pack_error, unpack_error
 from ..stopped import Stopped, Unwound
 from . import stream
 from .children import ChildWait, cancel_abandoned
-from .execution import LIMIT, TICK, Attempt, Execution, inside, previous
+from .clock import TICK
+from .execution import LIMIT, Attempt, Execution, inside, previous
 from .idle import ProgramView
 from .late import record_outcome
 from .mailbox import MESSAGES, Wait
 from .pauses import Pause
 from .policy import FAILURES, Policy, is_final
+from .suspension import intervals_of
 
 T = TypeVar("T")
 
@@ -166,7 +168,7 @@ class Step:
             child=call.child.source if call.child else "",
             line=functions.line_of_caller() if call.kind in (Kind.SLEEP, Kind.RECEIVE) else "",
             previous=previous.get() or "",
-            handles=execution.handled(),
+            handles=execution.errors.handled(),
             is_side=is_side,
             branch=execution.branch_of(is_side=is_side),
             is_async=self._is_async,
@@ -335,7 +337,7 @@ class Step:
     async def _await_timer(self, due: float | None, failures: int) -> None:
         execution = self._execution
         if self._attempt and self.policy.replays:
-            execution.is_to_replay = True
+            execution.ending.is_to_replay = True
             execution.stop()
         await self._pause(
             execution.clock() + self.policy.pause_after(failures) if due is None else due
@@ -360,7 +362,7 @@ class Step:
         parking = (
             parked() if wait and self._outer else contextlib.nullcontext()
         )  # the step around this one keeps its thread
-        with parking, contextlib.closing(self._execution.pause(pause)) as waits:
+        with parking, contextlib.closing(intervals_of(self._execution, pause)) as waits:
             for seconds in waits:
                 self._woken = pause.woken
                 with wait.mailbox.watching(wait, pause.woken) if wait else contextlib.nullcontext():
@@ -379,7 +381,9 @@ class Step:
             return None
         value, error = ended
         if error is not None:
-            is_last = bool(execution.culprits(error)) or not self.policy.repeats(error, failures)
+            is_last = bool(execution.errors.culprits(error)) or not self.policy.repeats(
+                error, failures
+            )
             await self._stop_if_interrupted(error, is_last=is_last)
             now = 0 if is_last else await self._read_clock()
             if not (is_last or self._is_cancelled):
@@ -403,8 +407,8 @@ class Step:
         execution = self._execution
         if is_final(error):
             return
-        if is_last and execution.signal_delay and not execution.draining.done():
-            await self._wait(Future(), execution.signal_delay)
+        if is_last and execution.host.signal_delay and not execution.draining.done():
+            await self._wait(Future(), execution.host.signal_delay)
         if execution.draining.done():
             log.warning(
                 "run %r: the shutdown interrupted step %r: %s",
@@ -455,7 +459,10 @@ class Step:
         """Return the recorded form of a value or an error."""
         execution = self._execution
         if error is not None:
-            extras = {"inner": sorted(execution.culprits(error)), STREAMED: execution.streamed}
+            extras = {
+                "inner": sorted(execution.errors.culprits(error)),
+                STREAMED: execution.output.count,
+            }
             packed = pack_error(error, keep_subclasses=self._journal.format >= 3)
             return {"error": packed, **{name: extra for name, extra in extras.items() if extra}}
         try:
@@ -537,7 +544,7 @@ class Step:
             if self._error:
                 error.__traceback__ = self._error.__traceback__
                 vars(error).update(vars(self._error))
-        execution.note_error(self.key, error)
+        execution.errors.note(self.key, error)
         self._scope.last_cancelled = []  # this error did not cause those cancellations
         raise error
 

@@ -95,11 +95,11 @@ def add(execution: Execution, value: Any) -> StreamWriter:
             f"run {execution.id!r} cannot stream from this thread, because the thread belongs to no step; "
             "start its function with contextvars.copy_context().run"
         )
-    data = encode_chunk(execution.halves.feed(value))
+    data = encode_chunk(execution.output.halves.feed(value))
     execution.check()
     stream = stream_of(execution.journal)
     with execution.lock:
-        number = execution.streamed = execution.streamed + 1
+        number = execution.output.count = execution.output.count + 1
     stream.add_outside_steps(number, data)
     return stream.writer
 

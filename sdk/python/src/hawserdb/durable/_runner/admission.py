@@ -1,7 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Puts a granted run, and the retries of its steps, under the limit in this process's code."""
+"""Applies the ``Limit`` that this process's code declares to a claimed run and its retries.
+
+The cluster enforces the limit that is stored in a run's labels. That limit may be outdated, because
+the run may have been started by other code.
+"""
 
 from __future__ import annotations
 
@@ -17,16 +21,19 @@ from .._journal.claim import MAX_PAUSE
 from .._journal.journal import OPEN, PREFIX, Journal, is_retried
 from ..limit import DEFINED, QUEUED, RATE_WAIT, limit_labels
 
-BY_WORKER = (
-    "limit_by_worker"  # the field of a run that a worker has queued again with its own limit
-)
-RESERVE = 0.5  # seconds before a start at which a retry asks for it; the cluster reserves starts a second ahead
+# The journal field that marks a run which a worker has queued again under the worker's own limit.
+BY_WORKER = "limit_by_worker"
+# The seconds by which a retry asks early for its turn under a rate limit. The cluster reserves a
+# turn up to one second ahead.
+RESERVE = 0.5
 
 
 def admit(grant: Grant, journal: Journal, fields: Mapping[str, Any]) -> bool:
-    """Report whether a run may execute under the limit in ``fields``. Otherwise it has that limit, and must be released.
+    """Give a claimed run the limit in ``fields``, and report whether the run may execute now.
 
-    The starter or an earlier deploy may have given the run another limit or none, and older clients drop labels.
+    If it may not, the caller must release the run, which then waits in the queue. The run's stored
+    limit can differ from ``fields``: its starter or an earlier deploy may have set another limit
+    or none, and older clients drop labels.
     """
     about = journal.about
     was_requeued = about.pop(BY_WORKER, False)
@@ -41,21 +48,21 @@ def admit(grant: Grant, journal: Journal, fields: Mapping[str, Any]) -> bool:
         return False
     about.pop(BY_WORKER, None)
     has_start = about.pop(RATE_WAIT, None) == QUEUED
-    if rate := about["limit"].get(RATE):
+    rate = about["limit"].get(RATE)
+    if rate:
         journal.claim.take_start = Starts(journal, rate, has_start=has_start).take
     return True
 
 
 def _is_counted(grant: Grant, journal: Journal, *, was_requeued: bool) -> bool:
-    """Make the cluster count a claim under the limit in the journal, and report whether that limit allows it."""
-    granted, wanted = (
-        grant.version.labels,
-        limit_labels(journal.about, is_retried=is_retried(journal.questions)),
-    )
+    """Make the cluster count a claim under the journal's limit, and report whether it fits."""
+    granted = grant.version.labels
+    wanted = limit_labels(journal.about, is_retried=is_retried(journal.questions))
     changed = {name for name in (LIMIT, CONCURRENCY, RATE) if granted.get(name) != wanted.get(name)}
     if grant.admission == ADMITTED and not changed:
         return True
-    # A worker of 0.3.0 uses up the start of a retry, removes the rate, and queues the run again.
+    # When a worker of 0.3.0 claims a retried run, the claim counts against the rate. That worker
+    # then removes the rate from the labels and queues the run again. Do not count the run twice.
     is_paid = (
         was_requeued
         and changed == {RATE}
@@ -67,18 +74,23 @@ def _is_counted(grant: Grant, journal: Journal, *, was_requeued: bool) -> bool:
     journal.about[BY_WORKER] = True
     journal.save(OPEN)
     if grant.admission == OUTDATED:
-        return False  # the run waits for the turn of its key
-    # Below feature level 5, workers accept each other's limits, or they would pass the run back and forth.
+        return False  # the run is queued again behind the other runs with its limit key
+    # A cluster below feature level 5 cannot answer. A worker then accepts the limit that another
+    # worker has set; otherwise two workers with different limits would requeue the run forever.
     return _ask(journal, default=was_requeued and LIMIT in granted)
 
 
 def _ask(journal: Journal, *, default: bool) -> bool:
+    """Ask the cluster whether the run's limit admits it. An older cluster yields ``default``."""
     answer = _queue.admit(journal.claim.own, PREFIX[:-1])
     return answer[0] if answer else default
 
 
 class Starts:
-    """Takes a start of a run's rate for each retry of a step. With ``has_start``, the run's grant was the first one."""
+    """Counts each retry of a step as one start under the run's rate limit.
+
+    With ``has_start``, the claim of the run was already counted, so the first retry is free.
+    """
 
     def __init__(self, journal: Journal, rate: str, *, has_start: bool) -> None:
         self._journal, self._rate = journal, rate
@@ -95,9 +107,8 @@ class Starts:
         except HawserError as error:
             if not isinstance(error, Fenced | OwnershipLost) and error.code != "wrong_generation":
                 raise
-            return (
-                journal.clock() + MAX_PAUSE
-            )  # by then this process has claimed the run again, or has given it up
+            # The claim is lost. After the pause, this process has regained it or has stopped.
+            return journal.clock() + MAX_PAUSE
         if is_granted:
             concurrent.futures.wait([claim.over], seconds)
             return None

@@ -97,7 +97,7 @@ def _unwinding(execution: Execution) -> Iterator[None]:
         yield
     except BaseException as error:
         is_over = (
-            execution.is_stopped
+            execution.ending.is_stopped
             or execution.journal.claim.over.done()
             or isinstance(error, KeyboardInterrupt)
         )
@@ -129,7 +129,7 @@ def _ending(execution: Execution) -> Iterator[None]:
     try:
         yield
     finally:
-        execution.has_ended = not execution.is_stopped
+        execution.ending.has_ended = not execution.ending.is_stopped
         fire(execution.closed)
-    if execution.is_stopped:
+    if execution.ending.is_stopped:
         raise Stopped

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Keeps the claim of an execution, and gives up a run that hangs or delays a shutdown."""
+"""A thread per execution that checks its claim, and gives up a run that hangs or delays a stop."""
 
 from __future__ import annotations
 
@@ -17,26 +17,32 @@ from ..._engine.journal import in_doubt
 from ..._tasks.calls import in_thread
 from .._concurrency.futures import fire
 from .._concurrency.launcher import Launcher
-from .._driver.execution import TICK, Attempt, Execution
+from .._driver.clock import TICK
+from .._driver.execution import Attempt, Execution
 from .._driver.late import CLEANUP_WAIT, postpone_cleanup
 from .._journal.claim import log
 from .._journal.journal import AT_ONCE, OPEN, WAITING
 
 SLOW = 30.0  # seconds after which an attempt is logged as slow
-# Ticks are counted instead of timed, because the process may have been suspended.
-OVERDUE = 20  # ticks after an attempt's limit until the run asks a person
-IDLE = 8  # ticks for which a shutdown waits for a workflow that runs no step
+# These two limits count the monitor's checks instead of seconds, so that they do not expire while
+# the operating system has the whole process stopped.
+OVERDUE = 20  # checks after an attempt has exceeded its time limit, until the run asks a person
+IDLE = 8  # checks for which a shutdown waits for a workflow that is not in any step
 
 
 @functools.cache
 def _launcher_of(_pid: int, _lock_type: object) -> Launcher:
-    """Return the launcher of the monitors. A fork or gevent's patching makes an earlier launcher's lock unusable."""
+    """Return the launcher that starts the monitors' threads.
+
+    The arguments are only cache keys: a fork, or gevent's patching of ``threading``, makes the lock
+    of an earlier launcher unusable.
+    """
     return Launcher(TICK / 2)
 
 
 @contextlib.contextmanager
 def monitored(execution: Execution) -> Iterator[None]:
-    """Monitor an execution for the duration of a block, and then wait for the steps that still run."""
+    """Monitor an execution during a block, and then wait for the steps that are still running."""
     claim, ended = execution.journal.claim, threading.Event()
     thread = threading.Thread(
         target=_monitor, args=(execution, ended), name=f"hawserdb run {execution.id}", daemon=True
@@ -62,19 +68,18 @@ def monitored(execution: Execution) -> Iterator[None]:
 
 def _monitor(execution: Execution, ended: threading.Event) -> None:
     journal = execution.journal
-    shown = idle = 0  # the number of questions shown, and of idle ticks
+    ending = execution.ending
+    shown = 0  # the number of questions at this thread's last save
+    idle = 0  # consecutive checks during a shutdown at which no step was running
     try:
         while not ended.is_set():
             journal.claim.confirm()
             journal.save_slow_attempt()
-            if (
-                execution.is_waiting
-                and execution.is_stopped
-                and execution.attempts
-                and shown < len(journal.questions)
-            ):
+            stopped_for_question = ending.is_waiting and ending.is_stopped
+            if stopped_for_question and execution.attempts and shown < len(journal.questions):
+                # Save the question now, so that people see it while other steps are finishing.
                 shown = len(journal.questions)
-                journal.save(WAITING, AT_ONCE)  # people see the question while the other steps end
+                journal.save(WAITING, AT_ONCE)
             with execution.lock:
                 execution.limit_claim()
                 attempts = list(execution.attempts)
@@ -85,7 +90,7 @@ def _monitor(execution: Execution, ended: threading.Event) -> None:
                 execution.abandon(OPEN)
             ended.wait(TICK)
     except HawserError as error:
-        if not execution.is_abandoned:
+        if not execution.ending.is_abandoned:
             log.warning("stopping run %r in this process: %s", execution.id, error)
         journal.claim.close()
     _hold_back_cleanup_if_lost(execution)
@@ -113,13 +118,13 @@ def _check_attempt(execution: Execution, attempt: Attempt) -> None:
             attempt.key,
             seconds,
         )
-        execution.is_waiting = True
+        execution.ending.is_waiting = True
         execution.journal.ask(kinds.UNKNOWN_OUTCOME, in_doubt(attempt.key), ())
         execution.abandon(WAITING)
 
 
 def _hold_back_cleanup(execution: Execution) -> None:
-    """If the run was lost to ``cancel``, keep its cleanup waiting until the steps of this process have ended."""
+    """If the run was cancelled, postpone its cleanup until this process's steps have ended."""
     claim = execution.journal.claim
     while True:
         with execution.lock:

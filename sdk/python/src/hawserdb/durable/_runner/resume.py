@@ -27,7 +27,8 @@ from .._asyncio.loops import LoopRunner
 from .._concurrency.futures import fire
 from .._driver import announce
 from .._driver.children import cancel_abandoned
-from .._driver.execution import TICK, Execution
+from .._driver.clock import TICK
+from .._driver.execution import Execution
 from .._driver.late import CLEANUP_WAIT
 from .._driver.pauses import Pause
 from .._driver.policy import FAILURES, RETRIES, Policy
@@ -50,11 +51,11 @@ from ..stopped import Stopped
 from .invoke import invoke
 from .monitor import monitored
 
-MAX_REASON = 500  # characters of an error in a question
+MAX_REASON = 500  # characters of an error's text that the question about a failed run includes
 SUSPECT = 2  # a run is a suspect after this many consecutive processes died without progress in it
 SUSPECT_WAIT = 15.0  # seconds for which a suspect waits for other suspects; four times as long after each further death
-BODY = Policy()  # for errors of the workflow outside of its steps
-BODY_RETRY = "(retry)"  # the key of the pause before such a retry
+BODY = Policy()  # the retry policy for errors that a workflow raises outside of its steps
+BODY_RETRY = "(retry)"  # the key of the pause before a workflow is called again after an error
 
 # A process executes one suspect run at a time, so that runs which only died beside the culprit can finish.
 # The wait is bounded, because one suspect may be waiting for the result of another.
@@ -69,9 +70,10 @@ def resume(
     *,
     retry: bool,
 ) -> None:
-    """Call a workflow until it has a result or has cleaned up. Otherwise raise its error, or Stopped.
+    """Call a workflow until the run has a result or, if it was cancelled, has done its cleanup.
 
-    With ``retry`` a failed run needs no answer.
+    Raise the workflow's error if the run fails, and Stopped if the run must continue later. With
+    ``retry``, a run that has failed before continues without a person's answer.
     """
     reopen(journal, retry=retry)
     if journal.needs_cleanup:
@@ -83,7 +85,7 @@ def resume(
     while True:
         execution = Execution(journal)
         on_begin(execution)
-        if execution.run_child or journal.open_questions():
+        if execution.host.run_child or journal.open_questions():
             execution.mailbox.stop_waiting()
         elif execution.mailbox.keeps_waiting(execution.clock()):
             raise Stopped
@@ -92,15 +94,15 @@ def resume(
                 result = invoke(function, execution, runner)
             return _succeed(execution, result)
         except BaseException as error:
-            if not isinstance(error, KeyboardInterrupt) and (
-                execution.is_stopped or journal.claim.over.done()
-            ):
-                if execution.is_to_replay and not (execution.is_waiting or execution.error):
+            ending = execution.ending
+            has_stopped = ending.is_stopped or journal.claim.over.done()
+            if has_stopped and not isinstance(error, KeyboardInterrupt):
+                if ending.is_to_replay and not (ending.is_waiting or ending.error):
                     continue
                 break
             failures += 1
             if not isinstance(error, FAILURES):
-                raise  # the execution counts as a crash
+                raise  # SystemExit and the like count as a crash of the process, not as a failure
             execution.forget_cancellations(error)
             execution.timers.forget_last()
             if _is_interrupted(execution, error):
@@ -115,49 +117,54 @@ def resume(
         _sleep(execution, pause)
         if execution.draining.done():
             break
-    if execution.awaited or execution.is_waiting or execution.wake < math.inf:
+    _save_unfinished(execution)
+    raise execution.ending.error or Stopped
+
+
+def _save_unfinished(execution: Execution) -> None:
+    """Save a run whose execution has stopped, with the answer, message or time it waits for."""
+    journal, ending = execution.journal, execution.ending
+    has_wake_time = ending.wake < math.inf
+    if ending.awaited or ending.is_waiting or has_wake_time:
         withdraw_unreached(execution.replay.shared)
     with contextlib.suppress(OwnershipLost):
         announce.settle(execution)
-        if execution.awaited and not execution.is_waiting:
-            execution.mailbox.suspend(execution.awaited, execution.wake)
-        else:
-            status = (
-                WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN
-            )
-            journal.save(status, execution.wake, is_last=not execution.error)
-        if execution.is_waiting:
-            log.info(
-                "run %r is waiting for an answer: %s",
-                execution.id,
-                " | ".join(journal.open_questions()),
-            )
-            if advice := kinds.advice_for(journal.questions):
+        if ending.is_waiting:
+            journal.save(WAITING, ending.wake, is_last=not ending.error)
+            questions = " | ".join(journal.open_questions())
+            log.info("run %r is waiting for an answer: %s", execution.id, questions)
+            advice = kinds.advice_for(journal.questions)
+            if advice:
                 log.warning("run %r differs from its records. %s", execution.id, advice)
-        elif execution.wake < math.inf and not execution.awaited:
-            log.info(
-                "run %r is sleeping for %.0f s", execution.id, execution.wake - execution.clock()
-            )
-    raise execution.error or Stopped
+        elif ending.awaited:
+            execution.mailbox.suspend(ending.awaited, ending.wake)
+        elif has_wake_time:
+            journal.save(SLEEPING, ending.wake, is_last=not ending.error)
+            log.info("run %r is sleeping for %.0f s", execution.id, ending.wake - execution.clock())
+        else:
+            journal.save(OPEN, ending.wake, is_last=not ending.error)
 
 
 def _sleep(execution: Execution, seconds: float) -> None:
-    """Wait for some seconds of the cluster's time, or until the claim ends or the process shuts down."""
+    """Sleep by the cluster's clock. The loss of the claim or a shutdown ends the sleep early."""
     clock, ends = execution.clock, [execution.journal.claim.over, execution.draining]
     pause = Pause(BODY_RETRY, clock.read() + seconds, wait=None, group=None)
     with execution.lock:
-        execution._pauses.add(pause)  # the test kit skips the pauses of an execution
+        execution.pauses.add(pause)  # so that hawserdb.testing can skip this wait
     try:
         while (left := pause.due - clock()) > 0 and not any(end.done() for end in ends):
             clock.cluster.poll()
             concurrent.futures.wait(ends, min(left, clock.tick), concurrent.futures.FIRST_COMPLETED)
     finally:
         with execution.lock:
-            execution._pauses.remove(pause)
+            execution.pauses.remove(pause)
 
 
 def _is_own_timeout(function: Callable[..., Any], error: BaseException) -> bool:
-    """Report whether the workflow's module has raised a TimeoutError itself. A replay would only raise it again."""
+    """Report whether code in the workflow's own module has raised a TimeoutError.
+
+    Such an error is not retried, because a replay would only raise it again.
+    """
     if type(error) not in (TimeoutError, asyncio.TimeoutError):
         return False
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
@@ -166,21 +173,25 @@ def _is_own_timeout(function: Callable[..., Any], error: BaseException) -> bool:
 
 def _is_retried(execution: Execution, error: BaseException, failures: int) -> bool:
     """Report whether the workflow is called again after an error."""
-    if isinstance(
-        error, asyncio.CancelledError
-    ):  # another run on the loop may have cancelled all tasks
-        return failures <= RETRIES and not execution.culprits(error) - execution.cancelled
-    return not execution.culprits(error) and BODY.repeats(error, failures)
+    culprits = execution.errors.culprits(error)
+    if isinstance(error, asyncio.CancelledError):
+        # Another run on the same event loop may have cancelled all of the loop's tasks.
+        return failures <= RETRIES and not culprits - execution.cancelled
+    return not culprits and BODY.repeats(error, failures)
 
 
 def _is_interrupted(execution: Execution, error: BaseException) -> bool:
     """Report whether a shutdown may have caused an error of the workflow."""
-    is_recorded = isinstance(error, Exception) and execution.culprits(error)
+    is_recorded = isinstance(error, Exception) and execution.errors.culprits(error)
     return not is_recorded and execution.may_be_shutdown(error)
 
 
 def _mentions_cleanup(function: Callable[..., Any]) -> bool:
-    """Report whether a workflow may call ``on_cancel``. A run can be cancelled during the step before its first such call."""
+    """Report whether a workflow's bytecode uses ``on_cancel`` of its first parameter.
+
+    This must be known in advance: a run can be cancelled during the step before the first call of
+    ``on_cancel``, and that step needs its cleanup too.
+    """
     code = getattr(inspect.unwrap(function), "__code__", None)
     if code is None or "on_cancel" not in code.co_names:
         return False
@@ -190,23 +201,25 @@ def _mentions_cleanup(function: Callable[..., Any]) -> bool:
         for first, second in itertools.pairwise(instructions)
         if second.argval == "on_cancel"
     )
+    # From Python 3.13 on, one instruction can load two variables, and then has a tuple of names.
     return any(
         code.co_varnames[0] in (owner if isinstance(owner, tuple) else (owner,)) for owner in owners
     )
 
 
 def _await_former_owner(journal: Journal) -> None:
-    """Stop while the former owner of a cancelled run may still be in a step. The cleanup has to undo that step too."""
+    """Postpone the cleanup of a cancelled run while its former owner may still be in a step.
+
+    The cleanup has to undo that step too, so it must not begin before the step has ended.
+    """
     if "cleaning" in journal.about:
         return
-    is_running = any("began" in record for record in journal.steps().values())
-    if (
-        is_running
-        and (due := journal.about.setdefault("cleanup_at", journal.clock() + CLEANUP_WAIT))
-        > journal.clock()
-    ):
-        journal.save(SLEEPING, due)
-        raise Stopped
+    has_running_step = any("began" in record for record in journal.steps().values())
+    if has_running_step:
+        due = journal.about.setdefault("cleanup_at", journal.clock() + CLEANUP_WAIT)
+        if due > journal.clock():
+            journal.save(SLEEPING, due)
+            raise Stopped
     journal.about["cleaning"] = True
 
 
@@ -244,12 +257,12 @@ def _counted(execution: Execution) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _with_mailbox(execution: Execution) -> Iterator[None]:
-    """Stop listening at the end of a block, and cancel the children for which the workflow has stopped waiting."""
+    """After a block, close the inbox and cancel the children that the workflow no longer awaits."""
     try:
         yield
     finally:
         execution.mailbox.close()
-        execution.stay.park(is_parked=False)
+        execution.slot.park(is_parked=False)
         if "children" in execution.journal.about and not execution.journal.claim.over.done():
             try:
                 cancel_abandoned(execution)
@@ -278,7 +291,8 @@ def _succeed(execution: Execution, result: Any) -> None:
     journal = execution.journal
     if "called_at" in journal.about:
         with contextlib.suppress(HawserError):
-            execution.mailbox.fetch()  # retention would keep a run that has notices in its inbox
+            # Children leave notices in the inbox, and retention skips a run with unread messages.
+            execution.mailbox.fetch()
     if journal.needs_cleanup:
         journal.about["cleanup"] = False
         return journal.save(CANCELLED)
@@ -297,14 +311,8 @@ def _succeed(execution: Execution, result: Any) -> None:
 def _fail(execution: Execution, error: BaseException) -> None:
     """Ask whether to retry the run, and record which steps a retry would repeat."""
     journal = execution.journal
-    journal.about["failed"] = sorted(execution.culprits(error))
-    reason = describe(error).removesuffix(
-        f". {RunFailed.advice}"
-    )  # the advice is for the other run, not for this one
-    journal.ask(
-        kinds.FAILED,
-        failure_question(reason[:MAX_REASON].removesuffix(".")),
-        ["again"],
-        reason=reason[:MAX_REASON],
-    )
+    journal.about["failed"] = sorted(execution.errors.culprits(error))
+    # If the error is another run's RunFailed, its advice does not apply to this run.
+    reason = describe(error).removesuffix(f". {RunFailed.advice}")[:MAX_REASON]
+    journal.ask(kinds.FAILED, failure_question(reason.removesuffix(".")), ["again"], reason=reason)
     journal.save(WAITING)

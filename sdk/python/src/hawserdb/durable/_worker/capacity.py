@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Counts the runs that a worker executes, and tells the cluster which further runs the worker can take."""
+"""Counts the runs that a worker executes, and computes which further runs it can claim."""
 
 from __future__ import annotations
 
@@ -26,30 +26,28 @@ from .._journal.claim import Claim
 from .._journal.journal import PREFIX
 from ..workflow import AnyWorkflow
 
-MAX_PARKED = (
-    500  # runs of one workflow that wait inside a step for other runs; each has several threads
-)
+# The most runs of one workflow that a worker keeps beyond its thread limit because they only wait
+# for other runs. The number is bounded, because each such run still has several threads.
+MAX_PARKED = 500
 MAX_PRIORITY = 2**31 - 1
-REFRESH, MAX_AGE = (
-    0.5,
-    5.0,
-)  # seconds after which the depths of the queues are read again, and no longer used
+REFRESH = 0.5  # seconds after which the lengths of the cluster's queues are read again
+MAX_AGE = 5.0  # seconds after which the last lengths of the queues are too old to use
 
 
 @dataclass(eq=False)
 class Job:
-    """An agent that the cluster has given to this worker."""
+    """A run, or the timer of a series, that this worker has claimed."""
 
-    name: str
+    name: str  # the name of the agent that stores the run or the timer
     workflow: AnyWorkflow
     claim: Claim | None = None
     execution: Execution | None = None
-    waits: int = 0  # for other runs; a job that waits does not count against the threads
+    waits: int = 0  # current waits for other runs; while above 0, the job uses no thread slot
 
     @property
     def is_abandoned(self) -> bool:
         """Whether the run was given up while its code was running."""
-        return bool(self.execution and self.execution.is_abandoned)
+        return bool(self.execution and self.execution.ending.is_abandoned)
 
 
 class Capacity:
@@ -65,19 +63,19 @@ class Capacity:
         *,
         loop_per_run: bool = False,
     ) -> None:
-        self._hawser, self._threads, self._on_new_topics = hawser, threads, on_new_topics
-        self._by_topic = {
-            name: one for one in reversed(workflows) for name in sorted(one._names)
-        }  # the first with each name
+        self._hawser = hawser
+        self._threads = threads
+        self._on_new_topics = on_new_topics
+        # Each name of a workflow is a queue topic. If workflows share a name, the first one wins.
+        self._by_topic = {name: one for one in reversed(workflows) for name in sorted(one._names)}
         is_async = {one for one in workflows if inspect.iscoroutinefunction(one._function)}
         self.on_shared_loop = {one for one in is_async if not (loop_per_run or one._loop_per_run)}
         """The workflows that get no further runs while the shared loop is blocked."""
-        self._changed = changed  # guards all below
+        self._changed = changed  # guards the attributes below
         self._jobs: set[Job] = set()
-        self._other_waits = 0  # on threads that belong to no known job
-        self._offered: set[AnyWorkflow] | None = (
-            None  # the workflows in the claim call that is waiting
-        )
+        self._other_waits = 0  # current waits for runs on threads that belong to no known job
+        # The workflows named in the pending claim request, or None if no request is pending.
+        self._offered: set[AnyWorkflow] | None = None
         self._queues: Mapping[str, Mapping[str, Any]] = {}
         self._asked_at = self._answered_at = -math.inf
 
@@ -87,10 +85,11 @@ class Capacity:
             return list(self._jobs)
 
     def offer(self) -> Offer | None:
-        """Return the number and the queues of the runs that the worker can take, or None if it can take none."""
+        """Return how many runs the worker can claim from which queues, or None if it is full."""
         with self._changed:
             self._offered = None
-            if self._free() <= 0 or not (room := self._room()):
+            room = self._room() if self._free() > 0 else {}
+            if not room:
                 return None
             running = collections.Counter(job.workflow for job in self._jobs)
             self._offered = set(room)
@@ -108,10 +107,14 @@ class Capacity:
             return Offer(self._free(), topics)
 
     def add(self, job: Job) -> bool:
-        """Add a job unless its workflow has no room. One call can exceed a limit, because each name is a queue of its own."""
+        """Add a job, and report success. A workflow that is at its limit gets no further job.
+
+        One claim request can return too many runs, because a workflow has a queue for each name.
+        """
         with self._changed:
             self._offered = None
-            if has_room := job.workflow in self._room():
+            has_room = job.workflow in self._room()
+            if has_room:
                 self._jobs.add(job)
             return has_room
 
@@ -122,7 +125,7 @@ class Capacity:
             self._notify()
 
     def park(self, job: Job | None, change: int) -> None:
-        """Record that a wait for another run begins or ends."""
+        """Record that a wait for another run begins (``change`` is 1) or ends (-1)."""
         with self._changed:
             if job:
                 job.waits += change
@@ -131,36 +134,40 @@ class Capacity:
             self._notify()
 
     def refresh(self) -> None:
-        """Record that a block of the shared loop has begun or ended."""
+        """Recompute the offer, because the shared event loop has become blocked or unblocked."""
         with self._changed:
             self._notify()
 
     def is_blocking_others(self, job: Job) -> bool:
-        """Report whether a due run waits for a job's thread, or for its place in a limit. The call does not block."""
+        """Report whether a due run is waiting for a job's thread, or for its slot in a limit.
+
+        The call does not block. It uses cached queue lengths, and refreshes them in the background.
+        """
         with self._changed:
             room, own = self._room(), job.workflow
-            rivals = [
-                *(room if self._free() <= 0 and not job.waits else ()),
-                *([] if own in room else [own]),
-            ]
+            rivals: list[AnyWorkflow] = []  # the workflows that could start a run if the job left
+            if self._free() <= 0 and not job.waits:
+                rivals += room
+            if own not in room:
+                rivals.append(own)
             if not (rivals or own._limit):
                 return False
             if now() >= self._asked_at + REFRESH:
                 self._asked_at = math.inf
                 in_thread(self._read_queues)
             queues = self._queues if now() < self._answered_at + MAX_AGE else {}
-        sharing = queues if own._limit and own._limit.name else own._names if own._limit else ()
-        is_limited = any(queues.get(name, {}).get("limited") for name in sharing)
-        return is_limited or any(
-            queues.get(name, {}).get("due") for one in rivals for name in one._names
-        )
+        if own._limit:
+            # The workflow of any queue may share a limit that has a name.
+            sharing = queues if own._limit.name else own._names
+            if any(queues.get(name, {}).get("limited") for name in sharing):
+                return True
+        return any(queues.get(name, {}).get("due") for one in rivals for name in one._names)
 
     def _read_queues(self) -> None:
         with contextlib.suppress(HawserError):
-            found = self._hawser.call("GET", "queues", query={"prefix": PREFIX[:-1]}).json()[
-                "queues"
-            ]
-            self._queues, self._answered_at = {queue["topic"]: queue for queue in found}, now()
+            response = self._hawser.call("GET", "queues", query={"prefix": PREFIX[:-1]})
+            self._queues = {queue["topic"]: queue for queue in response.json()["queues"]}
+            self._answered_at = now()
         self._asked_at = now()
 
     def _free(self) -> int:
@@ -169,10 +176,8 @@ class Capacity:
 
     def _room(self) -> dict[AnyWorkflow, int]:
         """Return the workflows of which the worker may take more runs, each with their number."""
-        running, workflows = (
-            collections.Counter(job.workflow for job in self._jobs),
-            self._by_topic.values(),
-        )
+        running = collections.Counter(job.workflow for job in self._jobs)
+        workflows = self._by_topic.values()
         room = {
             one: min(one._max_per_worker or math.inf, self._threads + MAX_PARKED) - running[one]
             for one in workflows

@@ -38,18 +38,21 @@ from .capacity import Capacity, Job
 from .presence import Presence
 from .series_timer import TIMERS, SeriesTimer, end, end_removed
 
-PAUSE = 1.0  # seconds before a retry
-MIN_DELAY, MAX_DELAY = (
-    0.2,
-    60.0,
-)  # seconds for which a run is postponed; half as long again each time
+PAUSE = 1.0  # seconds before the worker repeats a failed request to the cluster
+# The bounds, in seconds, for postponing a run. Each postponement is 1.5 times as long as the last.
+MIN_DELAY = 0.2
+MAX_DELAY = 60.0
 GRACE = 60.0  # seconds for which a stopped worker lets its running steps finish
-LINGER = 30.0  # seconds for which a stopped worker waits for the cluster to record its outcomes
+LINGER = 30.0  # seconds for which a stopped worker retries saves while the cluster is unavailable
 RELEASE_TIMEOUT = 5.0  # seconds for which a worker waits for the cluster after the grace period
-# The cluster counts how often workers have postponed a run. With the delays above, these counts correspond to times.
-DECLINE = 22  # ten minutes, for which a run with unknown classes or fields is left to other workers
-YIELD = 6  # four seconds, for which a run of 0.1.0 is left to a worker with the same source file that started it
-LOG_EVERY = 15  # a declined run is logged at once, after three minutes, and then every 15 minutes
+
+# The next three constants are numbers of postponements, which the cluster counts for each run.
+# A run whose input has unknown classes or fields is left to other workers for about ten minutes.
+DECLINE = 22
+# A run of 0.1.0 is left for about four seconds to a worker with the source file that started it.
+YIELD = 6
+# A declined run is logged at once, after three minutes, and then every 15 minutes.
+LOG_EVERY = 15
 
 
 class Worker:
@@ -67,12 +70,11 @@ class Worker:
         signal_delay: float = 0,
     ) -> None:
         grace = checked_grace(grace)
-        self._hawser, self._workflows = hawser, list(workflows.values())
-        self._grace, self._signal_delay, self._runner = (
-            grace,
-            signal_delay,
-            run_on_new_loop if loop_per_run else None,
-        )
+        self._hawser = hawser
+        self._workflows = list(workflows.values())
+        self._grace = grace
+        self._signal_delay = signal_delay
+        self._runner = run_on_new_loop if loop_per_run else None
         self._claimer = Claimer(hawser, PREFIX[:-1], ttl)
         self._claims = ClaimLoop(self._claimer)
         self._capacity = Capacity(
@@ -84,10 +86,10 @@ class Worker:
             loop_per_run=loop_per_run,
         )
         self._batcher = SaveBatcher(hawser)
-        self._clock, self._created_at = hawser._clock, now()
-        self._started_at = (
-            math.inf
-        )  # the cluster's time at which the worker started; known after the first claim call
+        self._clock = hawser._clock
+        self._created_at = now()
+        # The cluster's time at which the worker started. It is known after the first claim request.
+        self._started_at = math.inf
         self._claimer.accepted.add_done_callback(self._record_start)
         self._stopped = threading.Event()
         self._draining: Future[None] = Future()
@@ -98,18 +100,20 @@ class Worker:
             for series in workflow._series.values()
         ]
         self.on_begin: Callable[[Execution], object] = lambda _: None
-        """Called before each execution. The test kit sets it."""
+        """Called before each execution of a run. ``hawserdb.testing`` sets it."""
         self.has_left_threads = False
         """Whether the worker gave up a run whose code is still running."""
 
     def run(self) -> None:
-        """Work until another thread calls stop, and then until the running steps have ended or the grace period is over."""
-        worker_counters.add(count_waits := functools.partial(self._capacity.park, None))
+        """Execute runs until another thread calls ``stop``.
+
+        Then return when the running steps have ended, or when the grace period is over.
+        """
+        count_waits = functools.partial(self._capacity.park, None)
+        worker_counters.add(count_waits)
         block_listeners.add(self._capacity.refresh)
-        maintenance, claims = (
-            in_thread(self._maintain),
-            in_thread(self._claims.run, self._offer, self._start, self._pause),
-        )
+        maintenance = in_thread(self._maintain)
+        claims = in_thread(self._claims.run, self._offer, self._start, self._pause)
         claims.add_done_callback(lambda _: self.stop())
         try:
             self._stopped.wait()
@@ -123,13 +127,12 @@ class Worker:
                     if job.execution:
                         in_thread(_release, job.execution)
                 self._claims.join(RELEASE_TIMEOUT)
-        for ended in concurrent.futures.wait(
-            [claims, maintenance], RELEASE_TIMEOUT
-        ).done:  # the cluster may be down
+        # The wait has a timeout, because both threads may hang while the cluster is unavailable.
+        for ended in concurrent.futures.wait([claims, maintenance], RELEASE_TIMEOUT).done:
             ended.result()
 
     def stop(self) -> None:
-        """Take no new work. Running steps finish and are recorded, and then their runs are released."""
+        """Take no new work. Running steps finish and are saved; then their runs are released."""
         self._deadline = min(self._deadline, now() + self._grace)
         fire(self._draining)
         self._stopped.set()
@@ -139,14 +142,15 @@ class Worker:
                 job.claim.linger = LINGER
 
     def _maintain(self) -> None:
-        """Hold the locks that show the workflows and series of this worker, and keep the timers of the series set."""
-        # A cluster without queues gives this worker no runs, so leave the locks and the series to the workers of 0.2.0.
+        """Announce this worker's workflows and series, and keep the timers of the series set."""
+        # Wait until the cluster has accepted a claim request. An old cluster without queues gives
+        # this worker no runs, so the workers of 0.2.0 must remain in charge of the series.
         concurrent.futures.wait(
             [self._claimer.accepted, self._draining], return_when=concurrent.futures.FIRST_COMPLETED
         )
         names = [tag + one.full_name for one in self._workflows for tag in ("", *TAGS)]
         presence = Presence(self._hawser, names, [timer.lock for timer in self._timers])
-        logged: dict[str, str] = {}  # the last error of each job
+        logged: dict[str, str] = {}  # the kind of the last error of each job, which is logged once
 
         def attempt(job: str, call: Callable[[], object]) -> None:
             try:
@@ -170,15 +174,14 @@ class Worker:
                 attempt("announce its workflows", presence.renew)
                 for timer in self._timers:
                     attempt(f"start the series {timer.series.name!r}", timer.check)
-                self._stopped.wait(
-                    PAUSE - (self._clock() + PAUSE / 2) % PAUSE
-                )  # timers fire first, at whole seconds
+                # Wake at half seconds. Timers are due at whole seconds, so they fire before a check.
+                self._stopped.wait(PAUSE - (self._clock() + PAUSE / 2) % PAUSE)
         finally:
             presence.close()
 
     def _offer(self) -> Offer | None:
         offer = self._capacity.offer()
-        # The first call does not wait for work, because _maintain waits for its response.
+        # The first claim request must return at once, because _maintain waits for its response.
         return offer._replace(wait=0) if offer and not self._claimer.accepted.done() else offer
 
     def _record_start(self, _: object) -> None:
@@ -204,7 +207,7 @@ class Worker:
         return [workflow for workflow in self._workflows if name in workflow._names]
 
     def _work(self, job: Job, grant: Grant) -> None:
-        """Handle a due agent, and release it."""
+        """Handle a claimed run or timer of a series, and then release the claim."""
         run_counter.set(functools.partial(self._capacity.park, job))
         try:
             if job.name.startswith(TIMERS) and STATUS not in grant.version.labels:
@@ -224,11 +227,12 @@ class Worker:
             self._end(job, grant)
 
     def _continue_series(self, job: Job) -> None:
-        """Start the missed period that has waited for the end of a job's run."""
+        """Start the next missed period of a series, if it was waiting for this job's run to end."""
         for timer in self._timers:
             try:
                 timer.continue_after(job.name)
-            except Exception as error:  # the key function of a limit may raise anything; the timer's next check tries again
+            except Exception as error:
+                # The key function of a limit may raise anything. The timer's next check retries.
                 log.warning(
                     "the worker cannot start the series %r, retrying: %s", timer.series.name, error
                 )
@@ -247,7 +251,7 @@ class Worker:
             postpone(grant.own, max(_backoff(grant), PAUSE))
 
     def _fire_timer(self, job: Job, grant: Grant) -> None:
-        """Start the due runs of a series, or end a series that this worker lacks."""
+        """Start the due runs of a series. If this worker's code lacks the series, end it."""
         for timer in self._timers:
             if timer.name == job.name:
                 timer.fire(grant)
@@ -255,51 +259,60 @@ class Worker:
         end(grant.own)
 
     def _continue(self, job: Job, grant: Grant) -> float:
-        """Execute a run if it is due and this worker is the right one. Otherwise return the seconds to postpone it."""
-        if any(
-            other.name == job.name and other.claim and not other.claim.over.done()
-            for other in self._capacity.jobs()
-        ):
-            return PAUSE  # the claim has expired in an outage, and the execution in this process will claim the run again
-        if job.workflow in self._capacity.on_shared_loop and is_held_back(
-            job.name.removeprefix(PREFIX)
-        ):
-            return PAUSE  # the code that blocks the loop waits for other runs, so the worker takes only those
+        """Execute a run if it is due and suits this worker.
+
+        Return the seconds for which to postpone the run, or 0 if it needs no postponement.
+        """
+        if self._is_executing(job.name):
+            # The claim expired during an outage. The execution that is still running regains it.
+            return PAUSE
+        is_on_shared_loop = job.workflow in self._capacity.on_shared_loop
+        if is_on_shared_loop and is_held_back(job.name.removeprefix(PREFIX)):
+            # While the shared loop is blocked, only the runs that the blocking code awaits start.
+            return PAUSE
         labels = grant.version.labels
         journal = Journal(grant.own, lambda: grant.load(_state.decode))
-        job.claim, grant.own._batcher = journal.claim, self._batcher
+        job.claim = journal.claim
+        grant.own._batcher = self._batcher
         journal.adopt(grant)
-        if (
-            labels.get(STATUS) == CANCELLED and not journal.needs_cleanup
-        ):  # by 0.2.0, or by a process that died halfway
+        if labels.get(STATUS) == CANCELLED and not journal.needs_cleanup:
+            # Finish a cancellation by a client of 0.2.0, or by a process that died halfway.
             cancel_children(journal)
             journal.save()
             return 0
-        if (
-            (left := wake_of(labels) - self._clock()) > SKEW
-            and LISTEN not in labels
-            and not _has_stopped_for_file(journal)
-        ):
-            # The cluster offers each waiting run of 0.1.0 for that check.
-            return left if grant.reason == "wake" and (journal.is_old or left < math.inf) else 0
-        found = self._known_as(grant.topic)
-        same = [
+        left = wake_of(labels) - self._clock()
+        is_early = left > SKEW and LISTEN not in labels
+        # The cluster offers each waiting run of 0.1.0 early, so that _has_stopped_for_file sees it.
+        if is_early and not _has_stopped_for_file(journal):
+            must_postpone = grant.reason == "wake" and (journal.is_old or left < math.inf)
+            return left if must_postpone else 0
+        candidates = self._known_as(grant.topic)
+        with_same_code = [
             workflow
-            for workflow in found
+            for workflow in candidates
             if not journal.is_old or workflow._code == journal.about.get("code")
         ]
-        workflow = (same or found)[0]
-        if self._declines(grant, journal, workflow) or not (same or grant.failures >= YIELD):
+        workflow = (with_same_code or candidates)[0]
+        awaits_same_code = not with_same_code and grant.failures < YIELD
+        if self._declines(grant, journal, workflow) or awaits_same_code:
             return _backoff(grant)
         if admit(grant, journal, job.workflow._limit_of(journal.about, strict=False)):
             self._execute(job, grant, journal, workflow)
         return 0
 
+    def _is_executing(self, name: str) -> bool:
+        """Report whether an earlier job of this worker is still executing a run."""
+        return any(
+            job.name == name and job.claim and not job.claim.over.done()
+            for job in self._capacity.jobs()
+        )
+
     def _execute(self, job: Job, grant: Grant, journal: Journal, workflow: AnyWorkflow) -> None:
         def on_begin(execution: Execution) -> None:
             job.execution = execution
-            execution.is_blocking_others = lambda: self._capacity.is_blocking_others(job)
-            execution.draining, execution.signal_delay = self._draining, self._signal_delay
+            execution.host.is_blocking_others = lambda: self._capacity.is_blocking_others(job)
+            execution.host.signal_delay = self._signal_delay
+            execution.draining = self._draining
             if self._stopped.is_set():
                 journal.claim.linger = LINGER
             self.on_begin(execution)
@@ -315,17 +328,18 @@ class Worker:
             workflow._resume(journal, on_begin, self._runner, retry=False)
 
     def _declines(self, grant: Grant, journal: Journal, workflow: AnyWorkflow) -> bool:
-        """Report whether this worker's code cannot take the arguments of a run, and log the reason.
+        """Report whether this worker's code cannot accept a run's arguments, and log the reason.
 
-        An unknown class or field may be new, or a deploy may have removed it. The worker assumes the latter
-        if the run was in progress before the worker started, or if no other worker has taken the run for long.
+        A class or field that this worker lacks is either newer than its code, or was removed by a
+        deploy. The worker assumes a removal, and takes the run, if the run was in progress before
+        the worker started, or if no other worker has taken it after DECLINE postponements.
         """
         state, reason = journal.about, ""
-        if refusal := workflow._refusal_of(state):
+        predates_worker = "starts" in state and state.get("started_at", 0) < self._started_at
+        refusal = workflow._refusal_of(state)
+        if refusal:
             reason = f"workflow {workflow.name!r} does not accept the run's arguments: {refusal}"
-        elif grant.failures < DECLINE and (
-            "starts" not in state or state.get("started_at", 0) >= self._started_at
-        ):
+        elif grant.failures < DECLINE and not predates_worker:
             try:
                 for name in state.keys() & {"input", "keywords"}:
                     values_of(journal.format).check_restorable(name, state)
@@ -337,18 +351,24 @@ class Worker:
 
 
 def _backoff(grant: Grant) -> float:
-    """Return the seconds for which to postpone a run. They begin short, because a postponement hides the run from all workers."""
+    """Return the seconds for which to postpone a run.
+
+    The first delays are short, because a postponed run is hidden from all workers.
+    """
     return min(MIN_DELAY * 1.5 ** min(grant.failures, 100), MAX_DELAY)
 
 
 def _has_stopped_for_file(journal: Journal) -> bool:
-    """Report whether a worker of 0.1.0 has stopped a run because the program's file had changed. Such a run is checked again."""
+    """Report whether a worker of 0.1.0 has stopped a run because its source file had changed.
+
+    This release compares steps instead of files, so such a run may continue without an answer.
+    """
     asked = (kinds.kind_of(text, record) for text, record in journal.questions.items())
     return journal.is_old and "starts" not in journal.about and kinds.CHANGED in asked
 
 
 def _release(execution: Execution) -> None:
-    """Give up a run whose steps have outlasted the grace period. The next owner treats them as after a crash."""
+    """Give up a run whose steps have outlasted the grace period, as if its process had crashed."""
     steps = ", ".join(map(repr, sorted(execution.running))) or "none"
     log.warning(
         "releasing run %r at the end of the grace period; steps without a saved outcome: %s",

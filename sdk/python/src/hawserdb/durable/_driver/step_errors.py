@@ -1,0 +1,70 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Traces an exception of a workflow back to the steps that raised it."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Callable
+
+from ..._base.transient import MAX_CAUSES
+from .._journal.failure import members_of
+
+
+class StepErrors:
+    """The exceptions that the steps of one execution have raised.
+
+    ``count_reached`` returns the number of steps that the workflow has reached so far.
+    """
+
+    def __init__(self, lock: threading.Condition, count_reached: Callable[[], int]) -> None:
+        self._lock = lock
+        self._count_reached = count_reached
+        # Maps id(error) to the error, which keeps that id in use, and to the keys of the steps that
+        # raised it. Each key has the result of count_reached() at the time of the raise.
+        self._raised: dict[int, tuple[BaseException, dict[str, int]]] = {}
+
+    def note(self, key: str, error: BaseException) -> None:
+        """Record that a step raises an error.
+
+        The members of an exception group are recorded too, because ``except*`` builds new groups.
+        """
+        with self._lock:
+            _, counts = self._raised.setdefault(id(error), (error, {}))
+            counts[key] = self._count_reached()
+        for member in members_of(error):
+            self.note(key, member)
+
+    def culprits(
+        self, error: BaseException | None, *, is_sure: bool = True, depth: int = 0
+    ) -> set[str]:
+        """Return the keys of the steps that have raised an error, a member of it, or its cause.
+
+        An implicit cause (``__context__``) counts only if the workflow has reached no other step
+        since it was raised. ``is_sure`` is false once the search has followed such a link.
+        """
+        if error is None or depth > MAX_CAUSES:
+            return set()
+        if id(error) in self._raised:
+            counts = self._raised[id(error)][1].copy()
+            return set(counts) if is_sure or self._count_reached() in counts.values() else set()
+        found: set[str] = set()
+        for member in members_of(error):
+            found |= self.culprits(member, is_sure=is_sure, depth=depth + 1)
+        cause = error.__cause__
+        return found or self.culprits(
+            cause or error.__context__, is_sure=is_sure and cause is not None, depth=depth + 1
+        )
+
+    def handled(self) -> list[str]:
+        """Return the steps whose errors the caller is handling in ``except`` or ``finally``."""
+        found: set[str] = set()
+        error = sys.exc_info()[1]
+        for _ in range(MAX_CAUSES):
+            if error is None:
+                break
+            found |= self.culprits(error)
+            error = error.__context__
+        return sorted(found)
