@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The awaitable forms of the functions that read and change runs. They share their logic with the blocking forms."""
+"""The awaitable forms of the functions that read and change runs. They call the blocking code."""
 
 from __future__ import annotations
 
@@ -42,19 +42,22 @@ async def list_async(
 
 
 async def result_async(id: str, *, timeout: float | None = None, hawser: AnyHawser = None) -> Any:  # noqa: A002
-    """Wait until a run is done, and return its result. See :func:`durable.result` for parameters and errors."""
+    """Wait until a run is done, and return its result.
+
+    See :func:`durable.result` for parameters and errors.
+    """
     return await _poll(
         inspection.await_result(id, timeout, sync_client(hawser), waits_for_again=False)
     )
 
 
 async def answer_async(
-    id: str,
+    id: str,  # noqa: A002
     value: Any,
     *,
     question: str = "",
-    hawser: AnyHawser = None,  # noqa: A002
-) -> None:  # noqa: A002, RUF100
+    hawser: AnyHawser = None,
+) -> None:
     """Answer one question of a run. See :func:`durable.answer` for parameters and errors."""
     await await_thread(
         lambda _: control.answer(id, value, question=question, hawser=sync_client(hawser))
@@ -77,12 +80,18 @@ async def cancel_async(id: str, *, reason: str = "", hawser: AnyHawser = None) -
 
 
 async def retry_all_async(prefix: str, *, hawser: AnyHawser = None) -> list[str]:
-    """Continue all failed runs below a prefix. See :func:`durable.retry_all` for parameters and result."""
+    """Continue all failed runs below a prefix.
+
+    See :func:`durable.retry_all` for parameters and result.
+    """
     return await await_thread(lambda _: control.retry_all(prefix, hawser=sync_client(hawser)))
 
 
 async def cancel_all_async(prefix: str, *, reason: str = "", hawser: AnyHawser = None) -> list[str]:
-    """Cancel all runs below a prefix. See :func:`durable.cancel_all` for parameters, result and errors."""
+    """Cancel all runs below a prefix.
+
+    See :func:`durable.cancel_all` for parameters, result and errors.
+    """
     return await await_thread(
         lambda _: control.cancel_all(prefix, reason=reason, hawser=sync_client(hawser))
     )

@@ -35,9 +35,8 @@ T = TypeVar("T")
 executing: set[Run] = set()
 """The runs that this process is executing."""
 
-_modules: dict[str, dict[str, str]] = collections.defaultdict(
-    dict
-)  # by the short name and the full name of each step
+# The module of each decorated step, by the step's short name and then by its full name.
+_modules: dict[str, dict[str, str]] = collections.defaultdict(dict)
 
 
 @overload
@@ -63,10 +62,13 @@ def step(
     timeout: float | None = None,
     key: Callable[..., object] | None = None,
 ) -> Callable[..., Any]:
-    """Mark a function as a step. In a run, each call is recorded; outside a run, it is an ordinary function.
+    """Mark a function as a step.
 
-    A call needs no key: a replay finds its record by the function's module, its name and the arguments.
-    If the arguments have changed, the run asks a person instead of calling the function again.
+    In a run, each call is recorded; outside a run, it is an ordinary function.
+
+    A call needs no key: a replay finds its record by the function's module, its name and the
+    arguments. If the arguments have changed, the run asks a person instead of calling the function
+    again.
 
     >>> from hawserdb import durable
     >>> @durable.step(retries=3)
@@ -82,22 +84,26 @@ def step(
 
     Args:
         function: A function or a coroutine function. It gets all arguments of a call.
-        name: The name in the run's records; by default the function's qualified name. Keep it when you rename the function.
+        name: The name in the run's records; by default the function's qualified name. Keep it when
+            you rename the function.
         once: As for :meth:`durable.Run.step`, and so are ``retries``, ``pause`` and ``timeout``.
-        key: Gets the arguments of a call, and returns a value that identifies the objects among them, as
-            ``lambda self, order: self.account`` does. By default their simple attributes and the closure identify them.
+        key: Gets the arguments of a call, and returns a value that identifies the objects among
+            them, as ``lambda self, order: self.account`` does. By default their simple attributes
+            and the closure identify them.
 
     Returns:
         A function with the same signature.
 
     Raises:
-        TypeError: ``function`` is not callable, or is a generator function, whose items cannot be recorded.
+        TypeError: ``function`` is not callable, or is a generator function, whose items cannot be
+            recorded.
         Invalid: An option is out of range.
     """
     policy = Policy(once, retries, pause, timeout)
     if not (key is None or callable(key)):
         raise TypeError(
-            f"key must be a function of the step's arguments, not {key!r}; to name a step, pass name="
+            f"key must be a function of the step's arguments, not {key!r}; to name a step, "
+            "pass name="
         )
     if function is None:
         return lambda function: _wrap(function, name, policy, key)
@@ -112,20 +118,18 @@ def _wrap(
 ) -> Callable[..., Any]:
     if not callable(function):
         raise TypeError(
-            f"a step must be a function, not {function!r}; to name a step, write @durable.step(name=...)"
+            f"a step must be a function, not {function!r}; to name a step, "
+            "write @durable.step(name=...)"
         )
-    name = (
-        given_name
-        or getattr(function, "__qualname__", type(function).__name__).rpartition("<locals>.")[2]
-    )
+    local_name = getattr(function, "__qualname__", type(function).__name__)
+    local_name = local_name.rpartition("<locals>.")[2]
+    name = given_name or local_name
     module = "" if given_name else program_of(str(getattr(function, "__module__", "")))
     full_name = f":{given_name}" if given_name else functions.name_of(function)
     _modules[name][full_name] = module
     portable_name = full_name if given_name else functions.name_of(function, is_portable=True)
     functions.declared.update((full_name, portable_name))
-    is_method = "." in getattr(function, "__qualname__", "").rpartition("<locals>.")[
-        2
-    ] and not inspect.ismethod(function)
+    is_method = "." in local_name and not inspect.ismethod(function)  # its first argument is self
     signature = functools.cache(lambda: signature_of(function))
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError(
@@ -135,20 +139,17 @@ def _wrap(
 
     def call_of(run: Run, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StepCall:
         compared = None
-        with contextlib.suppress(
-            TypeError, ValueError
-        ):  # the call raises the error, unless a decorator supplies what is missing
+        # Bind the arguments, so that their positional and keyword forms compare equal. If that
+        # fails, either the call itself raises the error, or a decorator adds what is missing.
+        with contextlib.suppress(TypeError, ValueError):
             bound = signature().bind(*args, **kwargs)
-            compared = flatten(
-                bound.args, bound.kwargs
-            )  # positional and keyword forms compare equal
-        namesakes, state, owner = _modules[name].copy(), "", ""
+            compared = flatten(bound.args, bound.kwargs)
+        namesakes = _modules[name].copy()  # the steps that have this step's short name
+        state = owner = ""
         portable = None if portable_name == full_name else Spelling(portable_name)
         if key:
-            compared = [
-                *(flatten(args, kwargs) if compared is None else compared),
-                key(*args, **kwargs),
-            ]
+            arguments = flatten(args, kwargs) if compared is None else compared
+            compared = [*arguments, key(*args, **kwargs)]
         elif run._execution.journal.format >= 4:
             digests, portable_digests = digests_of(
                 function, [*args, *kwargs.values()], is_method=is_method
@@ -156,11 +157,12 @@ def _wrap(
             owner, state = digests
             if portable or portable_digests != digests:
                 portable = Spelling(portable_name, *portable_digests)
-        elif state := _state_of(function, [*args, *kwargs.values()]):
-            owner = _state_of(function, [*args[:is_method]])
-        origin = Origin(
-            short_digest(module) if len({*namesakes.values()}) > 1 else "", state, owner, namesakes
-        )
+        else:
+            state = _state_of(function, [*args, *kwargs.values()])
+            owner = _state_of(function, [*args[:is_method]]) if state else ""
+        is_in_several_modules = len({*namesakes.values()}) > 1
+        module_digest = short_digest(module) if is_in_several_modules else ""
+        origin = Origin(module_digest, state, owner, namesakes)
         return StepCall(
             name,
             function,
@@ -176,7 +178,8 @@ def _wrap(
 
     @functools.wraps(function)
     async def call_async(*args: Any, **kwargs: Any) -> Any:
-        if not (context := _context_of_run(name)):
+        context = _context_of_run(name)
+        if not context:
             return await function(*args, **kwargs)
         run = cast("Run", context[active_run])
         with setting(active_run, run), setting(inside, context.get(inside)):
@@ -184,24 +187,24 @@ def _wrap(
 
     @functools.wraps(function)
     def call(*args: Any, **kwargs: Any) -> Any:
-        if not (context := _context_of_run(name)):
+        context = _context_of_run(name)
+        if not context:
             return function(*args, **kwargs)
         run = cast("Run", context[active_run])
         with setting(active_run, run), setting(inside, context.get(inside)):
             return run._perform(call_of(run, args, kwargs))
 
-    wrapper = (
-        call_async
-        if inspect.iscoroutinefunction(inspect.unwrap(function))
-        or inspect.iscoroutinefunction(function)
-        else call
-    )
+    is_async = any(map(inspect.iscoroutinefunction, (inspect.unwrap(function), function)))
+    wrapper = call_async if is_async else call
     setattr(wrapper, functions.FULL_NAME, full_name)
     return wrapper
 
 
 def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
-    """Return the digest that format 3 records for the simple values in a function's closure and in objects such as ``self``."""
+    """Return a digest of the simple values in a function's closure and in objects such as ``self``.
+
+    Journals of format 3 tell calls apart by this digest. Later formats use ``traits.digests_of``.
+    """
     values = closure_of(function)
     objects = [
         *values,
@@ -209,12 +212,8 @@ def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
         *(item for argument in arguments for item in items_of(argument)),
     ]
     for item in objects:
-        if not (
-            isinstance(item, SIMPLE)
-            or callable(item)
-            or inspect.ismodule(item)
-            or dataclasses.is_dataclass(item)
-        ):
+        is_code = callable(item) or inspect.ismodule(item)
+        if not (isinstance(item, SIMPLE) or is_code or dataclasses.is_dataclass(item)):
             values += [getattr(item, slot, None) for slot in getattr(type(item), "__slots__", ())]
             values += getattr(item, "__dict__", {}).values()
     simple = [str(value)[:200] for value in values if isinstance(value, SIMPLE)]
@@ -233,9 +232,8 @@ def _context_of_run(name: str) -> contextvars.Context | None:
     attempt = context.get(inside) if context else None
     if context and attempt and attempt.execution is cast("Run", context[active_run])._execution:
         has_returned = attempt not in attempt.execution.attempts and not attempt.is_over
-        return (
-            None if has_returned else context
-        )  # a task that outlives its step, such as that of a client, belongs to no run
+        if has_returned:
+            return None  # a task that outlives its step, such as a client's, belongs to no run
     return context
 
 
@@ -243,7 +241,8 @@ def _context_of_run(name: str) -> contextvars.Context | None:
 def _warn_of_thread(name: str) -> None:
     log.warning(
         "step %r was called on a thread that belongs to no run, and is not recorded; "
-        "if a workflow started that thread, use a ThreadPoolExecutor or contextvars.copy_context().run",
+        "if a workflow started that thread, use a ThreadPoolExecutor or "
+        "contextvars.copy_context().run",
         name,
     )
 
@@ -251,6 +250,7 @@ def _warn_of_thread(name: str) -> None:
 @functools.cache
 def _warn_of_fork(name: str) -> None:
     log.warning(
-        "step %r was called in a forked process, and is not recorded; use the process pool inside of a step",
+        "step %r was called in a forked process, and is not recorded; "
+        "use the process pool inside of a step",
         name,
     )

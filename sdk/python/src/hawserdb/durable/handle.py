@@ -25,7 +25,7 @@ R = TypeVar("R")
 run_client: contextvars.ContextVar[Hawser | None] = contextvars.ContextVar(
     "hawserdb client of the run", default=None
 )
-"""The client of the caller's run. A handle that a step has returned is recorded without its client."""
+"""The client of the caller's run. Handles that are restored from a step's result use it."""
 
 
 @dataclass(frozen=True)
@@ -45,10 +45,16 @@ class _Handle:
 
 
 class RunHandle(_Handle, Generic[R]):
-    """A started run, as :meth:`durable.WorkflowFunction.start` returns it. ``id`` is the id of the run."""
+    """A started run, as :meth:`durable.WorkflowFunction.start` returns it.
+
+    ``id`` is the id of the run.
+    """
 
     def result(self, *, timeout: float | None = None) -> R:
-        """Wait until the run is done, and return its result. See :func:`durable.result` for parameters and errors."""
+        """Wait until the run is done, and return its result.
+
+        See :func:`durable.result` for parameters and errors.
+        """
         return cast("R", inspection.result(self.id, timeout=timeout, hawser=self._hawser))
 
     def status(self) -> RunStatus:
@@ -68,19 +74,31 @@ class RunHandle(_Handle, Generic[R]):
         control.cancel(self.id, reason=reason, hawser=self._hawser)
 
     def follow_stream(self, *, after: str | None = None) -> StreamReader:
-        """Read the run's output stream. See :meth:`Agent.follow_stream` for parameters, result and errors."""
+        """Read the run's output stream.
+
+        See :meth:`Agent.follow_stream` for parameters, result and errors.
+        """
         return agent_of(self.id, self._hawser).follow_stream(after=after)
 
     def sign_stream(self, *, ttl: float | datetime.timedelta = URL_TTL) -> StreamURL:
-        """Create a URL that reads the run's output stream. See :meth:`Agent.sign_stream` for parameters, result and errors."""
+        """Create a URL that reads the run's output stream.
+
+        See :meth:`Agent.sign_stream` for parameters, result and errors.
+        """
         return agent_of(self.id, self._hawser).sign_stream(ttl=ttl)
 
 
 class AsyncRunHandle(_Handle, Generic[R]):
-    """A :class:`durable.RunHandle` whose methods are awaited, as :meth:`durable.WorkflowFunction.start_async` returns it."""
+    """A :class:`durable.RunHandle` whose methods are awaited.
+
+    :meth:`durable.WorkflowFunction.start_async` returns it.
+    """
 
     async def result(self, *, timeout: float | None = None) -> R:
-        """Wait until the run is done, and return its result. See :func:`durable.result` for parameters and errors."""
+        """Wait until the run is done, and return its result.
+
+        See :func:`durable.result` for parameters and errors.
+        """
         return cast("R", await aio.result_async(self.id, timeout=timeout, hawser=self._hawser))
 
     async def status(self) -> RunStatus:
@@ -100,14 +118,23 @@ class AsyncRunHandle(_Handle, Generic[R]):
         await aio.cancel_async(self.id, reason=reason, hawser=self._hawser)
 
     def follow_stream(self, *, after: str | None = None) -> AsyncStreamReader:
-        """Read the run's output stream, with ``async for``. See :meth:`Agent.follow_stream` for parameters and errors."""
+        """Read the run's output stream, with ``async for``.
+
+        See :meth:`Agent.follow_stream` for parameters and errors.
+        """
         return AsyncAgent(agent_of(self.id, self._hawser)).follow_stream(after=after)
 
     async def sign_stream(self, *, ttl: float | datetime.timedelta = URL_TTL) -> StreamURL:
-        """Create a URL that reads the run's output stream. See :meth:`Agent.sign_stream` for parameters, result and errors."""
+        """Create a URL that reads the run's output stream.
+
+        See :meth:`Agent.sign_stream` for parameters, result and errors.
+        """
         return await AsyncAgent(agent_of(self.id, self._hawser)).sign_stream(ttl=ttl)
 
 
 def handle_as_none(_name: str, value: Any) -> Any:
-    """Replace a handle by None, which ``start`` returned in 0.2.0. Workers of that release cannot restore a handle."""
+    """Replace a handle by None, for a journal that workers of 0.2.0 must be able to read.
+
+    In that release ``start`` returned None, and its workers cannot restore a handle.
+    """
     return None if isinstance(value, _Handle) else value

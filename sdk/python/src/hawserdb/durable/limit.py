@@ -22,9 +22,11 @@ from .._workers.queue import CONCURRENCY, DEFINITION, LIMIT, RATE
 MAX_COUNT = 1_000_000
 MAX_PERIOD = 366 * 86400
 MAX_KEY = 200  # bytes; a longer key is shortened with its digest
-DEFINED = "limit_definition"  # the field of a run that identifies the code from which its field "limit" comes
-RATE_WAIT = "rate_wait"  # the field of a run with the time until which the retry of a step pauses for the rate
-QUEUED = -1  # replaces that time once the run waits for the rate in its queue
+# The journal field with the digest of the Limit from which the run's field "limit" was computed.
+DEFINED = "limit_definition"
+# The journal field with the time until which the retry of a step is waiting for the rate limit.
+RATE_WAIT = "rate_wait"
+QUEUED = -1  # the value of RATE_WAIT once the run has waited for the rate in the cluster's queue
 
 
 @dataclass(frozen=True)
@@ -36,11 +38,12 @@ class Limit:
     Args:
         concurrency: The max number of runs that workers execute at a time. A run that has left its
             worker to sleep or wait does not count.
-        rate: The max number of runs that start in each period. The retry of a run or of a step counts as a start.
-            The starts are spread evenly.
+        rate: The max number of runs that start in each period. The retry of a run or of a step
+            counts as a start. The starts are spread evenly.
         per: The period of ``rate``, in seconds or as a ``timedelta``.
-        key: Returns the key of a run, such as its tenant. Each key has the limit for itself. The function
-            gets the workflow's arguments that have the names of its parameters, or else the first arguments.
+        key: Returns the key of a run, such as its tenant. Each key has the limit for itself. The
+            function gets the workflow's arguments that have the names of its parameters, or else
+            the first arguments.
         name: Workflows whose limits have the same name share the limit. Give them the same numbers.
 
     Raises:
@@ -62,11 +65,11 @@ class Limit:
                 raise Invalid(f"{option} must be an integer from 1 to {MAX_COUNT}, not {count!r}")
         if not (isinstance(self._seconds, (int, float)) and 0.001 <= self._seconds <= MAX_PERIOD):
             raise Invalid(
-                f"per must be a number of seconds or a timedelta, from 1 ms to 366 days, not {self.per!r}"
+                "per must be a number of seconds or a timedelta, from 1 ms to 366 days, "
+                f"not {self.per!r}"
             )
-        if self.key is not None and (
-            not callable(self.key) or inspect.iscoroutinefunction(self.key)
-        ):
+        is_plain_function = callable(self.key) and not inspect.iscoroutinefunction(self.key)
+        if self.key is not None and not is_plain_function:
             raise Invalid(
                 f"key must be a plain function of the workflow's arguments, not {self.key!r}"
             )
@@ -78,63 +81,70 @@ class Limit:
         return self.per.total_seconds() if isinstance(self.per, datetime.timedelta) else self.per
 
     def _labels(self, workflow: str, key: str) -> dict[str, str]:
-        """Return the labels that put a run under this limit. Without a name, the limit belongs to the workflow."""
+        """Return the labels that put a run under this limit.
+
+        A limit without a name is named after the workflow, so no other workflow shares it.
+        """
         text = printable(f"{self.name or workflow} {key}".rstrip())
-        if len(data := text.encode()) > MAX_KEY or not text.isprintable():
+        data = text.encode()
+        if len(data) > MAX_KEY or not text.isprintable():
             text = f"{ascii(text)[1 : MAX_KEY // 2]} {hashlib.sha256(data).hexdigest()[:32]}"
         labels = {LIMIT: text}
-        labels |= {CONCURRENCY: str(self.concurrency)} if self.concurrency else {}
-        return labels | (
-            {RATE: f"{self.rate}/{math.ceil(1000 * self._seconds)}"} if self.rate else {}
-        )
+        if self.concurrency:
+            labels[CONCURRENCY] = str(self.concurrency)
+        if self.rate:
+            labels[RATE] = f"{self.rate}/{math.ceil(1000 * self._seconds)}"
+        return labels
 
     def _definition(self, workflow: str) -> str:
-        """Return a digest that changes with this limit.
+        """Return a digest of this limit, by which the cluster notices that a deploy has changed it.
 
-        A change that the digest misses, as in a function that the key function calls, applies when a run is granted.
+        The digest misses some changes, such as those in a helper of the key function. A worker
+        applies such a change when it claims the run.
         """
         keys: object = type(self.key).__name__
         if code := getattr(self.key, "__code__", None):
-            keys = [
-                code.co_varnames,
-                code.co_names,
-                [one for one in code.co_consts if isinstance(one, str | int)],
-            ]
+            constants = [one for one in code.co_consts if isinstance(one, str | int)]
+            keys = [code.co_varnames, code.co_names, constants]
         return hashlib.sha256(ascii([self._labels(workflow, ""), keys]).encode()).hexdigest()[:16]
 
     def _key_of(
         self, function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]
     ) -> str:
-        """Return the key for the arguments of a workflow's function, as JSON, which is the same in every process."""
+        """Return the limit key for a workflow's arguments, as JSON, so that all processes agree."""
         if self.key is None:
             return ""
         bound = signature_of(function).bind_partial(None, *args, **kwargs)
         bound.apply_defaults()
         named = dict([*bound.arguments.items()][1:]) | bound.kwargs
-        return _state.encode([_call_with(self.key, bound.args[1:], named)], "the limit key")[
-            0
-        ].decode()[1:-1]
+        key = _call_with(self.key, bound.args[1:], named)
+        json_list = _state.encode([key], "the limit key")[0].decode()
+        return json_list[1:-1]
 
 
 def limit_labels(
     state: Mapping[str, Any], *, is_retried: bool = False, wake: float = math.inf
 ) -> dict[str, str]:
-    """Return the labels of a run's limit. They include the rate only if the run's next grant counts as a start.
+    """Return the labels of a run's limit.
 
-    That is so for a new run, for a failed run that ``is_retried``, and for a run that sleeps until ``wake`` only because
-    the retry of a step waits for the rate. The labels make such a run due at once, so that the cluster decides when it continues.
+    They include the rate only if the next claim of the run counts as a start. That holds in three
+    cases:
+
+    - The run is new.
+    - The run has failed, and ``is_retried``.
+    - The run sleeps until ``wake`` only because the retry of a step waits for the rate. The labels
+      then make the run due at once, so that the cluster decides when it continues.
     """
-    if not (labels := dict(state.get("limit", {}))):
+    labels = dict(state.get("limit", {}))
+    if not labels:
         return labels
     if DEFINED in state:
         labels[DEFINITION] = state[DEFINED]
+    rate_wait = state.get(RATE_WAIT, QUEUED)
+    sleeps_for_rate = "waits" not in state and math.isclose(wake, rate_wait, rel_tol=0, abs_tol=0.1)
     if "cancelled" in state:
         labels.pop(RATE, None)
-    elif (
-        RATE in labels
-        and "waits" not in state
-        and math.isclose(wake, state.get(RATE_WAIT, QUEUED), rel_tol=0, abs_tol=0.1)
-    ):
+    elif RATE in labels and sleeps_for_rate:
         labels["wake"] = "0"
     elif "starts" in state and not is_retried and state.get(RATE_WAIT) != QUEUED:
         labels.pop(RATE, None)
@@ -144,16 +154,18 @@ def limit_labels(
 def _call_with(
     function: Callable[..., object], args: Sequence[Any], named: Mapping[str, Any]
 ) -> object:
-    """Call a function with the arguments that its parameters name, or else with as many positional arguments as it takes."""
+    """Call a key function with those arguments of a workflow that its parameters name.
+
+    If some parameter names no argument, pass as many positional arguments as the function takes.
+    """
     try:
         wanted = signature_of(function).parameters.values()
     except (TypeError, ValueError):  # some built-in functions have no signature
         return function(*args[:1])
-    if all(
-        one.name in named and one.kind in (one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY)
-        for one in wanted
-    ):
+    by_keyword = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.KEYWORD_ONLY)
+    if all(one.name in named and one.kind in by_keyword for one in wanted):
         return function(**{one.name: named[one.name] for one in wanted})
     if any(one.kind is one.VAR_POSITIONAL for one in wanted) and inspect.isfunction(function):
         return function(*args)
-    return function(*args[: max(sum(one.kind <= one.POSITIONAL_OR_KEYWORD for one in wanted), 1)])
+    positional = sum(one.kind <= one.POSITIONAL_OR_KEYWORD for one in wanted)
+    return function(*args[: max(positional, 1)])

@@ -52,11 +52,14 @@ LAST_DAY = datetime.datetime(9999, 1, 1, tzinfo=datetime.timezone.utc).timestamp
 current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar(
     "hawserdb run", default=None
 )
-"""The run of the caller's coroutine workflow, for adapters that are created before their run starts."""
+"""The run of the caller's coroutine workflow. Adapters that are created before a run use it."""
 
 
 class Run:
-    """One run of a workflow, which the workflow gets as its first argument. Its steps may run on several threads."""
+    """One run of a workflow, which the workflow gets as its first argument.
+
+    Its steps may run on several threads.
+    """
 
     def __init__(self, execution: Execution) -> None:
         self.id = execution.id
@@ -74,7 +77,8 @@ class Run:
     def _execution(self) -> Execution:
         if self._is_in_fork():
             raise RuntimeError(
-                f"run {self.id!r} cannot be used in a forked process; use the process pool inside of a step"
+                f"run {self.id!r} cannot be used in a forked process; "
+                "use the process pool inside of a step"
             )
         return self._own_execution
 
@@ -102,26 +106,28 @@ class Run:
         timeout: float | None = None,
         **kwargs: Any,
     ) -> T:
-        """Call a function and record its outcome. Once the outcome is recorded, the function is not called again.
+        """Call a function and record its outcome.
 
-        If the process dies during the call, another process repeats the call, unless ``once`` is set.
+        Once the outcome is recorded, the function is not called again. If the process dies during
+        the call, another process repeats the call, unless ``once`` is set.
 
         Args:
-            key: Names the step within the run, such as ``f"search {topic}"``. A key that is used again
-                with the same arguments is a new step: ``"status"``, ``"status #2"``. Each parallel branch
-                gets its own results for such a key.
+            key: Names the step within the run, such as ``f"search {topic}"``. A key that is used
+                again with the same arguments is a new step: ``"status"``, ``"status #2"``. Each
+                parallel branch gets its own results for such a key.
             call: The function.
             *args: Its arguments.
-            once: Never repeat the call without a person's answer. After a crash or a timeout the run
-                asks whether the call happened.
+            once: Never repeat the call without a person's answer. After a crash or a timeout the
+                run asks whether the call happened.
             retries: How often to repeat the call after any error. By default it is repeated up to 5
                 times, and only after a transient error such as a broken connection or HTTP 503.
                 :class:`NotDone`, and an error with ``transient = False``, are never retried.
-            pause: Seconds before the first retry. Each further pause is twice as long, up to a minute,
-                or as long as the error's ``Retry-After`` asks.
-            timeout: Seconds after which an attempt fails with TimeoutError. A coroutine is cancelled
-                then. Any other function with a timeout runs on a thread of its own, which keeps
-                running. Without a timeout the run asks a person after an hour; ``math.inf`` allows any time.
+            pause: Seconds before the first retry. Each further pause is twice as long, up to a
+                minute, or as long as the error's ``Retry-After`` asks.
+            timeout: Seconds after which an attempt fails with TimeoutError. A coroutine is
+                cancelled then. Any other function with a timeout runs on a thread of its own, which
+                keeps running. Without a timeout the run asks a person after an hour; ``math.inf``
+                allows any time.
             **kwargs: Further keyword arguments of the function.
 
         Returns:
@@ -133,15 +139,18 @@ class Run:
         """
         if inspect.iscoroutinefunction(call):
             raise TypeError(
-                f"the function of step {key!r} is a coroutine function; define the workflow with async def"
+                f"the function of step {key!r} is a coroutine function; "
+                "define the workflow with async def"
             )
-        return cast(
-            "T",
-            self._perform(StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs)),
-        )
+        policy = Policy(once, retries, pause, timeout)
+        return cast("T", self._perform(StepCall(key, call, args, policy, kwargs)))
 
     def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
-        """Perform a step of an adapter. Parallel agents with one key are refused, because approvals would not tell them apart."""
+        """Perform a step for a framework adapter.
+
+        Parallel branches must not share its key, because a person's approval could then reach the
+        wrong agent.
+        """
         return self._perform(StepCall(key, call, args, policy, is_exclusive=True))
 
     def _perform(self, call: StepCall) -> Any:
@@ -163,16 +172,18 @@ class Run:
         return self._schedulers[loop]
 
     def stream(self, value: Any) -> None:
-        """Append a value to the run's output stream. The call waits only if more than 1 MiB is unsent.
+        """Append a value to the run's output stream.
 
-        Inside a step, the value belongs to that step: readers get a reset if the step is repeated, and a replay
-        streams nothing again. Outside of steps, a replay skips as many calls as earlier executions have made.
+        The call waits only if more than 1 MiB is unsent. Inside a step, the value belongs to that
+        step: readers get a reset if the step is repeated, and a replay streams nothing again.
+        Outside of steps, a replay skips as many calls as earlier executions have made.
 
         Args:
             value: Any value that can be stored as JSON, such as the next piece of an answer.
 
         Raises:
-            Invalid: The value cannot be stored as JSON, or the caller's thread lacks the context of the workflow.
+            Invalid: The value cannot be stored as JSON, or the caller's thread lacks the context of
+                the workflow.
             TooLarge: The value exceeds 64 KiB.
             HawserError: The cluster has refused an earlier value of the step.
         """
@@ -185,8 +196,8 @@ class Run:
 
         Args:
             until: Seconds, a ``timedelta``, or the ``datetime`` at which the sleep ends.
-            key: Names the sleep. Without a key, a sleep is identified by the step, question or child before
-                it, and its duration. Give a key to sleeps on the threads of a pool.
+            key: Names the sleep. Without a key, a sleep is identified by the step, question or
+                child before it, and its duration. Give a key to sleeps on the threads of a pool.
 
         Raises:
             Invalid: ``until`` is no duration of up to 30 years, and no ``datetime``.
@@ -194,12 +205,8 @@ class Run:
         self._perform(self._sleep(until, key))
 
     def _sleep(self, until: When, key: str) -> StepCall:
-        return _waiting(
-            Kind.SLEEP,
-            f"(sleep {key})" if key else SLEEP,
-            is_keyless=not key,
-            deadline=_deadline_of(until),
-        )
+        name = f"(sleep {key})" if key else SLEEP
+        return _waiting(Kind.SLEEP, name, is_keyless=not key, deadline=_deadline_of(until))
 
     def ask(
         self,
@@ -212,17 +219,18 @@ class Run:
     ) -> Any:
         """Ask a person, and return the answer. While the run waits, it needs no process.
 
-        People answer in the console or with ``python -m hawserdb.durable answer``, and programs with
-        :func:`durable.answer`.
+        People answer in the console or with ``python -m hawserdb.durable answer``, and programs
+        with :func:`durable.answer`.
 
         Args:
-            question: The text, which also identifies the question. A text that is used again is a new
-                question, which ends with ``#2``, or with the key of the step around it.
+            question: The text, which also identifies the question. A text that is used again is a
+                new question, which ends with ``#2``, or with the key of the step around it.
             choices: The allowed answers. By default any value is allowed.
-            timeout: How long to wait, given as for :meth:`durable.Run.sleep`. It counts from when the
-                run first reached the question.
+            timeout: How long to wait, given as for :meth:`durable.Run.sleep`. It counts from when
+                the run first reached the question.
             default: The answer after the timeout.
-            data: A JSON value for readers of the output stream, if the workflow has ``stream_questions=True``.
+            data: A JSON value for readers of the output stream, if the workflow has
+                ``stream_questions=True``.
 
         Returns:
             The answer.
@@ -233,12 +241,10 @@ class Run:
         return self._ask(self._number(question), choices, timeout, default, data)
 
     def _number(self, question: str) -> str:
-        """Return the text of a question that the workflow has reached, with its number if it is a repeat."""
+        """Return the text of a question, with a suffix such as ``#2`` if it was asked before."""
         execution = self._execution
-        scope, branch = (
-            execution.scope(),
-            execution.branch_of(is_side=execution.is_side(branch_of_caller())),
-        )
+        scope = execution.scope()
+        branch = execution.branch_of(is_side=execution.is_side(branch_of_caller()))
         if branch.label == UNNUMBERED:
             execution.labels_of_caller().check_unnumbered_call(
                 str(question), str(question), branch.name
@@ -258,21 +264,16 @@ class Run:
         default: Any = None,
         data: Any = None,
     ) -> Any:
-        execution, deadline = self._execution, _timeout_of(timeout)
-        scope, is_side = execution.scope(), execution.is_side(branch_of_caller())
+        execution = self._execution
+        deadline = _timeout_of(timeout)
+        scope = execution.scope()
+        is_side = execution.is_side(branch_of_caller())
         with execution.journal.changing:
             question = text_in_step(execution.journal, question, scope.outer)
             branch = execution.branch_of(is_side=is_side)
-            execution.replay.feed(
-                scope,
-                Asked(
-                    question,
-                    previous.get() or "",
-                    bool(execution.errors.handled()),
-                    is_side,
-                    branch,
-                ),
-            )
+            handles_error = bool(execution.errors.handled())
+            asked = Asked(question, previous.get() or "", handles_error, is_side, branch)
+            execution.replay.feed(scope, asked)
         if previous.get() is not None:
             previous.set(name_of_question(question))
         if scope.is_unwinding and not is_answered(execution.journal, question):
@@ -296,13 +297,14 @@ class Run:
         :func:`durable.send` sends one.
 
         Args:
-            timeout: How long to wait, given as for :meth:`durable.Run.sleep`. It counts from when the
-                run first reached this call.
+            timeout: How long to wait, given as for :meth:`durable.Run.sleep`. It counts from when
+                the run first reached this call.
             default: The result after the timeout.
             key: Names the receive, as for :meth:`durable.Run.sleep`.
 
         Returns:
-            The value that was sent. The payload of any other client is decoded as JSON, or else as text, or stays bytes.
+            The value that was sent. The payload of any other client is decoded as JSON, or else as
+            text, or stays bytes.
 
         Raises:
             Invalid: The default cannot be recorded, or ``timeout`` is out of range.
@@ -311,9 +313,9 @@ class Run:
 
     def _receive(self, timeout: When | None, default: Any, key: str) -> StepCall:
         fallback = self._execution.values.pack("result", default, "the default")
-        name = (
-            f"(receive {key})" if key and self._execution.journal.format >= 4 else RECEIVE
-        )  # earlier formats count receives
+        # Journals before format 4 number their receives, and know no keys.
+        has_key = key and self._execution.journal.format >= 4
+        name = f"(receive {key})" if has_key else RECEIVE
         return _waiting(
             Kind.RECEIVE,
             name,
@@ -323,13 +325,15 @@ class Run:
         )
 
     def call(self, workflow: Callee[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
-        """Start a child run exactly once, wait for it, and return its result. While the run waits, it needs no process.
+        """Start a child run exactly once, wait for it, and return its result.
 
-        Any worker of the workflow executes the child. Cancelling this run cancels the child. If an error of
-        this call fails the run, :func:`durable.retry` continues a failed child, and replaces any other child.
+        While the run waits, it needs no process. Any worker of the workflow executes the child.
+        Cancelling this run cancels the child. If an error of this call fails the run,
+        :func:`durable.retry` continues a failed child, and replaces any other child.
 
         Args:
-            workflow: The child's workflow. A replay finds the child by the workflow's name and the arguments.
+            workflow: The child's workflow. A replay finds the child by the workflow's name and the
+                arguments.
             *args: The arguments of the workflow.
             **kwargs: The keyword arguments of the workflow.
 
@@ -382,8 +386,9 @@ class Run:
     ) -> Callable[[], None]:
         """Register a step that runs only if the run is cancelled.
 
-        After :func:`durable.cancel`, a worker replays the recorded part of the workflow, and then runs
-        the registered steps, the last one first. The function may be a coroutine function if the workflow is one.
+        After :func:`durable.cancel`, a worker replays the recorded part of the workflow, and then
+        runs the registered steps, the last one first. The function may be a coroutine function if
+        the workflow is one.
 
         Args:
             key: Names the step. The other arguments are those of :meth:`durable.Run.step`.
@@ -394,19 +399,13 @@ class Run:
         Raises:
             Invalid: The call is inside of a step, where a replay would not reach it.
         """
-        step = StepCall(
-            key,
-            call,
-            args,
-            Policy(once, retries, pause, timeout),
-            kwargs,
-            is_keyless=True,
-            full_name=f":{key}",
-        )
+        policy = Policy(once, retries, pause, timeout)
+        step = StepCall(key, call, args, policy, kwargs, is_keyless=True, full_name=f":{key}")
         journal, outer = self._execution.journal, self._execution.scope().outer
         if outer:
             raise Invalid(
-                f"on_cancel was called inside step {outer!r} of run {self.id!r}; call it in the workflow itself"
+                f"on_cancel was called inside step {outer!r} of run {self.id!r}; "
+                "call it in the workflow itself"
             )
         if journal.format >= 3:
             journal.about.setdefault("cleanup", True)
@@ -415,7 +414,8 @@ class Run:
                 "on_cancel has no effect in run %r, which was started by a release before 0.3.0",
                 self.id,
             )
-        self._cleanup[token := object()] = step
+        token = object()
+        self._cleanup[token] = step
 
         def remove() -> None:
             self._cleanup.pop(token, None)
@@ -423,7 +423,10 @@ class Run:
         return remove
 
     def _is_in_old_part(self) -> bool:
-        """Report whether steps that 0.1.0 recorded are still to come. Until then adapters record only what 0.1.0 did."""
+        """Report whether the replay has yet to reach steps that release 0.1.0 has recorded.
+
+        In that part of a run, adapters must make only the steps that they made in 0.1.0.
+        """
         return self._execution.scope().is_in_old_part()
 
 
@@ -446,7 +449,8 @@ def _child_call(
 ) -> ChildCall:
     if not hasattr(workflow, "_tagged_name"):
         raise TypeError(
-            f"a child run needs a function that is decorated with @durable.workflow, not {workflow!r}"
+            "a child run needs a function that is decorated with @durable.workflow, "
+            f"not {workflow!r}"
         )
     workflow._check_call("a child run", args, kwargs)
     return ChildCall(workflow, *workflow._normalize(args, kwargs))
@@ -486,7 +490,8 @@ def _seconds_of(when: When) -> float:
     seconds = when.total_seconds() if isinstance(when, datetime.timedelta) else when
     if not (isinstance(seconds, (int, float)) and -math.inf < seconds < MAX_DURATION):
         raise Invalid(
-            f"the time to wait must be a number of seconds (at most 30 years), a timedelta or a datetime, not {when!r}"
+            "the time to wait must be a number of seconds (at most 30 years), "
+            f"a timedelta or a datetime, not {when!r}"
         )
     return float(seconds)
 
@@ -510,7 +515,10 @@ def _complete(coroutine: Coroutine[Any, Any, T]) -> T:
 
 
 class AsyncRun:
-    """A :class:`durable.Run` for workflows that are coroutine functions. Steps can run concurrently."""
+    """A :class:`durable.Run` for workflows that are coroutine functions.
+
+    Steps can run concurrently.
+    """
 
     def __init__(self, sync: Run) -> None:
         self.sync = sync
@@ -559,14 +567,16 @@ class AsyncRun:
         timeout: float | None = None,
         **kwargs: Any,
     ) -> Any:
-        """Call a function and record its outcome. See :meth:`durable.Run.step` for parameters, result and errors.
+        """Call a function and record its outcome.
 
-        A function that is not a coroutine function runs on a thread. If asyncio cancels the caller, as
-        ``wait_for`` does, the cancellation is recorded and a coroutine without ``once`` is cancelled too.
+        See :meth:`durable.Run.step` for parameters, result and errors.
+
+        A function that is not a coroutine function runs on a thread. If asyncio cancels the caller,
+        as ``wait_for`` does, the cancellation is recorded and a coroutine without ``once`` is
+        cancelled too.
         """
-        return await self.sync._perform_async(
-            StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs)
-        )
+        policy = Policy(once, retries, pause, timeout)
+        return await self.sync._perform_async(StepCall(key, call, args, policy, kwargs))
 
     async def _step(
         self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy
@@ -574,11 +584,17 @@ class AsyncRun:
         return await self.sync._perform_async(StepCall(key, call, args, policy, is_exclusive=True))
 
     async def stream(self, value: Any) -> None:
-        """Append a value to the run's output stream. See :meth:`durable.Run.stream` for parameters and errors."""
+        """Append a value to the run's output stream.
+
+        See :meth:`durable.Run.stream` for parameters and errors.
+        """
         await _throttle(stream.add(self.sync._execution, value))
 
     async def sleep(self, until: When, *, key: str = "") -> None:
-        """Wait for a time, while other steps continue. See :meth:`durable.Run.sleep` for parameters and errors."""
+        """Wait for a time, while other steps continue.
+
+        See :meth:`durable.Run.sleep` for parameters and errors.
+        """
         await self.sync._perform_async(self.sync._sleep(until, key))
 
     async def ask(
@@ -590,45 +606,49 @@ class AsyncRun:
         default: Any = None,
         data: Any = None,
     ) -> Any:
-        """Ask a person, and return the answer. See :meth:`durable.Run.ask` for parameters and errors."""
+        """Ask a person, and return the answer.
+
+        See :meth:`durable.Run.ask` for parameters and errors.
+        """
         question = self.sync._number(question)
         self.sync._scheduler().record_cancellations()
         try:
             return self.sync._ask(question, choices, timeout, default, data)
-        except (
-            Unwound
-        ):  # other branches register their cleanup first, so end as a new operation does
-            return await self.sync._perform_async(
-                _waiting(Kind.STEP, name_of_question(question), is_keyless=False)
-            )
+        except Unwound:
+            # The run was cancelled. Unwind through a step, which first lets the other tasks reach
+            # their on_cancel calls.
+            step = _waiting(Kind.STEP, name_of_question(question), is_keyless=False)
+            return await self.sync._perform_async(step)
 
     async def receive(
         self, *, timeout: When | None = None, default: Any = None, key: str = ""
     ) -> Any:
-        """Wait for the run's next message, while other steps continue. See :meth:`durable.Run.receive`.
+        """Wait for the run's next message, while other steps continue.
 
-        If asyncio cancels the caller, no message is lost.
+        See :meth:`durable.Run.receive`. If asyncio cancels the caller, no message is lost.
         """
         return await self.sync._perform_async(self.sync._receive(timeout, default, key))
 
     async def call(self, workflow: Callee[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
-        """Start a child run, and return its result. See :meth:`durable.Run.call` for parameters and errors.
+        """Start a child run, and return its result.
+
+        See :meth:`durable.Run.call` for parameters and errors.
 
         If asyncio cancels the caller, as ``wait_for`` does, the child is cancelled.
         """
-        return cast(
-            "T",
-            await self.sync._perform_async(self.sync._call(_child_call(workflow, args, kwargs))),
-        )
+        step = self.sync._call(_child_call(workflow, args, kwargs))
+        return cast("T", await self.sync._perform_async(step))
 
     async def spawn(
         self, workflow: Callee[P, T], /, *args: P.args, **kwargs: P.kwargs
     ) -> AsyncChildRun[T]:
-        """Start a child run, but do not wait for it. See :meth:`durable.Run.spawn` for parameters and errors."""
+        """Start a child run, but do not wait for it.
+
+        See :meth:`durable.Run.spawn` for parameters and errors.
+        """
         call = _child_call(workflow, args, kwargs)
-        return AsyncChildRun(
-            self.sync, call, await self.sync._perform_async(self.sync._spawn(call))
-        )
+        child_id = await self.sync._perform_async(self.sync._spawn(call))
+        return AsyncChildRun(self.sync, call, child_id)
 
     def on_cancel(
         self,
@@ -641,7 +661,10 @@ class AsyncRun:
         timeout: float | None = None,
         **kwargs: Any,
     ) -> Callable[[], None]:
-        """Register a step that runs only if the run is cancelled. See :meth:`durable.Run.on_cancel`; it is not awaited."""
+        """Register a step that runs only if the run is cancelled.
+
+        See :meth:`durable.Run.on_cancel`; it is not awaited.
+        """
         return self.sync.on_cancel(
             key, call, *args, once=once, retries=retries, pause=pause, timeout=timeout, **kwargs
         )

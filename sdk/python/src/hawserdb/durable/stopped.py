@@ -5,8 +5,14 @@
 
 
 class Stopped(BaseException):
-    """Ends a workflow in this process: it waits for a person or a time, or belongs to another process. No program catches it."""
+    """Unwinds a workflow whose run cannot continue in this process now. Do not catch it.
+
+    The run waits for a person, a time or a message, or another process has taken it over.
+    """
 
 
 class Unwound(Stopped):
-    """Ends the replay of a cancelled run at its first step without an outcome. The cleanup steps follow."""
+    """Ends the replay of a cancelled run at the first step that has no recorded outcome.
+
+    The steps that the workflow has registered with ``on_cancel`` are executed next.
+    """

@@ -36,8 +36,14 @@ from .._tasks.waits import block
 from .._transport.clock import POLL
 from .._workers.queue import LISTEN, NO_LIMIT, Grant
 from ._asyncio import branching
-from ._asyncio.loops import LoopRunner, run_on_default_loop, run_on_new_loop, runner_of
-from ._asyncio.main_loop import MainLoopCall, is_main_thread
+from ._asyncio.loops import (
+    LoopRunner,
+    is_main_thread,
+    run_on_default_loop,
+    run_on_new_loop,
+    runner_of,
+)
+from ._asyncio.main_loop import MainLoopCall
 from ._concurrency.futures import await_thread, fire
 from ._driver.callee import Callee
 from ._driver.clock import Clock
@@ -100,17 +106,19 @@ class WorkflowFunction(Callee[P, R]):
     ) -> None:
         if not callable(function):
             raise TypeError(
-                f"a workflow must be a function, not {function!r}; to name a workflow, write @durable.workflow(name=...)"
+                f"a workflow must be a function, not {function!r}; to name a workflow, "
+                "write @durable.workflow(name=...)"
             )
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"the workflow name must be a non-empty string, not {name!r}")
-        if not isinstance(priority, int) or not (
-            isinstance(limit, Limit | None) or (isinstance(limit, int) and limit > 0)
-        ):
+        is_valid_limit = isinstance(limit, Limit | None) or (isinstance(limit, int) and limit > 0)
+        if not (isinstance(priority, int) and is_valid_limit):
             raise Invalid(
-                f"priority must be an integer and limit a positive integer or a Limit, not {priority!r} and {limit!r}"
+                "priority must be an integer and limit a positive integer or a Limit, "
+                f"not {priority!r} and {limit!r}"
             )
-        self._priority, self._loop_per_run = priority, loop_per_run
+        self._priority = priority
+        self._loop_per_run = loop_per_run
         self._streams_questions = stream_questions
         self._max_per_worker = limit if isinstance(limit, int) else None
         self._limit = limit if isinstance(limit, Limit) else None
@@ -119,16 +127,20 @@ class WorkflowFunction(Callee[P, R]):
         self.full_name = (
             f"{program_of(str(function.__module__))}:{self.name}" if name is None else name
         )
-        """The name by which workers know its runs: ``module:function``, or the given name after a colon."""
+        """The name by which workers know its runs.
+
+        It is ``module:function``, or the given name after a colon.
+        """
         if is_old(self.full_name):
             self.full_name = f":{name}"
         self._tagged_name = TAG + self.full_name
+        # Every name under which some release has queued the runs of this workflow.
         self._names = {
             *(tag + self.full_name for tag in TAGS),
             self.full_name,
             self.full_name.rpartition(":")[2],
             function.__name__,
-        }  # older runs have a bare name
+        }
         self._function = function
         functions.declared.add(self.full_name)
         branching.install(function)
@@ -138,13 +150,16 @@ class WorkflowFunction(Callee[P, R]):
             self._limit._definition(self.full_name) if self._limit else NO_LIMIT
         )
         self._run_tags: tuple[str, ...] = ()
-        self._declared = self  # copies from with_tags keep the workflow that the decorator returned
+        self._declared = self  # in a copy made by with_tags, this is still the original
 
     def with_tags(self, *tags: str) -> WorkflowFunction[P, R]:
-        """Return a copy of the workflow that tags the runs that it creates. A run that already exists keeps its tags.
+        """Return a copy of the workflow that tags the runs that it creates.
+
+        A run that already exists keeps its tags.
 
         Args:
-            *tags: The tags by which :func:`durable.list` finds the runs. A child run also gets the tags of its parent.
+            *tags: The tags by which :func:`durable.list` finds the runs. A child run also gets the
+                tags of its parent.
 
         Returns:
             A workflow to start, to run, or to call as a child.
@@ -160,18 +175,20 @@ class WorkflowFunction(Callee[P, R]):
     def start(self, id: str, *args: P.args, **kwargs: P.kwargs) -> RunHandle[R]: ...
     @overload
     def start(self, id: str, *args: Any, hawser: Hawser | None, **kwargs: Any) -> RunHandle[R]: ...
-    def start(
+    def start(  # type: ignore[misc]
         self,
-        id: str,
+        id: str,  # noqa: A002
         *args: Any,
         hawser: Hawser | None = None,
-        **kwargs: Any,  # noqa: A002
-    ) -> RunHandle[R]:  # type: ignore[misc]  # noqa: A002, RUF100
-        """Start a run, and return at once. A worker executes it: ``python -m hawserdb.durable work MODULE``.
+        **kwargs: Any,
+    ) -> RunHandle[R]:
+        """Start a run, and return at once.
+
+        A worker executes it: ``python -m hawserdb.durable work MODULE``.
 
         Args:
-            id: Your id for the run, such as ``"order-17"``. Starting the same run again changes nothing.
-                The id of a deleted run is free again.
+            id: Your id for the run, such as ``"order-17"``. Starting the same run again changes
+                nothing. The id of a deleted run is free again.
             *args: The arguments of the workflow. They are recorded as the results of steps are.
             hawser: The client; by default one for ``$HAWSER_URL``.
             **kwargs: The keyword arguments of the workflow.
@@ -181,11 +198,13 @@ class WorkflowFunction(Callee[P, R]):
 
         Raises:
             TypeError: The workflow cannot take the arguments.
-            Invalid: The id belongs to a run with another workflow or other arguments, or an argument cannot be recorded.
+            Invalid: The id belongs to a run with another workflow or other arguments, or an
+                argument cannot be recorded.
         """
         agent = agent_of(id, hawser)
         args, kwargs = self._normalize(args, kwargs)
-        if (found := self._create(agent, args, kwargs)) is not None:
+        found = self._create(agent, args, kwargs)
+        if found is not None:
             self._check_is_same(agent, found, args, kwargs)
         return RunHandle._of(id, hawser)
 
@@ -199,24 +218,25 @@ class WorkflowFunction(Callee[P, R]):
         return bound.args[1:], dict(sorted(bound.kwargs.items()))
 
     def _limit_of(self, state: Mapping[str, Any], *, strict: bool = True) -> dict[str, Any]:
-        """Return the fields of the limit for a run's input. Unless ``strict``, runs whose key cannot be computed share one key."""
+        """Return the fields that put a run under this workflow's limit, given the run's input.
+
+        If the limit's key function fails, raise its error. Without ``strict``, use the empty key.
+        """
         if not self._limit:
             return {}
+        key = ""
         try:
-            key = (
-                self._limit._key_of(self._function, *_unpack_input(state))
-                if self._limit.key
-                else ""
-            )
+            if self._limit.key:
+                key = self._limit._key_of(self._function, *_unpack_input(state))
         except Exception as error:
             if strict:
                 raise
             log.warning(
-                "the limit key of workflow %r has failed, so the run counts as one without a key: %r",
+                "the limit key of workflow %r has failed, so the run counts as one without a key: "
+                "%r",
                 self.name,
                 error,
             )
-            key = ""
         return {"limit": self._limit._labels(self.full_name, key), DEFINED: self._limit_definition}
 
     def _create(
@@ -236,33 +256,22 @@ class WorkflowFunction(Callee[P, R]):
         }
         state |= _pack_input(values_of(FORMAT), args, kwargs)
         if not _refusal(self._function, args, kwargs, follow_wrapped=True):
-            state["binds"] = (
-                True  # no decorator changes the arguments, so workers can check them against the inner function
-            )
+            # The arguments fit the innermost function, so no decorator adds any. Workers may
+            # therefore check them against that function's signature.
+            state["binds"] = True
         state |= {"questions": {}, "steps": {}}
         labels = labels_of(self._tagged_name, OPEN)
         try:
             self._check_call(f"run {agent.name.removeprefix(PREFIX)!r}", args, kwargs)
             state |= self._limit_of(state)
             labels |= limit_labels(state)
-        except Exception:  # these checks do not apply to a run that exists
-            if (found := agent.load(default=None)) is None:
+        except Exception:
+            # Starting a run that already exists must succeed, even if these checks fail today.
+            found = agent.load(default=None)
+            if found is None:
                 raise
             return found
-        tags = (*inherited, *self._run_tags) or None
-        if save_if_unowned(agent, _state.encode(state)[0], labels, Tagging.of(tags)):
-            return None
-        if (found := agent.load(default=None)) is None:  # the nodes may be older than 0.3.0
-            with contextlib.suppress(Conflict, Fenced):
-                agent.save(state, labels=labels, tags=tags)
-                return None
-        while (
-            found is None and (found := agent.load(default=None)) is None
-        ):  # a deleted run accepts saves only from an owner
-            with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
-                if own.load(default=None) is None:
-                    own.save(state, labels=labels, tags=tags)
-        return found
+        return _save_new_run(agent, state, labels, (*inherited, *self._run_tags) or None)
 
     def _check_is_same(
         self, agent: Agent, found: Any, args: Sequence[Any], kwargs: Mapping[str, Any]
@@ -271,8 +280,10 @@ class WorkflowFunction(Callee[P, R]):
         if not isinstance(found, dict) or "input" not in found:
             raise Invalid(f"agent {agent.name!r} is not a durable run; choose another id")
         values = values_of(format_of(found))
-        given, recorded = _pack_input(values, args, kwargs), [found]
-        with contextlib.suppress(Invalid):  # a class may have gained a field since
+        given = _pack_input(values, args, kwargs)
+        recorded = [found]
+        # Also compare with the input as today's classes encode it, since one may have a new field.
+        with contextlib.suppress(Invalid):
             recorded.append(_pack_input(values, *_unpack_input(found)))
         is_same = any(
             all(one.get(name) == given.get(name) for name in ("input", "keywords"))
@@ -282,7 +293,8 @@ class WorkflowFunction(Callee[P, R]):
             run_id, workflow = agent.name.removeprefix(PREFIX), display_name(found["workflow"])
             keywords = f" and {found['keywords']!r}" if "keywords" in found else ""
             raise Invalid(
-                f"a different run {run_id!r} already exists, of workflow {workflow!r} with {found['input']!r}{keywords}"
+                f"a different run {run_id!r} already exists, "
+                f"of workflow {workflow!r} with {found['input']!r}{keywords}"
             )
 
     @overload
@@ -293,14 +305,17 @@ class WorkflowFunction(Callee[P, R]):
     async def start_async(
         self, id: str, *args: Any, hawser: AnyHawser, **kwargs: Any
     ) -> AsyncRunHandle[R]: ...
-    async def start_async(
+    async def start_async(  # type: ignore[misc]
         self,
-        id: str,
+        id: str,  # noqa: A002
         *args: Any,
         hawser: AnyHawser = None,
-        **kwargs: Any,  # noqa: A002
-    ) -> AsyncRunHandle[R]:  # type: ignore[misc]  # noqa: A002, RUF100
-        """Start a run, and return a handle to it. See :meth:`durable.WorkflowFunction.start` for parameters and errors."""
+        **kwargs: Any,
+    ) -> AsyncRunHandle[R]:
+        """Start a run, and return a handle to it.
+
+        See :meth:`durable.WorkflowFunction.start` for parameters and errors.
+        """
         await _call(functools.partial(self.start, id, *args, hawser=sync_client(hawser), **kwargs))
         return AsyncRunHandle._of(id, sync_client(hawser))
 
@@ -313,20 +328,23 @@ class WorkflowFunction(Callee[P, R]):
         catch_up: bool = False,
         skip_if_running: bool = False,
     ) -> None:
-        """Make the workers of this workflow start one run in each period. Call it where the workflow is defined.
+        """Make the workers of this workflow start one run in each period.
+
+        Call it where the workflow is defined.
 
         The run gets the time at which its period begins. The first run is that of the first period
         after a worker has started. That also holds for a changed schedule.
 
         Args:
             name: Names the series. Its runs have ids such as ``NAME/2026-12-26T03:00:00Z``.
-            period: The length of a period, in whole seconds, or a cron expression with five fields, such as
-                ``"0 3 * * MON-FRI"``. An expression needs the extra ``cron``.
-            since: The time from which periods count; by default midnight UTC of 1 January 1970. Periods
-                of whole days keep its local time, and a cron expression uses its time zone.
-            catch_up: Give a run to every period in which no worker ran. By default only the newest gets one.
-            skip_if_running: Skip a period if the previous run of the series is active at its time. With ``catch_up``,
-                missed periods run one after the other.
+            period: The length of a period, in whole seconds, or a cron expression with five fields,
+                such as ``"0 3 * * MON-FRI"``. An expression needs the extra ``cron``.
+            since: The time from which periods count; by default midnight UTC of 1 January 1970.
+                Periods of whole days keep its local time, and a cron expression uses its time zone.
+            catch_up: Give a run to every period in which no worker ran. By default only the newest
+                gets one.
+            skip_if_running: Skip a period if the previous run of the series is active at its time.
+                With ``catch_up``, missed periods run one after the other.
 
         Raises:
             TypeError: The workflow does not take one ``datetime``.
@@ -334,7 +352,8 @@ class WorkflowFunction(Callee[P, R]):
         """
         if self._run_tags:
             raise Invalid(
-                f"the runs of the series {name!r} cannot have tags; call every() without with_tags()"
+                f"the runs of the series {name!r} cannot have tags; "
+                "call every() without with_tags()"
             )
         self._check_call(f"the series {name!r}, which passes the time of each period", [EPOCH], {})
         series = Series(
@@ -342,8 +361,10 @@ class WorkflowFunction(Callee[P, R]):
         )
         if name in self._series and self._series[name].schedule.text != series.schedule.text:
             log.error(
-                "workflow %r has two schedules for the series %r, and only the last one applies; give each its own name",
-                *(self.name, name),
+                "workflow %r has two schedules for the series %r, and only the last one applies; "
+                "give each its own name",
+                self.name,
+                name,
             )
         self._series[name] = series
 
@@ -364,20 +385,21 @@ class WorkflowFunction(Callee[P, R]):
         skip_time: bool = False,
         **kwargs: Any,
     ) -> Any:
-        """Execute a run in this process, and return its result. This starts the run, or continues it.
+        """Execute a run in this process, and return its result.
 
-        If another process has the run, the call waits and takes over when that process dies. While the run
-        waits for a person or a time, so does the call. A run that had failed is retried, except that a step
-        with ``once`` is not repeated. The run's children are executed in this process too, unless a worker takes them.
-        The children wait for their :class:`durable.Limit`, but the run itself does not.
+        This starts the run, or continues it. If another process has the run, the call waits and
+        takes over when that process dies. While the run waits for a person or a time, so does the
+        call. A run that had failed is retried, except that a step with ``once`` is not repeated.
+        The run's children are executed in this process too, unless a worker takes them. The
+        children wait for their :class:`durable.Limit`, but the run itself does not.
 
         Args:
             id: The id of the run, as for :meth:`durable.WorkflowFunction.start`.
             *args: The arguments of the workflow.
             hawser: The client; by default one for ``$HAWSER_URL``.
             ttl: Seconds after which this process loses the run if it dies.
-            skip_time: For tests: sleeps and the pauses of retries end at once, in their order, and a
-                question with a timeout gets its default. Children do not wait for their limits.
+            skip_time: For tests: sleeps and the pauses of retries end at once, in their order, and
+                a question with a timeout gets its default. Children do not wait for their limits.
             **kwargs: The keyword arguments of the workflow.
 
         Returns:
@@ -387,18 +409,15 @@ class WorkflowFunction(Callee[P, R]):
             RunCancelled: The run was cancelled.
             Exception: The error that ended the workflow, or an error of ``start``.
         """
-        if inspect.iscoroutinefunction(self._function) and _is_in_loop():
+        is_async = inspect.iscoroutinefunction(self._function)
+        if is_async and _is_in_loop():
             raise TypeError(
                 f"this call would block the event loop; use await {self.name}.run_async(...)"
             )
         hawser = client_of(hawser)
         self.start(id, *args, hawser=hawser, **kwargs)
         execute = functools.partial(self._execute, agent_of(id, hawser), ttl, skip_time)
-        if (
-            inspect.iscoroutinefunction(self._function)
-            and not self._loop_per_run
-            and is_main_thread()
-        ):
+        if is_async and not self._loop_per_run and is_main_thread():
             return MainLoopCall(id).drive(execute)
         return execute()
 
@@ -419,10 +438,12 @@ class WorkflowFunction(Callee[P, R]):
         skip_time: bool = False,
         **kwargs: Any,
     ) -> Any:
-        """Execute a run in this process. See :meth:`durable.WorkflowFunction.run` for parameters, result and errors.
+        """Execute a run in this process.
 
-        A coroutine workflow runs on the caller's event loop. If the caller is cancelled, the running steps
-        finish, and the run is left to a worker or a later call.
+        See :meth:`durable.WorkflowFunction.run` for parameters, result and errors.
+
+        A coroutine workflow runs on the caller's event loop. If the caller is cancelled, the
+        running steps finish, and the run is left to a worker or a later call.
         """
         client = client_of(sync_client(hawser))
         await self.start_async(id, *args, hawser=client, **kwargs)
@@ -440,123 +461,51 @@ class WorkflowFunction(Callee[P, R]):
         stop: Future[None] | None = None,
         queue: ChildClaims | None = None,
     ) -> Any:
-        """Continue a run whenever it is due, until it ends, and execute its children on other threads.
+        """Continue a run in this process whenever it is due, and return its result.
 
-        Raise Stopped when ``stop`` is done. A child with a limit is claimed from ``queue``.
+        Raise Stopped when ``stop`` is done. A child run with a limit is claimed from ``queue``.
         """
-        executions, clock = 0, Clock(agent._db._clock, skips=skip_time)
-        ended: Future[None] = Future()
-        children: dict[str, Future[Any]] = {}
-        claims = None if skip_time else ChildClaims(ttl, ended)
-        gives_way = bool(self._limit and self._limit.concurrency) and not skip_time
-
-        def run_child(workflow: AnyWorkflow, child: str) -> None:
-            if child not in children or children[child].done():
-                execute = functools.partial(
-                    workflow._execute, agent_of(child, client_of(agent._db)), ttl, skip_time
-                )
-                children[child] = contextvars.Context().run(
-                    in_thread, execute, runner, ended, claims if workflow._limit else None
-                )
-
-        def on_begin(execution: Execution) -> None:
-            nonlocal executions
-            executions += 1
-            execution.clock, execution.draining = clock, stop or execution.draining
-            execution.host.run_child, execution.journal.claim.gives_way = run_child, gives_way
-
-        def remaining(version: Version, _: str) -> float:
-            is_due = (
-                version.labels.get(STATUS) in (DONE, CANCELLED) or LISTEN in version.labels
-            )  # it waits in this process
-            left = 0 if is_due else wake_of(version.labels) - clock()
-            return (
-                min(left, POLL) if clock.cluster.is_test else left
-            )  # each response reports the time of a test clock
-
-        try:
-            is_first = True
-            while not (stop and stop.done()):
-                before = executions
-                try:
-                    if gives_way and executions:
-                        await_message(agent, clock, stop)
-                    if not is_first:
-                        block(wait_for(agent, remaining, stop))
-                    with (
-                        contextlib.suppress(Stopped, OwnershipLost),
-                        contextlib.ExitStack() as stack,
-                    ):
-                        try:
-                            grant = queue.claim(agent, self._limit_definition) if queue else None
-                            own = (
-                                grant.own
-                                if grant
-                                else stack.enter_context(
-                                    agent.claim(ttl=ttl, timeout=PAUSE if stop else None)
-                                )
-                            )
-                        except Busy:
-                            continue
-                        if grant:
-                            stack.callback(grant.release)
-                        is_first = False
-                        return self._continue(
-                            own, on_begin, runner, retry=not (executions or queue), grant=grant
-                        )
-                except HawserError as error:
-                    if (
-                        error.retry == "never" or executions != before
-                    ):  # otherwise it is an outage, not the workflow's error
-                        raise
-                    log.warning(
-                        "retrying run %r shortly: %s", agent.name.removeprefix(PREFIX), error
-                    )
-                    time.sleep(PAUSE)
-            raise Stopped
-        finally:
-            fire(
-                ended
-            )  # children that are still active finish their steps, and are left to a worker or a later call
-            concurrent.futures.wait(children.values())
+        return _LocalRun(self, agent, ttl, skip_time, runner, stop, queue).finish()
 
     def result(self, id: str, *, timeout: float | None = None, hawser: Hawser | None = None) -> R:  # noqa: A002
-        """Wait until a run is done, and return its result. See :func:`durable.result` for parameters and errors.
+        """Wait until a run is done, and return its result.
 
-        Without a ``timeout`` a failed run raises no error: the call logs a warning, and waits until the run is retried.
+        See :func:`durable.result` for parameters and errors.
+
+        Without a ``timeout`` a failed run raises no error: the call logs a warning, and waits until
+        the run is retried.
         """
         return cast("R", block(await_result(id, timeout, hawser, waits_for_again=timeout is None)))
 
     async def result_async(
         self,
-        id: str,
+        id: str,  # noqa: A002
         *,
         timeout: float | None = None,
-        hawser: AnyHawser = None,  # noqa: A002
-    ) -> R:  # noqa: A002, RUF100
-        """Wait until a run is done, and return its result. See :meth:`durable.WorkflowFunction.result`."""
-        return cast(
-            "R",
-            await _poll(
-                await_result(id, timeout, sync_client(hawser), waits_for_again=timeout is None)
-            ),
-        )
+        hawser: AnyHawser = None,
+    ) -> R:
+        """Wait until a run is done, and return its result.
+
+        See :meth:`durable.WorkflowFunction.result`.
+        """
+        result = await_result(id, timeout, sync_client(hawser), waits_for_again=timeout is None)
+        return cast("R", await _poll(result))
 
     def _check_call(self, caller: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
-        """Raise TypeError if the function cannot take the arguments. A decorator that wraps it may add arguments."""
-        if reason := _refusal(self._function, args, kwargs, follow_wrapped=False):
+        """Raise TypeError if the workflow's function cannot take the arguments.
+
+        Only the outermost signature counts, because a decorator may add arguments.
+        """
+        reason = _refusal(self._function, args, kwargs, follow_wrapped=False)
+        if reason:
             raise TypeError(
                 f"workflow {self.name!r} does not accept the arguments of {caller}: {reason}"
             )
 
     def _refusal_of(self, state: Mapping[str, Any]) -> str:
         """Return why the function cannot take the arguments of a stored run, or an empty string."""
-        return _refusal(
-            self._function,
-            state["input"],
-            state.get("keywords", {}),
-            follow_wrapped="binds" in state,
-        )
+        args, kwargs = state["input"], state.get("keywords", {})
+        return _refusal(self._function, args, kwargs, follow_wrapped="binds" in state)
 
     def _continue(
         self,
@@ -568,7 +517,8 @@ class WorkflowFunction(Callee[P, R]):
         grant: Grant | None = None,
     ) -> Any:
         """Execute the rest of a run that this process owns, and return the result."""
-        with contextlib.closing((journal := Journal(own)).claim):
+        journal = Journal(own)
+        with contextlib.closing(journal.claim):
             if grant and not admit(grant, journal, self._limit_of(journal.about, strict=False)):
                 raise Stopped
             self._resume(journal, on_begin, runner, retry=retry)
@@ -584,12 +534,141 @@ class WorkflowFunction(Callee[P, R]):
         *,
         retry: bool,
     ) -> None:
-        """Execute a run until it is done or has cleaned up. Otherwise raise its error, or Stopped."""
+        """Execute a claimed run unless it has ended. See ``resume`` for the errors."""
         propagate_cancellation(journal)
-        if journal.needs_cleanup or not journal.about.keys() & {"result", "cancelled"}:
+        has_ended = journal.about.keys() & {"result", "cancelled"}
+        if journal.needs_cleanup or not has_ended:
             runner = run_on_new_loop if self._loop_per_run else runner or run_on_default_loop
-            journal.code, journal.streams_questions = self._code[:8], self._streams_questions
+            journal.code = self._code[:8]
+            journal.streams_questions = self._streams_questions
             resume(self._function, journal, on_begin, runner, retry=retry)
+
+
+class _LocalRun:
+    """A run that ``run()`` or ``run_async()`` executes in place of a worker.
+
+    Its children are executed on further threads of this process.
+    """
+
+    def __init__(
+        self,
+        workflow: AnyWorkflow,
+        agent: Agent,
+        ttl: float,
+        skip_time: bool,
+        runner: LoopRunner | None,
+        stop: Future[None] | None,
+        queue: ChildClaims | None,
+    ) -> None:
+        self._workflow = workflow
+        self._agent = agent
+        self._ttl = ttl
+        self._skip_time = skip_time
+        self._runner = runner
+        self._stop = stop  # done when the caller is interrupted, or the parent run has ended
+        self._queue = queue  # set if this run is a child that has to wait for its limit
+        self._clock = Clock(agent._db._clock, skips=skip_time)
+        self._executions = 0
+        self._was_claimed = False
+        self._ended: Future[None] = Future()  # stops the children
+        self._children: dict[str, Future[Any]] = {}
+        self._child_claims = None if skip_time else ChildClaims(ttl, self._ended)
+        # A run with a slot in a limit is suspended while it waits, as its children may need a slot.
+        self._gives_way = bool(workflow._limit and workflow._limit.concurrency) and not skip_time
+
+    def finish(self) -> Any:
+        """Continue the run whenever it is due, and return its result."""
+        try:
+            while not (self._stop and self._stop.done()):
+                executions_before = self._executions
+                try:
+                    self._await_due()
+                    with contextlib.suppress(Stopped, OwnershipLost):
+                        return self._claim_and_continue()
+                except HawserError as error:
+                    # An error before the workflow was called can only come from the cluster.
+                    is_outage = error.retry != "never" and self._executions == executions_before
+                    if not is_outage:
+                        raise
+                    run_id = self._agent.name.removeprefix(PREFIX)
+                    log.warning("retrying run %r shortly: %s", run_id, error)
+                    time.sleep(PAUSE)
+            raise Stopped
+        finally:
+            # Active children finish their running steps, and are left to a worker or a later call.
+            fire(self._ended)
+            concurrent.futures.wait(self._children.values())
+
+    def _await_due(self) -> None:
+        if self._gives_way and self._executions:
+            await_message(self._agent, self._clock, self._stop)
+        if self._was_claimed:
+            block(wait_for(self._agent, self._seconds_until_due, self._stop))
+
+    def _seconds_until_due(self, version: Version, _owner: str) -> float:
+        labels = version.labels
+        # A run that listens for a message or a child is claimed at once, and waits in this process.
+        is_due = labels.get(STATUS) in (DONE, CANCELLED) or LISTEN in labels
+        left = 0 if is_due else wake_of(labels) - self._clock()
+        # A test clock can jump. Poll the node then, because each response reports the node's time.
+        return min(left, POLL) if self._clock.cluster.is_test else left
+
+    def _claim_and_continue(self) -> Any:
+        """Return the run's result. Raise Stopped if the run is busy or has to wait."""
+        workflow, agent, queue = self._workflow, self._agent, self._queue
+        with contextlib.ExitStack() as stack:
+            try:
+                grant = queue.claim(agent, workflow._limit_definition) if queue else None
+                if grant:
+                    own = grant.own
+                    stack.callback(grant.release)
+                else:
+                    timeout = PAUSE if self._stop else None
+                    own = stack.enter_context(agent.claim(ttl=self._ttl, timeout=timeout))
+            except Busy:
+                raise Stopped from None
+            self._was_claimed = True
+            retry = not (self._executions or queue)
+            return workflow._continue(own, self._on_begin, self._runner, retry=retry, grant=grant)
+
+    def _on_begin(self, execution: Execution) -> None:
+        self._executions += 1
+        execution.clock = self._clock
+        execution.draining = self._stop or execution.draining
+        execution.host.run_child = self._run_child
+        execution.journal.claim.gives_way = self._gives_way
+
+    def _run_child(self, workflow: AnyWorkflow, child: str) -> None:
+        """Execute a child run on a new thread, unless a thread is already executing it."""
+        if child in self._children and not self._children[child].done():
+            return
+        agent = agent_of(child, client_of(self._agent._db))
+        queue = self._child_claims if workflow._limit else None
+        execute = functools.partial(
+            workflow._execute, agent, self._ttl, self._skip_time, self._runner, self._ended, queue
+        )
+        self._children[child] = contextvars.Context().run(in_thread, execute)
+
+
+def _save_new_run(
+    agent: Agent, state: Mapping[str, Any], labels: dict[str, str], tags: Sequence[str] | None
+) -> Any:
+    """Save the first version of a run. If the agent already has a state, return that instead."""
+    if save_if_unowned(agent, _state.encode(state)[0], labels, Tagging.of(tags)):
+        return None
+    found = agent.load(default=None)
+    if found is not None:
+        return found
+    # Nodes before 0.3.0 do not support the request above, so try an ordinary save.
+    with contextlib.suppress(Conflict, Fenced):
+        agent.save(state, labels=labels, tags=tags)
+        return None
+    # If a deleted run had this id, its agent accepts saves only from an owner.
+    while (found := agent.load(default=None)) is None:
+        with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
+            if own.load(default=None) is None:
+                own.save(state, labels=labels, tags=tags)
+    return found
 
 
 def _refusal(
@@ -608,15 +687,16 @@ def _refusal(
 
 
 def _pack_input(values: Values, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
-    return values.pack("input", args, "the input") | (
-        values.pack("keywords", kwargs, "the input") if kwargs else {}
-    )
+    packed = values.pack("input", args, "the input")
+    if kwargs:
+        packed |= values.pack("keywords", kwargs, "the input")
+    return packed
 
 
 def _unpack_input(state: Mapping[str, Any]) -> tuple[Sequence[Any], Mapping[str, Any]]:
-    return Values().unpack("input", state), Values().unpack(
-        "keywords", state
-    ) if "keywords" in state else {}
+    args = Values().unpack("input", state)
+    kwargs = Values().unpack("keywords", state) if "keywords" in state else {}
+    return args, kwargs
 
 
 AnyWorkflow = WorkflowFunction[..., Any]
@@ -673,9 +753,9 @@ def workflow(
 ) -> WorkflowFunction[..., Any] | Marker:
     """Mark a function of a module as a workflow, which is run durably.
 
-    Its first argument is a :class:`durable.Run`, or a :class:`durable.AsyncRun` if it is a coroutine
-    function. When its process dies, another process calls it again from the beginning, and the recorded
-    steps return their results without running.
+    Its first argument is a :class:`durable.Run`, or a :class:`durable.AsyncRun` if it is a
+    coroutine function. When its process dies, another process calls it again from the beginning,
+    and the recorded steps return their results without running.
 
     >>> from hawserdb import durable
     >>> def pay(number):
@@ -690,14 +770,16 @@ def workflow(
 
     Args:
         function: The function.
-        name: The name by which workers know the workflow, wherever the function moves. By default they
-            know it by its module and its name.
+        name: The name by which workers know the workflow, wherever the function moves. By default
+            they know it by its module and its name.
         priority: A worker gives its next free thread to the workflow with the highest priority.
         limit: The max number of runs of this workflow that one worker executes at a time, or a
             :class:`durable.Limit`, which holds across all workers.
-        loop_per_run: Give each run an event loop of its own, instead of the loop that the worker's runs
-            share. Use it for a coroutine function that blocks, and that shares no async client with other runs.
-        stream_questions: Announce each question of the workflow, and its answer, as an object in the run's output stream.
+        loop_per_run: Give each run an event loop of its own, instead of the loop that the worker's
+            runs share. Use it for a coroutine function that blocks, and that shares no async client
+            with other runs.
+        stream_questions: Announce each question of the workflow, and its answer, as an object in
+            the run's output stream.
 
     Returns:
         The workflow, which has ``start`` and ``run``.
@@ -713,11 +795,13 @@ def workflow(
 
 
 def _code_of(function: Callable[..., Any]) -> str:
-    """Return the digest of a function's file that 0.1.0 kept with each run, empty if there is no file."""
+    """Return a digest of a function's source file, or an empty string if it has no file.
+
+    Release 0.1.0 stored this digest with each run.
+    """
     try:
-        return hashlib.sha256(
-            pathlib.Path(inspect.getsourcefile(function) or "").read_bytes()
-        ).hexdigest()[:16]
+        source = pathlib.Path(inspect.getsourcefile(function) or "").read_bytes()
+        return hashlib.sha256(source).hexdigest()[:16]
     except (OSError, TypeError):
         return ""
 

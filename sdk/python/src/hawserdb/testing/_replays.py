@@ -17,16 +17,25 @@ from ..durable._driver.replay import Commands
 from ..durable.stopped import Stopped
 
 Reached = dict[str, list[tuple[str, str]]]
-"""The name and the arguments' digest of each operation of a main branch, by the key of the step around it."""
+"""The operations that an execution has reached outside of parallel branches, in their order.
+
+Each is a name and a digest of its arguments. They are grouped by the key of the enclosing step,
+which is empty for the workflow itself.
+"""
 
 
 class ForcedReplay:
-    """Stops one execution after its first new outcome. Stopping could change a race, so parallel steps end first."""
+    """Stops one execution after its first new outcome, so that the workflow is replayed.
+
+    Parallel steps end first, because stopping between them could change who wins a race.
+    """
 
     def __init__(
         self, execution: Execution, expected: Reached, report: Callable[[str], object]
     ) -> None:
-        self._execution, self._expected, self._report = execution, expected, report
+        self._execution = execution
+        self._expected = expected
+        self._report = report
         self.reached: Reached = {"": []}
         self.is_forced = False
         self._scopes: dict[str, Scope] = {}
@@ -41,41 +50,37 @@ class ForcedReplay:
             for one, command in found
             if isinstance(one, Step) and isinstance(command, commands.Start)
         }
-        if (
-            isinstance(step, Scope)
-            or step.scope.outer.startswith(CLEANUP)
-            or execution.closed.done()
-        ):
+        if isinstance(step, Scope) or execution.closed.done():
+            return found
+        if step.scope.outer.startswith(CLEANUP):
             return found
         if isinstance(event, events.Reached) and not step.op.is_side:
             self._compare(step)
-        elif (
-            isinstance(event, events.Left)
-            and self._started.pop(step.key, None) is step
-            and self._may_stop_after(step)
-        ):
-            self.is_forced = execution.ending.is_to_replay = True
-            with contextlib.suppress(Stopped):
-                execution.stop()
+        elif isinstance(event, events.Left):
+            was_executed = self._started.pop(step.key, None) is step
+            if was_executed and self._may_stop_after(step):
+                self.is_forced = execution.ending.is_to_replay = True
+                with contextlib.suppress(Stopped):
+                    execution.stop()
         return found
 
     def _may_stop_after(self, step: Step) -> bool:
-        """Report whether a step has an outcome, and each running operation is a receive or a repeatable step around it."""
-        return has_outcome(step.record) and all(
-            other
-            and (
-                other.op.kind is Kind.RECEIVE
-                or (step.key.startswith(f"{other.key} / ") and not other.op.once)
-            )
-            for other in map(self._started.get, self._execution.running)
-        )
+        """Report whether a step has an outcome, and stopping now would harm no running step."""
+
+        def is_safe_to_stop(other: Step) -> bool:
+            encloses_step = step.key.startswith(f"{other.key} / ")
+            return other.op.kind is Kind.RECEIVE or (encloses_step and not other.op.once)
+
+        running = map(self._started.get, self._execution.running)
+        return has_outcome(step.record) and all(one and is_safe_to_stop(one) for one in running)
 
     def _compare(self, step: Step) -> None:
         outer, op = step.scope.outer, step.op
-        if (
-            self._scopes.setdefault(outer, step.scope) is not step.scope
-        ):  # a retry of the outer step
-            self._scopes[outer], self.reached[outer], self._expected[outer] = step.scope, [], []
+        is_retry_of_outer_step = self._scopes.setdefault(outer, step.scope) is not step.scope
+        if is_retry_of_outer_step:
+            self._scopes[outer] = step.scope
+            self.reached[outer] = []
+            self._expected[outer] = []
         reached, expected = self.reached.setdefault(outer, []), self._expected.get(outer, [])
         if len(reached) < len(expected) and expected[len(reached)] != (op.name, op.args):
             name = expected[len(reached)][0]
@@ -87,9 +92,8 @@ class ForcedReplay:
         reached.append((op.name, op.args))
 
     def _compare_end(self, _: object) -> None:
-        if self._execution.ending.has_ended and (
-            rest := self._expected.get("", [])[len(self.reached[""]) :]
-        ):
+        rest = self._expected.get("", [])[len(self.reached[""]) :]
+        if self._execution.ending.has_ended and rest:
             self._fail(f"ends before {rest[0][0]!r}")
 
     def _fail(self, difference: str) -> None:

@@ -7,10 +7,11 @@ A replay has to take the path that the workflow took, so the journal records wha
 
 - Outcomes are delivered one at a time, and the workflow reacts to each before it gets the next. The
   journal keeps the order of delivery. An outcome is marked ``unseen`` until it is delivered.
-- A step whose caller is cancelled is marked ``cancelled``, with the age of its scope in seconds. In a
-  replay the step waits until its caller is cancelled again. If that does not happen, it asks a person.
-- The timers of the workflow fire at their recorded times; see :mod:`.timers`.
-- A timer can still fire early, as on the loop of an application. So a recorded step defers a
+- A step whose caller is cancelled is marked ``cancelled``, with the seconds since the enclosing
+  workflow or step began. In a replay the step waits until its caller is cancelled again. If that
+  does not happen, it asks a person.
+- The timers of the workflow fire at their recorded times; see :mod:`.._concurrency.timers`.
+- A timer can still fire early, as on the loop of an application. So a recorded step *defers* a
   cancellation until its turn, and then returns the outcome if the workflow had seen it.
 """
 
@@ -38,7 +39,7 @@ from .._driver.idle import SETTLE_ITERATIONS, IdleReporter
 from .._driver.mailbox import MESSAGES, Wait
 from .._driver.steps import Ended, Step, StepCall
 from ..stopped import Unwound
-from .shared_loop import current_tenant
+from .shared_loop import TIMERS_FORMAT, current_tenant
 
 T = TypeVar("T")
 
@@ -49,22 +50,17 @@ class Scheduler:
     def __init__(self, execution: Execution) -> None:
         self.execution = execution
         self.working: dict[asyncio.Task[None], AsyncStep] = {}
-        self.undelivered: dict[
-            str, None
-        ] = {}  # steps whose outcome this execution has recorded, in order
-        self.deferred: weakref.WeakSet[asyncio.Task[Any]] = (
-            weakref.WeakSet()
-        )  # tasks whose cancellation was deferred
-        self._queue: collections.deque[Future[None]] = (
-            collections.deque()
-        )  # waiters for delivery; the first has its turn
-        self._receiver: asyncio.Task[Any] | None = (
-            None  # the task that received the latest delivery
-        )
+        # The keys of the steps whose new outcomes are recorded but not delivered, oldest first.
+        self.undelivered: dict[str, None] = {}
+        # The tasks whose cancellation a recorded step has postponed to the task's next step.
+        self.deferred: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()
+        # One ticket for each step that wants to deliver its outcome. The first ticket has its turn.
+        self._queue: collections.deque[Future[None]] = collections.deque()
+        self._receiver: asyncio.Task[Any] | None = None  # the task that got the latest outcome
         self._reporters: dict[Scope, IdleReporter] = {}
 
     def report_idle(self, scope: Scope) -> None:
-        """If the engine holds steps of a scope, notify it when the workflow has reacted to the last event."""
+        """If the engine is holding back steps of a scope, notify it once the workflow is idle."""
         if not scope.held:
             self._reporters.pop(scope, None)
             return
@@ -73,14 +69,16 @@ class Scheduler:
         self._reporters[scope].restart()
 
     async def await_delivery(self, wait: Callable[[Future[None], None], Awaitable[None]]) -> None:
-        """Return when the caller may deliver an outcome. The next delivery waits until the workflow has reacted to it."""
-        if (
-            self._receiver
-            and self._receiver is asyncio.current_task()
-            and len(self.execution.running) == 1
-        ):
-            self._remove(self._queue[0])  # no other branch can react
-        self._queue.append(ticket := Future[None]())
+        """Wait until it is the caller's turn to deliver an outcome to the workflow.
+
+        The next turn begins after SETTLE_ITERATIONS of the loop, in which the workflow reacts.
+        """
+        got_last_outcome = self._receiver and self._receiver is asyncio.current_task()
+        if got_last_outcome and len(self.execution.running) == 1:
+            # No other step is running, so the previous turn need not wait for a reaction.
+            self._remove(self._queue[0])
+        ticket: Future[None] = Future()
+        self._queue.append(ticket)
         try:
             while self._queue[0] is not ticket:
                 await wait(ticket, None)
@@ -105,20 +103,25 @@ class Scheduler:
             fire(self._queue[0])
 
     def record_cancellations(self) -> None:
-        """Record the cancellations that the workflow has requested, and that asyncio has not delivered yet."""
+        """Record the cancellations of steps that are requested, but not yet raised by asyncio."""
         for step in list(self.working.values()):
             if step.waiter and step.waiter.cancelled():
                 step.cancel()
 
     async def drain(self) -> None:
-        """Wait until the running steps are recorded. If another process has the run, cancel those that it will repeat."""
+        """Wait until the running steps have ended and are recorded.
+
+        If another process has taken the run, cancel the steps that this other process will repeat.
+        """
         execution = self.execution
         while self.working:
-            if execution.journal.claim.over.done() and not execution.ending.is_abandoned:
+            is_lost = execution.journal.claim.over.done() and not execution.ending.is_abandoned
+            if is_lost:
                 for task, step in self.working.items():
                     if step.is_interruptible():
                         task.cancel()
-            with setting(current_tenant, None):  # the timeout is not a timer of the workflow
+            # Without a tenant, the loop does not record this timeout as a timer of the workflow.
+            with setting(current_tenant, None):
                 await asyncio.wait(self.working, timeout=TICK)
 
 
@@ -131,16 +134,16 @@ class AsyncStep(Step):
         self._scheduler = scheduler
         super().__init__(scheduler.execution, call)
         self._parent = inside.get() if self._outer else None
-        self.waiter: asyncio.Future[None] | None = (
-            None  # the future that the caller awaits while the step runs
-        )
+        # The future that the workflow's task awaits while another task executes the step.
+        self.waiter: asyncio.Future[None] | None = None
         self._call_task: asyncio.Task[Ended] | None = None
         self._is_on_thread = False
-        self._defers = False  # whether the step defers a cancellation
+        # While this is true, a cancellation of the caller is stored in _deferred and not raised.
+        self._defers = False
         self._deferred: asyncio.CancelledError | None = None
 
     async def perform(self) -> Any:
-        """Return the recorded value, or raise the recorded error. Call the function first if there is no outcome."""
+        """Return the step's result or raise its error. Call the function if neither is recorded."""
         task, caller, tasks = None, asyncio.current_task(), self._execution.tasks
         tasks.enter(caller)
         if not self._outer:
@@ -151,15 +154,13 @@ class AsyncStep(Step):
                 tasks.enter(task)
                 self._scheduler.working[task] = self
                 task.add_done_callback(self._forget)
-                self.waiter = asyncio.shield(
-                    task
-                )  # the task records how the step ends, even if the caller is cancelled
+                # The task must record how the step ends, even if the caller is cancelled.
+                self.waiter = asyncio.shield(task)
                 await self.waiter
             await self._deliver()
         except Unwound:
-            await self._scheduler.await_delivery(
-                self._wait
-            )  # other branches register their cleanup first
+            # The run was cancelled. Let the other tasks reach their on_cancel calls first.
+            await self._scheduler.await_delivery(self._wait)
             raise
         except asyncio.CancelledError as error:
             self.cancel()
@@ -179,7 +180,8 @@ class AsyncStep(Step):
 
     def _forget(self, task: asyncio.Task[None]) -> None:
         del self._scheduler.working[task]
-        task.cancelled() or task.exception()  # the caller may be gone
+        if not task.cancelled():
+            task.exception()  # otherwise asyncio logs an error that no caller has retrieved
 
     def leave(self) -> None:
         """Record that the step no longer runs."""
@@ -199,10 +201,8 @@ class AsyncStep(Step):
 
     async def _await_command(self, woken: Future[None]) -> None:
         self._scheduler.report_idle(self._scope)
-        is_timed = self._state.record.keys() & {
-            "cancelled",
-            "at",
-        }  # the timers around the caller determine its end
+        # If the record has a time, the timeouts around the caller must keep running to reach it.
+        is_timed = self._state.record.keys() & {"cancelled", "at"}
         if self._command is None:
             with contextlib.nullcontext() if is_timed else self._execution.timers.paused():
                 await self._wait(woken, None)
@@ -221,7 +221,7 @@ class AsyncStep(Step):
         return None
 
     async def _advance_clock(self, moment: float) -> None:
-        """Advance the run's clock, and let the workflow react to each recorded timer on the way."""
+        """Advance the run's clock, and let the workflow react to each timer that fires."""
         while self._execution.timers.advance(moment):
             await self._settle()
 
@@ -231,58 +231,61 @@ class AsyncStep(Step):
 
     async def _pause(self, due: float, wait: Wait | None = None) -> None:
         if not self._outer:
-            await self._settle()  # the other side of a race sets its timer
+            # Let tasks that race with this wait set their timers, which must survive a suspension.
+            await self._settle()
             self._execution.timers.note_pause()
             await self._idle(0, Future())
         await super()._pause(due, wait)
 
     async def _idle(self, seconds: float | None, until: Future[None]) -> None:
         timers = self._execution.timers
-        if not self._outer and (
-            moment := timers.resume(self._execution.clock())
-        ):  # after a suspension, or skipped time
+        # After a suspension, or time that a test has skipped, the run's clock has to catch up.
+        moment = 0 if self._outer else timers.resume(self._execution.clock())
+        if moment:
             await self._advance_clock(moment)
         await self._wait(until, seconds)
+        # Let the workflow react to each fired timer before the run can be suspended. A timer that
+        # has already fired would not wake the run again.
         settled = 0
         while not self._outer and timers.fired != settled:
             settled = timers.fired
-            await (
-                self._settle()
-            )  # a fired timer wakes no suspended run, so the workflow must react to it first
+            await self._settle()
 
     def _blocks_other_branches(self) -> bool:
         return False
 
     async def _check(self, *, is_interrupted: bool = False) -> None:
         if self._execution.draining.done() and not self._outer and not self.waiter:
-            self._defers = True  # a timeout must not count the time for which the shutdown holds this step back
+            # The shutdown keeps this step from starting, which must not be recorded as a timeout.
+            self._defers = True
         await super()._check(is_interrupted=is_interrupted)
 
     def _has_deferred_cancellation(self) -> bool:
-        """Report, once, whether an earlier step has deferred a cancellation of the caller that is still in force."""
+        """Report whether an earlier step has deferred a cancellation that the caller is still due.
+
+        The call consumes that cancellation, so a second call returns False.
+        """
         task: Any = asyncio.current_task()
         if task not in self._scheduler.deferred:
             return False
         self._scheduler.deferred.remove(task)
-        return (
-            not hasattr(task, "cancelling") or task.cancelling() > 0
-        )  # Python 3.10 cannot withdraw a cancellation
+        # From Python 3.11 on, a timeout that ends withdraws its cancellation with Task.uncancel.
+        return not hasattr(task, "cancelling") or task.cancelling() > 0
 
     async def _deliver(self) -> None:
-        """Wait until the workflow may see the outcome, and record that it has."""
+        """Wait for this step's turn to deliver its outcome, and record the delivery."""
         await self._scheduler.await_delivery(self._wait)
         if self._call.kind is Kind.RECEIVE and self._execution.ending.has_ended:
-            self._execution.stop()  # the workflow cannot react to the message, which therefore stays unseen
+            # The workflow has returned and cannot react, so the message must stay unseen.
+            self._execution.stop()
         self._execution.timers.note_delivery()
         if self._deferred and (task := asyncio.current_task()):
             self._scheduler.deferred.add(task)
-        stamp, is_new = self._stamp(), self._state.is_undelivered and self._state.moves_to_end
+        stamp = self._stamp()
+        is_new = self._state.is_undelivered and self._state.moves_to_end
         with self._journal.changing:
-            past = (
-                self._execution.timers.take_past()
-                if stamp and is_new and self._journal.format >= 3
-                else {}
-            )
+            keeps_past_timers = stamp and is_new and self._journal.format >= TIMERS_FORMAT
+            past = self._execution.timers.take_past() if keeps_past_timers else {}
             self._feed(events.Seen(stamp | past))
             if is_new:
                 del self._scheduler.undelivered[self.key]
@@ -299,32 +302,31 @@ class AsyncStep(Step):
     def cancel(self) -> None:
         """Record that the program has cancelled the caller, and stop the call if that is safe."""
         execution = self._execution
-        if (
-            self._is_cancelled
-            or execution.ending.has_raised_stopped
-            or self._journal.claim.over.done()
-        ):
-            return  # the end of an execution cancels its branches, but lets their steps finish
-        is_recorded, child = not (self._parent and self._parent.is_over), self._call.child
-        if (
-            execution.is_caller_leaving()
-        ):  # as at Ctrl-C: the next execution continues the step, and keeps its child
-            execution.ending.is_stopped, is_recorded, child = True, False, None
+        has_stopped = execution.ending.has_raised_stopped or self._journal.claim.over.done()
+        if self._is_cancelled or has_stopped:
+            return  # an execution that stops cancels its tasks, but their steps finish
+        is_recorded = not (self._parent and self._parent.is_over)
+        child = self._call.child
+        cancels_child = bool(child and child.cancels_child)
+        if execution.is_caller_leaving():
+            # As after Ctrl-C, the run is only interrupted. Its next execution continues this step.
+            execution.ending.is_stopped = True
+            is_recorded = cancels_child = False
         with self._journal.changing:
-            self._feed(
-                events.Cancelled(
-                    self._stamp(), is_recorded, cancels_child=bool(child and child.cancels_child)
-                )
-            )
+            self._feed(events.Cancelled(self._stamp(), is_recorded, cancels_child=cancels_child))
             if self._call.kind is Kind.RECEIVE:
-                execution.mailbox.wake(MESSAGES)  # its message may be back in the inbox
+                # The cancelled receive may have returned a message, which another receive can take.
+                execution.mailbox.wake(MESSAGES)
         self.interrupt()
         if self._call_task and self._attempt and self.is_interruptible():
             self._attempt.is_over = True
             self._call_task.cancel()
 
     def is_interruptible(self) -> bool:
-        """Report whether the call may be cancelled. A thread cannot be stopped, and a step with ``once`` needs its outcome."""
+        """Report whether the call of the step's function may be cancelled.
+
+        A thread cannot be stopped, and the outcome of a step with ``once`` must become known.
+        """
         return not (self.policy.once or self._is_on_thread)
 
     async def _invoke(self) -> Ended | Future[Ended] | None:
@@ -342,12 +344,14 @@ class AsyncStep(Step):
         return None if was_stopped and not self.policy.once else task.result()
 
     async def _await_call(self, late: Future[Ended]) -> Ended:
-        """Await the function. If it runs on a thread that may time out, ``late`` receives its outcome."""
-        ended = (
-            self._plain_call()
-            if inspect.iscoroutinefunction(self._call.function)
-            else await self._call_on_thread(late)
-        )
+        """Call the step's function, and await its result if that is awaitable.
+
+        If the function runs on a thread with a timeout, ``late`` receives its outcome too.
+        """
+        if inspect.iscoroutinefunction(self._call.function):
+            ended = self._plain_call()
+        else:
+            ended = await self._call_on_thread(late)
         if not inspect.isawaitable(ended[0]):
             return ended
         if self._is_cancelled and self.is_interruptible() and inspect.iscoroutine(ended[0]):

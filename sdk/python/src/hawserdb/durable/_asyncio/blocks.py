@@ -3,12 +3,15 @@
 
 """Monitors the shared event loop, and limits the harm of code that blocks it.
 
-A block delays all runs on the loop, as in any asyncio program. They keep their claims, the log shows the stack, and
-workers take no further runs for the loop. Two kinds of block would never end:
+A *block* is a period in which one callback keeps the loop busy. It delays all runs on the loop, as
+in any asyncio program. They keep their claims, the log shows the stack, and workers take no further
+runs for the loop. Two kinds of block would never end:
 
-- The blocking code waits for another run. That run gets a loop of its own, and so do the runs for which it waits.
-- The blocking code waits for a lock that another run on the loop holds. Hawser cannot see that wait, so it treats every
-  long block outside of steps as such a deadlock. :mod:`.shutdown` then restarts the worker.
+- The blocking code waits for another run. That run gets a loop of its own, and so do the runs for
+  which it waits.
+- The blocking code waits for a lock that another run on the loop holds. Hawser cannot see that
+  wait, so it treats every long block outside of steps as such a deadlock.
+  :mod:`.._commands.shutdown` then restarts the worker.
 """
 
 from __future__ import annotations
@@ -29,19 +32,22 @@ from typing import Any
 
 from ..._base.errors import HawserError
 from ..._tasks.calls import in_thread
-from .._concurrency.parking import Awaited, Counter, awaited_runs, run_counter
+from .._concurrency.parking import Awaited, WorkerSlot, awaited_runs
 from .._driver.execution import inside
 from .._journal.claim import log
 from .._journal.journal import child_prefix
 from ..stopped import Stopped
-from .shared_loop import BLOCK, Call, SharedLoop, Tenant
+from .shared_loop import BLOCK, RunningCallback, SharedLoop, Tenant
 
-# The monitor counts its polls instead of reading the clock, because the whole process may have been suspended.
-POLL = 0.1  # seconds
-REPLAY_AFTER = 2.0  # seconds of a wait, after which an awaited run that has begun on the loop is replayed on its own loop
-DEADLOCK = 60.0  # seconds of a block outside of steps, after which the block counts as a deadlock
+# The monitor measures a block by counting polls. A clock would also count the time for which the
+# operating system has stopped the whole process.
+POLL = 0.1  # seconds between two polls of the loop
+# The seconds for which blocking code must have waited for a run that has already begun on the same
+# loop, before that run is replayed on a loop of its own.
+REPLAY_AFTER = 2.0
+DEADLOCK = 60.0  # seconds after which a block outside of steps counts as a deadlock
 LOG_INTERVAL = 60.0  # min seconds between two log lines about one workflow
-MAX_REPLAYED = 1000  # ids of runs that get their own loop when they are claimed again
+MAX_REPLAYED = 1000  # the most runs that are remembered as needing their own loop for their replay
 
 block_listeners: set[Callable[[], None]] = set()
 """Called when the result of :meth:`BlockMonitor.holds_back` may have changed."""
@@ -50,37 +56,33 @@ deadlock_listeners: set[Callable[[str], None]] = set()
 
 
 @dataclass(eq=False)
-class Guest:
-    """A tenant, and the thread that waits for its outcome."""
+class MonitoredRun:
+    """The monitor's state for one run on its loop."""
 
     tenant: Tenant
-    outcome: Future[
-        Any
-    ]  # cancelled before the tenant has begun, it sends the tenant to a loop of its own
-    count_wait: Counter | None = field(default_factory=run_counter.get)
-    lag: float = 0.0  # seconds for which other code has blocked the tenant
-    is_parked: bool = False
-    is_released: bool = False
+    # Receives the workflow's result. Cancelling it before the workflow has begun makes the run use
+    # a loop of its own.
+    outcome: Future[Any]
+    slot: WorkerSlot = field(default_factory=WorkerSlot)
+    lag: float = 0.0  # seconds for which the code of other runs has blocked this run
+    is_released: bool = False  # the monitor has given up the run's claim
 
 
 class BlockMonitor:
-    """Polls a loop from a thread of its own while the loop has guests. It runs until the process exits."""
+    """Polls a loop while runs are on it, from a thread that lives until the process exits."""
 
     def __init__(self, loop: SharedLoop) -> None:
         self.loop = loop
-        self._changed = threading.Condition()  # guards _guests
-        self._guests: set[Guest] = set()
+        self._changed = threading.Condition()  # guards _runs
+        self._runs: set[MonitoredRun] = set()
         self._is_blocked = False
-        self._needed: set[str] = (
-            set()
-        )  # the runs that the block waits for; their descendants count too
-        self._replayed: dict[str, None] = {}
-        self._waited = self._outside = (
-            0  # polls for which the block has waited for runs, and has been outside of steps
-        )
-        self._logged: dict[
-            str, tuple[float, bool]
-        ] = {}  # when each workflow was last logged, and whether with a stack
+        # The ids of the runs that the blocking code waits for. It also needs their descendants.
+        self._needed: set[str] = set()
+        self._replayed: dict[str, None] = {}  # ids of runs whose next execution gets its own loop
+        self._waited = 0  # consecutive polls at which the blocking code was waiting for runs
+        self._outside = 0  # consecutive polls at which the blocking code was outside of steps
+        # For each workflow, when its last block was logged, and whether that log line had a stack.
+        self._logged: dict[str, tuple[float, bool]] = {}
         loop.after_block = self._log
         threading.Thread(
             target=contextvars.Context().run,
@@ -90,24 +92,28 @@ class BlockMonitor:
         ).start()
 
     @contextlib.contextmanager
-    def hosting(self, tenant: Tenant, outcome: Future[Any]) -> Iterator[Guest]:
-        """Register a tenant of the loop for the duration of a block."""
-        guest = Guest(tenant, outcome)
+    def monitoring(self, tenant: Tenant, outcome: Future[Any]) -> Iterator[MonitoredRun]:
+        """Monitor a run for the duration of a ``with`` statement."""
+        run = MonitoredRun(tenant, outcome)
         with self._changed:
             if tenant.run_id in self._replayed:
                 del self._replayed[tenant.run_id]
                 outcome.cancel()
-            self._guests.add(guest)
+            self._runs.add(run)
             self._changed.notify()
         try:
-            yield guest
+            yield run
         finally:
             with self._changed:
-                self._guests.remove(guest)
-                _park(guest, is_parked=False)
+                self._runs.remove(run)
+                run.slot.park(is_parked=False)
 
     def holds_back(self, run_id: str | None) -> bool:
-        """Report whether a run would only wait for the blocked loop. With None, report whether every run would."""
+        """Report whether a run could not start now, because the loop is blocked.
+
+        A run that the blocking code waits for can start, on a loop of its own. With None, report
+        whether no run at all could start.
+        """
         needed = self._needed
         return self._is_blocked and not (needed if run_id is None else _is_among(run_id, needed))
 
@@ -115,18 +121,16 @@ class BlockMonitor:
         polls, turn, polled_at = 0, -1, 0.0
         while True:
             with self._changed:
-                self._changed.wait_for(lambda: self._guests or self._is_blocked)
+                self._changed.wait_for(lambda: self._runs or self._is_blocked)
             is_silent, call = self.loop.ping(), self.loop.call
             polls = polls + 1 if is_silent and turn == self.loop.turn else 0
-            turn, elapsed, polled_at = (
-                self.loop.turn,
-                time.monotonic() - polled_at,
-                time.monotonic(),
-            )
+            turn = self.loop.turn
+            elapsed = time.monotonic() - polled_at
+            polled_at = time.monotonic()
             self._update(call, elapsed if polls else 0, is_blocked=polls * POLL >= BLOCK)
-            threading.Event().wait(POLL)  # a program's tests may have replaced time.sleep
+            threading.Event().wait(POLL)  # not time.sleep, which users' tests often patch
 
-    def _update(self, call: Call | None, lag: float, *, is_blocked: bool) -> None:
+    def _update(self, call: RunningCallback | None, lag: float, *, is_blocked: bool) -> None:
         """Act on one poll. ``call`` is the running callback, if it belongs to a tenant."""
         waits = self._blocking_waits(call) if is_blocked else []
         before = self._is_blocked, bool(self._needed)
@@ -134,26 +138,28 @@ class BlockMonitor:
         self._waited = self._waited + 1 if waits else 0
         self._outside = self._outside + 1 if is_blocked and call and _is_unsupervised(call) else 0
         with self._changed:
-            for guest in self._guests:
-                if not call or guest.tenant is not call.tenant:
-                    guest.lag += lag
-                    if _is_among(guest.tenant.run_id, self._needed):
-                        self._evict(guest, waits)
-                _park(guest, is_parked=bool(waits))  # the awaited run may need the thread
+            for run in self._runs:
+                if not call or run.tenant is not call.tenant:
+                    run.lag += lag
+                    if _is_among(run.tenant.run_id, self._needed):
+                        self._evict(run, waits)
+                # Free the worker's slots, so that it can claim the run that the block waits for.
+                run.slot.park(is_parked=bool(waits))
         if before != (self._is_blocked, bool(self._needed)):
             for on_change in block_listeners.copy():
                 on_change()
-        if (
-            is_blocked
-            and (frame := sys._current_frames().get(self.loop.thread.ident or 0))
-            and call is self.loop.call
-        ):
+        frame = sys._current_frames().get(self.loop.thread.ident or 0) if is_blocked else None
+        if frame and call is self.loop.call:
             self._log(call, frame)
         if call and self._outside == round(DEADLOCK / POLL) and deadlock_listeners:
             self._give_up(call)
 
-    def _blocking_waits(self, call: Call | None) -> list[Awaited]:
-        """Return the waits that block the loop: on its thread, or on the thread of a synchronous step with a timeout."""
+    def _blocking_waits(self, call: RunningCallback | None) -> list[Awaited]:
+        """Return the waits for other runs that are blocking the loop.
+
+        Such a wait is on the loop's thread, or on the helper thread of a synchronous step with a
+        timeout, for which the loop's thread waits.
+        """
         attempt = call and call.context.get(inside)
         return [
             wait
@@ -162,68 +168,76 @@ class BlockMonitor:
             or (wait.thread and attempt and wait.context.get(inside) is attempt)
         ]
 
-    def _evict(self, guest: Guest, waits: list[Awaited]) -> None:
-        """Send a run to a loop of its own. A coroutine cannot change loops, so a run that has begun is replayed."""
-        tenant = guest.tenant
-        if (
-            guest.outcome.cancel()
-            or guest.outcome.done()
-            or guest.is_released
-            or self._waited * POLL < REPLAY_AFTER
-        ):
+    def _evict(self, run: MonitoredRun, waits: list[Awaited]) -> None:
+        """Move a run that the blocking code waits for to a loop of its own.
+
+        A coroutine cannot change loops, so a run that has already begun is released and replayed.
+        """
+        tenant = run.tenant
+        if run.outcome.cancel():
+            return  # the run has not begun, and now starts on a new loop
+        if run.outcome.done() or run.is_released or self._waited * POLL < REPLAY_AFTER:
             return
-        if any(
-            "began" in record and "once" in record
-            for record in tenant.execution.journal.steps().values()
-        ):
+        records = tenant.execution.journal.steps().values()
+        is_in_once_step = any("began" in record and "once" in record for record in records)
+        if is_in_once_step:
             for wait in waits:
                 wait.refuse(
-                    f"this call blocks the event loop on which run {tenant.run_id!r} is in a step that must not be repeated, "
-                    "so it would never return; await the result instead, or set loop_per_run=True for the calling workflow"
+                    f"this call blocks the event loop on which run {tenant.run_id!r} is in a step "
+                    "that must not be repeated, "
+                    "so it would never return; await the result instead, "
+                    "or set loop_per_run=True for the calling workflow"
                 )
             return
         log.warning(
-            "replaying run %r on a loop of its own, because the code that blocks its loop waits for it",
+            "replaying run %r on a loop of its own, "
+            "because the code that blocks its loop waits for it",
             tenant.run_id,
         )
         self._replayed[tenant.run_id] = None
         if len(self._replayed) > MAX_REPLAYED:
             del self._replayed[next(iter(self._replayed))]
-        _release(guest)
+        _release(run)
 
-    def _give_up(self, call: Call) -> None:
-        """Report a deadlock, and release the runs on the loop, because their steps cannot finish."""
+    def _give_up(self, call: RunningCallback) -> None:
+        """Report a deadlock, and release the loop's runs, because their steps cannot finish."""
         for on_deadlock in deadlock_listeners.copy():
             on_deadlock(call.tenant.workflow)
         with self._changed:
-            for guest in self._guests:
-                _release(guest)
+            for run in self._runs:
+                _release(run)
 
-    def _log(self, call: Call | None, frame: FrameType | None = None) -> None:
-        """Log a block. There is no frame after a block has ended; the monitor misses a block that holds the interpreter lock."""
-        if (
-            self.loop.thread is threading.main_thread() and len(self._guests) < 2
-        ):  # a script that delays no other run
-            return
+    def _log(self, call: RunningCallback | None, frame: FrameType | None = None) -> None:
+        """Log a block, with the stack of ``frame`` if the block is still in progress.
+
+        The loop also calls this method after each block, without a frame, because the monitor's
+        thread cannot run during a block that holds the GIL.
+        """
+        if self.loop.thread is threading.main_thread() and len(self._runs) < 2:
+            return  # the only run of a script delays no other run
         workflow = call.tenant.workflow if call else ""
         last, had_stack = self._logged.get(workflow, (-math.inf, False))
         if time.monotonic() < last + LOG_INTERVAL and (had_stack or not frame):
             return
         self._logged[workflow] = time.monotonic(), bool(frame)
+        culprit, stack = "the event loop is blocked", ""
+        if call:
+            culprit = f"workflow {workflow!r} blocks the event loop in run {call.tenant.run_id!r}"
+        if frame:
+            stack = f". The loop's stack:\n{''.join(traceback.format_stack(frame)).rstrip()}"
         log.warning(
             "%s, which delays other runs; use await asyncio.to_thread(...) there, "
             "or set loop_per_run=True if runs share no async client%s",
-            f"workflow {workflow!r} blocks the event loop in run {call.tenant.run_id!r}"
-            if call
-            else "the event loop is blocked",
-            f". The loop's stack:\n{''.join(traceback.format_stack(frame)).rstrip()}"
-            if frame
-            else "",
+            culprit,
+            stack,
         )
 
 
-def _is_unsupervised(call: Call) -> bool:
-    """Report whether no step's timeout covers a callback: it is outside of steps, or its run has been given up."""
+def _is_unsupervised(call: RunningCallback) -> bool:
+    """Report whether no time limit of a step applies to a callback.
+
+    That is the case outside of steps, and in a run that has already been given up.
+    """
     return call.tenant.execution.ending.is_abandoned or call.tenant.is_outside_of_steps(
         call.context
     )
@@ -235,7 +249,7 @@ def _is_among(run_id: str, runs: set[str]) -> bool:
 
 
 def _needed_by(waits: list[Awaited]) -> set[str]:
-    """Return the runs that some waits are for, and the runs for which those wait in this process."""
+    """Return the ids of the awaited runs, and of all runs that those await in this process."""
     needed: set[str] = set()
     while found := {wait.run_id for wait in waits} - needed:
         needed |= found
@@ -243,22 +257,16 @@ def _needed_by(waits: list[Awaited]) -> set[str]:
     return needed
 
 
-def _park(guest: Guest, *, is_parked: bool) -> None:
-    if guest.count_wait and guest.is_parked != is_parked:
-        guest.is_parked = is_parked
-        guest.count_wait(1 if is_parked else -1)
-
-
-def _release(guest: Guest) -> None:
-    """Give up a run whose loop is blocked. The next owner treats its running steps as after a crash."""
-    execution = guest.tenant.execution
+def _release(run: MonitoredRun) -> None:
+    """Give up a run whose loop is blocked. Its next owner continues as after a crash."""
+    execution = run.tenant.execution
 
     def release() -> None:
         with contextlib.suppress(HawserError):  # the claim ends in any case
             execution.hand_over()
         with contextlib.suppress(concurrent.futures.InvalidStateError):
-            guest.outcome.set_exception(Stopped())
+            run.outcome.set_exception(Stopped())
 
-    if not (guest.is_released or guest.outcome.done()):
-        guest.is_released = True
+    if not (run.is_released or run.outcome.done()):
+        run.is_released = True
         in_thread(release)

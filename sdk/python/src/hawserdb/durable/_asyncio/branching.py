@@ -1,8 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Wraps the functions of the standard library that start tasks and threads, so that a run knows its branches.
+"""Wraps the standard library's functions that start tasks and threads, to label a run's branches.
 
+See :mod:`.._driver.branch_labels` for the labels.
 Outside of runs the wrappers only call the original functions.
 """
 
@@ -41,22 +42,14 @@ active_run: contextvars.ContextVar[ActiveRun | None] = contextvars.ContextVar(
 _submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.ContextVar(
     "hawserdb submitter", default=None
 )
+"""On a thread of a pool, the context of the code that submitted the current call."""
 
-_TASK_STARTERS = (
-    "create_task",
-    "ensure_future",
-    "_ensure_future",
-)  # functions of asyncio.tasks, like the next ones
-_UNORDERED = (
-    "as_completed",
-    "__init__",
-    "wait",
-    "<setcomp>",
-)  # they start tasks in the order of a set
-_DRIVER_TASKS = (
-    "Step.work",
-    "AsyncStep._await_call",
-)  # each step has these tasks, which are not branches
+# The functions of asyncio.tasks that start a single task for their caller.
+_TASK_STARTERS = ("create_task", "ensure_future", "_ensure_future")
+# The functions of asyncio.tasks that start tasks in the order of a set, which differs in a replay.
+_UNORDERED = ("as_completed", "__init__", "wait", "<setcomp>")
+# The coroutines of the tasks that Hawser starts for each step. They are not a workflow's branches.
+_DRIVER_TASKS = ("Step.work", "AsyncStep._await_call")
 
 _original_as_completed: Callable[..., Any] = asyncio.as_completed
 _original_futures_as_completed: Callable[..., Any] = concurrent.futures.as_completed
@@ -75,7 +68,10 @@ def context_of_run() -> contextvars.Context | None:
 
 
 def install(function: Callable[..., Any]) -> None:
-    """Install the wrappers for a workflow or a step. Its module may have imported ``as_completed`` before that was wrapped."""
+    """Install the wrappers, when a workflow or a step is declared.
+
+    The function's module may have imported the original ``as_completed``, so replace that name too.
+    """
     _wrap_standard_library()
     names = getattr(inspect.unwrap(function), "__globals__", {})
     if names.get("as_completed") is _original_as_completed:
@@ -105,37 +101,35 @@ def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None
 
 
 def _parent_in(context: contextvars.Context | None) -> _Parent | None:
-    """Return the caller's branch, unless that has no position or belongs to no running scope."""
+    """Return the caller's branch, or None if it is unnumbered or its workflow or step has ended."""
     scope = _scope_in(context)
-    if (
-        not scope
-        or scope.branch is None
-        or (scope.labels.unordered and task_or_thread() in scope.labels.unordered)
-    ):
+    if not scope or scope.branch is None:
         return None
-    label = (
-        MAIN if branch_of_caller() == scope.branch else scope.labels.by_caller.get(task_or_thread())
-    )
+    labels = scope.labels
+    if labels.unordered and task_or_thread() in labels.unordered:
+        return None
+    label = MAIN if branch_of_caller() == scope.branch else labels.by_caller.get(task_or_thread())
     return None if label is None else _Parent(scope.labels, label)
 
 
 @functools.cache
 def wrap_create_task(loop_class: Any) -> None:
-    """Make the loops of a class label the tasks of runs. The tasks of a class that cannot be changed stay unnumbered."""
+    """Wrap ``create_task`` of an event loop class, so that it labels the tasks of runs.
+
+    If the class is immutable, as an extension type may be, its tasks stay unnumbered.
+    """
     create_task: Callable[..., Any] = loop_class.create_task
 
     @functools.wraps(create_task)
     def create_task_in_run(loop: Any, coro: Any, *args: Any, **kwargs: Any) -> Any:
-        parent = (
-            None
-            if getattr(coro, "__qualname__", "") in _DRIVER_TASKS
-            else _parent_in(context_of_run())
-        )
+        is_driver_task = getattr(coro, "__qualname__", "") in _DRIVER_TASKS
+        parent = None if is_driver_task else _parent_in(context_of_run())
         if not parent:
             return create_task(loop, coro, *args, **kwargs)
         starter = _asyncio_function_in(sys._getframe(1))
         is_ordered = starter not in _UNORDERED
-        # From Python 3.12 on, wait_for starts no task, and a run must survive that upgrade.
+        # wait_for starts a task only before Python 3.12. That task shares its parent's label, so
+        # that a run has the same labels after an upgrade of Python.
         has_own_label = is_ordered and starter != "wait_for"
         label = (
             parent.labels.begin(parent.label, getattr(coro, "__name__", ""))
@@ -145,9 +139,8 @@ def wrap_create_task(loop_class: Any) -> None:
         if loop_class is asyncio.BaseEventLoop:
             task = create_task(loop, coro, *args, **kwargs)
         else:
-            with _without_position(
-                parent.labels
-            ):  # the method may call that of another class, which must not label the task again
+            # The method may call the wrapped method of a base class, which must add no label.
+            with _without_position(parent.labels):
                 task = create_task(loop, coro, *args, **kwargs)
         if not is_ordered:
             return task
@@ -161,7 +154,7 @@ def wrap_create_task(loop_class: Any) -> None:
 
 
 def _asyncio_function_in(frame: types.FrameType | None) -> str:
-    """Return the name of the function of ``asyncio.tasks`` that starts a task, or an empty string."""
+    """Return which function of ``asyncio.tasks`` is starting a task, or an empty string."""
     while frame and frame.f_globals.get("__name__") == "asyncio.tasks":
         if frame.f_code.co_name not in _TASK_STARTERS:
             return frame.f_code.co_name
@@ -171,18 +164,19 @@ def _asyncio_function_in(frame: types.FrameType | None) -> str:
 
 @functools.wraps(_original_as_completed)
 def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
-    has_order = isinstance(fs, Iterable) and not (
-        isinstance(fs, set | frozenset) or asyncio.isfuture(fs)
-    )
+    is_set_or_future = isinstance(fs, set | frozenset) or asyncio.isfuture(fs)
+    has_order = isinstance(fs, Iterable) and not is_set_or_future
     if has_order and context_of_run():
-        fs = map(
-            _start, dict.fromkeys(fs)
-        )  # asyncio would start the coroutines in the order of their addresses
+        # Start the coroutines in the given order. asyncio would use the order of a set.
+        fs = map(_start, dict.fromkeys(fs))
     return _original_as_completed(fs, *args, **kwargs)
 
 
 def _start(awaitable: Awaitable[Any]) -> asyncio.Future[Any]:
-    """Start an item of ``as_completed``. Because of this frame, the task does not count as started by asyncio."""
+    """Start an item of ``as_completed`` as a numbered branch.
+
+    This function's frame hides ``as_completed`` from ``_asyncio_function_in``.
+    """
     return asyncio.ensure_future(awaitable)
 
 
@@ -190,7 +184,8 @@ def _start(awaitable: Awaitable[Any]) -> asyncio.Future[Any]:
 def _without_position(labels: BranchLabels) -> Iterator[None]:
     """Make the caller a new unnumbered branch for the duration of a block."""
     caller = task_or_thread()
-    before, labels.unordered[caller] = labels.unordered.get(caller), labels.new_unnumbered()
+    before = labels.unordered.get(caller)
+    labels.unordered[caller] = labels.new_unnumbered()
     try:
         yield
     finally:
@@ -202,27 +197,33 @@ def _without_position(labels: BranchLabels) -> Iterator[None]:
 
 @functools.wraps(_original_futures_as_completed)
 def _futures_as_completed(*args: Any, **kwargs: Any) -> Any:
-    futures, scope = _original_futures_as_completed(*args, **kwargs), _scope_in(context_of_run())
+    futures = _original_futures_as_completed(*args, **kwargs)
+    scope = _scope_in(context_of_run())
     return _each_without_position(futures, scope.labels) if scope else futures
 
 
 def _each_without_position(futures: Iterator[Any], labels: BranchLabels) -> Iterator[Any]:
-    """Make each iteration of the caller's loop an unnumbered branch, because threads end in another order in a replay."""
+    """Yield futures, and make each iteration of the caller's loop an unnumbered branch.
+
+    The iterations have no stable positions, because threads end in another order in a replay.
+    """
     for future in futures:
         with _without_position(labels):
             yield future
 
 
 def _wrap_queue() -> None:
-    """Make a call in a thread pool a new unnumbered branch with each item from a queue. A replay may give it other items."""
+    """Wrap ``Queue.get``, so that a pool's thread becomes a new unnumbered branch with each item.
+
+    The thread's own position says nothing then, because a replay may give it other items.
+    """
     get: Callable[..., Any] = queue.Queue.get
 
     @functools.wraps(get)
     def get_in_run(self: Any, *args: Any, **kwargs: Any) -> Any:
         item = get(self, *args, **kwargs)
-        scope = (
-            None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())
-        )  # urllib3 keeps connections in those
+        # urllib3 pools its connections in a LifoQueue, and a connection is no item of work.
+        scope = None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())
         if scope and (thread := threading.current_thread()) in scope.labels.by_caller:
             scope.labels.unordered[thread] = scope.labels.new_unnumbered()
         return item
@@ -233,7 +234,8 @@ def _wrap_queue() -> None:
 def _wrap_submit() -> None:
     """Make ``ThreadPoolExecutor.submit`` pass on the caller's run, and label the call.
 
-    Threads inherit no context, so a step in ``pool.map`` would be an ordinary call, and each replay would repeat it.
+    Threads inherit no context. Without the wrapper, a step in ``pool.map`` would be an ordinary
+    call, and each replay would repeat it.
     """
     submit: Callable[..., Any] = concurrent.futures.ThreadPoolExecutor.submit
 
@@ -272,7 +274,10 @@ def _has_own_interpreters(pool: object) -> bool:
 
 
 def _name_of_call(function: Any, args: tuple[Any, ...]) -> str:
-    """Return the name of a submitted function. ``asyncio.to_thread`` submits it as an argument of ``Context.run``."""
+    """Return the name of a function that is submitted to a pool.
+
+    ``asyncio.to_thread`` submits ``Context.run``, with the real function as its first argument.
+    """
     if isinstance(function, functools.partial):
         return _name_of_call(function.func, (*function.args, *args))
     if args and isinstance(getattr(function, "__self__", None), contextvars.Context):

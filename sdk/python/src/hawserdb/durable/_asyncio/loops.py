@@ -3,8 +3,8 @@
 
 """The event loops on which coroutine workflows run.
 
-Async clients bind their connections to one loop, so the runs of a process share a loop that outlives
-them. See :mod:`.blocks` for what happens when a workflow blocks that loop.
+Async clients bind their connections to one loop, so the runs of a process share a loop that
+outlives them. See :mod:`.blocks` for what happens when a workflow blocks that loop.
 """
 
 from __future__ import annotations
@@ -32,29 +32,39 @@ LoopRunner = Callable[[Execution, Callable[[], Coroutine[Any, Any, Any]]], Any]
 """Runs the coroutine of an execution on some loop, blocks until it ends, and returns its result."""
 
 _creating = threading.Lock()
-_monitors: dict[int, BlockMonitor] = {}  # of the shared loop, by process id
+_monitors: dict[int, BlockMonitor] = {}  # by process id, because a fork needs its own shared loop
+
+
+def is_main_thread() -> bool:
+    """Report whether the caller is on the main thread."""
+    return threading.current_thread() is threading.main_thread()
 
 
 def run_on_default_loop(execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Run a workflow on the loop of this process.
 
-    The main thread has a loop of its own, because scripts rely on Ctrl-C and on objects that are bound to that thread.
+    The main thread has a loop of its own, because scripts rely on Ctrl-C and on objects that are
+    bound to that thread.
     """
-    if threading.current_thread() is not threading.main_thread():
-        return run_as_guest(_shared_loop_monitor(), execution, workflow)
-    with setting(current_tenant, tenant := Tenant(execution)):
-        return _run_until_complete(
-            main_loop_monitor(os.getpid()).loop, _as_tenant(tenant, workflow)
-        )
+    if not is_main_thread():
+        return run_on_monitored_loop(_shared_loop_monitor(), execution, workflow)
+    tenant = Tenant(execution)
+    with setting(current_tenant, tenant):
+        loop = main_loop_monitor(os.getpid()).loop
+        return _run_until_complete(loop, _as_tenant(tenant, workflow))
 
 
-def run_as_guest(
+def run_on_monitored_loop(
     monitor: BlockMonitor, execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]
 ) -> T:
-    """Run a workflow on the loop of a monitor, which another thread drives."""
-    tenant, outcome = Tenant(execution), Future[T]()
-    with setting(current_tenant, tenant), monitor.hosting(tenant, outcome) as guest:
-        execution.host.lag = lambda: guest.lag
+    """Run a workflow on a monitor's loop, which another thread drives.
+
+    If the monitor cancels the outcome before the workflow has begun, use a new loop instead.
+    """
+    tenant = Tenant(execution)
+    outcome: Future[T] = Future()
+    with setting(current_tenant, tenant), monitor.monitoring(tenant, outcome) as run:
+        execution.host.lag = lambda: run.lag
         _submit(monitor.loop, lambda: _as_tenant(tenant, workflow), outcome)
         with contextlib.suppress(concurrent.futures.CancelledError):
             outcome.exception()
@@ -62,21 +72,23 @@ def run_as_guest(
 
 
 def is_held_back(run_id: str | None = None) -> bool:
-    """Report whether a run would only wait for the shared loop, which is blocked. Without an id, whether every run would."""
+    """Report whether a run could not start now, because the shared loop is blocked.
+
+    Without an id, report whether that is true of every run.
+    """
     monitor = _monitors.get(os.getpid())
     return monitor is not None and monitor.holds_back(run_id)
 
 
 def run_on_new_loop(execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Run a workflow on a loop that ends with it."""
-    with (
-        contextlib.closing(BaseLoop()) as loop,
-        setting(current_tenant, tenant := Tenant(execution)),
-    ):
+    tenant = Tenant(execution)
+    with contextlib.closing(BaseLoop()) as loop, setting(current_tenant, tenant):
         try:
             return _run_until_complete(loop, _as_tenant(tenant, workflow))
         finally:
-            if tasks := [task for task in asyncio.all_tasks(loop) if task.cancel()]:
+            tasks = [task for task in asyncio.all_tasks(loop) if task.cancel()]
+            if tasks:
                 loop.run_until_complete(asyncio.gather(*tasks, return_exceptions=True))
             loop.run_until_complete(loop.shutdown_asyncgens())
 
@@ -101,7 +113,7 @@ def _shared_loop_monitor() -> BlockMonitor:
 
 @functools.lru_cache(maxsize=1)
 def main_loop_monitor(_pid: int) -> BlockMonitor:
-    """Return the monitor of the main thread's loop, which runs only during a call of that thread."""
+    """Return the monitor of the main thread's loop, which runs only during a call of ``run()``."""
     loop = SharedLoop(threading.main_thread())
     atexit.register(loop.close)
     return BlockMonitor(loop)
@@ -113,11 +125,9 @@ async def _as_tenant(tenant: Tenant, workflow: Callable[[], Coroutine[Any, Any, 
     try:
         return await workflow()
     finally:
-        if tasks := [
-            task
-            for task in tenant.tasks.all
-            if task is not asyncio.current_task() and task.cancel()
-        ]:
+        own = asyncio.current_task()
+        tasks = [task for task in tenant.tasks.all if task is not own and task.cancel()]
+        if tasks:
             await asyncio.gather(*tasks, return_exceptions=True)
         tenant.close()
 
@@ -127,7 +137,7 @@ def _run_until_complete(loop: asyncio.AbstractEventLoop, coroutine: Coroutine[An
     try:
         return loop.run_until_complete(task)
     finally:
-        if task.cancel():  # after Ctrl-C
+        if task.cancel():  # the task is still pending if Ctrl-C has stopped the loop
             loop.run_until_complete(asyncio.gather(task, return_exceptions=True))
 
 
@@ -136,8 +146,11 @@ def _submit(
     workflow: Callable[[], Coroutine[Any, Any, T]],
     outcome: Future[T],
 ) -> Future[T]:
-    """Start a coroutine on a loop of another thread, unless ``outcome`` is done or cancelled by then. Return ``outcome``."""
-    tasks: list[asyncio.Task[None]] = []  # the loop keeps only weak references
+    """Start a coroutine on another thread's loop, and return ``outcome``, which gets its result.
+
+    The coroutine does not start if ``outcome`` is done or cancelled before the loop gets to it.
+    """
+    tasks: list[asyncio.Task[None]] = []  # keeps the task alive; a loop has only weak references
 
     def settle(setter: Callable[[Any], None], value: object) -> None:
         with contextlib.suppress(concurrent.futures.InvalidStateError):
@@ -151,13 +164,13 @@ def _submit(
 
     def start() -> None:
         if not outcome.done() and outcome.set_running_or_notify_cancel():
-            tasks.append(task := loop.create_task(run()))
+            task = loop.create_task(run())
+            tasks.append(task)
+            # A task that is cancelled before its first step never enters run().
             task.add_done_callback(
                 lambda _: settle(outcome.set_exception, asyncio.CancelledError())
-            )  # if it never started
+            )
 
-    outcome.add_done_callback(
-        lambda _: tasks.clear()
-    )  # until then, this reference keeps the task alive
+    outcome.add_done_callback(lambda _: tasks.clear())
     loop.call_soon_threadsafe(start, context=contextvars.copy_context())
     return outcome

@@ -3,8 +3,9 @@
 
 """Executes a coroutine run and its children on the event loop of the main thread.
 
-A parent and its children share async clients, so they need one loop, which must also run while the parent is suspended.
-The main thread therefore only drives the loop. Another thread claims the run and waits for it.
+A parent and its children share async clients, so they need one loop, which must keep running while
+the parent is suspended. The main thread therefore only drives the loop. Another thread claims the
+run and waits for it.
 """
 
 from __future__ import annotations
@@ -12,7 +13,6 @@ from __future__ import annotations
 import asyncio
 import functools
 import os
-import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from typing import Any, TypeVar, cast
@@ -20,40 +20,43 @@ from typing import Any, TypeVar, cast
 from ..._tasks.calls import in_thread
 from .._concurrency.futures import fire
 from .._driver.execution import Execution
-from .loops import LoopRunner, main_loop_monitor, run_as_guest
+from .loops import LoopRunner, main_loop_monitor, run_on_monitored_loop
 
 T = TypeVar("T")
 
 
-def is_main_thread() -> bool:
-    """Report whether the caller is on the main thread."""
-    return threading.current_thread() is threading.main_thread()
-
-
 class MainLoopCall:
-    """One call of ``run()``. Ctrl-C, or an exit that stops the loop, cancels the parent. The children finish their steps."""
+    """One call of ``run()`` for a coroutine workflow on the main thread.
+
+    Ctrl-C, or an exit that stops the loop, cancels the workflow's task. Its child runs finish their
+    running steps.
+    """
 
     def __init__(self, run_id: str) -> None:
-        self._run_id, self._monitor = run_id, main_loop_monitor(os.getpid())
+        self._run_id = run_id
+        self._monitor = main_loop_monitor(os.getpid())
         self._stop: Future[None] = Future()
         self._parent: asyncio.Task[Any] | None = None
         self._interrupt: BaseException | None = None
 
     def drive(self, execute: Callable[[LoopRunner, Future[None]], T]) -> T:
-        """Call ``execute`` with a runner and a future that stops it, and run the loop until that call has ended."""
-        loop, outcome = self._monitor.loop, in_thread(execute, self._run, self._stop)
-        ended = asyncio.wrap_future(
-            done := Future[None](), loop=loop
-        )  # not a task, which the workflow could cancel or await
+        """Call ``execute`` on another thread, and run the loop until that call has ended.
+
+        ``execute`` gets a runner for this loop, and a future that is done when it has to stop.
+        """
+        loop = self._monitor.loop
+        outcome = in_thread(execute, self._run, self._stop)
+        # Wait with a future, because the workflow could cancel or await a task through all_tasks.
+        done: Future[None] = Future()
+        ended = asyncio.wrap_future(done, loop=loop)
         outcome.add_done_callback(lambda _: fire(done))
         while not ended.done():
             try:
                 loop.run_until_complete(ended)
             except BaseException as error:
-                if self._interrupt not in (
-                    None,
-                    error,
-                ):  # a second Ctrl-C; each task that awaits the first raises it again
+                # Each task that awaits an interrupted task raises the same error again. Only a
+                # different error, such as a second Ctrl-C, ends the loop at once.
+                if self._interrupt not in (None, error):
                     raise
                 self._on_interrupt(error)
         if self._interrupt:
@@ -69,12 +72,14 @@ class MainLoopCall:
 
     def _run(self, execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
         as_member = self._as_parent if execution.id == self._run_id else self._as_child
-        return run_as_guest(self._monitor, execution, functools.partial(as_member, workflow))
+        return run_on_monitored_loop(
+            self._monitor, execution, functools.partial(as_member, workflow)
+        )
 
     async def _as_child(self, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
         try:
             return await workflow()
-        except KeyboardInterrupt as error:  # Python raises it in whichever run is executing
+        except KeyboardInterrupt as error:  # Ctrl-C hits any run, but is meant for the parent
             self._monitor.loop.call_soon_threadsafe(self._on_interrupt, error)
             raise
 
@@ -86,5 +91,6 @@ class MainLoopCall:
             return await workflow()
         finally:
             self._parent = None
-            if self._interrupt:  # the cancellation is not a failure of the workflow
+            # Raise the interrupt instead of CancelledError, which would fail the run.
+            if self._interrupt:
                 raise self._interrupt

@@ -1,7 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The event loops that Hawser creates. Each stays on one thread, and uses the real clock."""
+"""The event loops that Hawser creates. Each stays on one thread, and uses the real clock.
+
+Several runs can share a loop. A *tenant* is one execution of a workflow on such a loop. The loop
+finds the tenant of each task, timer and callback in the context variable ``current_tenant``.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +26,8 @@ from typing import Any, NamedTuple
 from .._driver.execution import Execution, inside, previous
 
 BLOCK = 0.5  # seconds for which the loop must be unresponsive to count as blocked
-GRACE = 0.5  # seconds after a block, at which the timers fire that expired during the block
-TIMERS_FORMAT = 3  # the first format of runs that records timers
+GRACE = 0.5  # seconds after the end of a block for which the timers that expired in it are delayed
+TIMERS_FORMAT = 3  # the first journal format that records the timers of a workflow
 
 if sys.platform == "win32":
     _PlatformLoop = asyncio.ProactorEventLoop
@@ -35,11 +39,9 @@ class Tenant:
     """One execution of a workflow on a loop that outlives it."""
 
     def __init__(self, execution: Execution) -> None:
-        self.execution, self.workflow, self.run_id = (
-            execution,
-            execution.journal.workflow_name,
-            execution.id,
-        )
+        self.execution = execution
+        self.workflow = execution.journal.workflow_name
+        self.run_id = execution.id
         self.tasks = execution.tasks
         # With one executor for all runs, the blocking steps of one run could starve the others.
         self.executor: concurrent.futures.Executor | None = concurrent.futures.ThreadPoolExecutor(
@@ -47,7 +49,7 @@ class Tenant:
         )
 
     def is_outside_of_steps(self, context: contextvars.Context | None = None) -> bool:
-        """Report whether the caller, or the code in a context, is the workflow's own code, and not the function of a step."""
+        """Report whether the caller, or the code in ``context``, is outside of this run's steps."""
         attempt = inside.get() if context is None else context.get(inside)
         return attempt is None or attempt.execution is not self.execution
 
@@ -66,9 +68,13 @@ current_tenant: contextvars.ContextVar[Tenant | None] = contextvars.ContextVar(
 def _create_task(
     loop: asyncio.AbstractEventLoop, coroutine: Any, **kwargs: Any
 ) -> asyncio.Task[Any]:
-    """Create a task, and record it for its tenant. A task of a step may belong to a client that other runs use too."""
+    """Create a task, and add it to its tenant's tasks, which are cancelled when the workflow ends.
+
+    A task that starts inside a step is not added: it may belong to a client that other runs use.
+    """
     task = asyncio.Task(coroutine, loop=loop, **kwargs)
-    if (tenant := current_tenant.get()) and tenant.is_outside_of_steps():
+    tenant = current_tenant.get()
+    if tenant and tenant.is_outside_of_steps():
         tenant.tasks.add(task, asyncio.current_task(loop))
     return task
 
@@ -108,11 +114,8 @@ class BaseLoop(_PlatformLoop):
         """Schedule a callback for a time."""
         context = contextvars.copy_context() if context is None else context
         tenant = context.get(current_tenant)
-        if not (
-            tenant
-            and tenant.is_outside_of_steps()
-            and tenant.execution.journal.format >= TIMERS_FORMAT
-        ):
+        records_timers = tenant and tenant.execution.journal.format >= TIMERS_FORMAT
+        if not (tenant and records_timers and tenant.is_outside_of_steps()):
             return self._set_timer(when, callback, *args, context=context)
         call_at = functools.partial(self._set_timer, context=context)
         return tenant.execution.timers.schedule(
@@ -124,14 +127,13 @@ class BaseLoop(_PlatformLoop):
     ) -> asyncio.TimerHandle:
         return super().call_at(when, callback, *args, context=context)
 
-    def run_in_executor(
+    def run_in_executor(  # type: ignore[override]
         self, executor: Any, func: Callable[..., Any], *args: Any
-    ) -> asyncio.Future[Any]:  # type: ignore[override]
+    ) -> asyncio.Future[Any]:
         """Call a function on a thread."""
         tenant = current_tenant.get()
-        future = super().run_in_executor(
-            executor or (tenant.executor if tenant else None), func, *args
-        )
+        executor = executor or (tenant.executor if tenant else None)
+        future = super().run_in_executor(executor, func, *args)
         if tenant and tenant.is_outside_of_steps():
             tenant.tasks.threads.add(future)
             future.add_done_callback(tenant.tasks.threads.discard)
@@ -142,14 +144,15 @@ class BaseLoop(_PlatformLoop):
         async def _make_subprocess_transport(
             self, *args: Any, **kwargs: Any
         ) -> asyncio.SubprocessTransport:
-            """Start a subprocess as asyncio does, but without the policy's child watcher, which uvloop's policy lacks."""
+            """Start a subprocess as asyncio does, but with a child watcher of Hawser's own.
+
+            asyncio takes the watcher from the event loop policy, and uvloop's policy has none.
+            """
             started = self.create_future()
-            transport = asyncio.unix_events._UnixSubprocessTransport(
-                self, *args, waiter=started, **kwargs
-            )  # type: ignore[attr-defined]
-            _child_watcher().add_child_handler(
-                transport.get_pid(), self._child_watcher_callback, transport
-            )  # type: ignore[attr-defined]
+            transport_class = asyncio.unix_events._UnixSubprocessTransport  # type: ignore[attr-defined]
+            transport = transport_class(self, *args, waiter=started, **kwargs)
+            on_exit = self._child_watcher_callback  # type: ignore[attr-defined]
+            _child_watcher().add_child_handler(transport.get_pid(), on_exit, transport)
             try:
                 await started
             except (Exception, asyncio.CancelledError):
@@ -163,15 +166,15 @@ if sys.platform != "win32" and sys.version_info < (3, 14):
     _child_watcher = functools.cache(asyncio.ThreadedChildWatcher)
 
 
-class Call(NamedTuple):
-    """A callback of a tenant that is running."""
+class RunningCallback(NamedTuple):
+    """The callback that the loop is executing for a tenant."""
 
     tenant: Tenant
     context: contextvars.Context
 
 
 @dataclass
-class _Timer:
+class _LoopTimer:
     context: contextvars.Context
     callback: Callable[..., object]
     args: tuple[Any, ...]
@@ -179,26 +182,31 @@ class _Timer:
 
 
 class SharedLoop(BaseLoop):
-    """A loop that :mod:`.blocks` monitors. Unless it is given a thread, it has its own, which runs it until the process exits.
+    """A loop for many runs, which :mod:`.blocks` monitors.
 
-    After a block, a response and its timeout may both be due. The timer then waits for GRACE, so that the response wins.
+    Without ``thread``, the loop gets a thread of its own, which runs it until the process exits.
+
+    After code has blocked the loop, a network response and its timeout may both be ready. The timer
+    is then delayed by GRACE, so that the response is handled first.
     """
 
     def __init__(self, thread: threading.Thread | None = None) -> None:
         super().__init__()
         drive = functools.partial(contextvars.Context().run, self._drive)
         self.thread = thread or threading.Thread(target=drive, name="hawserdb loop", daemon=True)
-        self.call: Call | None = None
+        self.call: RunningCallback | None = None
         self.turn = 0  # changes whenever a callback of a tenant begins or ends
-        self.after_block: Callable[[Call | None], None] = lambda _: None
+        self.after_block: Callable[[RunningCallback | None], None] = lambda _: None
         self._is_pinged = False
         self._unblocked_at = -math.inf  # the end of the last block
-        self._late: collections.deque[tuple[float, _Timer]] = (
-            collections.deque()
-        )  # each with its new time
+        # The timers that are delayed because of a block, each with the time at which it fires.
+        self._late: collections.deque[tuple[float, _LoopTimer]] = collections.deque()
 
     def ping(self) -> bool:
-        """Report whether the last ping is unanswered, and otherwise send another one. The monitor's thread calls it."""
+        """Report whether the loop has yet to answer the last ping. If it has answered, ping again.
+
+        The monitor's thread calls this method.
+        """
         if self._is_pinged:
             return True
         self._is_pinged = True
@@ -211,15 +219,17 @@ class SharedLoop(BaseLoop):
         self._note_if_blocked(max(sent_at, self._unblocked_at))
 
     def _note_if_blocked(self, since: float) -> bool:
-        if was_blocked := (now := time.monotonic()) - since >= BLOCK:
+        now = time.monotonic()
+        was_blocked = now - since >= BLOCK
+        if was_blocked:
             self._unblocked_at = now
         return was_blocked
 
     def _drive(self) -> None:
         while True:
-            with contextlib.suppress(
-                SystemExit, KeyboardInterrupt
-            ):  # raised in a task, which also has it as its result
+            # asyncio lets these two errors of a task stop the loop. The task's run receives the
+            # error as its outcome, and the other runs need the loop to continue.
+            with contextlib.suppress(SystemExit, KeyboardInterrupt):
                 self.run_forever()
 
     def _call_soon_for_tenant(
@@ -231,52 +241,53 @@ class SharedLoop(BaseLoop):
         self, context: contextvars.Context, callback: Callable[..., object], args: tuple[Any, ...]
     ) -> None:
         tenant, began = context.get(current_tenant), time.monotonic()
-        self.call, self.turn = Call(tenant, context) if tenant else None, self.turn + 1
+        self.call = RunningCallback(tenant, context) if tenant else None
+        self.turn += 1
         try:
             callback(*args)
         finally:
-            call, self.call, self.turn = self.call, None, self.turn + 1
+            call, self.call = self.call, None
+            self.turn += 1
             if self._note_if_blocked(began):
                 self.after_block(call)
 
     def _set_timer(
         self, when: float, callback: Callable[..., object], *args: Any, context: contextvars.Context
     ) -> asyncio.TimerHandle:
-        timer = _Timer(context, callback, args)
+        timer = _LoopTimer(context, callback, args)
         handle = super()._set_timer(when, self._expire, timer, context=context)
         timer.handle = handle
         return handle
 
-    def _expire(self, timer: _Timer) -> None:
-        due = self._unblocked_at + GRACE if timer.handle.when() <= self._unblocked_at else -math.inf
+    def _expire(self, timer: _LoopTimer) -> None:
+        expired_in_block = timer.handle.when() <= self._unblocked_at
+        due = self._unblocked_at + GRACE if expired_in_block else -math.inf
         if not self._late and due <= self.time():
             self._fire(timer)
             return
-        self._late.append(
-            (due, timer)
-        )  # a timer that has expired after the block queues too, so that timers keep their order
+        # A timer that expires after the block waits behind the delayed timers, to keep their order.
+        self._late.append((due, timer))
         if len(self._late) == 1:
             super()._set_timer(due, self._fire_late, context=contextvars.Context())
 
-    def _fire(self, timer: _Timer) -> None:
+    def _fire(self, timer: _LoopTimer) -> None:
         handle = timer.handle
         del timer.handle  # breaks the reference cycle
         if not handle.cancelled():
             self._dispatch(timer.context, timer.callback, timer.args)
 
     def _fire_late(self) -> None:
-        """Fire the next late timer. The timer after it waits for one iteration, so that a sleep wins against its timeout."""
+        """Fire the first delayed timer, and leave the others to later iterations of the loop.
+
+        A task whose sleep has ended thus continues before the timeout around that sleep fires.
+        """
         try:
             while timer := self._late.popleft()[1]:
                 timer.context.run(self._fire, timer)
-                if (
-                    not self._late or self._late[0][0] + GRACE > self.time()
-                ):  # slow iterations must not starve the timers
+                # If slow iterations have delayed the next timer by another GRACE, fire it now.
+                if not self._late or self._late[0][0] + GRACE > self.time():
                     break
         finally:
             if self._late:
-                super()._set_timer(
-                    max(self._late[0][0], self.time()),
-                    self._fire_late,
-                    context=contextvars.Context(),
-                )
+                due = max(self._late[0][0], self.time())
+                super()._set_timer(due, self._fire_late, context=contextvars.Context())

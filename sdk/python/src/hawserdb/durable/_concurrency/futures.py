@@ -25,7 +25,7 @@ def fire(event: Future[None]) -> None:
 
 
 async def wait_for_future(future: Future[Any], seconds: float | None) -> None:
-    """Wait until a future is done, or for some seconds. A cancellation does not reach the future."""
+    """Wait until a future is done, or for some seconds. Cancelling the wait leaves the future."""
     loop, event = asyncio.get_running_loop(), asyncio.Event()
 
     def wake(_: object) -> None:
@@ -33,11 +33,10 @@ async def wait_for_future(future: Future[Any], seconds: float | None) -> None:
             loop.call_soon_threadsafe(event.set)
 
     future.add_done_callback(wake)
-    timer = (
-        None
-        if seconds is None
-        else loop.call_later(seconds, event.set, context=contextvars.Context())
-    )  # not a timer of a run
+    timer = None
+    if seconds is not None:
+        # With an empty context, the loop does not record this timer as one of the caller's run.
+        timer = loop.call_later(seconds, event.set, context=contextvars.Context())
     try:
         await event.wait()
     finally:
@@ -46,7 +45,10 @@ async def wait_for_future(future: Future[Any], seconds: float | None) -> None:
 
 
 async def await_thread(function: Callable[[Future[None]], T]) -> T:
-    """Await a long call on a thread of its own. The function gets a future that is done when the caller is cancelled."""
+    """Call a blocking function on a new thread, and await its result.
+
+    The function's argument is a future, which is completed if the awaiting task is cancelled.
+    """
     stop: Future[None] = Future()
     outcome = in_thread(function, stop)
     try:

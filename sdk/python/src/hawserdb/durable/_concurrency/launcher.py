@@ -12,7 +12,10 @@ log = logging.getLogger("hawserdb")
 
 
 class Launcher:
-    """Starts each thread after one or two intervals, or later under load. Its own thread exits when no thread is pending."""
+    """Starts each added thread after one to two intervals, or later under load.
+
+    The launcher has one thread of its own, which exits whenever no thread is pending.
+    """
 
     def __init__(self, interval: float) -> None:
         self._interval = interval
@@ -47,10 +50,8 @@ class Launcher:
             for thread in due:
                 try:
                     self._start(thread)
-                except (
-                    RuntimeError,
-                    MemoryError,
-                ) as error:  # the thread stays pending for the next round
+                except (RuntimeError, MemoryError) as error:
+                    # The thread stays pending, so the next round tries to start it again.
                     if not has_warned:
                         log.warning(
                             "cannot start the thread %r, retrying; check the process's limits: %r",
@@ -66,4 +67,4 @@ class Launcher:
                 self._pending.remove(thread)
 
     def _wait(self) -> None:
-        threading.Event().wait(self._interval)  # a program's tests may have replaced time.sleep
+        threading.Event().wait(self._interval)  # not time.sleep, which users' tests often patch

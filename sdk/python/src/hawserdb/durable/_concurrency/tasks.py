@@ -1,10 +1,14 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Finds out whether the tasks of a workflow can continue without the end of an operation.
+"""Finds out what the asyncio tasks of a workflow are waiting for.
 
-Asyncio has no interface for that, so this module reads the innermost coroutine of each task. Only the waits that it
-recognises count as waits for the run itself. Any other wait counts as I/O, which merely makes the run more patient.
+An *operation* is a call that the journal records: a step, a sleep, a receive or a child run. The
+driver needs to know whether a task outside of operations can still continue on its own.
+
+asyncio has no interface for that, so this module inspects the innermost coroutine of each task. A
+wait that it does not recognize counts as I/O. That is safe, because it only makes the driver wait
+longer before it treats the workflow as idle.
 """
 
 from __future__ import annotations
@@ -19,18 +23,22 @@ from typing import Any
 
 if not (hasattr(asyncio.Task, "_fut_waiter") and hasattr(asyncio.tasks, "_GatheringFuture")):
     raise ImportError(
-        f"durable runs do not work with Python {platform.python_version()}: asyncio lacks Task._fut_waiter or "
+        f"durable runs do not work with Python {platform.python_version()}: "
+        "asyncio lacks Task._fut_waiter or "
         "tasks._GatheringFuture; upgrade hawserdb, or use Python 3.10 to 3.14"
     )
 
 
+_ASYNCIO_MODULES = ("asyncio.tasks", "asyncio.taskgroups", "asyncio.locks", "asyncio.queues")
+
+
 class Awaits(enum.Enum):
-    """The kinds of waits of a task outside of operations."""
+    """What a task that is in no operation is waiting for."""
 
     LOCK = enum.auto()  # a semaphore or a lock
     TASK = enum.auto()  # other tasks, an event or a queue
-    SLEEP = enum.auto()
-    OUTSIDE = enum.auto()  # anything else; also a task that is ready to run
+    SLEEP = enum.auto()  # asyncio.sleep
+    OUTSIDE = enum.auto()  # anything else, such as I/O; also a task that is ready to run
 
 
 def branch_of_caller() -> object:
@@ -49,30 +57,34 @@ def awaits(task: asyncio.Task[Any]) -> Awaits:
     coroutine: Any = task.get_coro()
     caller = module = function = ""
     while frame := getattr(coroutine, "cr_frame", None):
-        caller, module, function = module, frame.f_globals.get("__name__", ""), frame.f_code.co_name
+        caller = module
+        module = frame.f_globals.get("__name__", "")
+        function = frame.f_code.co_name
         coroutine = coroutine.cr_await
-    if module not in (
-        "asyncio.tasks",
-        "asyncio.taskgroups",
-        "asyncio.locks",
-        "asyncio.queues",
-    ) or caller.startswith("anyio."):
-        return Awaits.OUTSIDE  # anyio waits for sockets with asyncio's events
+    # anyio uses asyncio's events to wait for sockets, so its waits count as I/O.
+    if module not in _ASYNCIO_MODULES or caller.startswith("anyio."):
+        return Awaits.OUTSIDE
     return {"sleep": Awaits.SLEEP, "acquire": Awaits.LOCK}.get(function, Awaits.TASK)
 
 
 class Tasks:
-    """The tasks that a workflow has outside of its steps, on one of Hawser's loops. It is used on the loop's thread."""
+    """The tasks that a workflow has started outside of its steps.
+
+    Only the event loops that Hawser creates fill this object. Use it on the loop's thread.
+    """
 
     def __init__(self) -> None:
         self.all: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()
         self.threads: set[asyncio.Future[Any]] = set()
         """The calls of ``run_in_executor`` that are in progress."""
         self.scheduled = 0
-        """Counts the workflow's callbacks. None of them is ready if an iteration of the loop leaves the count unchanged."""
-        self._free: dict[
-            asyncio.Task[Any], bool
-        ] = {}  # the tasks that are in no operation, and whether each has got to work
+        """The number of callbacks that the workflow has scheduled on the loop.
+
+        If one iteration of the loop leaves it unchanged, no task of the workflow is ready to run.
+        """
+        # The tasks that are in no operation. The value is true once a task has passed an operation
+        # or has started another task.
+        self._free: dict[asyncio.Task[Any], bool] = {}
 
     def add(self, task: asyncio.Task[Any], creator: asyncio.Task[Any] | None) -> None:
         """Record a new task."""
@@ -98,7 +110,10 @@ class Tasks:
         yield from (awaits(task) for task in [*self._free] if not task.done())
 
     def has_queued(self) -> bool:
-        """Report whether another task waits for a lock, or has not reached any operation and does not just sleep."""
+        """Report whether another task is probably still on its way to an operation.
+
+        Such a task waits for a lock, or has neither begun its work nor gone to sleep.
+        """
         others = (
             (awaits(task), has_begun)
             for task, has_begun in self._free.items()

@@ -1,12 +1,21 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The timers of asyncio that a workflow sets outside of its steps, such as those of ``wait_for``.
+"""Makes the asyncio timers of a workflow, such as those of ``wait_for``, fire again in a replay.
 
-Recorded steps take no time in a replay, so a timeout that had expired would not expire again. Therefore a run has a clock
-of its own. It counts the time in executions and in sleeps, but not the time in which the run waits for a person or a worker.
-The journal records when each outcome was delivered and when each timer fired. A replay advances the clock with each
-outcome, and fires a recorded timer at its recorded time. Any other timer runs in real time, because it may guard real I/O.
+Recorded steps take no time in a replay, so a timeout that had expired would not expire again.
+Therefore each run has its own clock, the *run's clock*. It counts the time of executions and
+sleeps, but not the time in which the run waits for a person or for a free worker.
+
+The journal records, by that clock, when each outcome was delivered and when each timer fired. A
+replay advances the clock with each outcome, and fires a recorded timer at its recorded time. A
+timer without a record runs in real time, because it may guard real I/O.
+
+The timers inside of steps are ordinary asyncio timers. Two fields of the run's state belong here:
+
+- ``timers`` maps the name of a timer to ``[time at which it fires, its original delay]``.
+- ``suspended`` is ``[the run's clock at the suspension, start, end]``. The start and the end are
+  the cluster's times between which the run's clock advances while no process executes the run.
 """
 
 from __future__ import annotations
@@ -22,29 +31,31 @@ from typing import Any
 
 from ..._engine.journal import short_digest
 
-MAX_RECORDED = 10  # timers after each step; a branch that polls would otherwise fill the journal
-MAX_RECENT = (
-    16  # recorded timers that every save repeats; older ones move into the record of a step
-)
-RECHECK = 0.05  # seconds between two checks of a timer that is paused
+# The most timers that are recorded after one step. Without a bound, a task that polls with
+# asyncio.sleep would fill the journal.
+MAX_RECORDED = 10
+# The most timers in the run's state, which every save sends again. Beyond that number, expired
+# timers move into the record of a step.
+MAX_RECENT = 16
+RECHECK = 0.05  # seconds between two checks whether a paused timer may fire
 
 CallAt = Callable[[float, Callable[[], None]], asyncio.TimerHandle]
 
 
 @dataclass(eq=False)
 class _Timer:
-    name: str  # the step before it, and a count
-    delay: float
-    due: float  # on the run's clock
+    name: str  # a digest of the preceding step's key, and the timer's number after that step
+    delay: float  # the seconds for which the workflow has set the timer
+    due: float  # the time at which the timer fires, by the run's clock
     callback: Callable[[], object]
     call_later: Callable[[float, Callable[[], None]], asyncio.TimerHandle]
-    number: int
+    number: int  # counts all timers of the execution
     handle: asyncio.TimerHandle | None = None  # the handle that the timer's owner may cancel
     early: asyncio.TimerHandle | None = None  # fires the timer at its recorded time
-    is_kept: bool = False  # it is recorded when it fires, or when the run is suspended
-    is_recorded: bool = False
+    is_kept: bool = False  # the timer is to be recorded when it fires, or when the run is suspended
+    is_recorded: bool = False  # ``due`` is in the journal
     has_fired: bool = False
-    pauses: int = 0
+    pauses: int = 0  # the number of Timers.paused blocks that currently delay the timer
     extension: float = 0.0  # seconds for which the timer has been paused
 
     @property
@@ -55,18 +66,21 @@ class _Timer:
 _enclosing: contextvars.ContextVar[tuple[_Timer, ...]] = contextvars.ContextVar(
     "hawserdb timers", default=()
 )
-"""The timers that the caller's task has set, and those that its parent had set when it created the task."""
+"""The timeouts around the caller: the timers of its task, and those inherited from its parent."""
 
 
 def end_suspension(about: dict[str, Any], arrival: float) -> None:
-    """Stop the clock of a suspended run at the arrival of an awaited message. From then on the run only waits for a worker."""
+    """Stop the clock of a suspended run at the time when a message that it awaits has arrived.
+
+    From then on the run only waits for a worker, which must not use up its timeouts.
+    """
     if "suspended" in about:
         moment, since, until = about["suspended"]
         about["suspended"] = [moment, since, min(until, arrival)]
 
 
 class Timers:
-    """The clock of a run, and the timers of one execution. It is used on the thread of the event loop."""
+    """The clock of a run, and the timers of one execution. Use it on the event loop's thread."""
 
     def __init__(
         self,
@@ -79,17 +93,16 @@ class Timers:
             name: entry for record in records for name, entry in record.get("timers", {}).items()
         }
         self._origin = clock()
+        # The number of timers that were set after each step, by the step's key.
         self._counts: collections.Counter[str] = collections.Counter()
-        self._spent: dict[
-            str, int
-        ] = {}  # the counts at the last operation that has followed each step
+        # The values of _counts at the latest operation. MAX_RECORDED counts from there.
+        self._spent: dict[str, int] = {}
         self._timers: list[_Timer] = []
         self._prune_at = MAX_RECORDED
-        self._number = self._before_pause = (
-            0  # the number of the newest timer, and of the newest one at the last pause
-        )
+        self._number = 0  # the number of the newest timer
+        self._before_pause = 0  # the number of the newest timer when a step last began to wait
         self.fired = 0
-        """How many of the timers that outlast a suspension have fired."""
+        """The number of timers that have fired, among those that would survive a suspension."""
         self._last_delivery = 0.0
 
     def now(self) -> float:
@@ -104,7 +117,7 @@ class Timers:
         callback: Callable[[], object],
         follows: str,
     ) -> asyncio.TimerHandle:
-        """Set a timer for the workflow. ``follows`` is the last step or question of the caller's branch."""
+        """Set a timer for the workflow. ``follows`` is the caller's last step or question."""
         self._counts[follows] += 1
         name = f"{short_digest(follows)} {self._counts[follows]}"
         delay = round(when - loop_time(), 3)
@@ -119,29 +132,35 @@ class Timers:
         )
         timer.is_kept = self._counts[follows] <= self._spent.get(follows, 0) + MAX_RECORDED
         timer.handle = call_at(when, lambda: self._expire(timer))
-        due, recorded_delay = self._about.get("timers", {}).get(name) or self._past.get(
-            name, (None, 0)
-        )
+        entry = self._about.get("timers", {}).get(name)
+        due, recorded_delay = entry or self._past.get(name, (None, 0))
+        # A clearly different delay means that the record belongs to another timer.
         if due is not None and math.isclose(delay, recorded_delay, rel_tol=0.2, abs_tol=0.25):
-            timer.due, timer.is_recorded, timer.is_kept = due, True, True
+            timer.due = due
+            timer.is_recorded = timer.is_kept = True
             self._arm(timer)
         self._timers.append(timer)
         if len(self._timers) > self._prune_at:
             self._prune_at = 2 * len(self._pending()) + MAX_RECORDED
-        _enclosing.set(
-            (*(other for other in _enclosing.get()[-MAX_RECORDED:] if other.is_pending), timer)
-        )
+        outer = (other for other in _enclosing.get()[-MAX_RECORDED:] if other.is_pending)
+        _enclosing.set((*outer, timer))
         return timer.handle
 
     def note_operation(self, follows: str) -> None:
-        """Keep the timeouts around the caller's operation, and the next timers of a branch that may run it in a loop."""
+        """Note that the caller begins an operation, so that the timeouts around it are recorded.
+
+        The caller may repeat the operation in a loop, so it gets MAX_RECORDED further timers.
+        """
         for timer in _enclosing.get():
             timer.is_kept = True
         if follows in self._counts:
             self._spent[follows] = self._counts[follows]
 
     def stamp(self) -> dict[str, float]:
-        """Return the field with the time at which the workflow learns how a step has ended, if any timer could depend on it."""
+        """Return the field ``at`` of a step's record: when the workflow gets the step's outcome.
+
+        The result is empty if the workflow has set no timer, because no replay needs the time then.
+        """
         return {"at": self.now()} if self._counts else {}
 
     def note_delivery(self) -> None:
@@ -149,7 +168,10 @@ class Timers:
         self._last_delivery = self.now()
 
     def take_past(self) -> dict[str, Any]:
-        """If many timers are recorded, remove the timers that are due by now, and return them as a field for a step's record."""
+        """Move expired timers out of the run's state, if that has more than MAX_RECENT timers.
+
+        Return them as the field ``timers``, which the caller adds to a step's record.
+        """
         timers = self._about.get("timers", {})
         if len(timers) <= MAX_RECENT:
             return {}
@@ -162,7 +184,10 @@ class Timers:
         return {"timers": past} if past else {}
 
     def advance(self, moment: float) -> bool:
-        """Advance the clock towards a time. Return True if a recorded timer fired before that time; then call again."""
+        """Advance the run's clock to a time, or to the first recorded timer before that time.
+
+        In the second case, fire the timer and return True. The caller then calls again.
+        """
         recorded = [timer for timer in self._pending() if timer.is_recorded]
         first = min(
             (timer for timer in recorded if timer.due <= moment),
@@ -177,7 +202,10 @@ class Timers:
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
-        """Pause the timeouts around the caller while the engine holds it back. Recorded timers still fire."""
+        """Pause the timeouts around the caller, while the engine makes its step wait for others.
+
+        Recorded timers still fire at their recorded times.
+        """
         timers, since = _enclosing.get(), self._clock()
         for timer in timers:
             timer.pauses += 1
@@ -189,7 +217,10 @@ class Timers:
                 timer.extension += 0 if timer.pauses else self._clock() - since
 
     def note_pause(self) -> None:
-        """Make the pending timers outlast a suspension of the run. Later timers do not, so that polling keeps no run awake."""
+        """Note that a step begins to wait, so that the pending timers survive a suspension.
+
+        Later timers do not survive. Otherwise a task that polls would keep waking its run.
+        """
         self._before_pause = self._number
 
     def _outlasts(self, timer: _Timer) -> bool:
@@ -205,14 +236,16 @@ class Timers:
 
     def seconds_left(self) -> float:
         """Return the seconds until the first timer that outlasts a suspension."""
-        return min(
-            (timer.due - self.now() for timer in self._pending() if self._outlasts(timer)),
-            default=math.inf,
-        )
+        lasting = filter(self._outlasts, self._pending())
+        return min((timer.due - self.now() for timer in lasting), default=math.inf)
 
     def suspend(self, since: float, until: float) -> None:
-        """Record the pending timers, and the times of the wall clock between which the run's clock continues without a process."""
-        if timers := [timer for timer in self._pending() if self._outlasts(timer)]:
+        """Record the pending timers before the run is suspended.
+
+        The run's clock keeps advancing between the cluster's times ``since`` and ``until``.
+        """
+        timers = [timer for timer in self._pending() if self._outlasts(timer)]
+        if timers:
             for timer in timers:
                 timer.is_recorded = True
                 self._record(timer, timer.due)
@@ -221,10 +254,16 @@ class Timers:
     def resume(self, wall_time: float) -> float:
         """Return the time on the run's clock after its last suspension, or 0."""
         moment, since, until = self._about.pop("suspended", (0, 0, 0))
-        return float(moment + max(min(wall_time, until) - since, 0) + RECHECK if since else 0)
+        if not since:
+            return 0.0
+        elapsed = max(min(wall_time, until) - since, 0)
+        return float(moment + elapsed + RECHECK)
 
     def forget_last(self) -> None:
-        """Forget the timers that are due after the last outcome. They may have failed the run, and a retry gets their full time."""
+        """Delete the records of the timers that are due after the last delivered outcome.
+
+        Such a timer may have made the run fail, and a retry must get its whole timeout again.
+        """
         if timers := self._about.get("timers"):
             self._about["timers"] = {
                 name: entry for name, entry in timers.items() if entry[0] <= self._last_delivery
@@ -240,24 +279,19 @@ class Timers:
         timer.early = timer.call_later(timer.due - self.now(), lambda: self._fire_early(timer))
 
     def _arm_next(self) -> None:
-        if timer := min(
-            (timer for timer in self._pending() if timer.is_recorded),
-            key=lambda timer: timer.due,
-            default=None,
-        ):
-            self._arm(timer)
+        recorded = [timer for timer in self._pending() if timer.is_recorded]
+        if recorded:
+            self._arm(min(recorded, key=lambda timer: timer.due))
 
     def _fire_early(self, timer: _Timer) -> None:
         self._fire(timer)
         self._arm_next()
 
     def _expire(self, timer: _Timer) -> None:
-        if (
-            timer.is_pending
-            and not timer.is_recorded
-            and (timer.pauses or timer.extension > RECHECK)
-        ):
-            seconds, timer.extension = max(timer.extension, RECHECK), 0
+        was_paused = timer.pauses or timer.extension > RECHECK
+        if timer.is_pending and was_paused and not timer.is_recorded:
+            seconds = max(timer.extension, RECHECK)
+            timer.extension = 0
             timer.call_later(seconds, lambda: self._expire(timer))
         else:
             self._fire(timer)

@@ -1,7 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Gives the tasks and threads of one scope labels that are the same in every replay."""
+"""Gives the parallel branches of a workflow labels that are the same in every replay.
+
+A *branch* is a task, or a call in a thread pool, that a workflow or a step's function starts. The
+labels let a replay tell equal calls in different branches apart. A branch is *unnumbered* if its
+position among its siblings is unknown or may change, as for the items of a set or a queue.
+"""
 
 from __future__ import annotations
 
@@ -29,27 +34,30 @@ def task_or_thread() -> object:
 
 
 class BranchLabels:
-    """The labels of one scope in one execution.
+    """The labels of the branches that one call of a workflow, or of a step's function, starts.
 
-    A label has a group and a position. The group is a digest of the parent's label and of the name of the branch's function.
-    The position counts the branches that the parent has started with that function, so other tasks do not shift it.
+    A label has a group and a position. The group is a digest of the parent's label and of the name
+    of the branch's function. The position counts the branches that the parent has started with that
+    function, so starting a task with another function does not shift it.
     """
 
     def __init__(self) -> None:
         self.by_caller: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
         """The label of each task and thread that has a position."""
         self.unordered: dict[object, str] = {}
-        """The labels that override those of tasks and threads, while these handle items that arrive in any order."""
+        """Unnumbered labels that override ``by_caller`` for some tasks and threads.
+
+        A task or thread has one while it handles an item whose order may differ in a replay.
+        """
         self.ended: set[str] = set()
         """The labels of the branches that have ended."""
         self._parents: dict[str, str] = {}  # the label of the parent of each group
-        self._sizes: collections.Counter[str] = collections.Counter()  # by group
+        self._sizes: collections.Counter[str] = collections.Counter()  # branches begun per group
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
         self._serials = itertools.count()
-        self._first_callers: dict[
-            Hashable, str
-        ] = {}  # by the identity of each call in an unnumbered branch
+        # The label of the first unnumbered branch that made each call, by the call's identity.
+        self._first_callers: dict[Hashable, str] = {}
 
     def __contains__(self, label: object) -> bool:
         """Report whether the program has started a branch, and the branch has not ended."""
@@ -74,7 +82,10 @@ class BranchLabels:
         return f"{UNNUMBERED}{next(self._serials)}"
 
     def of_caller(self, *, is_side: bool) -> str:
-        """Return the label of the caller, which ``is_side`` unless it is the scope's own task or thread."""
+        """Return the label of the caller's task or thread.
+
+        ``is_side`` is false for the task or thread of the workflow's or step's function itself.
+        """
         caller = task_or_thread()
         if caller in self.unordered or not is_side:
             return self.unordered.get(caller, MAIN)
@@ -83,7 +94,7 @@ class BranchLabels:
         return self._unnumbered.setdefault(caller, self.new_unnumbered())
 
     def lineage(self, label: str) -> set[str]:
-        """Return a label, and the known labels of the branches that have started its branch."""
+        """Return a branch's label together with the labels of its known ancestors."""
         found = {label, MAIN}
         while (label := self._parents.get(label.partition(".")[0], MAIN)) not in found:
             found.add(label)
@@ -94,9 +105,11 @@ class BranchLabels:
         if self._first_callers.setdefault(identity, label) == label:
             return
         text = (
-            f"{place_of_caller()}: parallel branches make equal calls of {name!r}, and a replay cannot tell these branches apart; "
-            "give each call its own key, with run.step(key, ...), @durable.step(key=...) or another argument, or start "
-            "one branch for each item of a list, with asyncio.gather, a task group, asyncio.as_completed or a ThreadPoolExecutor"
+            f"{place_of_caller()}: parallel branches make equal calls of {name!r}, "
+            "and a replay cannot tell these branches apart; give each call its own key, "
+            "with run.step(key, ...), @durable.step(key=...) or another argument, "
+            "or start one branch for each item of a list, "
+            "with asyncio.gather, a task group, asyncio.as_completed or a ThreadPoolExecutor"
         )
         _warn_once(text)
         for listener in ambiguity_listeners.copy():

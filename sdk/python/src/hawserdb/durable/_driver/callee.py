@@ -16,7 +16,7 @@ R = TypeVar("R")
 
 
 class Callee(Generic[P, R]):
-    """A function that is decorated with ``@durable.workflow``, with the parameters ``P`` and the result ``R``."""
+    """A function decorated with ``@durable.workflow``, with parameters ``P`` and result ``R``."""
 
     name: str
     full_name: str

@@ -1,7 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Reports to the engine that a program is idle."""
+"""Notifies the engine when the tasks of a workflow have nothing left to do.
+
+During a replay, the engine *holds* a step back until its turn in the recorded order. If the step
+that should come first never arrives, as after a deploy, an ``Idle`` event lets the engine continue.
+"""
 
 from __future__ import annotations
 
@@ -16,21 +20,26 @@ from .._concurrency.tasks import Awaits, awaits
 from .clock import TICK
 from .execution import Execution
 
-SETTLE_ITERATIONS = 16  # loop iterations in which a workflow reacts; each level of gather or wait_for needs about two
-MIN_INTERVAL = 0.005  # seconds until an Idle event is repeated; each further interval is twice as long, up to a TICK
+# The iterations of the event loop that a workflow gets to react to an outcome. Each nested gather
+# or wait_for needs about two iterations to pass a result on.
+SETTLE_ITERATIONS = 16
+# The seconds until an Idle event is repeated. Each further interval is twice as long, up to TICK.
+MIN_INTERVAL = 0.005
 
 
 class ProgramView:
-    """Answers the engine's questions about the tasks of a scope. For a caller on a plain thread, both answers are false."""
+    """Shows the engine the state of the asyncio tasks of a workflow, or of one step's function.
+
+    Both properties are false on a thread without an event loop. ``is_quiet`` means that the
+    workflow has scheduled no callback during the last iteration of the loop.
+    """
 
     def __init__(self, execution: Execution, scope: Scope, *, is_quiet: bool = False) -> None:
-        self._execution, self._is_quiet = execution, is_quiet
+        self._execution = execution
+        self._is_quiet = is_quiet
         self._loop = asyncio._get_running_loop()
-        self._tasks = (
-            execution.tasks
-            if not scope.outer and self._loop and self._loop is execution.host.loop
-            else None
-        )
+        are_tasks_tracked = not scope.outer and self._loop and self._loop is execution.host.loop
+        self._tasks = execution.tasks if are_tasks_tracked else None
 
     @functools.cached_property
     def is_blocked(self) -> bool:
@@ -41,24 +50,31 @@ class ProgramView:
 
     @functools.cached_property
     def has_queued_tasks(self) -> bool:
-        """Whether some task has yet to get to its operations. Inside a step, or on an application's loop, only locks count."""
+        """Whether some task is probably still on its way to a step.
+
+        Inside a step, or on an application's loop, tasks are not tracked. There, only a task that
+        waits for a lock counts.
+        """
         if self._tasks:
             return self._tasks.has_queued()
         return bool(self._loop) and any(awaits(task) is Awaits.LOCK for task in asyncio.all_tasks())
 
 
 class IdleReporter:
-    """Sends Idle events from one event loop, for as long as the engine holds a step of one scope."""
+    """Sends Idle events from one event loop, while the engine holds back a step of one scope."""
 
     def __init__(self, execution: Execution, scope: Scope) -> None:
-        self._execution, self._scope, self._loop = execution, scope, asyncio.get_running_loop()
-        self._context = contextvars.Context()  # the callbacks do not belong to the workflow
+        self._execution = execution
+        self._scope = scope
+        self._loop = asyncio.get_running_loop()
+        # In an empty context, the reporter's callbacks do not count as activity of the workflow.
+        self._context = contextvars.Context()
         self._timer: asyncio.TimerHandle | None = None
         self._iterations = 0
         self._interval = MIN_INTERVAL
 
     def restart(self, interval: float = MIN_INTERVAL) -> None:
-        """Send the next event when the workflow has reacted to a change."""
+        """Send the next Idle event after SETTLE_ITERATIONS further iterations of the loop."""
         if self._timer:
             self._timer.cancel()
         if not self._iterations:
@@ -82,8 +98,7 @@ class IdleReporter:
             with execution.journal.changing:
                 for step in scope.held:
                     step.op.caller.interrupt()
-        command = execution.replay.feed(
-            scope, Idle(ProgramView(execution, scope, is_quiet=is_quiet))
-        )
+        view = ProgramView(execution, scope, is_quiet=is_quiet)
+        command = execution.replay.feed(scope, Idle(view))
         if isinstance(command, AdvanceTimers) and execution.timers.advance(command.moment):
             self.restart()
