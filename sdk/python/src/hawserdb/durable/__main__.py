@@ -148,15 +148,12 @@ def run(arguments: argparse.Namespace) -> None:
         write(f"{inspection.status(arguments.run)}\n")
     elif arguments.command == "result":
         inspection.result(arguments.run, timeout=arguments.timeout)
-        write(
-            json.dumps(Hawser().agent(PREFIX + arguments.run).load()["result"]) + "\n"
-        )  # print the stored JSON, without restoring its types
+        # Print the stored JSON, because a result with its Python types may not be serializable.
+        state = Hawser().agent(PREFIX + arguments.run).load()
+        write(json.dumps(state["result"]) + "\n")
     elif arguments.command == "answer":
-        control.answer(
-            arguments.run,
-            value_of(arguments.answer, "answer", is_json=arguments.json),
-            question=arguments.question,
-        )
+        value = value_of(arguments.answer, "answer", is_json=arguments.json)
+        control.answer(arguments.run, value, question=arguments.question)
     elif arguments.command == "send":
         control.send(arguments.run, value_of(arguments.message, "message", is_json=arguments.json))
     elif arguments.command == "retry" and arguments.run is None:
@@ -194,10 +191,15 @@ def report(run_ids: Iterator[str], if_none: str) -> None:
 
 
 def check_deploy(module: str, *, loop_per_run: bool) -> None:
-    """Print what a worker of a module would do with the unfinished runs. Exit with 1 if a run would ask or fail."""
+    """Print what a worker of a module would do with the unfinished runs.
+
+    Exit with 1 if a run would ask a person or fail.
+    """
     load(module)
     hawser = Hawser()
-    runs, findings, shown_at = check.unfinished(hawser), [], now()
+    runs = check.unfinished(hawser)
+    findings = []
+    shown_at = now()
     sys.stderr.write(f"unfinished runs in namespace {hawser.namespace!r}: {len(runs)}\n")
     try:
         for finding in check.check_module(module, runs, loop_per_run=loop_per_run):
@@ -241,19 +243,12 @@ def show(prefix: str, ended: bool, state: str | None, tags: list[str] | None = N
     """Print a line for each run, and one for each of its questions."""
     for run in inspection.list(prefix, ended=ended or state in ("done", "cancelled"), tags=tags):
         if state in (None, run.state):
-            write(
-                "\n    ".join(
-                    [
-                        f"{run.id}\t{run.workflow.rpartition(':')[2]}\t{run.state}\t{run.owner}",
-                        *run._asked(),
-                    ]
-                )
-                + "\n"
-            )
+            line = f"{run.id}\t{run.workflow.rpartition(':')[2]}\t{run.state}\t{run.owner}"
+            write("\n    ".join([line, *run._asked()]) + "\n")
 
 
 class Terminal(logging.StreamHandler):  # type: ignore[type-arg]
-    """Formats log records for stderr. It escapes control characters, because the log quotes questions."""
+    """A log handler for stderr that escapes control characters, as questions may contain some."""
 
     def format(self, record: logging.LogRecord) -> str:
         """Return the text of a record."""
@@ -266,7 +261,10 @@ def write(text: str) -> None:
 
 
 def for_stream(stream: TextIO, text: str) -> str:
-    """Return the text for a stream. A terminal gets control characters as escapes, because a model may have written the text."""
+    """Return a text with its control characters escaped, if the stream is a terminal.
+
+    A language model may have written the text, and a terminal would obey those characters.
+    """
     if not stream.isatty():
         return text
     obeyed = {

@@ -19,6 +19,7 @@ import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator
+from typing import IO
 
 from .._base.errors import Unavailable
 from .._client.client import Hawser
@@ -29,7 +30,10 @@ STEP = 10  # offset between the ports of two nodes
 
 
 class Server(Hawser):
-    """A client of a temporary cluster, from :func:`testing.server`. ``url`` contains the addresses of the nodes."""
+    """A client of a temporary cluster, from :func:`testing.server`.
+
+    ``url`` contains the addresses of the nodes.
+    """
 
     def __init__(self, url: str, pids: list[int]) -> None:
         super().__init__(url)
@@ -40,14 +44,16 @@ class Server(Hawser):
     def kill_leader(self) -> None:
         """Kill the leader. In a cluster of three nodes, the other two continue."""
         members = self._transport.call("GET", "cluster").json()["members"]
-        # The nodes are named n1, n2 and so on. Their addresses arrive by gossip, so they may still be empty.
+        # Find the leader by its name: n1, n2 and so on. Its address may not be known yet.
         [leader] = [int(member["name"][1:]) for member in members if member["leader"]]
         os.kill(self.pids[leader - 1], signal.SIGKILL)
 
 
 @contextlib.contextmanager
 def server(nodes: int = 1, *, test_clock: bool = False) -> Iterator[Server]:
-    """Run a temporary cluster on free local ports during a ``with`` block. Its data is deleted afterwards.
+    """Run a temporary cluster on free local ports during a ``with`` block.
+
+    Its data is deleted afterwards.
 
     Args:
         nodes: The number of nodes.
@@ -68,10 +74,8 @@ def server(nodes: int = 1, *, test_clock: bool = False) -> Iterator[Server]:
         ):
             pids = _await_ready(dev)
             if pids is not None:
-                with Server(
-                    ",".join(f"http://127.0.0.1:{base + PORTS + STEP * i}" for i in range(nodes)),
-                    pids,
-                ) as client:
+                urls = (f"http://127.0.0.1:{base + PORTS + STEP * i}" for i in range(nodes))
+                with Server(",".join(urls), pids) as client:
                     yield client
                 return
             log.seek(0)
@@ -96,10 +100,10 @@ def _free_base(nodes: int) -> int:
 
 
 @contextlib.contextmanager
-def _running(command: list[str], log: object) -> Iterator[subprocess.Popen[str]]:
+def _running(command: list[str], log: IO[str]) -> Iterator[subprocess.Popen[str]]:
     with subprocess.Popen(  # noqa: S603
         command, stdout=subprocess.PIPE, stderr=log, text=True, start_new_session=True
-    ) as process:  # type: ignore[call-overload]  # noqa: RUF100, S603
+    ) as process:
         try:
             yield process
         finally:

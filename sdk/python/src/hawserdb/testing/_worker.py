@@ -18,11 +18,13 @@ from ..durable._driver.suspension import SHORT
 from ..durable._runner.resume import BODY_RETRY
 from ..durable._worker.worker import Worker
 from ..durable.workflow import AnyWorkflow
-from ._replays import ForcedReplay
+from ._replays import ForcedReplay, Reached
 
 TTL = 600.0  # seconds; a breakpoint must not cost a run its claim
 GRACE = 5.0  # seconds for which the end of a test waits for running steps
-NEAR = 60.0  # seconds; a test waits in real time for a timeout that ends a receive or a wait for a child this soon
+# If a timeout will end a receive or a wait for a child within this many seconds, the test waits
+# for it in real time.
+NEAR = 60.0
 
 
 class KitWorker(Worker):
@@ -31,44 +33,42 @@ class KitWorker(Worker):
     def __init__(
         self, hawser: Hawser, workflows: Sequence[AnyWorkflow], threads: int, *, replay_always: bool
     ) -> None:
-        super().__init__(
-            hawser, {one.full_name: one for one in workflows}, threads, TTL, grace=GRACE
-        )
+        by_name = {one.full_name: one for one in workflows}
+        super().__init__(hawser, by_name, threads, TTL, grace=GRACE)
         self.topics = {name for one in workflows for name in one._names}
         self.executions = 0
         self.differences: list[str] = []
         """The differences that forced replays have found."""
         self.rates: list[tuple[float, float]] = []
-        """For each execution under a rate, its start and the rate's interval."""
-        self._replay_always, self._replays = replay_always, dict[str, ForcedReplay]()
+        """For each execution under a rate limit: its start, and the seconds between two starts."""
+        self._replay_always = replay_always
+        self._replays: dict[str, ForcedReplay] = {}
         self.on_begin = self._prepare
-        for timer in (
-            self._timers
-        ):  # a series counts from its first check, so that must precede every advance
+        # A series begins at its first check, which must happen before the test moves the clock.
+        for timer in self._timers:
             timer.check()
         self.ended = in_thread(self.run)
 
     def _prepare(self, execution: Execution) -> None:
         self.executions += 1
-        execution.clock.tick, execution.host.is_blocking_others = TICK / 10, lambda: True
-        if rate := execution.journal.about.get("limit", {}).get(RATE):
+        execution.clock.tick = TICK / 10
+        execution.host.is_blocking_others = lambda: True  # so that even short waits suspend the run
+        rate = execution.journal.about.get("limit", {}).get(RATE)
+        if rate:
             starts, millis = map(int, rate.split("/"))
             self.rates.append((self._clock(), millis / starts / 1000))
         if self._replay_always:
             last = self._replays.get(execution.id)
-            expected = (
-                last.reached
-                if last and last.is_forced and not execution.journal.needs_cleanup
-                else {}
-            )
+            expected: Reached = {}
+            if last and last.is_forced and not execution.journal.needs_cleanup:
+                expected = last.reached
             self._replays[execution.id] = ForcedReplay(execution, expected, self.differences.append)
 
     def pauses(self) -> list[float | None]:
-        """Return for each run in this worker the time at which it continues, or None if it is busy."""
+        """Return for each run in this worker the time at which it continues, or None if busy."""
         for timer in self._timers:
-            if (
-                timer.series.is_waiting
-            ):  # the test may have cancelled the run that the series waits for
+            # A missed period may be waiting for a run that the test has cancelled meanwhile.
+            if timer.series.is_waiting:
                 timer.continue_backlog()
         return [
             _paused_until(job.execution) if job.execution else None for job in self._capacity.jobs()
@@ -76,9 +76,11 @@ class KitWorker(Worker):
 
 
 def _paused_until(execution: Execution) -> float | None:
-    """Return the end of a pause for which a worker does not suspend the run, or None if the run is busy or will be suspended.
+    """Return when a run that waits inside its worker continues.
 
-    Such a pause is short, is inside of a step, or precedes a retry of the workflow. A wait without a timeout ends at infinity.
+    Return None if the run is busy, or is about to be suspended. A run waits inside its worker if
+    its pause is short, is inside of a step, or precedes a retry of the workflow. A wait without a
+    timeout ends at infinity.
     """
     with execution.lock:
         pauses, running = dict(execution.pauses.by_key), execution.running.copy()
@@ -94,18 +96,16 @@ def _paused_until(execution: Execution) -> float | None:
     has_waits = any(pause.wait for pause in pauses.values())
     left = due - execution.clock()
     if not outer:
-        return (
-            due if 0 < left <= SHORT and not (has_waits or execution.timers.has_pending()) else None
-        )
-    if has_waits and (
-        _next_timeout(execution) < min(left, NEAR) or _may_continue(execution, pauses)
-    ):
+        is_short_sleep = 0 < left <= SHORT and not (has_waits or execution.timers.has_pending())
+        return due if is_short_sleep else None
+    has_near_timeout = has_waits and _next_timeout(execution) < min(left, NEAR)
+    if has_near_timeout or (has_waits and _may_continue(execution, pauses)):
         return None
     return due if left > 0 else None
 
 
 def _next_timeout(execution: Execution) -> float:
-    """Return the seconds until a step or an asyncio timeout of an execution expires. Both count real time."""
+    """Return the real seconds until the next timeout of a step or of asyncio in an execution."""
     with execution.lock:
         steps = [attempt.due - execution.now() for attempt in execution.attempts]
     timers = [
@@ -115,11 +115,10 @@ def _next_timeout(execution: Execution) -> float:
 
 
 def _may_continue(execution: Execution, pauses: dict[str, Pause]) -> bool:
-    """Report whether a message or the end of a child may end one of an execution's pauses, or has ended one."""
+    """Report whether a message or the end of a child has ended one of ``pauses``, or may do so."""
     journal, own = execution.journal, execution.journal.claim.own
-    unread = own._db.call(
-        "GET", "messages/" + own.name, query={"after": journal.last_message}
-    ).json()["messages"]
+    response = own._db.call("GET", "messages/" + own.name, query={"after": journal.last_message})
+    unread = response.json()["messages"]
     if unread and not journal.is_buffer_full:
         return True
     with journal.changing:

@@ -1,8 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The pytest fixture ``hawser``. Enable it in ``conftest.py`` with ``pytest_plugins = ["hawserdb.testing.plugin"]``.
+"""The pytest fixture ``hawser``.
 
+Enable it in ``conftest.py`` with ``pytest_plugins = ["hawserdb.testing.plugin"]``.
 The package declares no entry point, so pytest does not import it in other projects.
 """
 
@@ -19,11 +20,14 @@ from .workflows import Kit
 
 @pytest.fixture
 def hawser(monkeypatch: pytest.MonkeyPatch) -> Iterator[Kit]:
-    """Start a node with a test clock, and make it the default of new clients. A clock never goes back, so tests share no node."""
-    for name in [
-        name for name in os.environ if name.startswith("HAWSER_") and name != "HAWSER_BINARY"
-    ]:
-        monkeypatch.delenv(name)  # the settings of a real cluster
+    """Start a node with a test clock, and make it the default of new clients.
+
+    A clock never goes back, so tests share no node.
+    """
+    # Remove the settings for a real cluster, so that no test can reach one.
+    for name in list(os.environ):
+        if name.startswith("HAWSER_") and name != "HAWSER_BINARY":
+            monkeypatch.delenv(name)
     with server(test_clock=True) as node:
         monkeypatch.setenv("HAWSER_URL", node.url)
         with Kit() as kit:

@@ -11,7 +11,7 @@ import json
 import math
 import threading
 import types
-from typing import TypeVar, cast
+from typing import NamedTuple, TypeVar, cast
 
 from .._base.errors import Invalid
 from .._base.monotonic import now
@@ -27,16 +27,25 @@ from ._worker import KitWorker
 
 R = TypeVar("R")
 
-TIMEOUT = 60.0  # real seconds
-MAX_SHOWN = 10  # runs in an error
-POLL = 0.005  # seconds
+TIMEOUT = 60.0  # the default timeout of the kit's waits, in real seconds
+MAX_SHOWN = 10  # the most runs whose status an error message shows
+POLL = 0.005  # real seconds between two checks whether the workers are idle
+
+
+class _IdleState(NamedTuple):
+    """A snapshot of idle workers. Two equal snapshots show that nothing has happened in between."""
+
+    executions: int  # the number of executions so far
+    pauses: list[float]  # the times at which the runs that wait inside the workers continue
+    is_limited: bool  # a limit holds back some run
 
 
 class Kit(Hawser):
     """The value of the pytest fixture ``hawser``: a client of a node with a test clock.
 
-    Its waits raise TimeoutError after ``timeout`` real seconds, and AssertionError if ``replay_always`` finds a difference,
-    or if branches that a replay cannot tell apart make equal calls.
+    Its waits raise TimeoutError after ``timeout`` real seconds, and AssertionError if
+    ``replay_always`` finds a difference, or if branches that a replay cannot tell apart make equal
+    calls.
     """
 
     def __init__(self) -> None:
@@ -67,7 +76,9 @@ class Kit(Hawser):
         threads: int = 8,
         replay_always: bool = False,
     ) -> None:
-        """Start a worker in this process, where the test's mocks apply. It stops at the end of the test.
+        """Start a worker in this process, where the test's mocks apply.
+
+        It stops at the end of the test.
 
         Args:
             *workflows: Workflows, or modules that contain workflows.
@@ -80,7 +91,8 @@ class Kit(Hawser):
         found: list[AnyWorkflow] = []
         for given in workflows:
             items = vars(given).values() if isinstance(given, types.ModuleType) else [given]
-            if not (own := [item for item in items if isinstance(item, WorkflowFunction)]):
+            own = [item for item in items if isinstance(item, WorkflowFunction)]
+            if not own:
                 raise Invalid(
                     f"{given!r} is neither a workflow nor an imported module with a workflow"
                 )
@@ -94,46 +106,54 @@ class Kit(Hawser):
         return datetime.datetime.fromtimestamp(self._clock.read(), datetime.timezone.utc)
 
     def until_idle(self, *, timeout: float = TIMEOUT) -> None:
-        """Wait until every run of the workers has ended, or waits for a time, a limit, a message or a person."""
+        """Wait until every run of the workers has ended or is waiting.
+
+        A run may wait for a time, a limit, a message or a person.
+        """
         self._settle(now() + timeout)
 
     def advance(self, duration: float | datetime.timedelta, *, timeout: float = TIMEOUT) -> None:
-        """Move the clock forward by seconds or a ``timedelta``. The workers handle each timer on the way at its own time.
+        """Move the clock forward by seconds or a ``timedelta``.
+
+        The workers handle each timer on the way at its own time.
 
         Raises:
             Invalid: The duration is negative or not finite.
         """
-        seconds, deadline = (
-            duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration,
-            now() + timeout,
-        )
+        seconds = duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
+        deadline = now() + timeout
         if not (isinstance(seconds, int | float) and 0 <= seconds < math.inf):
             raise Invalid(
-                f"the duration must be seconds or a timedelta, finite and not negative, not {duration!r}"
+                "the duration must be seconds or a timedelta, finite and not negative, "
+                f"not {duration!r}"
             )
         due = self._settle(deadline)
-        while (
-            seconds > 0
-        ):  # only the jumps count, because the clock also runs while the workers work
+        # Only the jumps count towards the duration, not the real time for which the workers run.
+        while seconds > 0:
             seconds -= self._jump(min(due - self._clock(), seconds))
             due = self._settle(deadline)
 
     def result(self, run: RunHandle[R] | AsyncRunHandle[R] | str, *, timeout: float = TIMEOUT) -> R:
-        """Move the clock from timer to timer until a run, given by its handle or id, has ended, and return its result.
+        """Move the clock from timer to timer until a run has ended, and return its result.
+
+        The run is given by its handle or id.
 
         Raises:
             RunFailed: The run has failed.
             RunCancelled: The run was cancelled.
-            AssertionError: No timer is left, so the run needs an answer, a message or another worker.
+            AssertionError: No timer is left, so the run needs an answer, a message or another
+                worker.
         """
-        run_id, deadline = run if isinstance(run, str) else run.id, now() + timeout
+        run_id = run if isinstance(run, str) else run.id
+        deadline = now() + timeout
         while True:
             due = self._settle(deadline)
             if inspection.status(run_id, hawser=self).state in ("done", "failed", "cancelled"):
                 return cast("R", inspection.result(run_id, hawser=self))
             if due == math.inf:
                 raise AssertionError(
-                    f"run {run_id!r} cannot end without an answer, a message or a worker:{self._statuses()}"
+                    f"run {run_id!r} cannot end without an answer, "
+                    f"a message or a worker:{self._statuses()}"
                 )
             self._jump(due - self._clock())
 
@@ -146,22 +166,22 @@ class Kit(Hawser):
     def _settle(self, deadline: float) -> float:
         """Wait until the workers are idle, and return the time of the next timer."""
         while now() < deadline:
-            if idle := self._idle_state():
-                _, pauses, is_limited = idle
-                due = min(
-                    [*pauses, self._next_wake(), self._next_start() if is_limited else math.inf]
-                )
+            idle = self._idle_state()
+            if idle:
+                next_wake = self._next_wake()
+                next_start = self._next_start() if idle.is_limited else math.inf
+                due = min(*idle.pauses, next_wake, next_start)
                 if self._idle_state() == idle and due > self._clock():
                     self._raise_difference()
                     return due
             self._raise_difference()
-            threading.Event().wait(POLL)  # the test may have replaced time.sleep
+            threading.Event().wait(POLL)  # not time.sleep, which the test may have patched
         raise TimeoutError(
             f"the workers are still busy at the end of the timeout:{self._statuses()}"
         )
 
-    def _idle_state(self) -> tuple[int, list[float], bool] | None:
-        """Return the number of executions so far, the ends of the pauses, and whether a limit holds a run back; or None if busy."""
+    def _idle_state(self) -> _IdleState | None:
+        """Return a snapshot of the workers, or None if some run is busy or due."""
         pauses = [due for worker in self._workers for due in worker.pauses()]
         if None in pauses:
             return None
@@ -170,21 +190,22 @@ class Kit(Hawser):
         if sum(queue["due"] + queue["running"] for queue in queues) != len(pauses):
             return None
         executions = sum(worker.executions for worker in self._workers)
-        return executions, sorted(filter(None, pauses)), any(queue["limited"] for queue in queues)
+        is_limited = any(queue["limited"] for queue in queues)
+        return _IdleState(executions, sorted(filter(None, pauses)), is_limited)
 
     def _has_worker(self, topic: str | None) -> bool:
         return any(topic in worker.topics for worker in self._workers)
 
     def _next_wake(self) -> float:
-        """Return the first timer of a suspended run or a series. A parent's poll of its children is not a timer."""
+        """Return the earliest time at which a suspended run or a series continues.
+
+        A parent also wakes periodically to check its children. Those wake times do not count.
+        """
         times = [math.inf]
         for found in self.agents(PREFIX[:-1]):
             labels = found.version.labels if found.version else {}
-            if (
-                self._has_worker(labels.get(WORKFLOW))
-                and 0 < wake_of(labels) < math.inf
-                and not found.owner
-            ):
+            is_suspended_run = self._has_worker(labels.get(WORKFLOW)) and not found.owner
+            if is_suspended_run and 0 < wake_of(labels) < math.inf:
                 waits = self.agent(found.name).load().get("waits")
                 times.append(waits.get("until", math.inf) if waits else wake_of(labels))
             elif self._has_worker(labels.get(TOPIC)) and WAKE in labels:
@@ -192,24 +213,21 @@ class Kit(Hawser):
         return min(times)
 
     def _next_start(self) -> float:
-        """Return the next time at which a rate may allow a start. The node does not report that time."""
-        rates, moment = [rate for worker in self._workers for rate in worker.rates], self._clock()
+        """Estimate when a rate limit next allows a start. The node does not report that time."""
+        rates = [rate for worker in self._workers for rate in worker.rates]
+        moment = self._clock()
         after_retry = moment + min((interval for _, interval in rates), default=math.inf)
-        return min(
-            (began + interval for began, interval in rates if began + interval > moment),
-            default=after_retry,
-        )
+        next_starts = (began + interval for began, interval in rates)
+        return min((start for start in next_starts if start > moment), default=after_retry)
 
     def _statuses(self) -> str:
-        return "".join(
-            f"\n{status}" for status in itertools.islice(inspection.list(hawser=self), MAX_SHOWN)
-        )
+        shown = itertools.islice(inspection.list(hawser=self), MAX_SHOWN)
+        return "".join(f"\n{status}" for status in shown)
 
     def _raise_difference(self) -> None:
-        """Raise the first difference of a test, once."""
-        found = [
-            text for worker in self._workers for text in worker.differences
-        ] + self._ambiguities
+        """Fail the test, once, if a replay has differed or parallel calls were ambiguous."""
+        differences = [text for worker in self._workers for text in worker.differences]
+        found = differences + self._ambiguities
         if found and not self._has_raised:
             self._has_raised = True
             raise AssertionError(found[0])

@@ -18,16 +18,18 @@ def load(module: str) -> dict[str, AnyWorkflow]:
         if not error.name or not f"{module}.".startswith(f"{error.name}."):
             raise  # the module exists, but imports a missing module
         sys.exit(
-            f"module {module!r} not found in the current directory or the installed packages; for orders.py, pass orders"
+            f"module {module!r} not found in the current directory or the installed packages; "
+            "for orders.py, pass orders"
         )
     found: dict[str, AnyWorkflow] = {}
     for item in names.values():
-        if (
-            isinstance(item, WorkflowFunction)
-            and found.setdefault(item.full_name, item._declared) is not item._declared
-        ):
+        if not isinstance(item, WorkflowFunction):
+            continue
+        first = found.setdefault(item.full_name, item._declared)
+        if first is not item._declared:
             sys.exit(
-                f"module {module!r} has two workflows named {item.full_name!r}; rename one with name="
+                f"module {module!r} has two workflows named {item.full_name!r}; "
+                "rename one with name="
             )
     if not found:
         sys.exit(f"module {module!r} has no function decorated with @durable.workflow")

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Stops a worker's process at SIGTERM or SIGINT, and restarts it when its event loop is deadlocked."""
+"""Stops a worker's process at SIGTERM or SIGINT, and restarts it if its event loop deadlocks."""
 
 from __future__ import annotations
 
@@ -21,42 +21,63 @@ from .._journal.claim import log
 from .._worker.worker import Worker
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
-SIGNAL_DELAY = 0.2  # seconds by which a signal to all processes of a service may reach a step's child before the worker
-POLL_INTERVAL = 0.05  # seconds; Python runs a handler only on the main thread, which a signal to another thread does not wake
-ISOLATED = "_HAWSER_LOOP_PER_RUN"  # the variable that passes the names of workflows to the restarted worker, as JSON
+# A supervisor may signal all processes of a service. A step's subprocess can then die before the
+# worker gets its own signal. A failed step waits this many seconds for that signal.
+SIGNAL_DELAY = 0.2
+# The seconds between two wakeups of the main thread. Python runs signal handlers only there, and a
+# signal that is delivered to another thread does not wake the main thread.
+POLL_INTERVAL = 0.05
+# The environment variable that passes Restarter.isolated to the restarted process, as JSON.
+ISOLATED = "_HAWSER_LOOP_PER_RUN"
 
 
 class Restarter:
-    """Starts this process again. Create it before the application can change the directory or the environment."""
+    """Starts this process again, in its original directory and environment.
+
+    Create it before importing the application, which may change both.
+    """
 
     def __init__(self) -> None:
         self.isolated: list[str] = json.loads(os.environ.pop(ISOLATED, "[]"))
-        """The workflows that have deadlocked the shared loop of an earlier start. Each of their runs needs its own loop."""
-        self._directory, self._environment = os.getcwd(), dict(os.environ)  # noqa: PTH109
+        """The workflows that deadlocked the shared loop before a restart.
+
+        Each of their runs gets its own loop.
+        """
+        self._directory = os.getcwd()  # noqa: PTH109
+        self._environment = dict(os.environ)
 
     def restart(self, workflow: str) -> NoReturn:
-        """Replace this process, and isolate one more workflow. Only a new process has the deadlock's locks free again."""
+        """Replace this process with one in which each run of ``workflow`` gets its own loop.
+
+        A restart is needed because nothing else frees the locks that the deadlocked code holds.
+        """
         command = [sys.executable, *sys.orig_argv[1:]]
         environment = self._environment | {ISOLATED: json.dumps([*self.isolated, workflow])}
         renewer.close()
         sys.stdout.flush()
         logging.shutdown()
         os.chdir(self._directory)
-        if sys.platform == "win32":  # there, exec would look like an exit to the supervisor
+        if sys.platform == "win32":
+            # On Windows, exec ends the calling process, which a supervisor would see as an exit.
             os._exit(subprocess.call(command, env=environment))  # noqa: S603
         os.execve(sys.executable, command, environment)  # noqa: S606
 
 
 def run_until_signal(worker: Worker, greeting: str, restarter: Restarter) -> None:
-    """Run a worker until a signal has stopped it. A second signal ends the process at once. Call it on the main thread."""
+    """Run a worker until a signal has stopped it. Call this function on the main thread.
+
+    A second signal ends the process at once.
+    """
     received: list[int] = []
     deadlocked: list[str] = []
 
     def on_deadlock(workflow: str) -> None:
         log.error(
-            "workflow %r has blocked the event loop for %.0f s; releasing all runs and restarting with a loop per run "
+            "workflow %r has blocked the event loop for %.0f s; "
+            "releasing all runs and restarting with a loop per run "
             "for that workflow. Set loop_per_run=True for it, or remove the blocking call",
-            *(workflow, blocks.DEADLOCK),
+            workflow,
+            blocks.DEADLOCK,
         )
         deadlocked.append(workflow)
         worker.stop()
@@ -64,7 +85,9 @@ def run_until_signal(worker: Worker, greeting: str, restarter: Restarter) -> Non
     def on_signal(number: int, _: object) -> None:
         for each in SIGNALS:
             signal.signal(each, signal.SIG_DFL)
-        worker.stop()  # at once, so that no further step begins; the main thread holds none of the worker's locks
+        # Stop at once, so that no further step begins. That is safe in a signal handler, because
+        # the main thread never holds a lock of the worker.
+        worker.stop()
         received.append(number)
 
     _restore_in_children({number: signal.signal(number, on_signal) for number in SIGNALS})
@@ -82,30 +105,30 @@ def run_until_signal(worker: Worker, greeting: str, restarter: Restarter) -> Non
         )
     outcome.result()
     if deadlocked:
-        for number in SIGNALS:  # the restart must not swallow a signal
+        # From here on a signal ends the process. The handler's note would be lost in the restart.
+        for number in SIGNALS:
             signal.signal(number, signal.SIG_DFL)
         if not received:
             restarter.restart(deadlocked[0])
 
 
 def _restore_in_children(handlers: dict[signal.Signals, signal._HANDLER]) -> None:
-    """Give forked children the handlers from before the worker's, so that their parent can terminate them."""
+    """Restore the original signal handlers in forked children, so that SIGTERM ends them."""
     if sys.platform == "win32":
         return
     masks = threading.local()
 
-    def block() -> (
-        None
-    ):  # Python discards a signal that a child gets before its handlers are restored
+    def block() -> None:
+        # Keep signals pending during the fork. Python would discard a signal that reaches the
+        # child before its handlers are restored.
         masks.before = signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
 
     def unblock() -> None:
         signal.pthread_sigmask(signal.SIG_SETMASK, masks.before)
 
     def restore() -> None:
-        while (
-            handlers
-        ):  # restore only once, so that a child can pass its own handlers to its children
+        # Emptying the dict restores only once, so a child passes its own handlers to its children.
+        while handlers:
             number, handler = handlers.popitem()
             signal.signal(number, signal.SIG_DFL if handler is None else handler)
         unblock()

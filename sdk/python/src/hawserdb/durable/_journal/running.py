@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Keeps a run's slot in its limit while steps continue in a process that has lost the run, as after ``cancel``.
+"""Keeps a run's slot in its limit while a process that has lost the run is still in a step.
 
-The process claims a marker, the agent ``RUN/.running``, before it gives up the run. The marker has the run's limit key,
-so the cluster counts it like the run. Its claim ends with the last step, or expires if the process dies.
+That happens after ``cancel``, for example. The process claims a marker, the agent ``RUN/.running``,
+before it gives up the run. The marker has the run's limit key, so the cluster counts it like the
+run. Its claim ends with the last step, or expires if the process dies.
 """
 
 from __future__ import annotations
@@ -34,11 +35,11 @@ def has_running_steps(run: Agent) -> bool:
     except HawserError as error:
         if error.retry != "never":
             raise
-        return False  # the marker's name may be too long
+        return False  # no marker exists if, for example, its name would be too long for an agent
 
 
 class RunningSteps:
-    """Counts the attempts of one run that are in progress in this process. Any thread may use it."""
+    """Counts the attempts of one run that this process is executing. Any thread may use it."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -47,7 +48,7 @@ class RunningSteps:
 
     @contextlib.contextmanager
     def attempt(self) -> Iterator[None]:
-        """Count an attempt for the duration of a block. Neither end of the block waits for the cluster."""
+        """Count an attempt for the duration of a block, without waiting for the cluster."""
         with self._lock:
             self._count += 1
         try:
@@ -60,15 +61,21 @@ class RunningSteps:
                 in_thread(self.unmark)
 
     def mark(self, run: Owned, labels: Mapping[str, str], due: float) -> None:
-        """Claim the marker if an attempt is in progress. ``labels`` are the run's, and the claim ends at ``due`` at the latest."""
+        """Claim the marker if an attempt is in progress.
+
+        ``labels`` are the run's labels. ``due`` is the monotonic time at which the attempts exceed
+        their time limit; the claim is not renewed after that.
+        """
         if not self._count or self._marker:
             return
         hold = Hold(run._db, "claims", run.name + MARKER, run.hold.ttl, {"priority": 0})
         try:
             hold._acquire(0)
             hold.progress(None if due == math.inf else max(due - now(), 0) + hold.ttl)
-            marker, found = Owned(run._db, hold), hold._grant.get("version")
-            if found and TOPIC not in (found.get("labels") or {}):  # the agent belongs to the user
+            marker = Owned(run._db, hold)
+            found = hold._grant.get("version")
+            is_users_agent = found and TOPIC not in (found.get("labels") or {})
+            if is_users_agent:  # an unrelated agent has the marker's name, and must not be changed
                 hold.release()
                 return
             if LIMIT in labels and CONCURRENCY in labels:
@@ -84,7 +91,8 @@ class RunningSteps:
             )
             return
         with self._lock:
-            self._marker, is_late = marker, not self._count
+            self._marker = marker
+            is_late = not self._count  # the last attempt ended while the marker was being claimed
         if is_late:
             self.unmark()
 
@@ -93,9 +101,8 @@ class RunningSteps:
         with self._lock:
             marker, self._marker = self._marker, None
         if marker:
-            with contextlib.suppress(
-                HawserError
-            ):  # retention removes a marker that remains, because it is finished
+            # If the delete fails, retention removes the marker later, as it is labelled finished.
+            with contextlib.suppress(HawserError):
                 if marker.head:
                     marker.delete()
             marker.hold.release()

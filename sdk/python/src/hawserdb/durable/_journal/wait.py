@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Waits for a run to change. The node holds each request, so the steps of the run cost the waiting process nothing."""
+"""Waits for a run to change, with long polls that the run's ordinary saves do not have to end."""
 
 from __future__ import annotations
 
@@ -24,9 +24,7 @@ from .._concurrency.parking import awaiting, counters_of_caller, parked
 from ..stopped import Stopped
 from .journal import OPEN, PREFIX, STATUS
 
-POLL = (
-    0.2  # seconds between two checks of a run on nodes before 0.3.0, which cannot hold the request
-)
+POLL = 0.2  # seconds between two checks of a run on nodes before 0.3.0, which have no long poll
 
 
 async def wait_for(
@@ -36,17 +34,21 @@ async def wait_for(
     *,
     while_open: float | None = None,
 ) -> bytes | None:
-    """Wait until ``remaining`` returns 0 or less. It gets a run's newest version and owner, and returns seconds.
+    """Wait until ``remaining`` returns 0 or less.
 
-    With ``while_open``, the saves of an open run do not end a wait, and the first wait lasts that many seconds.
+    ``remaining`` gets the run's newest version and owner, and returns the seconds until it is to be
+    called again. With ``while_open``, the saves of a run with the status "open" do not end a
+    request, and the first request waits for that many seconds.
+
     Return the state of a finished run if the node has sent it. Raise Stopped when ``stop`` is done.
     """
-    stop, interrupt = stop or Future(), Interrupt(now)
+    stop = stop or Future()
+    interrupt = Interrupt(now)
     stop.add_done_callback(lambda _: interrupt.fire())
     query: dict[str, Any] = {} if while_open is None else {"label": f"{STATUS}={OPEN}"}
-    is_parked = (
-        not counters_of_caller()
-    )  # a worker must not take another run unless this one really has to wait
+    # In a worker, the first request does not wait. The caller's slot is given to another run only
+    # if that request shows that a wait is needed.
+    is_parked = not counters_of_caller()
     seconds = (while_open or 0) if is_parked else 0
     refusals: list[str] = []
 
@@ -55,15 +57,15 @@ async def wait_for(
         interrupt.fire()
 
     with contextlib.ExitStack() as stack:
-        stack.enter_context(
-            awaiting(agent.name.removeprefix(PREFIX), blocks=not await can_suspend(), refuse=refuse)
-        )
+        blocks = not await can_suspend()
+        stack.enter_context(awaiting(agent.name.removeprefix(PREFIX), blocks=blocks, refuse=refuse))
         while not (stop.done() or refusals):
             found = await _show_later(agent, query, min(seconds, LONG_POLL), interrupt)
             if found is None:
                 break
             version, owner = _version_of(agent, found)
-            if (seconds := remaining(version, owner)) <= 0:
+            seconds = remaining(version, owner)
+            if seconds <= 0:
                 state = base64.b64decode(found.get("state_base64", ""))
                 return state if hashlib.sha256(state).hexdigest() == version.sha256 else None
             query["version"] = version.number
@@ -81,14 +83,16 @@ def newest(agent: Agent) -> tuple[Version, str]:
 async def _show_later(
     agent: Agent, query: dict[str, Any], seconds: float, interrupt: Interrupt
 ) -> Any:
-    """Describe an agent when it no longer matches a query, or after some seconds. Return None after the interrupt."""
+    """Return an agent's description once it no longer matches ``query``, or after some seconds.
+
+    Return None if ``interrupt`` fires.
+    """
     query = {**query, "wait_ms": math.ceil(1000 * seconds)}
     try:
-        return (
-            await agent._db._request(
-                "GET", "wait/" + agent.name, query=query, wait=seconds, interrupt=interrupt
-            )
-        ).json()
+        response = await agent._db._request(
+            "GET", "wait/" + agent.name, query=query, wait=seconds, interrupt=interrupt
+        )
+        return response.json()
     except HawserError as error:
         if interrupt.fired.is_set():
             return None

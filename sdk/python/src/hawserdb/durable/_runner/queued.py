@@ -1,7 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The waits of ``run()`` for limits: its children are claimed through their queues, and parents give up their slots."""
+"""Lets ``run()``, which needs no worker, respect the limits of child runs.
+
+It claims each limited child through the cluster's queue, as a worker would. A parent that has a
+slot in a limit gives that slot up while it waits.
+"""
 
 from __future__ import annotations
 
@@ -20,19 +24,28 @@ from .._journal.journal import PREFIX, WORKFLOW, wake_of
 from .._journal.wait import newest
 
 WAIT = 5.0  # seconds after which a child that waits for its limit is checked again
+# The error codes of a claim request on older nodes, or with a tenant's restricted credentials.
+NO_QUEUES = ("invalid", "unimplemented", "permission_denied")
 
 
 class ChildClaims:
-    """Claims the children of one run, until ``stop`` is done. For each limit, only one child waits in the cluster."""
+    """Claims the children of one run, until ``stop`` is done.
+
+    Children with the same limit share a *lane*, in which only one claim request waits at a time.
+    """
 
     def __init__(self, ttl: float, stop: Future[None]) -> None:
-        self._ttl, self._stop = ttl, stop
+        self._ttl = ttl
+        self._stop = stop
         self._lanes: dict[tuple[str, bool], tuple[threading.Lock, Claimer]] = {}
         self._is_refused = False
         stop.add_done_callback(self._interrupt)
 
     def claim(self, child: Agent, definition: str) -> Grant | None:
-        """Claim a child once its limit allows that, or raise Busy. Return None if the caller has to claim it by name."""
+        """Claim a child once its limit allows that, or raise Busy after a short wait.
+
+        Return None if the queue cannot grant the child. The caller then claims it by name.
+        """
         version, owner = newest(child)
         labels = version.labels
         if FINISHED in labels or self._is_refused:
@@ -47,20 +60,17 @@ class ChildClaims:
         topics = [Topic(labels[WORKFLOW], limit_definition=definition)]
         with lock:
             try:
-                if not (self._stop.done() or self._is_refused) and (
-                    grants := claimer.claim(1, topics, WAIT, agent=child.name)
-                ):
-                    return grants[0]
+                if not (self._stop.done() or self._is_refused):
+                    grants = claimer.claim(1, topics, WAIT, agent=child.name)
+                    if grants:
+                        return grants[0]
             except HawserError as error:
-                if error.code not in (
-                    "invalid",
-                    "unimplemented",
-                    "permission_denied",
-                ):  # older nodes, or a tenant
+                if error.code not in NO_QUEUES:
                     raise
                 self._is_refused = True
                 log.warning(
-                    "run() ignores the limits of its children, because it cannot use their queues: %s",
+                    "run() ignores the limits of its children, "
+                    "because it cannot use their queues: %s",
                     error,
                 )
         raise Busy(f"{child.name!r} waits for its limit")
@@ -71,12 +81,14 @@ class ChildClaims:
 
 
 def await_message(run: Agent, clock: Callable[[], float], stop: Future[None] | None) -> None:
-    """Wait while a suspended run listens for a message or the end of a child, and neither that nor its wake time has come."""
+    """Wait until a suspended run has a message, a child has ended, or its wake time has come.
+
+    Return at once if the run does not wait for a message or a child.
+    """
     while not (stop and stop.done()):
         labels = newest(run)[0].labels
-        if (
-            LISTEN not in labels
-            or (left := wake_of(labels) - clock()) <= 0
-            or run._inbox(0, min(left, PAUSE))
-        ):
+        if LISTEN not in labels:
+            return
+        left = wake_of(labels) - clock()
+        if left <= 0 or run._inbox(0, min(left, PAUSE)):
             return

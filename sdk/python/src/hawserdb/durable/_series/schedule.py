@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Schedules: the times at which the periods of a series begin. Methods take times in any zone, and return times in UTC."""
+"""Schedules: the times at which the periods of a series begin.
+
+Methods take times in any zone, and return times in UTC.
+"""
 
 from __future__ import annotations
 
@@ -27,10 +30,10 @@ MAX_EXPRESSION = 300  # characters of a stored cron expression, which must fit i
 class Description(TypedDict):
     """The stored form of a schedule."""
 
-    period: int | str  # seconds, or a cron expression
-    since: str
-    zone: str  # the key of a ZoneInfo; otherwise the offset of since applies
-    from_now: bool
+    period: int | str  # the length of a period in seconds, or a cron expression
+    since: str  # the time from which periods count, in ISO 8601
+    zone: str  # an IANA name such as "Europe/Berlin"; if empty, the UTC offset of ``since`` applies
+    from_now: bool  # as Schedule.is_from_now; ``since`` then gives only the time zone
 
 
 class Schedule(abc.ABC):
@@ -39,7 +42,7 @@ class Schedule(abc.ABC):
     def __init__(self, period: int | str, since: datetime.datetime, *, is_from_now: bool) -> None:
         self.zone = since.tzinfo
         self.is_from_now = is_from_now
-        """Whether ``since`` is the start of the process, and so differs between workers."""
+        """Whether ``since`` was given as ``datetime.now()``, and so differs between workers."""
         self._zone_key = (self.zone.key or "") if isinstance(self.zone, zoneinfo.ZoneInfo) else ""
         shared_since = EPOCH.astimezone(self.zone) if is_from_now else since
         description = Description(
@@ -74,7 +77,10 @@ class Schedule(abc.ABC):
         return self.at_or_after(moment) == moment
 
     def anchored(self, last_period: datetime.datetime) -> Schedule:
-        """Return the schedule on which all workers of a series agree, given the series' last period."""
+        """Return the schedule on which all workers agree, given the last period of the series.
+
+        That matters only with ``is_from_now``, where each worker has declared another start.
+        """
         return self
 
 
@@ -84,13 +90,11 @@ class _Interval(Schedule):
     def __init__(
         self, length: datetime.timedelta, since: datetime.datetime, *, is_from_now: bool
     ) -> None:
-        if not (
-            isinstance(length, datetime.timedelta)
-            and SECOND <= length <= 36500 * DAY
-            and not length % SECOND
-        ):
+        is_in_range = isinstance(length, datetime.timedelta) and SECOND <= length <= 36500 * DAY
+        if not is_in_range or length % SECOND:
             raise Invalid(
-                f"the period must be a timedelta of whole seconds between 1 second and 100 years, not {length!r}"
+                "the period must be a timedelta of whole seconds between 1 second and 100 years, "
+                f"not {length!r}"
             )
         self._length = length
         self._since = (since.astimezone(UTC) if length % DAY else since).replace(microsecond=0)
@@ -133,14 +137,14 @@ class _CronSchedule(Schedule):
 
     def __init__(self, expression: str, since: datetime.datetime, *, is_from_now: bool) -> None:
         self._cron = Cron(expression, since.tzinfo)
-        # since=datetime.now(zone) gives only the zone. As a start, it would hide the periods that a restart has missed.
+        # From since=datetime.now(zone), use only the zone. That time is different after each
+        # restart, so as a start it would hide the periods that were missed before the restart.
         since = EPOCH.astimezone(since.tzinfo) if is_from_now else since.replace(microsecond=0)
         self._first = self._cron.after(since.astimezone(UTC) - SECOND)
         self._offset = since.utcoffset()
         self._expression = " ".join(expression.upper().split())
-        if (
-            len(self._expression) > MAX_EXPRESSION
-        ):  # parse rejects the digest, but workers still recognize their own schedule
+        if len(self._expression) > MAX_EXPRESSION:
+            # Store a digest. It cannot be parsed, but a worker still recognizes its own schedule.
             self._expression = hashlib.sha256(self._expression.encode()).hexdigest()
         super().__init__(self._expression, since, is_from_now=False)
 
@@ -174,7 +178,10 @@ def declare(period: datetime.timedelta | str, since: datetime.datetime | None) -
 
 
 def parse(text: str) -> Schedule | None:
-    """Return a stored schedule, or None if it is unknown, or if this process cannot evaluate its time zone or expression."""
+    """Return the schedule for a stored text.
+
+    Return None for UNKNOWN, or if this process cannot evaluate the time zone or cron expression.
+    """
     if text == UNKNOWN:
         return None
     try:

@@ -1,7 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Recurring runs. The id of a run names its period, so all workers start the same run."""
+"""A *series* is a workflow that gets one run in each period of a schedule.
+
+The id of a run contains its period, so workers that act at the same time start the same run. The
+workflow that has handled the last period *owns* the series. Two workflows can use one name for a
+series, by mistake or during a deploy that renames the workflow.
+"""
 
 from __future__ import annotations
 
@@ -18,23 +23,21 @@ from .._journal.journal import PREFIX
 from ..inspection import RunStatus, status
 from . import series_record
 from .schedule import DAY, EPOCH, SECOND, UNKNOWN, declare
-from .series_record import Deployed, Record
+from .series_record import Deployed, SeriesRecord
 
 log = logging.getLogger("hawserdb")
 
-AHEAD = datetime.timedelta(
-    hours=1
-)  # a period that was started this much too early came from a wrong clock
-TAKEOVER = 10 * SECOND  # a due period is left to the workflow that owns the series for this long
-MAX_WAIT = 60 * SECOND  # a longer wait for the owner was an outage, and begins again
+# A stored time that is further than this in the future was written by a worker with a wrong clock.
+AHEAD = datetime.timedelta(hours=1)
+# How long a worker leaves a due period to another workflow that owns the series.
+TAKEOVER = 10 * SECOND
+# If such a wait has lasted longer than this, an outage has interrupted it, and it starts over.
+MAX_WAIT = 60 * SECOND
 
-CONFLICTS = (
-    PREFIX + ".series-conflicts/"
-)  # these agents ask a person about a name that two series use
-ASKS, MAX_QUESTION = (
-    "hawser.asks",
-    512,
-)  # the label that lists an agent as waiting for a person, and its max bytes
+# The prefix of the agents that ask a person what to do about two series with the same name.
+CONFLICTS = PREFIX + ".series-conflicts/"
+ASKS = "hawser.asks"  # the label that lists an agent as waiting for a person
+MAX_QUESTION = 512  # the most bytes in that label
 
 Start = Callable[[str, datetime.datetime], object]
 
@@ -44,8 +47,8 @@ class TimerState:
     """The state in which a worker has found the timer of a series."""
 
     wake: datetime.datetime | None = None  # the next period of the schedule that set the timer
-    ended_at: datetime.datetime | None = None  # when a worker without the series finished the timer
-    is_missing: bool = False
+    ended_at: datetime.datetime | None = None  # when a worker whose code lacks the series ended it
+    is_missing: bool = False  # the timer's agent does not exist
 
 
 UNREAD = TimerState()
@@ -68,20 +71,20 @@ class Series:
             raise Invalid(f"the series name must be a non-empty string, not {name!r}")
         self.name = name
         self.schedule = declare(period, since)
-        self._workflow, self._catch_up, self._skip_if_running = workflow, catch_up, skip_if_running
+        self._workflow = workflow
+        self._catch_up = catch_up
+        self._skip_if_running = skip_if_running
         self.is_waiting = False
-        """Whether a missed period waited for the previous run at the last call of :meth:`advance`."""
+        """Whether the last :meth:`advance` left a missed period waiting for the previous run."""
         self.is_replaced = False
-        """Whether a later worker had recorded another schedule at the last call of :meth:`advance`."""
-        self._running_since = EPOCH  # this worker's first call of advance
+        """Whether the last :meth:`advance` found another schedule, recorded by a later worker."""
+        self._running_since = EPOCH  # the time of this worker's first call of advance
         self._is_starting = True  # this worker has not recorded its schedule yet
-        self._waiting_since: datetime.datetime | None = (
-            None  # when this worker began to wait for the owner
-        )
-        self._seen: tuple[str, datetime.datetime] | None = (
-            None  # another workflow that owns the series, and its last period
-        )
-        self._reported_until = EPOCH  # the last period with a reported conflict
+        # When this worker began to wait for another workflow to handle a due period.
+        self._waiting_since: datetime.datetime | None = None
+        # If another workflow owns the series: its name, and the last period that it has handled.
+        self._seen: tuple[str, datetime.datetime] | None = None
+        self._reported_until = EPOCH  # the last period for which a name conflict was reported
 
     @property
     def is_foreign(self) -> bool:
@@ -90,14 +93,11 @@ class Series:
 
     def may_wait_for(self, agent: str) -> bool:
         """Report whether a missed period may be waiting for the end of the run in an agent."""
-        return (
-            self._catch_up
-            and self._skip_if_running
-            and agent.rpartition("/")[0] == PREFIX + self.name
-        )
+        is_run_of_series = agent.rpartition("/")[0] == PREFIX + self.name
+        return self._catch_up and self._skip_if_running and is_run_of_series
 
     def reinstate(self) -> None:
-        """Make the next call of :meth:`advance` record this worker's schedule as the current one."""
+        """Make the next :meth:`advance` record this worker's schedule as the current schedule."""
         self._is_starting = True
 
     def advance(
@@ -105,18 +105,19 @@ class Series:
     ) -> datetime.datetime:
         """Start the run of one due period, and return when to call again.
 
-        A worker saves its decision, starts the run, and then saves the period. So workers with different
-        schedules agree on one run, and if a worker dies in between, the next worker starts the same run.
+        A worker saves its decision, starts the run, and then saves the period. So workers with
+        different schedules agree on one run, and if a worker dies in between, the next worker
+        starts the same run.
         """
         if not EPOCH < self._running_since <= now + AHEAD:
             self._running_since = now
         agent = hawser.agent(PREFIX + self.name)
-        with contextlib.suppress(Conflict):  # another worker was faster
+        with contextlib.suppress(Conflict):  # another worker has saved the record first
             return self._advance(hawser, agent, self._open(agent, now, timer), start, now)
         return now
 
-    def _open(self, agent: Agent, now: datetime.datetime, timer: TimerState) -> Record:
-        """Return the record of the series, after saving since when this worker's schedule applies."""
+    def _open(self, agent: Agent, now: datetime.datetime, timer: TimerState) -> SeriesRecord:
+        """Load the record of the series, and save in it when this worker's schedule began."""
         stored = series_record.load(agent)
         record = self._with_schedule(stored, now, timer) if stored else self._new_record(now)
         if timer.wake and not record.has_period:
@@ -127,24 +128,27 @@ class Series:
         self.is_replaced = record.schedules[-1].text != self.schedule.text
         return record
 
-    def _new_record(self, now: datetime.datetime) -> Record:
+    def _new_record(self, now: datetime.datetime) -> SeriesRecord:
         """Return the record of a series that begins with the coming period."""
         until = self.schedule.newest(now) if self.schedule.is_from_now else now
-        until = until.replace(microsecond=until.microsecond or 1)
-        return Record(
+        until = until.replace(microsecond=until.microsecond or 1)  # marks "no period yet"
+        return SeriesRecord(
             until,
             self._workflow,
             self.schedule.length_at(until),
             schedules=(Deployed(now, self.schedule.text),),
         )
 
-    def _with_schedule(self, record: Record, now: datetime.datetime, timer: TimerState) -> Record:
-        """Return a stored record with this worker's schedule, unless a later worker has recorded another schedule."""
+    def _with_schedule(
+        self, record: SeriesRecord, now: datetime.datetime, timer: TimerState
+    ) -> SeriesRecord:
+        """Add this worker's schedule to a record, unless a later worker has replaced it."""
         if record.until <= now + AHEAD:
             self.schedule = self.schedule.anchored(record.until)
         text = self.schedule.text
         if self._had_ended(record, timer):
-            last_run = record.pending or record.last_run  # the pending run may have been started
+            # A worker may have started the pending period's run without saving that it did.
+            last_run = record.pending or record.last_run
             return replace(
                 record,
                 pending=None,
@@ -157,70 +161,64 @@ class Series:
             return replace(record, schedules=(*record.schedules, Deployed(now, text)))
         return record
 
-    def _had_ended(self, record: Record, timer: TimerState) -> bool:
-        """Report whether the series had ended before this worker started, and no worker has begun it again."""
+    def _had_ended(self, record: SeriesRecord, timer: TimerState) -> bool:
+        """Report whether the series ended before this worker started, and has not begun again."""
         if timer.ended_at:
             has_begun_again = bool(record.schedules) and record.schedules[-1].since > timer.ended_at
             return timer.ended_at < self._running_since and not has_begun_again
-        # A worker creates the timer after the record, and before the first period. Workers of 0.2.0 save no timer and no length.
-        had_timer = record.has_timer or bool(
-            record.length and record.has_period and not record.pending
-        )
+        # A missing timer means that the series was ended, but only if there once was a timer. A
+        # worker creates it before the first period, so a handled period proves that it existed.
+        # The exception are workers of 0.2.0, which save neither a timer nor a length.
+        has_handled_period = bool(record.length and record.has_period and not record.pending)
+        had_timer = record.has_timer or has_handled_period
         return timer.is_missing and had_timer and self._is_starting
 
     def _first_schedules(
-        self, record: Record, wake: datetime.datetime | None
+        self, record: SeriesRecord, wake: datetime.datetime | None
     ) -> tuple[Deployed, ...]:
-        """Return the schedules for a record that an earlier release has saved without any. ``wake`` is the time of its timer."""
+        """Infer the history of schedules for a record in which an earlier release has stored none.
+
+        ``wake`` is the time for which the timer of the series is set.
+        """
         text, began = self.schedule.text, self._running_since
-        if wake and (
-            wake <= record.until or wake.microsecond
-        ):  # its worker stopped before it reached the next period
-            wake = None
+        if wake and (wake <= record.until or wake.microsecond):
+            wake = None  # the timer's worker stopped before it set the timer to the next period
         if record.has_period:
             is_unchanged = self._is_own_period(record)
         else:
-            is_unchanged = self._has_own_length(record) and wake in (
-                None,
-                self.schedule.after(record.until),
-            )
+            is_timer_unchanged = wake in (None, self.schedule.after(record.until))
+            is_unchanged = self._has_own_length(record) and is_timer_unchanged
         if is_unchanged:
             return (Deployed(min(record.until, began), text),)
-        if (
-            wake and wake + SECOND < began
-        ):  # the timer shows one missed period of the earlier schedule
+        if wake and wake + SECOND < began:
+            # Of the earlier schedule, only one missed period is known: the time of the timer.
             return Deployed(wake, text), Deployed(wake + SECOND, UNKNOWN), Deployed(began, text)
         return (Deployed(min(wake or began, began), text),)
 
     def _advance(
-        self, hawser: Hawser, agent: Agent, record: Record, start: Start, now: datetime.datetime
+        self,
+        hawser: Hawser,
+        agent: Agent,
+        record: SeriesRecord,
+        start: Start,
+        now: datetime.datetime,
     ) -> datetime.datetime:
         self.is_waiting = False
         self._check_owner(hawser, record, now)
         if self._waiting_since and now > self._waiting_since + MAX_WAIT:
             self._waiting_since = None
 
-        first = record.first_owed(
-            self.schedule, self._first_unhandled(record, now), self._running_since
-        )
+        unhandled = self._first_unhandled(record, now)
+        first = record.first_owed(self.schedule, unhandled, self._running_since)
         period = record.pending or self._period_to_run(record, first, now)
         if period > now and not record.pending:
             self._waiting_since = None
             return self.schedule.after(now)
-        if self._seen:
-            self._waiting_since = self._waiting_since or now
-            if now < self._waiting_since + TAKEOVER:
-                return now + SECOND
-            log.warning(
-                "workflow %r is taking over series %r from workflow %r",
-                self._workflow,
-                self.name,
-                self._seen[0],
-            )
+        if self._waits_for_owner(now):
+            return now + SECOND
 
-        handled = Record(
-            period, self._workflow, self.schedule.length_at(period), schedules=record.schedules
-        )
+        length = self.schedule.length_at(period)
+        handled = SeriesRecord(period, self._workflow, length, schedules=record.schedules)
         if not record.pending:
             if first < period:
                 log.warning(
@@ -230,31 +228,45 @@ class Series:
                 )
             previous = record.last_run or record.until
             active = self._active_run(hawser, previous) if self._skip_if_running else None
-            if (
-                active
-                and self._catch_up
-                and not self._overlaps(active, record.started_at or previous, period, now)
-            ):
-                self.is_waiting = True
-                return self.schedule.after(now)
             if active:
+                started_at = record.started_at or previous
+                if self._catch_up and not self._overlaps(active, started_at, period, now):
+                    self.is_waiting = True
+                    return self.schedule.after(now)
                 log.info(
                     "series %r skipped %s because run %r is still active",
                     self.name,
                     period,
                     active.id,
                 )
-                series_record.save(
-                    agent, replace(handled, last_run=previous, started_at=record.started_at)
-                )
+                skipped = replace(handled, last_run=previous, started_at=record.started_at)
+                series_record.save(agent, skipped)
                 return now
             series_record.save(agent, replace(record, owner=self._workflow, pending=period))
         self._start(hawser, start, period)
         series_record.save(agent, replace(handled, started_at=now))
         return now
 
-    def _first_unhandled(self, record: Record, now: datetime.datetime) -> datetime.datetime:
-        """Return the first period that may follow the last period, which may be a period of another schedule."""
+    def _waits_for_owner(self, now: datetime.datetime) -> bool:
+        """Report whether a due period is still left to another workflow that owns the series."""
+        if not self._seen:
+            return False
+        self._waiting_since = self._waiting_since or now
+        if now < self._waiting_since + TAKEOVER:
+            return True
+        log.warning(
+            "workflow %r is taking over series %r from workflow %r",
+            self._workflow,
+            self.name,
+            self._seen[0],
+        )
+        return False
+
+    def _first_unhandled(self, record: SeriesRecord, now: datetime.datetime) -> datetime.datetime:
+        """Return the first period of this schedule after the last handled period.
+
+        If the schedule has changed since, skip the periods that would follow that period too soon.
+        """
         if record.until > now + AHEAD:
             return self.schedule.newest(now)
         first = self.schedule.after(record.until)
@@ -267,26 +279,26 @@ class Series:
     def _is_too_soon(
         self, last: datetime.datetime, begin: datetime.datetime, length: datetime.timedelta
     ) -> bool:
-        """Report whether a period would repeat the last period of another schedule. Days are counted on the local calendar."""
+        """Report whether a period would follow the last period of an old schedule too soon.
+
+        They must be ``length`` apart. A length in whole days is counted on the local calendar.
+        """
         if length % DAY:
             return begin - last < length
         zone = self.schedule.zone
-        return (
-            begin.astimezone(zone).date() - last.astimezone(zone).date() < length
-            or begin - last <= length - DAY / 2
-        )
+        calendar_days = begin.astimezone(zone).date() - last.astimezone(zone).date()
+        return calendar_days < length or begin - last <= length - DAY / 2
 
     def _period_to_run(
-        self, record: Record, first: datetime.datetime, now: datetime.datetime
+        self, record: SeriesRecord, first: datetime.datetime, now: datetime.datetime
     ) -> datetime.datetime:
         """Return the next period that gets a run, given the first period that is owed one."""
         if record.until > now + AHEAD:
             return self.schedule.newest(now)
         if self._catch_up or first > now:
             return first
-        newest = self.schedule.newest(
-            self._waiting_since or now
-        )  # periods that began during a takeover were not missed
+        # Periods that began while this worker waited for the series' owner do not count as missed.
+        newest = self.schedule.newest(self._waiting_since or now)
         return record.first_owed(self.schedule, max(first, newest), self._running_since)
 
     def _overlaps(
@@ -296,64 +308,76 @@ class Series:
         period: datetime.datetime,
         now: datetime.datetime,
     ) -> bool:
-        """Report whether an active run was already active at the time of a period, and not only for lack of a worker."""
+        """Report whether a run that is still active was also active when a period began.
+
+        For a period before this worker's start, a run that only lacked a worker does not count.
+        """
         if period >= self._running_since:
             return started_at < period
         needs_no_worker = run.wakes_at > now if run.wakes_at else run.state == "waiting"
         return needs_no_worker and run.updated_at < period
 
-    def _check_owner(self, hawser: Hawser, record: Record, now: datetime.datetime) -> None:
-        """Note whether another workflow owns the series, and report another series that has handled a period."""
+    def _check_owner(self, hawser: Hawser, record: SeriesRecord, now: datetime.datetime) -> None:
+        """Note whether another workflow owns the series, and report a conflict over its name."""
         owner = record.owner
-        if not owner and (last := self._status(hawser, record.until)):
-            owner = last.workflow
-        if not (owner and self._workflow) or owner.removeprefix(":") == self._workflow.removeprefix(
-            ":"
-        ):
+        if not owner:
+            last = self._status(hawser, record.until)
+            owner = last.workflow if last else owner
+        is_own = owner.removeprefix(":") == self._workflow.removeprefix(":")
+        if is_own or not (owner and self._workflow):
             self._seen = None
         elif self._seen != (owner, record.until):
             if not self._seen or self._seen[0] != owner:
                 log.error(
-                    "series %r is already used by workflow %r, so workflow %r does not run in periods that both share; "
+                    "series %r is already used by workflow %r, "
+                    "so workflow %r does not run in periods that both share; "
                     "rename one of the two series, unless you have renamed the workflow",
-                    *(self.name, owner, self._workflow),
+                    self.name,
+                    owner,
+                    self._workflow,
                 )
-            self._seen, self._waiting_since = (owner, record.until), None
+            self._seen = (owner, record.until)
+            self._waiting_since = None
 
-        if not max(self._running_since, self._reported_until) < record.until <= now + AHEAD:
+        is_new_period = max(self._running_since, self._reported_until) < record.until <= now + AHEAD
+        if not is_new_period:
             return
         if self.is_foreign:
             self._report_conflict(hawser, record.until, f"workflow {owner!r}")
         elif record.has_period and not self._is_own_period(record):
             self._report_conflict(hawser, record.until, "another schedule of that workflow")
 
-    def _is_own_period(self, record: Record) -> bool:
+    def _is_own_period(self, record: SeriesRecord) -> bool:
         """Report whether the last period that was handled belongs to this schedule."""
         return self.schedule.begins_at(record.until) and self._has_own_length(record)
 
-    def _has_own_length(self, record: Record) -> bool:
+    def _has_own_length(self, record: SeriesRecord) -> bool:
         return record.length in (None, self.schedule.length_at(record.until))
 
     def _report_conflict(self, hawser: Hawser, period: datetime.datetime, rival: str) -> None:
-        """Ask a person, because another series with this name has handled a period while this worker was running.
+        """Ask a person, because another series with this name has just handled a period.
 
-        A deploy that renames the workflow or changes the schedule looks the same, so starting both runs could repeat a period.
+        The worker cannot simply start its own run too. A deploy that renames the workflow or
+        changes the schedule looks the same, and the period would then run twice.
         """
-        self._reported_until, agent = period, hawser.agent(CONFLICTS + self.name)
+        self._reported_until = period
+        agent = hawser.agent(CONFLICTS + self.name)
         question = (
-            f"The series {self.name!r} of workflow {self._workflow!r} may lose periods, because {rival} uses the same name. "
-            f"Rename one series, unless a deploy has replaced the other. Then delete the agent {agent.name!r}."
+            f"The series {self.name!r} of workflow {self._workflow!r} may lose periods, "
+            f"because {rival} uses the same name. "
+            "Rename one series, unless a deploy has replaced the other. Then delete the agent "
+            f"{agent.name!r}."
         )
         try:
             with contextlib.suppress(NotFound):
-                if (version := agent.show().version) and ASKS in version.labels:
+                version = agent.show().version
+                if version and ASKS in version.labels:
                     return
             log.error("%s", question)
             label = question.encode(errors="replace")[:MAX_QUESTION].decode(errors="ignore")
             agent.save({"question": question}, labels={ASKS: label}, overwrite=True)
-        except (
-            HawserError
-        ) as error:  # the series must continue, and the next period repeats the report
+        except HawserError as error:
+            # The series must continue anyway. The report is tried again at the next period.
             log.error("cannot report that two series use the name %r: %s", self.name, error)
 
     def _start(self, hawser: Hawser, start: Start, period: datetime.datetime) -> None:
@@ -368,15 +392,15 @@ class Series:
             )
 
     def _active_run(self, hawser: Hawser, period: datetime.datetime) -> RunStatus | None:
-        """Return the run of a period if it is active. A failed run is not: it would block the series indefinitely."""
+        """Return the run of a period if that run is active.
+
+        A failed run does not count as active, because it would block the series indefinitely.
+        """
         run = self._status(hawser, period)
-        if (
-            run is None
-            or run.state in ("done", "failed")
-            or (run.state == "cancelled" and not run.owner)
-        ):
+        if run is None or run.state in ("done", "failed"):
             return None
-        return run
+        has_stopped = run.state == "cancelled" and not run.owner
+        return None if has_stopped else run
 
     def _status(self, hawser: Hawser, period: datetime.datetime) -> RunStatus | None:
         with contextlib.suppress(NotFound, Invalid):

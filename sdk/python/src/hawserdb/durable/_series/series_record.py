@@ -1,61 +1,67 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The record of a series: the agent ``runs/<name>``, with the last period that was handled and the recent schedules.
+"""The record of a series: the last period that was handled, and the recent schedules.
 
-Workers of every release share the agent. Those of 0.2.0 reject other keys in its state, so labels hold the further
-fields. A worker drops the labels that its release does not know, and a missing label therefore means "unknown".
+The record is the agent ``runs/<name>``, which workers of every release share. Workers of 0.2.0
+reject other keys in its state, so labels hold the further fields. A worker drops the labels that
+its release does not know, and a missing label therefore means "unknown".
 """
 
 from __future__ import annotations
 
 import datetime
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict, cast
 
 from ..._base.errors import Conflict, Invalid
 from ..._store.agent import Agent
 from .schedule import SECOND, Schedule, parse
 
+# The labels of the agent. Each stores one field of SeriesRecord; times are in ISO 8601.
 OWNER = "series-workflow"
-PERIOD = "series-period"
+PERIOD = "series-period"  # stores ``length``, in seconds
 PENDING = "series-pending"
 LAST_RUN = "series-last-run"
 STARTED_AT = "series-started-at"
 HAS_TIMER = "series-has-timer"
-SCHEDULE = (
-    "series-schedule-"  # and a number; the value is a time, a space, and the text of a schedule
-)
+# The prefix of the numbered labels for ``schedules``. A value is a time, a space and Schedule.text.
+SCHEDULE = "series-schedule-"
 
-MAX_SCHEDULES = 8  # in one record; the missed periods of an older schedule get no run
-MAX_COMPARISONS = 10_000  # in the search for a period that two schedules share
+MAX_SCHEDULES = 8  # per record; periods that were missed under an older schedule get no run
+MAX_COMPARISONS = 10_000  # bounds the search for a period that two schedules have in common
+
+
+class StoredState(TypedDict):
+    """The state of the agent. Workers of 0.2.0 reject any further key."""
+
+    started_until: str  # SeriesRecord.until, in ISO 8601
 
 
 class Deployed(NamedTuple):
     """A schedule that applies from a time until the next schedule begins."""
 
-    since: datetime.datetime
-    text: str
+    since: datetime.datetime  # when the first worker with this schedule ran
+    text: str  # the schedule, as Schedule.text
 
 
 @dataclass(frozen=True)
-class Record:
-    """The stored state of a series."""
+class SeriesRecord:
+    """What is stored about a series. A period is identified by the time at which it begins."""
 
-    until: (
-        datetime.datetime
-    )  # the last period that was started or skipped; microseconds show that there was none yet
-    owner: str = ""  # the workflow that handled that period
-    length: datetime.timedelta | None = None  # of that period
-    pending: datetime.datetime | None = None  # the period that a worker has decided to start
-    last_run: datetime.datetime | None = (
-        None  # the last period that got a run, if later periods were skipped
-    )
-    started_at: datetime.datetime | None = None  # when the last run was started
-    has_timer: bool = (
-        False  # the timer has been created; this is recorded only before the first period
-    )
-    schedules: tuple[Deployed, ...] = ()  # oldest first
+    # The last period that was started or skipped. Periods begin at whole seconds. A time with
+    # microseconds marks the creation of a series that has had no period yet.
+    until: datetime.datetime
+    owner: str = ""  # the full name of the workflow that handled the period ``until``
+    length: datetime.timedelta | None = None  # the length of the period ``until``
+    # The period whose run a worker is about to start. If that worker dies, the next one starts it.
+    pending: datetime.datetime | None = None
+    # The last period that got a run. It is set only if later periods were skipped.
+    last_run: datetime.datetime | None = None
+    started_at: datetime.datetime | None = None  # when a worker started the last run
+    # A worker has created the timer of the series. It is recorded only before the first period.
+    has_timer: bool = False
+    schedules: tuple[Deployed, ...] = ()  # the schedules of recent deploys, oldest first
 
     @property
     def has_period(self) -> bool:
@@ -65,9 +71,10 @@ class Record:
     def first_owed(
         self, schedule: Schedule, earliest: datetime.datetime, running_since: datetime.datetime
     ) -> datetime.datetime:
-        """Return the first period of a worker's schedule that needs a run, and is not before ``earliest``.
+        """Return the first period of a worker's schedule that needs a run, from ``earliest`` on.
 
-        A period before the worker's start needs a run only if the schedule that applied at its time had that period too.
+        A period before ``running_since``, the worker's start, needs a run only if the schedule that
+        applied at its time had that period too.
         """
         ends = [*(later.since for later in self.schedules[1:]), running_since]
         for deployed, end in zip(self.schedules, ends, strict=False):
@@ -95,26 +102,30 @@ def _first_shared(
     return None
 
 
-def load(agent: Agent) -> Record | None:
-    """Return the record of a series, or None if the series is new. Raise Conflict if a worker saves it meanwhile."""
+def load(agent: Agent) -> SeriesRecord | None:
+    """Return the record of a series, or None if the series is new.
+
+    Raise Conflict if another worker saves the record between the reads of its state and labels.
+    """
     state = agent.load(default=None)
     if state is None:
         return None
-    if not (isinstance(state, dict) and state.keys() == {"started_until"}):
+    if not (isinstance(state, dict) and state.keys() == StoredState.__required_keys__):
         raise Invalid(
             f"agent {agent.name!r} exists and is not a series; choose another series name"
         )
     version = agent.show().version
     if not version or version.number != agent.head:
         raise Conflict(f"another worker has saved {agent.name!r}")
+    stored = cast("StoredState", state)
     labels = version.labels
 
     def time_in(label: str) -> datetime.datetime | None:
         return datetime.datetime.fromisoformat(labels[label]) if label in labels else None
 
     schedules = [labels[key].split(" ", 1) for key in sorted(labels) if key.startswith(SCHEDULE)]
-    return Record(
-        until=datetime.datetime.fromisoformat(state["started_until"]),
+    return SeriesRecord(
+        until=datetime.datetime.fromisoformat(stored["started_until"]),
         owner=labels.get(OWNER, ""),
         length=int(labels[PERIOD]) * SECOND if PERIOD in labels else None,
         pending=time_in(PENDING),
@@ -127,8 +138,11 @@ def load(agent: Agent) -> Record | None:
     )
 
 
-def save(agent: Agent, record: Record) -> None:
-    """Save a record without the schedules whose periods are all handled. Raise Conflict if a worker has saved since the load."""
+def save(agent: Agent, record: SeriesRecord) -> None:
+    """Save a record, without the old schedules whose periods are all handled.
+
+    Raise Conflict if another worker has saved the record since it was loaded.
+    """
     schedules = record.schedules[-MAX_SCHEDULES:]
     while len(schedules) > 1 and schedules[1].since <= record.until:
         schedules = schedules[1:]
@@ -142,4 +156,4 @@ def save(agent: Agent, record: Record) -> None:
         labels[OWNER] = record.owner
     if record.length:
         labels[PERIOD] = str(record.length // SECOND)
-    agent.save({"started_until": record.until.isoformat()}, labels=labels)
+    agent.save(StoredState(started_until=record.until.isoformat()), labels=labels)

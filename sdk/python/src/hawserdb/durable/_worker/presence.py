@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Announces the workflows that a worker knows. The nodes report runs of other workflows."""
+"""Announces which workflows a worker knows, by holding a shared lock for each of them.
+
+The nodes use these locks to report runs whose workflow has no worker.
+"""
 
 from __future__ import annotations
 
@@ -24,21 +27,27 @@ LENGTH = 400  # characters of a workflow's name in the name of its lock
 
 
 def lock_of(workflow: str) -> str:
-    """Return the name of the lock that the workers of a workflow share. The nodes compute the same name."""
-    return f"{PREFIX}workflows/{urllib.parse.quote(workflow, safe=string.punctuation.replace('/', ''))[:LENGTH]}"
+    """Return the name of the lock that the workers of a workflow share.
+
+    The nodes compute the same name, so it must not change.
+    """
+    quoted = urllib.parse.quote(workflow, safe=string.punctuation.replace("/", ""))
+    return f"{PREFIX}workflows/{quoted[:LENGTH]}"
 
 
 class Presence:
     """Holds one lock for each workflow, and the further ``locks``."""
 
     def __init__(self, hawser: Hawser, workflows: Iterable[str], locks: Iterable[str] = ()) -> None:
-        self._hawser, self._names = hawser, dict.fromkeys([*map(lock_of, workflows), *locks])
+        self._hawser = hawser
+        self._names = dict.fromkeys([*map(lock_of, workflows), *locks])
         self._holds: dict[str, Hold] = {}
 
     def renew(self) -> None:
         """Take the locks that this worker does not hold, or has lost."""
         for name in self._names:
-            if (hold := self._holds.get(name)) and hold.left > 0:
+            hold = self._holds.get(name)
+            if hold and hold.left > 0:
                 continue
             if hold:
                 self._holds.pop(name).release()
@@ -48,7 +57,6 @@ class Presence:
                 self._holds[name] = hold
 
     def close(self) -> None:
-        """Release the locks, but do not wait long for a cluster that is down. The locks expire anyway."""
-        concurrent.futures.wait(
-            [in_thread(hold.release) for hold in self._holds.values()], RELEASE_TIMEOUT
-        )
+        """Release the locks. If the cluster is down, give up soon, because they expire anyway."""
+        releases = [in_thread(hold.release) for hold in self._holds.values()]
+        concurrent.futures.wait(releases, RELEASE_TIMEOUT)

@@ -3,8 +3,9 @@
 
 """The timer of a series: an agent in the workflow's queue that is due when the next period begins.
 
-The timer is not the agent that records the last period. Workers of 0.2.0 save that agent without a claim, which
-the cluster refuses once the agent has been claimed, and they drop its labels.
+The timer must be a different agent from the record of the series. Workers of 0.2.0 drop the
+record's labels. They also save the record without a claim, which the cluster refuses for an agent
+that has ever been claimed.
 """
 
 from __future__ import annotations
@@ -31,28 +32,36 @@ from ..workflow import AnyWorkflow
 from .presence import LENGTH
 
 TIMERS = PREFIX + ".series/"
-LOCKS = (
-    PREFIX + "series/"
-)  # hawser doctor reports a series whose workers hold several locks, one for each definition
+# The prefix of the locks that workers hold for their series, one lock for each definition of a
+# series. ``hawser doctor`` reports a series that has more than one such lock.
+LOCKS = PREFIX + "series/"
 MAX_CHECK = datetime.timedelta(minutes=10)  # the longest time between two checks of a series
-WAIT_CHECK = 5 * SECOND  # the same while a period waits for a run, which may end without a worker
+# The longest time between two checks while a missed period waits for the previous run. That run
+# can end without any worker noticing, for example when it is cancelled.
+WAIT_CHECK = 5 * SECOND
 
 
 class SeriesTimer:
-    """Starts the runs of one series when its timer is due, and keeps the timer set. Any thread may call the methods."""
+    """Starts the runs of one series when its timer is due, and keeps the timer set.
+
+    Any thread may call the methods.
+    """
 
     def __init__(
         self, hawser: Hawser, workflow: AnyWorkflow, series: Series, is_stopped: Callable[[], bool]
     ) -> None:
-        self._hawser, self._workflow, self._is_stopped = hawser, workflow, is_stopped
-        self.series = copy.copy(series)  # the declaration may outlive this worker and its cluster
+        self._hawser = hawser
+        self._workflow = workflow
+        self._is_stopped = is_stopped
+        # A Series has mutable state, and later workers of this process reuse the declared object.
+        self.series = copy.copy(series)
         self.name = TIMERS + series.name
         definition = f"{workflow.full_name} {series.schedule.identity}"
-        self.lock = f"{_lock_prefix(series.name)}/{hashlib.sha256(definition.encode(errors='replace')).hexdigest()[:16]}"
+        digest = hashlib.sha256(definition.encode(errors="replace")).hexdigest()[:16]
+        self.lock = f"{_lock_prefix(series.name)}/{digest}"
         """The lock that the workers with this definition of the series share."""
-        self._topic = (
-            TAGS[0] + workflow.full_name
-        )  # as in 0.3.0, so that its workers share the timer
+        # The queue topic of release 0.3.0, so that its workers can claim the timer too.
+        self._topic = TAGS[0] + workflow.full_name
         self._advancing = threading.Lock()  # guards the series
         self._advanced_at = EPOCH
         self._check_at = EPOCH
@@ -62,46 +71,52 @@ class SeriesTimer:
         self._set(grant.own, self._advance(_state_of(grant.version)))
 
     def check(self) -> None:
-        """Start the due runs and set the timer, if the cluster has not had that done since the last period began.
+        """Start the due runs and set the timer, unless a worker has done so in this period.
 
-        The timer may be new or deleted, follow another schedule, or wait for a worker that has a free thread.
+        This is the fallback for a timer that does not fire: it may be new or deleted, follow
+        another schedule, or wait for a worker with a free thread.
         """
         moment = self._now()
-        is_stale = moment >= self._advanced_at + (
-            WAIT_CHECK if self.series.is_waiting else MAX_CHECK
-        )
+        interval = WAIT_CHECK if self.series.is_waiting else MAX_CHECK
+        is_stale = moment >= self._advanced_at + interval
         if moment < self._check_at and not is_stale:
             return
-        coming, version = self.series.schedule.after(moment), self._read()
+        coming = self.series.schedule.after(moment)
+        version = self._read()
         labels = version.labels if version else {}
         if is_stale or labels != self._labels(coming):
             timer = _state_of(version)
             coming = self._advance(timer)
-            if self._is_stopped():  # the series may not have recorded yet that the timer had ended
+            if self._is_stopped():
+                # The advance may have been cut short. Setting the timer now could erase the only
+                # sign that the series had ended.
                 return
             is_early_enough = (
                 labels.get(TOPIC) == self._topic and timer.wake and moment < timer.wake <= coming
             )
             is_left_to_owner = self.series.is_foreign and timer.wake
             if not (is_early_enough or is_left_to_owner or self._try_to_set(coming)):
-                coming = moment  # the worker that has the timer may lack the series
+                # Check again soon: the worker that has claimed the timer may lack the series.
+                coming = moment
             elif timer.is_missing:
                 self._advance(TimerState(wake=coming))  # records that the timer exists
         self._check_at = coming
 
     def continue_after(self, agent: str) -> None:
-        """Start the missed period that waits for a run, if that run is in ``agent`` and has ended."""
+        """Start the next missed period, if it was waiting for the run in ``agent`` to end."""
         if self.series.may_wait_for(agent):
             self.continue_backlog()
 
     def continue_backlog(self) -> None:
         """Start the next missed period, unless it still waits for a run."""
-        if self._advanced_at > EPOCH:  # the first advance must know the timer
+        # Leave the first advance to a caller that has read the timer, which shows an ended series.
+        if self._advanced_at > EPOCH:
             self._advance(UNREAD)
 
     def _advance(self, timer: TimerState) -> datetime.datetime:
         """Start the runs that are due, and return when the next one is."""
-        start, due = functools.partial(self._workflow.start, hawser=self._hawser), EPOCH
+        start = functools.partial(self._workflow.start, hawser=self._hawser)
+        due = EPOCH
         with self._advancing:
             while not self._is_stopped() and due <= (moment := self._now()):
                 due = self.series.advance(self._hawser, start, moment, timer)
@@ -115,7 +130,7 @@ class SeriesTimer:
         """Report whether no running worker has another definition of the series."""
         try:
             return _held_locks(self._hawser, self.series.name) == [self.lock]
-        except HawserError:  # the next advance asks again
+        except HawserError:  # the next call of _advance repeats the request
             return False
 
     def _now(self) -> datetime.datetime:
@@ -138,7 +153,7 @@ class SeriesTimer:
         own.save({"series": self.series.name}, labels=self._labels(due))
 
     def _try_to_set(self, due: datetime.datetime) -> bool:
-        """Set the timer unless another worker has claimed it, and report whether the timer was set."""
+        """Set the timer unless another worker has claimed it, and report whether it was set."""
         with (
             contextlib.suppress(Busy, OwnershipLost),
             self._hawser.agent(self.name).claim(timeout=0) as own,
@@ -149,25 +164,22 @@ class SeriesTimer:
 
 
 def end(timer: Owned) -> None:
-    """End a series. Any worker that has the series sets the timer again."""
+    """Mark a series as ended. A worker whose code declares the series begins it again."""
     timer.save({}, labels={FINISHED: "true"})
 
 
 def end_removed(hawser: Hawser, workflows: Sequence[AnyWorkflow]) -> None:
-    """End the series of some workflows that neither those workflows nor a running worker declare.
+    """End the series that some workflows once had, and that no running worker declares now.
 
-    Without this, a series would end only when its timer is due, and an outage before that time would count as its downtime.
+    Otherwise a removed series would end only when its timer is due. If it were added again before
+    that, the periods in between would count as missed, and could get runs.
     """
     topics = {name for workflow in workflows for name in workflow._names}
     declared = {name for workflow in workflows for name in workflow._series}
     for timer in hawser.agents(TIMERS.removesuffix("/")):
         name = timer.name.removeprefix(TIMERS)
-        if (
-            timer.version
-            and timer.version.labels.get(TOPIC) in topics
-            and name not in declared
-            and not _held_locks(hawser, name)
-        ):
+        is_of_these_workflows = timer.version and timer.version.labels.get(TOPIC) in topics
+        if is_of_these_workflows and name not in declared and not _held_locks(hawser, name):
             with (
                 contextlib.suppress(Busy, OwnershipLost),
                 hawser.agent(timer.name).claim(timeout=0) as own,
@@ -181,12 +193,8 @@ def _lock_prefix(series: str) -> str:
 
 def _held_locks(hawser: Hawser, series: str) -> list[str]:
     """Return one lock for each definition of a series that a running worker has."""
-    return [
-        lock["name"]
-        for lock in hawser.call("GET", "locks", query={"prefix": _lock_prefix(series)}).json()[
-            "holdings"
-        ]
-    ]
+    response = hawser.call("GET", "locks", query={"prefix": _lock_prefix(series)})
+    return [lock["name"] for lock in response.json()["holdings"]]
 
 
 def _state_of(version: Version | None) -> TimerState:
