@@ -137,11 +137,8 @@ class _Tasks:
         )
         matches: list[tuple[SortKey, str, int]] = []
         for agent in self._db.agents(folder):
-            if (
-                agent.version
-                and agent.name.rpartition("/")[0] == folder
-                and wanted.items() <= agent.version.labels.items()
-            ):
+            is_in_folder = agent.name.rpartition("/")[0] == folder
+            if is_in_folder and agent.version and wanted.items() <= agent.version.labels.items():
                 updated = int(agent.version.labels.get(UPDATED, -1))
                 if updated >= since:
                     matches.append(
@@ -365,9 +362,11 @@ def _page_start(token: str, sort_keys: list[SortKey]) -> int:
     """
     if not token:
         return 0
-    if old := re.fullmatch(r"(?s)(-?[0-9]{1,30}) (.*)", token):
+    old = re.fullmatch(r"(?s)(-?[0-9]{1,30}) (.*)", token)
+    if old:
         return sum(sort_key >= (int(old[1]), old[2]) for sort_key in sort_keys)
-    if cursor := decode_list_tasks_cursor(token):
+    cursor = decode_list_tasks_cursor(token)
+    if cursor:
         return sum(
             sort_key >= (-1 if cursor.timestamp_ns is None else cursor.timestamp_ns, cursor.task_id)
             for sort_key in sort_keys

@@ -123,14 +123,16 @@ class Approvals:
 
     def allows(self, call: ToolCall) -> bool:
         """Report whether a call may run. The run stops until a person has answered."""
-        if (is_allowed := self._decided(call)) is not None:
+        is_allowed = self._decided(call)
+        if is_allowed is not None:
             return is_allowed
         with self._asking(call):
             return bool(self._run.ask(call.question, choices=[YES, NO], data=call.data) == YES)
 
     async def aallows(self, call: ToolCall) -> bool:
         """Do what :meth:`allows` does, in a coroutine workflow."""
-        if (is_allowed := self._decided(call)) is not None:
+        is_allowed = self._decided(call)
+        if is_allowed is not None:
             return is_allowed
         with self._asking(call):
             return bool(

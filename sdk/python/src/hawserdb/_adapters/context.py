@@ -296,7 +296,8 @@ class TrackedStep:
         def attempt(*args: Any) -> Any:
             self._begin()
             result = function(*args)
-            if previous := self._take_turn():
+            previous = self._take_turn()
+            if previous:
                 previous.result()
             return result
 
@@ -327,7 +328,8 @@ class TrackedStep:
             calling[:] = [ended := loop.create_future()]
             try:
                 result = await self._attributed(function(*args))
-                if (previous := self._take_turn()) and not previous.done():
+                previous = self._take_turn()
+                if previous and not previous.done():
                     await asyncio.shield(asyncio.wrap_future(previous))
             except BaseException as error:
                 calling.clear()
@@ -460,7 +462,8 @@ class TrackedStep:
     def _restore(self, attached: dict[str, Any]) -> None:
         with self._contexts.lock:
             for name, part in attached.items():
-                if tracker := self._trackers.get(name):
+                tracker = self._trackers.get(name)
+                if tracker:
                     self._apply(name, tracker.missing(part["last"]))
                 for change in part["changes"]:
                     self._check(name, change)

@@ -117,10 +117,8 @@ class Lines:
             return self._lines, self._agent.head
 
     def _refresh(self) -> None:
-        if (
-            not self._agent.head
-            and (name := savable(self._agent._db, self._agent.name)) != self._agent.name
-        ):
+        name = self._agent.name if self._agent.head else savable(self._agent._db, self._agent.name)
+        if name != self._agent.name:
             self._agent = self._agent._db.agent(name)
         try:
             self._lines, self.size = self._agent._load(

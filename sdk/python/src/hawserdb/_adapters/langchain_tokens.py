@@ -76,28 +76,31 @@ class TokenHandler(StreamingHandler, BaseCallbackHandler):
 
     def on_chat_model_start(self, *_: Any, run_id: UUID, **options: Any) -> None:
         """Assign a call to its step."""
-        if NO_STREAM not in (options.get("tags") or ()) and (
-            calls := self._find(options.get("metadata") or {})
-        ):
+        is_hidden = NO_STREAM in (options.get("tags") or ())
+        calls = None if is_hidden else self._find(options.get("metadata") or {})
+        if calls:
             self._calls[run_id] = calls
             calls.begin(run_id)
 
     def on_llm_new_token(self, token: Any, *, run_id: UUID, chunk: Any = None, **_: Any) -> None:
         """Stream the text of a chunk, without its reasoning and tool calls."""
-        if calls := self._calls.get(run_id):
+        calls = self._calls.get(run_id)
+        if calls:
             calls.add(run_id, _text_of(chunk) if chunk else token if isinstance(token, str) else "")
 
     def on_llm_end(self, response: LLMResult, *, run_id: UUID, **options: Any) -> None:
         """Stream the rest of the text. That is the whole text if the model cannot stream."""
         text = "".join(_text_of(choices[0]) for choices in response.generations if choices)
-        if calls := self._calls.pop(run_id, None):
+        calls = self._calls.pop(run_id, None)
+        if calls:
             calls.end(run_id, text)
         elif self._on_hidden and NO_STREAM in (options.get("tags") or ()):
             self._on_hidden(text)
 
     def on_llm_error(self, error: BaseException, *, run_id: UUID, **_: Any) -> None:
         """Discard the text of a failed call."""
-        if calls := self._calls.pop(run_id, None):
+        calls = self._calls.pop(run_id, None)
+        if calls:
             calls.end(run_id, "")
 
 

@@ -76,13 +76,15 @@ class Questions:
                         return message
             return None
 
-        if answer := await find(0):
+        answer = await find(0)
+        if answer:
             return answer
         self._check_answerer(to)
         self._send(to, payload, session)
         with self.waiting():
             while (remaining := end - now()) > 0:
-                if answer := await find(min(remaining, POLL_INTERVAL, own._poll)):
+                answer = await find(min(remaining, POLL_INTERVAL, own._poll))
+                if answer:
                     return answer
                 if now() < end:
                     self._check_answerer(to)

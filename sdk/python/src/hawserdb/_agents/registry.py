@@ -99,10 +99,8 @@ class Registration:
             )
         if inspect.iscoroutinefunction(check):  # an unawaited coroutine would never fail
             raise TypeError("check is a coroutine function; use AsyncHawser.register")
-        if (
-            not 0 < len(address.encode()) <= MAX_ADDRESS
-            or len("".join((*labels, *labels.values())).encode()) > MAX_LABELS
-        ):
+        is_address_valid = 0 < len(address.encode()) <= MAX_ADDRESS
+        if not is_address_valid or len("".join((*labels, *labels.values())).encode()) > MAX_LABELS:
             raise Invalid(
                 f"an instance requires an address of at most {MAX_ADDRESS} bytes, "
                 f"and labels of at most {MAX_LABELS} bytes"
@@ -154,11 +152,8 @@ class Registration:
             except HawserError as error:
                 if self._stopped.is_set():
                     return
-                if (
-                    error.retry == "never"
-                    and not isinstance(error, (OwnershipLost, Fenced, Busy))
-                    and not self._tried.is_set()
-                ):
+                is_claim_error = isinstance(error, (OwnershipLost, Fenced, Busy))
+                if error.retry == "never" and not is_claim_error and not self._tried.is_set():
                     if error.code == "permission_denied":
                         # The suggested grant must also cover the next process.
                         before, _, after = error.detail.rpartition(
@@ -215,12 +210,9 @@ class Registration:
         """Delete the records of instances that were killed more than a day ago."""
         before = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=1)
         for info in self._db.agents(self._service + "/"):
-            if (
-                info.version
-                and info.version.schema == SCHEMA
-                and info.version.created_at < before
-                and not info.owner
-            ):
+            version = info.version
+            is_old_record = version and version.schema == SCHEMA and version.created_at < before
+            if is_old_record and not info.owner:
                 with (
                     contextlib.suppress(HawserError),
                     self._db.agent(info.name).claim(timeout=0) as own,
@@ -373,10 +365,9 @@ class Service:
         Refresh a list that is older than a second, but wait only briefly for the refresh.
         """
         with self._lock:
-            if not self._refreshing or (
-                self._refreshing.done()
-                and (time.monotonic() >= self._refreshed_at + REFRESH_INTERVAL or not self._known)
-            ):
+            is_refreshing = self._refreshing and not self._refreshing.done()
+            is_stale = time.monotonic() >= self._refreshed_at + REFRESH_INTERVAL or not self._known
+            if not self._refreshing or (not is_refreshing and is_stale):
                 self._refreshing, self._refreshed_at = in_thread(self._refresh), time.monotonic()
             refreshing, deadline = self._refreshing, self._refreshed_at + REFRESH_WAIT
         while not refreshing.done() and (not self._known or time.monotonic() < deadline):
@@ -424,7 +415,8 @@ class Service:
                 holders[0]["fence"],
                 owner_reports.get(holding["name"], {}),
             )
-            if instance := known.get((name, fence)) or self._locate(holding["name"], name, fence):
+            instance = known.get((name, fence)) or self._locate(holding["name"], name, fence)
+            if instance:
                 health = (
                     holders[0]["health"]
                     if report.get("state", "unknown") == "unknown"
@@ -443,11 +435,8 @@ class Service:
         """
         with contextlib.suppress(NotFound, VersionGone, Corrupt, Invalid):
             version = self._db.call("GET", "agents/" + agent).json().get("version")
-            if (
-                version
-                and version["schema"] == SCHEMA
-                and version["epoch"] == int(fence) % (1 << 32)
-            ):
+            is_record = version and version["schema"] == SCHEMA
+            if is_record and version["epoch"] == int(fence) % (1 << 32):
                 record = self._db.agent(agent).load(version=version["version"], as_=_Record)
                 return Instance(
                     name,

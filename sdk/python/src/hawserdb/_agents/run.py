@@ -231,7 +231,8 @@ class Turn(Generic[S]):
 
     async def _resume(self) -> None:
         """Wait for a pending transaction's decision, and return the state to the step."""
-        if voter := self._voter:
+        voter = self._voter
+        if voter:
             with self._waiting("a transaction"):
                 self._state = await voter.resume(self.state)
 
@@ -561,7 +562,8 @@ class Runner(Generic[S]):
                 turn._has_failed = True
                 turn._stream.reset()
                 own.hold.progress(None)  # step_limit does not apply to the pause
-                if self._wait_for_resolution and (unknown := unknown_effect(error)):
+                unknown = unknown_effect(error) if self._wait_for_resolution else None
+                if unknown:
                     await self._between_steps(
                         own, functools.partial(self._await_resolution, own, unknown)
                     )
@@ -581,12 +583,8 @@ class Runner(Generic[S]):
     def _check_cluster(self, own: Owned) -> None:
         """Refuse to restart from the initial state if a new local cluster has replaced the old."""
         generation = _generation(own.hold._seen)
-        if (
-            generation
-            and self._generation not in (0, generation)
-            and not own.head
-            and own._db._transport.is_local
-        ):
+        is_new_cluster = generation and self._generation not in (0, generation)
+        if is_new_cluster and not own.head and own._db._transport.is_local:
             raise HawserError(
                 f"agent {own.name!r}: the cluster was replaced (`hawser dev` keeps no "
                 "data without --data-dir); "
@@ -732,11 +730,8 @@ class Runner(Generic[S]):
 
         With ``once``, an earlier finish counts too.
         """
-        return (
-            FINISHED in newest.labels
-            and newest.origin is None
-            and (self._once or newest.number > self._since)
-        )
+        has_finished = FINISHED in newest.labels and newest.origin is None
+        return has_finished and (self._once or newest.number > self._since)
 
     async def _ensure_version(self, own: Owned) -> None:
         """Save the initial state as the first version, if the agent has none.
@@ -822,9 +817,9 @@ class Runner(Generic[S]):
     async def _sleep(self, seconds: float, own: Owned | None) -> bool:
         """Wait, and report whether the time passed without a stop or the loss of the claim."""
         end, logged = now() + seconds, now()
-        while not await self._stopped.wait(max(min(end - now(), POLL), 0)) and not (
-            own and own.hold._reason
-        ):
+        while not await self._stopped.wait(max(min(end - now(), POLL), 0)):
+            if own and own.hold._reason:
+                break
             if now() >= end:
                 return True
             if own and not own.hold.lease and now() - logged > MAX_BACKOFF:

@@ -160,9 +160,8 @@ class _DueAgent(Owned):
     async def _read_first(self) -> Message | None:
         """Read the inbox up to its oldest message that is not an answer, and return it."""
         while not (first := self._first_unread()):
-            if not (
-                page := await self._await_inbox(self._unread[-1].number if self._unread else 0, 0)
-            ):
+            page = await self._await_inbox(self._unread[-1].number if self._unread else 0, 0)
+            if not page:
                 break
             self._unread = self._unread + page
         return first
@@ -344,9 +343,10 @@ class DueRunner(Runner[S]):
 
     async def _drop_answers(self) -> None:
         """Consume late answers. No step receives them, so they would keep the agent due."""
-        if late := [message.number for message in self._own._unread if ANSWERS in message.labels][
+        late = [message.number for message in self._own._unread if ANSWERS in message.labels][
             :MAX_CONSUMED
-        ]:
+        ]
+        if late:
             await self._write(
                 self._own,
                 self._saved,

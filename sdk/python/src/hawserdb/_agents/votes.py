@@ -228,7 +228,8 @@ class Voter:
 
         An example is ``turn.state["n"] += turn.wait(f)``.
         """
-        if unread := self._unread:
+        unread = self._unread
+        if unread:
             if _overwrites(
                 *(
                     _state.decode(data, self._state_schema.content_type)
@@ -417,12 +418,8 @@ class Voter:
                     write=method == "PUT",
                 )
             except HawserError as error:
-                if isinstance(error, Conflict) or error.code in (
-                    "refused",
-                    "not_found",
-                    "request_mismatch",
-                    "request_expired",
-                ):
+                final_codes = ("refused", "not_found", "request_mismatch", "request_expired")
+                if isinstance(error, Conflict) or error.code in final_codes:
                     return
                 if error.retry == "never" and error.code not in ("txn_locked", "storage_full"):
                     raise

@@ -63,9 +63,8 @@ class Worker:
                 raise TypeError(f"{what} is a coroutine function; use AsyncHawser.serve")
         if not isinstance(concurrency, int) or concurrency < 1:
             raise Invalid(f"concurrency must be a whole number of at least 1, not {concurrency!r}")
-        if (limit := options["limit"]) is not None and not (
-            isinstance(limit, int | float) and limit > 0
-        ):
+        limit = options["limit"]
+        if limit is not None and not (isinstance(limit, int | float) and limit > 0):
             raise Invalid(f"step_limit must be a number of seconds above 0, or None, not {limit!r}")
         grace = checked_grace(grace)
         _state.encode(options["start"])
@@ -126,9 +125,8 @@ class Worker:
         need.
         """
         with self._changed:
-            if grant not in self._asking and len(self._asking) >= (
-                limit := max(MAX_ASKING, self._concurrency)
-            ):
+            limit = max(MAX_ASKING, self._concurrency)
+            if grant not in self._asking and len(self._asking) >= limit:
                 raise Unavailable(
                     f"{limit} steps of this worker already wait for answers; "
                     "a retry of the step gets its answer"
@@ -180,7 +178,8 @@ class Worker:
 
     async def _serve(self, grant: Grant) -> None:
         try:
-            if (delay := await self._run_steps(grant)) is not None:
+            delay = await self._run_steps(grant)
+            if delay is not None:
                 postpone(grant.own, delay)
         finally:
             self._finish(grant)

@@ -232,11 +232,10 @@ def from_problem(problem: Mapping[str, Any]) -> HawserError:
     error = _BY_CODE.get(code, HawserError)(
         detail, code=code, retry=str(problem.get("retry", "never"))
     )
-    if (
-        reason := problem["reason_code"]
-        if "reason_code" in problem
-        else old_texts.reason_code(code, detail)
-    ):
+    reason = (
+        problem["reason_code"] if "reason_code" in problem else old_texts.reason_code(code, detail)
+    )
+    if reason:
         error.reason_code = str(reason)
     if isinstance(error, Conflict):
         error.head = int(problem.get("head") or 0)

@@ -76,10 +76,10 @@ def find_moved_classes(name: str) -> list[type]:
     module, _, qualified = name.partition(":")
     classes: dict[str, type] = {}
     for cls in _all_classes():
-        if (
-            cls.__qualname__ == qualified
-            and str(cls.__module__).partition(".")[0] not in sys.stdlib_module_names
-        ):
+        if cls.__qualname__ != qualified:
+            continue
+        package = str(cls.__module__).partition(".")[0]
+        if package not in sys.stdlib_module_names:
             classes.setdefault(name_of(cls), cls)
     return (
         []

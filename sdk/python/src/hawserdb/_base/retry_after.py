@@ -31,10 +31,12 @@ def delay_in(headers: Mapping[str, str]) -> float | None:
         ("grpc-retry-pushback-ms", 1000),
         ("retry-after", 1),
     ):
-        if (delay := to_seconds(headers.get(name, ""), per_second)) is not None:
+        delay = to_seconds(headers.get(name, ""), per_second)
+        if delay is not None:
             return delay
     with contextlib.suppress(ValueError, OverflowError, IndexError):
-        if date := email.utils.parsedate_tz(headers.get("retry-after", "")):
+        date = email.utils.parsedate_tz(headers.get("retry-after", ""))
+        if date:
             # A date without a zone is in UTC.
             return min(max(email.utils.mktime_tz(date) - time.time(), 0.0), MAX_RETRY_AFTER)
     return None

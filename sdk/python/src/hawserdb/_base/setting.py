@@ -41,7 +41,8 @@ def clean(text: str) -> str:
     lines = []
     for raw in re.split(r"[\r\n]", text.replace("\0", "").lstrip(MARKS)):
         quoted = QUOTED_LINE.fullmatch(raw.strip())
-        if line := quoted[1] if quoted else COMMENT.sub("", raw).strip():
+        line = quoted[1] if quoted else COMMENT.sub("", raw).strip()
+        if line:
             lines.append(line)
     return _unquote("\n".join(lines)).strip()
 
@@ -70,9 +71,8 @@ def parse_addresses(text: str) -> str:
     items = (item.strip("\"'") for item in re.split(r"[\s,]+", text))
     addresses = [re.sub(r"^(\w+://)?.*@", r"\1", item) for item in items if item]
     may_hold_secret = "@" in text or "?" in text or SECRET.search(text)
-    if may_hold_secret and any(
-        not ADDRESS.fullmatch(address) or SECRET.search(address) for address in addresses
-    ):
+    suspicious = (not ADDRESS.fullmatch(address) or SECRET.search(address) for address in addresses)
+    if may_hold_secret and any(suspicious):
         raise Invalid(
             "invalid address (not shown, because it may contain a secret): "
             "expected http://HOST:PORT"

@@ -31,7 +31,8 @@ def checked_tags(tags: Iterable[str]) -> tuple[str, ...]:
             raise Invalid(f"tag {tag!r} is empty or is not valid Unicode")
     # Use the value of an enum member, not its name.
     found = tuple(dict.fromkeys(map(str.__str__, found)))
-    if (size := len("".join(found).encode())) > _MAX_BYTES:
+    size = len("".join(found).encode())
+    if size > _MAX_BYTES:
         raise Invalid(
             f"the tags have {size} bytes; "
             "the limit is 16 tags per agent and 4 per query, of 117 bytes each"
@@ -43,7 +44,8 @@ def tag_filter(tags: Iterable[str] | None) -> dict[str, tuple[str, ...]]:
     """Encode tags as the query parameters of a list."""
     if tags is None:
         return {}
-    if not (wanted := checked_tags(tags)):
+    wanted = checked_tags(tags)
+    if not wanted:
         raise Invalid("tags is empty, which would select everything; pass a tag, or None")
     return {"tag": wanted}
 

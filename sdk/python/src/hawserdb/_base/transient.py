@@ -103,11 +103,13 @@ def verdict(error: BaseException) -> bool | None:
     is_distrusted = any(isinstance(cause, ssl.SSLCertVerificationError) for cause in chain)
     result = None
     for cause in chain:
-        if isinstance(mark := field(cause, "transient"), bool):
+        mark = field(cause, "transient")
+        if isinstance(mark, bool):
             return mark
         if isinstance(cause, HawserError):
             return cause.retry != "never" or (isinstance(cause, NotFound) and bool(cause.agent))
-        if isinstance(members := field(cause, "exceptions"), tuple) and members:  # a task group
+        members = field(cause, "exceptions")
+        if isinstance(members, tuple) and members:  # a task group
             return all(
                 isinstance(member, BaseException) and is_transient(member) for member in members
             )
@@ -138,14 +140,17 @@ def retry_after(error: BaseException) -> float:
     """
     errors = list(causes(error))
     for cause in errors:
-        if isinstance(own := field(cause, "retry_after"), (int, float)) and own > 0:
+        own = field(cause, "retry_after")
+        if isinstance(own, (int, float)) and own > 0:
             return float(min(own, MAX_RETRY_AFTER))
         delay = delay_in(_headers(cause))
-        if delay is None and (info := RETRY_DELAY.search(_text(cause))):
+        info = RETRY_DELAY.search(_text(cause)) if delay is None else None
+        if info:
             delay = to_seconds(info[1] or info[2])
         if delay:
             return delay
-        if isinstance(members := field(cause, "exceptions"), tuple) and len(errors) < MAX_CAUSES:
+        members = field(cause, "exceptions")
+        if isinstance(members, tuple) and len(errors) < MAX_CAUSES:
             # The error of a task group.
             errors.extend(
                 e
@@ -226,7 +231,8 @@ def _status_in_fields(error: BaseException) -> int:
         "status",
         "response.ResponseMetadata.HTTPStatusCode",
     ):
-        if isinstance(status := field(error, *path.split(".")), int) and 400 <= status < 600:
+        status = field(error, *path.split("."))
+        if isinstance(status, int) and 400 <= status < 600:
             return status
     return 0
 
@@ -239,7 +245,8 @@ def _status_of_body(error: BaseException) -> int:
         "body.type",
         "response.Error.Code",
     ):
-        if isinstance(kind := field(error, *path.split(".")), (str, int)):
+        kind = field(error, *path.split("."))
+        if isinstance(kind, (str, int)):
             if kind in KINDS:
                 return KINDS[str(kind)]
             if re.fullmatch(r"[45][0-9][0-9]", str(kind)):  # gateways such as OpenRouter
@@ -249,7 +256,8 @@ def _status_of_body(error: BaseException) -> int:
 
 def _status_in_message(error: BaseException) -> int:
     text = error.args[0][:1000] if error.args and isinstance(error.args[0], str) else ""
-    if match := IN_TEXT.search(text):
+    match = IN_TEXT.search(text)
+    if match:
         return int(match[1])
     return 503 if PHRASES.search(text) else 0
 

@@ -41,11 +41,8 @@ def wake_labels(
     agent: str, wake: tuple[str, datetime.datetime | datetime.timedelta], clock: Callable[[], float]
 ) -> dict[str, str]:
     """Return the labels for the option ``wake`` of a save."""
-    if not (
-        isinstance(wake, tuple)
-        and len(wake) == 2
-        and isinstance(wake[1], (datetime.datetime, datetime.timedelta))
-    ):
+    is_pair = isinstance(wake, tuple) and len(wake) == 2
+    if not (is_pair and isinstance(wake[1], (datetime.datetime, datetime.timedelta))):
         raise Invalid(f"wake must be a pair of a prefix and a datetime or timedelta, not {wake!r}")
     prefix, when = checked_prefix(wake[0]), wake[1]
     if not unicodedata.normalize("NFC", agent + "/").startswith(prefix + "/"):

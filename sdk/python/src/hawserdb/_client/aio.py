@@ -438,7 +438,8 @@ class AsyncTurn(Generic[S]):
             await self._resume()
 
     async def _resume(self) -> None:
-        if voter := self.sync._voter:
+        voter = self.sync._voter
+        if voter:
             with self.sync._waiting("a transaction"):
                 await _run(voter.close())
             block(self.sync._resume())  # this does not wait, because the voter is closed

@@ -54,5 +54,6 @@ class LoopCall:
         Any thread may call this method.
         """
         self._is_cancelled = True
-        if task := self._task:
+        task = self._task
+        if task:
             self._loop.call_soon_threadsafe(lambda: self._loop.call_later(after, task.cancel))

@@ -336,9 +336,10 @@ class Hawser:
             TooLarge: The differences exceed the limit.
         """
         tags, order = {} if tags is None else tags, {} if order is None else order
-        if not all(
+        are_by_handle = all(
             isinstance(given, Mapping) and given.keys() <= states.keys() for given in (tags, order)
-        ):
+        )
+        if not are_by_handle:
             raise TypeError(
                 "tags and order must be dicts whose keys are handles in states, "
                 "such as tags={agent: ['user=anna']}"

@@ -100,9 +100,8 @@ def _convert(path: str, value: Any, hint: Any, variables: TypeVars) -> Any:
             _at(f"{path}[{i}]", item, h, variables)
             for i, (item, h) in enumerate(zip(value, hints, strict=True))
         ]
-        if isinstance(value, kind) and all(
-            new is old for new, old in zip(parts, value, strict=True)
-        ):
+        are_same = (new is old for new, old in zip(parts, value, strict=True))
+        if isinstance(value, kind) and all(are_same):
             return value
         build: Callable[[Any], Any] = next((c for c in COLLECTIONS if issubclass(c, kind)), kind)
         return build(parts)
@@ -129,11 +128,8 @@ def _bound(parameters: Iterable[Any], args: Iterable[Any], outer: TypeVars) -> T
 
 def _has_fields(kind: type) -> bool:
     """Report whether a class is a dataclass, a NamedTuple or a TypedDict."""
-    return (
-        dataclasses.is_dataclass(kind)
-        or (issubclass(kind, tuple) and hasattr(kind, "_fields"))
-        or hasattr(kind, "__total__")
-    )
+    is_named_tuple = issubclass(kind, tuple) and hasattr(kind, "_fields")
+    return dataclasses.is_dataclass(kind) or is_named_tuple or hasattr(kind, "__total__")
 
 
 def _distance(value: Any, member: Any) -> int:
@@ -162,11 +158,12 @@ def _record(path: str, value: Any, kind: Any, variables: TypeVars) -> Any:
         for name, item in value.items()
     }
     if is_dict:
-        if missing := [
+        missing = [
             name
             for name in kind.__required_keys__ - fields.keys()
             if "NotRequired" not in str(kind.__annotations__[name])
-        ]:
+        ]
+        if missing:
             raise _mismatch(path, value, kind, f": the key {min(missing)!r} is missing")
         return fields
     if not dataclasses.is_dataclass(kind):
@@ -225,11 +222,8 @@ def _scalar(path: str, value: Any, kind: Any) -> Any:
         return typing.cast("Any", kind)(value)
     if kind is decimal.Decimal and type(value) in (int, float):
         return decimal.Decimal(str(value))
-    if (
-        kind is not bool
-        and type(value) in (str, int, float, bytes)
-        and issubclass(kind, type(value))
-    ):
+    is_scalar = type(value) in (str, int, float, bytes)
+    if kind is not bool and is_scalar and issubclass(kind, type(value)):
         return kind(value)
     if issubclass(kind, float) and type(value) is int:
         return kind(value)

@@ -99,7 +99,8 @@ def copies_at(base: bytes, new: bytes, hints: Sequence[tuple[int, int]]) -> list
     """
     copies, done = [], 0
     for source, target in hints:
-        if target >= done and (size := _match_length(base, source, new, target)) >= MIN_HINTED:
+        size = _match_length(base, source, new, target) if target >= done else 0
+        if size >= MIN_HINTED:
             copies.append(Copy(source, target, size))
             done = target + size
     return copies

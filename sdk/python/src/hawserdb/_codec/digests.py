@@ -169,13 +169,13 @@ class Search:
                 enumerate(sorted(value, key=lambda item: self._dumps(self._to_json(item))))
             ), {}
         cls: Any = type(value)
-        if not (fields := fields_of(cls)):
+        fields = fields_of(cls)
+        if not fields:
             return dict(enumerate(value)) if isinstance(
                 value, (list, tuple, collections.deque)
             ) else {}, {}
-        if getattr(cls, "__pydantic_root_model__", False) and not (
-            isinstance(data, dict) and data.keys() == {"root"}
-        ):
+        has_root_key = isinstance(data, dict) and data.keys() == {"root"}
+        if getattr(cls, "__pydantic_root_model__", False) and not has_root_key:
             return self._children(value.root, data)
         values = {name: getattr(value, name) for name in fields}
         children, numbers = dict(getattr(value, "__pydantic_extra__", None) or {}), {}

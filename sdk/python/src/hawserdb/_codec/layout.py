@@ -93,9 +93,8 @@ class _Writer:
         """
         start = self._size
         layout: Layout | None = None
-        if isinstance(old, _Small) or (
-            old is None and type(value) in (int, float, bool, type(None))
-        ):
+        is_new_scalar = old is None and type(value) in (int, float, bool, type(None))
+        if isinstance(old, _Small) or is_new_scalar:
             self._append(_state.to_json(value))
         elif depth < MAX_DEPTH and (fields := _fields_of(value)) is not None:
             layout = self._write_record(
@@ -147,7 +146,8 @@ class _Writer:
                 self._write_blocks(members[done:index], brackets, blocks)
                 was_copied = False
             self._copy(offset, block.size, after_comma=bool(blocks))
-            if was_copied and (joined := _join(blocks[-1], block)):
+            joined = _join(blocks[-1], block) if was_copied else None
+            if joined:
                 blocks[-1] = joined
             else:
                 blocks.append(block)
@@ -189,12 +189,8 @@ class _Writer:
     def _copy(self, offset: int, size: int, *, after_comma: bool) -> None:
         """Copy a block from the previous JSON. Blocks that were adjacent there become one copy."""
         last = self.copies[-1] if self.copies else None
-        if (
-            after_comma
-            and last
-            and last.target + last.size == self._size
-            and last.source + last.size + 1 == offset
-        ):
+        ends_output = last and last.target + last.size == self._size
+        if after_comma and last and ends_output and last.source + last.size + 1 == offset:
             self.copies[-1] = last = Copy(last.source, last.target, last.size + 1 + size)
             self.parts[-1] = self._previous[last.source : last.source + last.size]
             self._size += 1 + size
@@ -237,7 +233,8 @@ def _unchanged(
     for entry in reversed(known[matched:]):
         candidates.setdefault(id(entry[1].members[0]), []).append(entry)
     while candidates and index < len(members):
-        if entries := candidates.get(id(members[index])):
+        entries = candidates.get(id(members[index]))
+        if entries:
             offset, block = entries.pop()
             if _is_unchanged(block, members, index):
                 yield index, offset, block
@@ -260,12 +257,8 @@ def _is_current(block: _Block) -> bool:
 def _join(first: _Block, second: _Block) -> _Block | None:
     """Return two adjacent blocks as one, or None if they must remain separate."""
     size = first.size + 1 + second.size
-    if (
-        size > BLOCK_SIZE
-        or first.is_decoded != second.is_decoded
-        or first.snapshot is None
-        or second.snapshot is None
-    ):
+    is_joinable = size <= BLOCK_SIZE and first.is_decoded == second.is_decoded
+    if not is_joinable or first.snapshot is None or second.snapshot is None:
         return None
     return _Block(
         first.members + second.members, first.snapshot.join(second.snapshot), size, first.is_decoded

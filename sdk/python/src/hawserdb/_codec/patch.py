@@ -103,10 +103,9 @@ def cumulative_changes(patch: list[Edit]) -> Iterator[tuple[str, str]]:
             *([[key], *value] for key, *value in edit.get("items", ())),
         ]
         for key, *value in entries:
-            if value and (
-                type(value[0]) in (int, float)
-                or (isinstance(value[0], dict) and "number" in value[0])
-            ):
+            new = value[0] if value else None
+            is_number = type(new) in (int, float) or (isinstance(new, dict) and "number" in new)
+            if is_number:
                 yield json.dumps([*edit["path"], key]), location_of([*edit["path"], key])
         for item in edit.get("sequence", ()):
             if not isinstance(item, list):
@@ -170,17 +169,13 @@ class _Encoder:
         yield from ([self._key(key, where)] for key in before if key not in after)
         for key, value in after.items():
             previous = before.get(key, MISSING)
-            if previous is value or (
-                type(previous) is type(value) and type(value) in SCALARS and previous == value
-            ):
+            are_scalars = type(previous) is type(value) and type(value) in SCALARS
+            if previous is value or (are_scalars and previous == value):
                 continue
             location = where + location_of([key if is_attribute else [key]])
             try:
-                if (
-                    type(previous) is type(value) is str
-                    and len(previous) >= MIN_PREFIX
-                    and value.startswith(previous)
-                ):
+                are_texts = type(previous) is type(value) is str
+                if are_texts and len(previous) >= MIN_PREFIX and value.startswith(previous):
                     yield [
                         self._key(key, where),
                         {
@@ -208,7 +203,8 @@ class _Encoder:
             unused[id(item)].append(index)
         sequence: list[Any] = []
         for position, item in enumerate(after):
-            if not (indexes := unused.get(id(item))):
+            indexes = unused.get(id(item))
+            if not indexes:
                 sequence.append(
                     self._encode(
                         item,
@@ -269,7 +265,8 @@ class _Encoder:
             self._created[id(value)] = encoded["id"], value
         if isinstance(value, collections.deque):
             encoded["maxlen"] = value.maxlen
-        if isinstance(value, collections.defaultdict) and (factory := value.default_factory):
+        factory = value.default_factory if isinstance(value, collections.defaultdict) else None
+        if factory:
             if not isinstance(factory, type):
                 raise Unrecordable(f"{where} (a defaultdict whose factory is not a class)")
             encoded["factory"] = name_of(factory)
@@ -342,7 +339,8 @@ class _Decoder:
 
     def _node(self, value: Any) -> Node:
         if id(value) not in self._nodes:
-            if not (node := self._reader.read(value, private=True)):
+            node = self._reader.read(value, private=True)
+            if not node:
                 raise TypeError(type(value).__name__)
             self._nodes[id(value)] = node
         return self._nodes[id(value)]
@@ -395,9 +393,11 @@ class _Decoder:
 def _class_named(name: str, base: Node | None) -> Any:
     if base and name_of(type(base.value)) == name:
         return type(base.value)
-    if cls := find_class(name):
+    cls = find_class(name)
+    if cls:
         return cls
-    if len(moved := find_moved_classes(name)) == 1:
+    moved = find_moved_classes(name)
+    if len(moved) == 1:
         return moved[0]
     raise Invalid(
         f"class {name} not found in this process; import it at the top of the workflow's module"

@@ -186,7 +186,8 @@ class _Budget:
             while self._total > MAX_BYTES and self._costs:
                 oldest, freed = self._costs.popitem(last=False)
                 self._total -= freed
-                if evicted := oldest():
+                evicted = oldest()
+                if evicted:
                     evicted.clear()
 
 

@@ -89,7 +89,8 @@ class Reader:
             return None
         if cls is dict or cls is list:
             return Node(value, {}, value.copy())
-        if (checksum := _checksum(value)) is not None:
+        checksum = _checksum(value)
+        if checksum is not None:
             return Node(value, {}, checksum=checksum)
         if cls not in self._classes:
             self._classes[cls] = self._visibility(cls), _slots(cls)
@@ -186,7 +187,8 @@ class Snapshot:
         queue = collections.deque([root])
         while queue:
             value = queue.popleft()
-            if not (node := reader.read(value)):
+            node = reader.read(value)
+            if not node:
                 continue
             self.nodes[id(value)] = node
             if value is not root and node.attributes and reader.is_client(node):

@@ -182,11 +182,8 @@ def base_of(cls: type) -> type | None:
 
     Enums, named tuples and numpy's types have formats of their own.
     """
-    if (
-        issubclass(cls, enum.Enum)
-        or cls.__module__ == "numpy"
-        or (issubclass(cls, tuple) and hasattr(cls, "_fields"))
-    ):
+    is_named_tuple = issubclass(cls, tuple) and hasattr(cls, "_fields")
+    if issubclass(cls, enum.Enum) or cls.__module__ == "numpy" or is_named_tuple:
         return None
     return next((base for base in BASES if issubclass(cls, base)), None)
 
@@ -226,7 +223,8 @@ def traits_of(value: Any) -> list[str]:
 
 def attributes_of(value: Any) -> dict[str, Any]:
     """Return the instance attributes that a subclass adds to its base."""
-    attributes = {} if (own := _instance_dict(value)) is value else dict(own)
+    own = _instance_dict(value)
+    attributes = {} if own is value else dict(own)
     for name, slot in _slots(type(value)).items():
         with contextlib.suppress(AttributeError):
             attributes[name] = slot.__get__(value)
@@ -253,9 +251,8 @@ def construction_of(value: Any) -> dict[str, Any]:
     if issubclass(base, dict):
         # A dict with several values per key stores other items than it yields.
         stored = dict(base.items(value))
-        if list(stored) != list(dict(value.items())) or not _are_same(
-            list(stored.values()), items_of(value)
-        ):
+        has_same_keys = list(stored) == list(dict(value.items()))
+        if not (has_same_keys and _are_same(list(stored.values()), items_of(value))):
             construction["content"] = stored
     elif base in (list, tuple) and not _are_same(items := list(base.__iter__(value)), list(value)):
         construction["content"] = items
@@ -368,7 +365,8 @@ def _constructor_args(value: Any) -> list[Any]:
         if function is cls and not any(rest) and cls(*args) == value:
             return list(args)
     with contextlib.suppress(Exception):  # a read-only view, such as MappingProxyType
-        if type(viewed := value.copy()) is not cls and cls(viewed) == value:
+        viewed = value.copy()
+        if type(viewed) is not cls and cls(viewed) == value:
             return [viewed]
     raise Invalid(f"{cls.__name__} cannot be rebuilt")
 

@@ -65,12 +65,16 @@ class UnknownFields:
             return
         try:
             dump = getattr(state, "model_dump_json", None)
-            if (dump and dump().encode() == stored) or (data := _state.to_json(state)) == stored:
+            if dump and dump().encode() == stored:
+                return
+            data = _state.to_json(state)
+            if data == stored:
                 return
         except _state.ENCODING_ERRORS:
             return  # the save reports the error, unless the step replaces the value
         known = json.loads(data)
-        if found := dict(_compare(json.loads(stored), known, state, (), is_in_model=False)):
+        found = dict(_compare(json.loads(stored), known, state, (), is_in_model=False))
+        if found:
             objects = _objects(known, state, ())
             for each in objects:
                 each.unknown = found.get(each.path, {})
@@ -119,7 +123,8 @@ class UnknownFields:
         if self._decoded(data) != expected:
             # The class adds a time or a random value, so the comparisons show nothing.
             return merged
-        if self._decoded(merged := with_fields(ignored)) != expected:
+        merged = with_fields(ignored)
+        if self._decoded(merged) != expected:
             raise _ambiguous(*ignored[0], "the changed state does not decode with it")
         return merged
 
@@ -274,9 +279,8 @@ def _match(olds: list[_Object], news: list[_Object]) -> dict[_Object, _Object]:
     taken = set(identical)
 
     def check(old: _Object, reason: str) -> None:
-        if carrier := next(
-            (each for each in old.tree if each.unknown and each not in identical), None
-        ):
+        carrier = next((each for each in old.tree if each.unknown and each not in identical), None)
+        if carrier:
             raise _ambiguous(carrier.path, next(iter(carrier.unknown)), reason)
 
     keys: list[Callable[[_Object], object]] = [
@@ -321,9 +325,9 @@ def _groups(
     Outer objects come first.
     """
     groups = collections.defaultdict[object, tuple[list[_Object], list[_Object]]](lambda: ([], []))
-    for side, objects in enumerate((olds, news)):
+    for index, objects in enumerate((olds, news)):
         for each in sorted(filter(is_free, objects), key=lambda each: -len(each.text)):
-            groups[key(each)][side].append(each)
+            groups[key(each)][index].append(each)
     for group in groups.values():
         before, after = (list(filter(is_free, objects)) for objects in group)
         if before and after:

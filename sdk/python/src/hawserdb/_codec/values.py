@@ -205,12 +205,8 @@ class Values:
 
         The second holds the state of the argument's subclass instances.
         """
-        if (
-            type(arg) in SCALARS
-            and self._edit is _unedited
-            and not self._as_json
-            and _is_plain(arg)
-        ):
+        is_unedited_scalar = type(arg) in SCALARS and self._edit is _unedited
+        if is_unedited_scalar and not self._as_json and _is_plain(arg):
             return arg, _sorted_json(arg).encode(), b""
         try:
             if self._as_json:
@@ -260,7 +256,8 @@ class _Classes:
         """
         if name not in self.known:
             self.known[name] = find_class(name)
-        if (known := self.known[name]) is not None:
+        known = self.known[name]
+        if known is not None:
             return known
         if name not in self._moved:
             self._moved[name] = find_moved_classes(name)
@@ -305,12 +302,8 @@ class _Writer:
 
         A tuple becomes a list, unless it is part of an ``exact`` value.
         """
-        if (
-            type(value) in SCALARS
-            and self.edit is _unedited
-            and not self.depth
-            and _is_plain(value)
-        ):
+        is_unedited_scalar = type(value) in SCALARS and self.edit is _unedited
+        if is_unedited_scalar and not self.depth and _is_plain(value):
             return value
         name = str(path[-1]) if path else ""
         value = self.edit(name, value)
@@ -345,15 +338,11 @@ class _Writer:
         if not isinstance(value, enum.Enum) and not _is_numpy(value):
             if _is_plain(value):
                 return value
-            if (
-                isinstance(value, Mapping)
-                and _kind_of_mapping(value) == ["dict"]
-                and all(type(key) is str and _is_plain(key) for key in value)
-            ):
+            is_dict = isinstance(value, Mapping) and _kind_of_mapping(value) == ["dict"]
+            if is_dict and all(type(key) is str and _is_plain(key) for key in value):
                 return {key: self.write(item, (*path, key), exact) for key, item in value.items()}
-            if isinstance(value, list) or (
-                isinstance(value, tuple) and not exact and not hasattr(value, "_fields")
-            ):
+            is_plain_tuple = isinstance(value, tuple) and not hasattr(value, "_fields")
+            if isinstance(value, list) or (is_plain_tuple and not exact):
                 return [self.write(item, (*path, i), exact) for i, item in enumerate(value)]
         kind, inner = self._split(value, path)
         data = self.write(inner, path, exact=True)
@@ -366,7 +355,8 @@ class _Writer:
             raise Invalid("the attributes are nested too deeply")
         base = _subclasses.base_of(type(value))
         state: dict[str, Any] = {"base": base.__name__ if base else ""}
-        if traits := _subclasses.traits_of(value):
+        traits = _subclasses.traits_of(value)
+        if traits:
             state["traits"] = traits
         if isinstance(value, collections.defaultdict) and value.default_factory is not None:
             factory: Any = value.default_factory
@@ -581,9 +571,8 @@ class _Reader:
         if name is None:
             return None
         with contextlib.suppress(Invalid):
-            if name and _subclasses.is_value_class(
-                factory := self.classes.find(name, _subclasses.is_value_class)
-            ):
+            factory = self.classes.find(name, _subclasses.is_value_class) if name else None
+            if name and _subclasses.is_value_class(factory):
                 return factory
         return _subclasses.Unrecorded(
             "a key is missing, and the default factory of the defaultdict"
@@ -678,7 +667,8 @@ def _is_subclass(value: Any) -> bool:
     cls = type(value)
     if cls is collections.defaultdict:
         return _kind_of_mapping(value) == ["dict"]
-    if base := _subclasses.base_of(cls):
+    base = _subclasses.base_of(cls)
+    if base:
         return cls is not base
     is_supported = (
         isinstance(value, enum.Enum)
@@ -694,11 +684,8 @@ def _is_small(value: Any) -> bool:
 
 
 def _kind_of_mapping(value: Mapping[Any, Any]) -> list[Any]:
-    if (
-        isinstance(value, collections.defaultdict)
-        and (factory := value.default_factory)
-        and factory in FACTORIES.values()
-    ):
+    factory = value.default_factory if isinstance(value, collections.defaultdict) else None
+    if factory and factory in FACTORIES.values():
         return ["defaultdict", factory.__name__]
     if isinstance(value, collections.Counter):
         return ["counter"]

@@ -278,15 +278,14 @@ class Hold:
             if self._path.startswith("claims/")
             else None
         )
-        if not fence or not any(
-            h["fence"] == fence and not h["ending"]
-            for h in self._db.call("GET", self._path).json()["holders"]
-        ):
+        holders = self._db.call("GET", self._path).json()["holders"] if fence else ()
+        if not fence or not any(one["fence"] == fence and not one["ending"] for one in holders):
             return False
         self._grant = {"head": 0}
         with contextlib.suppress(NotFound):
             answer = self._db.call("GET", "agents/" + self.name)
-            if newest := answer.json().get("version"):
+            newest = answer.json().get("version")
+            if newest:
                 self._grant, self._seen = (
                     {"head": newest["version"], "version": newest},
                     answer.headers["Hawser-Seen"],
@@ -365,7 +364,8 @@ class Hold:
     def _close(self) -> None:
         """End the lease, if there is one."""
         self._db._keeper.remove(self)
-        if (lease := self.lease) and lease != self._ended_lease:
+        lease = self.lease
+        if lease and lease != self._ended_lease:
             with contextlib.suppress(HawserError):  # on failure, the lease expires after its TTL
                 self._db._transport.call("DELETE", "leases/" + lease, timeout=self.ttl)
                 self._ended_lease = lease
@@ -415,10 +415,8 @@ class Keeper:
             self._reset()
         with self._changed:
             self._holds[hold.lease] = hold
-            if (
-                hold._report
-                or min(hold._confirmed + RENEW_FRACTION * hold.ttl, hold._due) < self._wakes_at
-            ):
+            due = min(hold._confirmed + RENEW_FRACTION * hold.ttl, hold._due)
+            if hold._report or due < self._wakes_at:
                 self._changed.notify()
             was_running, self._running = self._running, True
         # Outside the lock: start() switches greenlets, and a lock from before gevent's patching
@@ -434,9 +432,8 @@ class Keeper:
         if self._pid == os.getpid():
             with self._changed:
                 self._holds.pop(hold.lease, None)
-                if not self._holds and not (
-                    hold._is_adopted and self._wakes_at <= now() + KEEPER_LINGER
-                ):
+                may_linger = hold._is_adopted and self._wakes_at <= now() + KEEPER_LINGER
+                if not self._holds and not may_linger:
                     self._changed.notify()
 
     def _run(self, changed: threading.Condition) -> None:
@@ -448,10 +445,11 @@ class Keeper:
             for _, hold in holds:
                 hold._check_expiry()
             owned = [(lease, hold) for lease, hold in holds if not hold._reason]
-            if not any(
+            is_any_due = any(
                 hold._report or began >= hold._confirmed + RENEW_FRACTION * hold.ttl
                 for _, hold in owned
-            ):
+            )
+            if not is_any_due:
                 owned = []  # another hold has begun or ended, which is no reason for a request
             for i in range(0, len(owned), MAX_RENEWALS):
                 self._renew(dict(owned[i : i + MAX_RENEWALS]))

@@ -40,7 +40,8 @@ def _with_hang_check(report: Mapping[str, Any]) -> dict[str, Any]:
     It checks for a hang, so that the renewer can report a blocked interpreter.
     """
     sent = dict(report)
-    if problem := hang(sent.pop("silence", None), adaptive=sent.pop("by_habit", False)):
+    problem = hang(sent.pop("silence", None), adaptive=sent.pop("by_habit", False))
+    if problem:
         sent["problem"] = problem
     return sent
 

@@ -146,7 +146,8 @@ class Renewer:
         )
 
     def _start(self) -> None:
-        if reason := _unsupported_reason():
+        reason = _unsupported_reason()
+        if reason:
             self._give_up(reason)
             return
         # Under gevent, other greenlets run during the start, and may pass the lock.
@@ -163,7 +164,8 @@ class Renewer:
             self._file = _memory()
             self._file.truncate(8 * WORDS * SLOTS)
             self._words = memoryview(mmap.mmap(self._file.fileno(), 0)).cast("q")
-            if util := sys.modules.get("multiprocessing.util"):
+            util = sys.modules.get("multiprocessing.util")
+            if util:
                 # Children of multiprocessing exit without running atexit handlers.
                 util.Finalize(None, self.close, exitpriority=0)
         flags = "-ISB" if sys.dont_write_bytecode else "-IS"

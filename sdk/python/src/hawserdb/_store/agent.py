@@ -327,13 +327,8 @@ class Agent:
             **self._fence(),
             **self._claim_headers,
         }
-        if (
-            self._batcher
-            and data is not None
-            and len(data) <= MAX_PART
-            and not wait
-            and path in ("state/", "append/")
-        ):
+        is_plain_save = not wait and path in ("state/", "append/")
+        if self._batcher and is_plain_save and data is not None and len(data) <= MAX_PART:
             return cast(
                 "Answer", self._batcher.send(method, path + self.name, query, all_headers, data)
             )

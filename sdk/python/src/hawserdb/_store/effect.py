@@ -255,9 +255,8 @@ class _Effect:
             try:
                 return self._finish()
             except HawserError as error:
-                if (
-                    error.retry == "never" and error.code not in ("deadline", "canceled")
-                ) or time.monotonic() >= end:
+                is_final = error.retry == "never" and error.code not in ("deadline", "canceled")
+                if is_final or time.monotonic() >= end:
                     raise
                 log.warning("the outcome of %s is not recorded yet: %s", self._what, error)
             await Wait(0.1)
@@ -310,7 +309,8 @@ def resolution_of(state: str, result: Any) -> dict[str, str]:
         return {}
     from .._codec.result import encode  # see _Effect
 
-    if (data := encode(result)) is None:
+    data = encode(result)
+    if data is None:
         raise Invalid(
             f"cannot store a result of type {type(result).__name__}; pass a JSON serializable value"
         )

@@ -42,7 +42,8 @@ class EffectStream:
             self.has_returned = True
             current_effect.reset(token)
         if self.output:
-            if rest := self.halves.end():
+            rest = self.halves.end()
+            if rest:
                 self.output.add(encode_chunk(rest))
             await self.output.writer.flush()  # an error fails the turn, but not the effect
         return result

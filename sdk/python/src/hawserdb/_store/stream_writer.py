@@ -170,7 +170,8 @@ class StreamWriter:
             self._items.append(_Item(output, kind, data))
             self._unsent += len(data)
             self._queued += 1
-            if is_urgent := kind != VALUES or not output.has_chunks or self._unsent > MAX_BATCH:
+            is_urgent = kind != VALUES or not output.has_chunks or self._unsent > MAX_BATCH
+            if is_urgent:
                 self._urgent = self._queued
             output.has_chunks |= kind == VALUES
             was_sending, self._is_sending = self._is_sending, True
@@ -282,9 +283,9 @@ class StreamWriter:
                     "POST", "streams/" + agent.name, headers=headers, body=body
                 )
             except HawserError as error:
-                if (isinstance(error, Fenced) or error.code == "wrong_generation") and (
-                    hold := getattr(agent, "hold", None)
-                ):
+                is_lost = isinstance(error, Fenced) or error.code == "wrong_generation"
+                hold = getattr(agent, "hold", None)
+                if is_lost and hold:
                     # The next attempt raises OwnershipLost, unless the agent is claimed again.
                     hold._lose(error.detail)
                 elif error.retry == "never" or error.code == "unimplemented" or now() >= end:

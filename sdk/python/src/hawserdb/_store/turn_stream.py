@@ -67,7 +67,8 @@ class TurnStream:
 
     async def flush(self) -> None:
         """Wait until the chunks are stored, or raise the reason why they were not."""
-        if writer := self._own._writer:
+        writer = self._own._writer
+        if writer:
             await writer.flush()
         for output in (self._output, *self._effects):
             if output:
@@ -86,7 +87,8 @@ class TurnStream:
         finally:
             with _creating:
                 deferred, self._deferred = self._deferred, None
-                if deferred and (writer := self._own._writer):
+                writer = self._own._writer
+                if deferred and writer:
                     self._output = self._output or Output(writer, drops_if_full=self.drops_if_full)
                     for data in deferred:
                         self._output.add(data)
@@ -104,11 +106,9 @@ class TurnStream:
     def close(self) -> None:
         """End the turn's text, and drop later values from work that the step has left running."""
         with _creating:
-            if (
-                not self._is_closed
-                and (rest := self._halves.end())
-                and (writer := self._own._writer)
-            ):
+            rest = None if self._is_closed else self._halves.end()
+            writer = self._own._writer
+            if rest and writer:
                 self._output = self._output or Output(writer, drops_if_full=self.drops_if_full)
                 self._output.add(encode_chunk(rest))
             self._is_closed = True

@@ -153,7 +153,8 @@ class Watch:
         events: list[dict[str, Any]] = []
         fields: dict[str, str] = {}
         while True:
-            line = (await stream.readline()).decode() if (stream := self._stream) else ""
+            stream = self._stream
+            line = (await stream.readline()).decode() if stream else ""
             if not line:
                 raise ConnectionError("the node closed the watch")
             name, _, value = line.rstrip("\n").partition(": ")

@@ -290,11 +290,8 @@ def result_of(future: Future) -> Any:
 def is_permanent(error: Exception) -> bool:
     """Report whether an error shows that the target is healthy and that a retry would fail too."""
     transient = verdict(error)
-    return (
-        isinstance(error, (NotDone, Done))
-        or transient is False
-        or (transient is None and isinstance(error, BUGS))
-    )
+    is_bug = transient is None and isinstance(error, BUGS)
+    return isinstance(error, (NotDone, Done)) or transient is False or is_bug
 
 
 def _sleep(seconds: float) -> Work[None]:

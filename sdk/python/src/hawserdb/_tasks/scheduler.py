@@ -166,7 +166,8 @@ class Task(Generic[T]):
     def cancel(self) -> None:
         """Raise asyncio.CancelledError in the coroutine, at its current or next wait."""
         self._must_cancel = True
-        if wait := self._wait:
+        wait = self._wait
+        if wait:
             wait.end()
 
     def _resume(self) -> None:
@@ -221,7 +222,8 @@ def spawn_background(
     """Do what :func:`spawn` does in an empty context, and log an error of the coroutine."""
 
     def log_error(outcome: concurrent.futures.Future[object]) -> None:
-        if error := outcome.exception():
+        error = outcome.exception()
+        if error:
             logging.getLogger("hawserdb").error("%s has failed", name, exc_info=error)
 
     contextvars.Context().run(

@@ -102,7 +102,8 @@ class ClusterClock:
 
         If the node is down, return the estimate.
         """
-        if self.is_test and (call := self._call()):
+        call = self._call() if self.is_test else None
+        if call:
             with contextlib.suppress(HawserError):
                 call(READ_TIMEOUT)
         return self()

@@ -151,7 +151,8 @@ class Credentials:
 def _shared_path(file: str | None) -> str | None:
     """Return the path of a file for another process, or None if it is missing or is a pipe."""
     with contextlib.suppress(OSError):
-        if file and (path := Path(file).expanduser().absolute()).is_file():
+        path = Path(file).expanduser().absolute() if file else None
+        if path and path.is_file():
             return (
                 None
                 if str(path).startswith(("/dev/fd/", "/dev/stdin", "/proc/self/"))

@@ -35,12 +35,8 @@ class Endpoint:
 
     def __init__(self, url: str, credentials: Credentials) -> None:
         parts = urlsplit(url if "//" in url else "http://" + url)
-        if (
-            parts.scheme not in ("http", "https")
-            or not parts.hostname
-            or parts.path.strip("/")
-            or parts.query
-        ):
+        has_path_or_query = parts.path.strip("/") or parts.query
+        if parts.scheme not in ("http", "https") or not parts.hostname or has_path_or_query:
             raise Invalid(
                 f"{url!r} is neither a node address such as {DEFAULT_URL} nor a folder "
                 "such as file:agents.hawser"
@@ -181,7 +177,8 @@ async def receive(sock: socket.socket, timeout: float) -> bytes:
                 return sock.recv(RECEIVE_SIZE)
             except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
                 pass
-            if (remaining := end - time.monotonic()) <= 0:
+            remaining = end - time.monotonic()
+            if remaining <= 0:
                 raise TimeoutError("timed out")
             await Wait(remaining, sock)
     finally:

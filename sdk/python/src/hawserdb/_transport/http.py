@@ -174,8 +174,9 @@ class Transport:
         """
         self._closes += 1
         for method, pid in self._readers.copy().items():
-            if pid == os.getpid() and (close := method()):
-                # A forked child shares the connection with its parent.
+            close = method()
+            # A forked child shares the connection with its parent, and must not close it.
+            if close and pid == os.getpid():
                 close()
         self._disconnect()
 
@@ -339,17 +340,15 @@ class Transport:
             self._leader.drop(index)
             if error.code == "wrong_cluster":
                 foreign.add(index)
-            if error.code == "wrong_cluster" or isinstance(
-                error.__cause__, ssl.SSLCertVerificationError
-            ):
+            is_untrusted = isinstance(error.__cause__, ssl.SSLCertVerificationError)
+            if error.code == "wrong_cluster" or is_untrusted:
                 refusal = error
             if exchange.delay:
                 not_before[index] = time.monotonic() + exchange.delay
             if self._preferred == index:
                 self._preferred = (index + 1) % len(self._endpoints)
-            if (attempts % len(self._endpoints) == 0 and not is_shortcut) or (
-                error.retry == "backoff" and exchange.sent
-            ):
+            has_tried_all = attempts % len(self._endpoints) == 0 and not is_shortcut
+            if has_tried_all or (error.retry == "backoff" and exchange.sent):
                 sleep = pause * random.uniform(0.5, 1)  # noqa: S311
                 pause = min(2 * pause, MAX_BACKOFF)
             else:
@@ -445,18 +444,14 @@ class Transport:
                 "the node's certificate is not trusted; "
                 "check its expiry, and set $HAWSER_TLS_CA to the cluster's CA file"
             )
-        if not self._has_response and isinstance(
-            cause, ConnectionResetError | http.client.BadStatusLine
-        ):
+        is_not_http = isinstance(cause, ConnectionResetError | http.client.BadStatusLine)
+        if is_not_http and not self._has_response:
             return (
                 "the address sent no HTTP response; "
                 "$HAWSER_URL needs the HTTP port (7480), not the gRPC port (7420)"
             )
-        if (
-            [e.url for e in self._endpoints] == [DEFAULT_URL]
-            and variable("HAWSER_ENDPOINTS")
-            and not variable("HAWSER_URL")
-        ):
+        is_default = [endpoint.url for endpoint in self._endpoints] == [DEFAULT_URL]
+        if is_default and variable("HAWSER_ENDPOINTS") and not variable("HAWSER_URL"):
             return (
                 "$HAWSER_ENDPOINTS applies only to Go and the command line; "
                 "set $HAWSER_URL to the nodes' HTTP port (7480)"
@@ -622,11 +617,8 @@ class _Exchange:
             if self._transfer:
                 # Clearing _transfer ends a reference cycle.
                 self.duration, self._transfer = self._transfer.duration, None
-        if (
-            is_sent
-            and response.keeps_alive
-            and not (self._interrupt and self._interrupt.fired.is_set())
-        ):
+        is_interrupted = self._interrupt and self._interrupt.fired.is_set()
+        if is_sent and response.keeps_alive and not is_interrupted:
             self._endpoint.release(sock, self._generation)
         else:
             sock.close()

@@ -44,7 +44,8 @@ class Leader:
             self.drop(index)
         if not match:
             return False
-        if (term := int(match[2])) > self._term:
+        term = int(match[2])
+        if term > self._term:
             self._term, self._pause, self._search_at = term, MIN_PAUSE, 0.0
         if self.index is not None or now() < self._search_at:
             return False

@@ -92,11 +92,8 @@ class Grant:
         """
         own, version = self.own, self.version
         state = None if self._state is None else base64.b64decode(self._state)
-        if (
-            state is None
-            or own.head != own.hold._grant["head"]
-            or hashlib.sha256(state).hexdigest() != version.sha256
-        ):
+        is_current = own.head == own.hold._grant["head"]
+        if state is None or not is_current or hashlib.sha256(state).hexdigest() != version.sha256:
             return own._load(read)
         own._at(own.head, own._seen or "", state)
         return read(state, version.content_type)
@@ -239,11 +236,8 @@ class Claimer:
 
     def _handle(self, error: HawserError) -> None:
         is_too_old = error.code == "unimplemented"
-        if (
-            error.retry == "never"
-            and not is_too_old
-            and error.code not in ("storage_full", "busy", "lease_expired")
-        ):
+        is_temporary = is_too_old or error.code in ("storage_full", "busy", "lease_expired")
+        if error.retry == "never" and not is_temporary:
             raise error
         if self._logged != error.code:
             self._logged = error.code

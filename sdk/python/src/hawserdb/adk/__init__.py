@@ -273,7 +273,8 @@ class HawserSessionService(BaseSessionService):
         def beside() -> Sequence[Saving]:
             savings = []
             for name, prefix in scopes:
-                if changed := _without_prefix(values, prefix):
+                changed = _without_prefix(values, prefix)
+                if changed:
                     agent = self._shared_agent(name)
                     state = agent.load(default={}) | changed
                     savings.append(Saving(agent, line_of(state), _state.JSON))

@@ -276,7 +276,8 @@ def _record_other_calls() -> None:
         )
 
     def recorded(call: Callable[[], LLMResult], messages: list[list[BaseMessage]]) -> LLMResult:
-        if not (record := _other_call()):
+        record = _other_call()
+        if not record:
             return call()
         middleware, key = record
         compared = [middleware._compared(batch) for batch in messages]
@@ -285,7 +286,8 @@ def _record_other_calls() -> None:
     async def arecorded(
         call: Callable[[], Awaitable[LLMResult]], messages: list[list[BaseMessage]]
     ) -> LLMResult:
-        if not (record := _other_call()) or not isinstance(record[0]._run, AsyncRun):
+        record = _other_call()
+        if not record or not isinstance(record[0]._run, AsyncRun):
             return await call()
         middleware, key = record
 

@@ -99,9 +99,9 @@ def load_messages(
     else:
         channel = empty_channel(spec)
     value = channel.get() if channel.is_available() else None
-    if with_writes and (
-        writes := [saver._load(write.value) for write in record.writes if write.channel == MESSAGES]
-    ):
+    finished = record.writes if with_writes else ()
+    writes = [saver._load(write.value) for write in finished if write.channel == MESSAGES]
+    if writes:
         # Writes that the reducer rejects fail the run, and never join the thread.
         with contextlib.suppress(Exception):
             channel.update(writes)

@@ -57,7 +57,8 @@ def _summary(interrupts: Any) -> str:
 
 def _headline(value: Any) -> str:
     """Describe an interrupt's value for a person. The TypeScript package uses the same rules."""
-    if calls := _tool_calls(value):
+    calls = _tool_calls(value)
+    if calls:
         name, args = calls[0]
         if len(calls) > 1:
             return f"Approve {len(calls)} tool calls: {', '.join(name for name, _ in calls)}?"
@@ -67,9 +68,11 @@ def _headline(value: Any) -> str:
     if not isinstance(value, Mapping):
         return _text(value)
     for key in QUESTION_FIELDS:
-        if isinstance(question := value.get(key), str) and question.strip():
+        question = value.get(key)
+        if isinstance(question, str) and question.strip():
             return question
-    return whole if len(whole := _text(value)) <= MAX_QUESTION else _fields(value)
+    whole = _text(value)
+    return whole if len(whole) <= MAX_QUESTION else _fields(value)
 
 
 def _tool_calls(value: Any) -> list[tuple[str, Any]]:
@@ -85,9 +88,10 @@ def _tool_calls(value: Any) -> list[tuple[str, Any]]:
             "action",
             [item.get("action_request") if isinstance(item, Mapping) else None for item in items],
         )
-    if all(
+    are_named = all(
         isinstance(request, Mapping) and isinstance(request.get(key), str) for request in requests
-    ):
+    )
+    if are_named:
         return [(request[key], request.get("args")) for request in requests]
     return []
 

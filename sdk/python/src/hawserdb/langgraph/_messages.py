@@ -99,11 +99,8 @@ _cache = _Cache()
 
 def dumps_typed(serde: SerializerProtocol, value: Any) -> tuple[str, bytes]:
     """Return the same result as ``serde.dumps_typed``."""
-    if (
-        type(value) is not list
-        or _NAMES.keys().isdisjoint(map(type, value))
-        or not is_standard(serde)
-    ):
+    has_messages = type(value) is list and not _NAMES.keys().isdisjoint(map(type, value))
+    if not has_messages or not is_standard(serde):
         return serde.dumps_typed(value)
     items = value.copy()
     data = _ListWriter(serde).write(_groups(items))
@@ -128,7 +125,8 @@ class _ListWriter:
         parts = []
         for group in groups:
             fingerprint = _fingerprint(group) if self._budget > 0 else None
-            if fingerprint and (entry := _cache.get(fingerprint) or self._add(fingerprint)):
+            entry = (_cache.get(fingerprint) or self._add(fingerprint)) if fingerprint else None
+            if entry:
                 parts.append(entry.data)
                 self._budget -= entry.size
             elif (data := self._serialize(group)) is not None:
@@ -143,7 +141,8 @@ class _ListWriter:
             messages = _build([fingerprint])  # another thread may be changing the originals
         except ormsgpack.MsgpackDecodeError:  # a message contains an ormsgpack.Ext
             return None
-        if (data := self._serialize(messages)) is None:
+        data = self._serialize(messages)
+        if data is None:
             return None
         _cache.add(entry := _Entry(fingerprint, data))
         return entry

@@ -134,7 +134,8 @@ class NamespaceItems:
         with self._lock:
             for attempt in range(1, MAX_CONFLICTS + 1):
                 items = dict(self.read())
-                if not (changed := edit(items)):
+                changed = edit(items)
+                if not changed:
                     break
                 try:
                     if items:
@@ -149,9 +150,8 @@ class NamespaceItems:
                         self._agent.delete()
                 except HawserError as error:
                     is_restored = error.code == "wrong_generation"
-                    if attempt == MAX_CONFLICTS or not (
-                        is_restored or isinstance(error, (Conflict, NotFound))
-                    ):
+                    is_stale = is_restored or isinstance(error, (Conflict, NotFound))
+                    if attempt == MAX_CONFLICTS or not is_stale:
                         raise
                     if is_restored:
                         # The next read loads the items, even if their version has the same number.

@@ -38,7 +38,8 @@ class Ownership:
 
     @contextlib.contextmanager
     def _own(self) -> Iterator[Owned]:
-        if takeover := current_takeover(self._log):
+        takeover = current_takeover(self._log)
+        if takeover:
             # Waiting for the claim that the caller holds would deadlock.
             yield takeover.grant.own
             return
@@ -47,7 +48,8 @@ class Ownership:
 
     @contextlib.asynccontextmanager
     async def _aown(self) -> AsyncIterator[AsyncOwned]:
-        if takeover := current_takeover(self._log):
+        takeover = current_takeover(self._log)
+        if takeover:
             yield AsyncOwned(takeover.grant.own)
             return
         async with _held(self._hold, self._timeout):

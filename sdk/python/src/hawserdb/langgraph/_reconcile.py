@@ -108,13 +108,15 @@ class Reconciler:
         with self._locked():
             self._shown.read(self._log.agent)
             check()
-            if id == self._log.newest and (record := self._log.find(id)):
+            record = self._log.find(id) if id == self._log.newest else None
+            if record:
                 self.show(record, previews=math.inf, with_writes=False)
 
     def update(self, parent: str) -> None:
         """Show the result of ``update_state``."""
         with self._locked():
-            if before := self._log.find(parent):
+            before = self._log.find(parent)
+            if before:
                 self._find_expired(before, has_input=True)
         self.settle(lambda record: self.show(record, previews=0, with_writes=True))
 
@@ -127,7 +129,8 @@ class Reconciler:
             for _ in range(MAX_ROUNDS):
                 # Read the stream first, so that the thread is at least as new as the stream.
                 self._shown.read(self._log.agent)
-                if not (record := self._log.read(None)) or not show(record):
+                record = self._log.read(None)
+                if not record or not show(record):
                     return
 
     def show(
@@ -178,7 +181,8 @@ class Reconciler:
         """
         self._shown.trim()
         self._shown.read(self._log.agent)
-        if self._shown.is_truncated and (answers := self._answers(record, with_writes=False)):
+        answers = self._answers(record, with_writes=False) if self._shown.is_truncated else None
+        if answers:
             end = len(answers)
             for digest in (step.digest for step in reversed(self._shown.steps.values())):
                 end = next((i for i in reversed(range(end)) if answers[i].digest == digest), end)

@@ -34,7 +34,7 @@ UNSTORED = "__hawser_unstored"
 SECTIONS = ("configurable", "metadata")
 THREAD_ID = ("configurable", "thread_id")
 OPTIONS = ("recursion_limit", "max_concurrency", "run_name")
-SIDES = ("before", "after")
+POSITIONS = ("before", "after")
 INTERNAL = (PRIVATE_PREFIX, "__hawser_")
 SCALARS = (str, int, float, bool, type(None))
 LEAVES = (*SCALARS, uuid.UUID, datetime.date, datetime.datetime, decimal.Decimal)
@@ -58,7 +58,7 @@ class Request:
     breakpoints: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The nodes before and after which the run stops. "*" stands for all nodes."""
     overrides: Sequence[str] = ()
-    """The sides on which the call has replaced the compiled breakpoints."""
+    """Which compiled breakpoints the call has replaced: "before", "after", or both."""
     answers: Mapping[str, Any] = field(default_factory=dict)
     """The answers that the run has received, by the ids of their interrupts."""
     context: Any = None
@@ -88,9 +88,8 @@ class Request:
         omitted: dict[str, list[str]] = {}
         for section in SECTIONS:
             for key, value in given.get(section, {}).items():
-                if (key in EXCLUDED_METADATA_KEYS and (section, key) != THREAD_ID) or str(
-                    key
-                ).startswith(INTERNAL):
+                is_excluded = key in EXCLUDED_METADATA_KEYS and (section, key) != THREAD_ID
+                if is_excluded or str(key).startswith(INTERNAL):
                     continue
                 if is_storable(serde, key, value):
                     config.setdefault(section, {})[key] = value
@@ -100,8 +99,8 @@ class Request:
             secrets.token_hex(6),
             config={**config, "tags": loop.tags} if loop.tags else config,
             durability=given["configurable"].get(DURABILITY, ""),
-            breakpoints={side: names for side in SIDES if (names := loop.breakpoints(side))},
-            overrides=[side for side in SIDES if loop.overrides_breakpoints(side)],
+            breakpoints={when: names for when in POSITIONS if (names := loop.breakpoints(when))},
+            overrides=[when for when in POSITIONS if loop.overrides_breakpoints(when)],
             context=context if store_context and _survives(serde, context) else None,
             context_type="" if context is None else type(context).__qualname__,
             omitted=omitted,
@@ -184,9 +183,8 @@ class Request:
         """
         config = loop.config
         for section, keys in self.omitted.items():
-            if key := next(
-                (key for key in keys if not self._is_supplied(loop, section, key)), None
-            ):
+            key = next((key for key in keys if not self._is_supplied(loop, section, key)), None)
+            if key:
                 name = "a key" if is_secret else repr(key[:100])
                 raise CannotResume(
                     f"the value of {name} in {section} is not stored, "
@@ -213,13 +211,13 @@ class Request:
                 if key not in config[section] or (is_bare and loop.uses_default(section, key)):
                     loop.configure(key, value, section)
         config.update({key: self.config[key] for key in OPTIONS if key in self.config})
-        for side in SIDES:
+        for when in POSITIONS:
             own = (
                 ()
-                if side in self.overrides and not loop.overrides_breakpoints(side)
-                else loop.breakpoints(side)
+                if when in self.overrides and not loop.overrides_breakpoints(when)
+                else loop.breakpoints(when)
             )
-            loop.set_breakpoints(side, [*self.breakpoints.get(side, ()), *own])
+            loop.set_breakpoints(when, [*self.breakpoints.get(when, ()), *own])
 
     def _is_supplied(self, loop: Loop, section: str, key: str) -> bool:
         """Report whether a starting run has a value for an omitted key.
@@ -233,7 +231,8 @@ class Request:
 
 def without_unstored(config: Any) -> Any:
     """Return a config without the entries of ``configurable`` that ``UNSTORED`` lists."""
-    if not (keys := config["configurable"].get(UNSTORED)):
+    keys = config["configurable"].get(UNSTORED)
+    if not keys:
         return config
     hidden = {key: value for key, value in config["configurable"].items() if key in keys}
     configurable = {

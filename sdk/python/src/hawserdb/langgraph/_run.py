@@ -167,11 +167,9 @@ class Run:
 
     def _is_answered(self, record: Record | None) -> bool:
         """Report whether the console has answered a stored request, and no run has the answer."""
-        if (
-            not record
-            or not record.request
-            or not any(write.task == NULL_TASK for write in record.writes)
-        ):
+        if not record or not record.request:
+            return False
+        if not any(write.task == NULL_TASK for write in record.writes):
             return False
         return ANSWERED in self._log.newest_labels()
 
@@ -186,12 +184,8 @@ class Run:
     ) -> None:
         log, version = self._log, self._log.agent.head
         wanted = loop.config["configurable"].get(RESUMED_ID)
-        if (
-            not record
-            or not record.request
-            or not saved
-            or (self._takeover and self._takeover.is_outdated(version))
-        ):
+        is_outdated = self._takeover and self._takeover.is_outdated(version)
+        if not record or not record.request or not saved or is_outdated:
             raise self._overtaken()
         try:
             request = Request.load(serde, record)
@@ -326,12 +320,8 @@ class Run:
     @property
     def is_in_doubt(self) -> bool:
         """Whether the lease may have ended since the run's last save."""
-        return (
-            self.hold is not None
-            and not self._is_claimed
-            and not self.is_idle
-            and self.hold.left <= 0
-        )
+        needs_lease = not self._is_claimed and not self.is_idle
+        return needs_lease and self.hold is not None and self.hold.left <= 0
 
     def confirm(self) -> None:
         """Record that no other process has taken over the thread so far."""
@@ -365,7 +355,8 @@ class Run:
     def wake(self) -> None:
         """Count an idle run as in progress again if the caller has continued to read its stream."""
         with self._log.status.lock:
-            if not self.is_idle or not (loop := self._loop):
+            loop = self._loop
+            if not self.is_idle or not loop:
                 return
             if self._idle_polls >= IDLE_POLLS and loop.unread_position() == self._position:
                 return
@@ -386,7 +377,8 @@ class Run:
             if self._has_ended or self.is_idle:
                 return
             self._must_continue = False
-        if old := self.lock:
+        old = self.lock
+        if old:
             self.lock = Hold(old._db, "locks", old.name, old.ttl, {"capacity": 1})
             # If the other run advances the thread, this run fails at its next checkpoint.
             with contextlib.suppress(ConcurrentRun):
@@ -407,12 +399,8 @@ class Run:
         if not loop:
             return False
         status = self._status_after(error) if error else DONE if loop.is_done else WAITING
-        if (
-            status == WAITING
-            and loop.is_draining
-            and self._has_open_tasks
-            and self.has_asked(self._log.newest)
-        ):
+        has_drained_tasks = status == WAITING and loop.is_draining and self._has_open_tasks
+        if has_drained_tasks and self.has_asked(self._log.newest):
             # LangGraph reports only the question if it drains a subgraph in the same step.
             status = DRAINED
         labels = {STATUS: status}
@@ -461,12 +449,8 @@ class Run:
             was_idle, self.is_idle, self._has_ended = self.is_idle, is_idle, not is_idle
             if self._has_ended and self in status.runs:
                 status.runs.remove(self)
-            if (
-                self.hold
-                and not was_idle
-                and not (self.is_takeover and self.is_superseded)
-                and not status.active()
-            ):
+            has_yielded = self.is_takeover and self.is_superseded
+            if self.hold and not was_idle and not has_yielded and not status.active():
                 stopped = status.stopped_at(self._log.newest) if self.stream else None
                 self._was_running, labels = bool(status.lease and not stopped), stopped or labels
                 if status.lease:
@@ -486,7 +470,8 @@ class Run:
 
     def _release(self) -> None:
         try:
-            if labels := self._unsaved:
+            labels = self._unsaved
+            if labels:
                 self._log.replace_lease(labels)
                 self._unsaved = None
         except HawserError as error:

@@ -118,4 +118,5 @@ def _new_step(name: str) -> Step | None:
     """Return an empty step, or None if no saver uses such a name."""
     if name.startswith(MESSAGE):
         return Step(name, None)
-    return Step(name, int(task[1])) if (task := TASK.search(name)) else None
+    task = TASK.search(name)
+    return Step(name, int(task[1])) if task else None

@@ -106,11 +106,8 @@ class GraphStream(BaseCallbackHandler):
     ) -> None:
         """Register a task. It is the outermost chain with its namespace."""
         with self._lock:
-            if (
-                not metadata
-                or not (namespace := metadata.get(NAMESPACE))
-                or namespace in self._tasks
-            ):
+            namespace = metadata.get(NAMESPACE) if metadata else None
+            if not metadata or not namespace or namespace in self._tasks:
                 return
             path = "".join(f".{index}" for index in _indexes(metadata.get("langgraph_path", ())))
             name = (
@@ -128,7 +125,8 @@ class GraphStream(BaseCallbackHandler):
         Task ids would not do: they change if a crash loses a checkpoint.
         """
         outer = namespace.rpartition("|")[0]
-        if task := self._tasks.get(outer):
+        task = self._tasks.get(outer)
+        if task:
             return task.name + " / "
         return outer and f"{self._prefix(outer)}{outer.rpartition('|')[2].partition(':')[0]} / "
 
@@ -198,7 +196,8 @@ class GraphStream(BaseCallbackHandler):
         if not error and not self._reconciler.has_messages:
             # No checkpoint covers the tasks beside an interrupt.
             for output in self._finished.values():
-                if not (step := self._log.shown.steps.get(output.step)) or not step.is_committed:
+                step = self._log.shown.steps.get(output.step)
+                if not step or not step.is_committed:
                     output.commit()
         block(self._writer.flush())
         status = (self._log.status.stopped_at(self._log.newest) or {}).get(STATUS)
@@ -215,7 +214,8 @@ class GraphStream(BaseCallbackHandler):
         is_own = not self._run.is_superseded and (
             record.id == self._first or record.request == self._run.stored
         )
-        if tasks := tasks_after(self._loop(), record.id):
+        tasks = tasks_after(self._loop(), record.id)
+        if tasks:
             # LangGraph ignores the writes of a node that a deploy has removed.
             record = replace(
                 record,

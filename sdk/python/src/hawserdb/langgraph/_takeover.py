@@ -82,12 +82,8 @@ class Takeover:
         """
         own, version, saver = self.grant.own, self.grant.version, self._saver
         place = place_at(saver._prefix, own.name)
-        if (
-            not place
-            or place.ns
-            or version.content_type != CONTENT_TYPE
-            or LEASE not in version.labels
-        ):
+        is_running_thread = version.content_type == CONTENT_TYPE and LEASE in version.labels
+        if not place or place.ns or not is_running_thread:
             postpone(own, RETRY)  # the agent belongs to another kind of worker
             return False
         thread = saver._logs[own.name]
@@ -177,9 +173,10 @@ def takeovers(saver: Saver, wanted: Collection[str] | None) -> Generator[Takeove
     with contextlib.ExitStack() as skipped:
         for i in range(0, len(queues), MAX_TOPICS):
             topics = [Topic(queue["topic"]) for queue in queues[i : i + MAX_TOPICS]]
-            while (
-                grants := claimer.claim(1, topics, min(max(end - now(), 0), LONG_POLL))
-            ) or now() < end:
+            while True:
+                grants = claimer.claim(1, topics, min(max(end - now(), 0), LONG_POLL))
+                if not grants and now() >= end:
+                    break
                 for grant in grants:
                     takeover, key = Takeover(saver, grant), (grant.own.name, grant.version.number)
                     try:

@@ -229,7 +229,8 @@ class CheckpointLog:
         try:
             self._save_together(group, held)
         finally:
-            if held and (delay := held.change.delay):
+            delay = held.change.delay if held else None
+            if delay:
                 delay.end()
 
     def copy(self, record: Record, tags: Sequence[str] = ()) -> None:
@@ -274,9 +275,8 @@ class CheckpointLog:
                 change.error = change.error or error
                 change.is_done = True
             for change in (*group, *self._changes.copy()):
-                if (delay := change.delay) and (
-                    change.is_done or (change.id <= self.last and not change.is_held)
-                ):
+                delay = change.delay
+                if delay and (change.is_done or (change.id <= self.last and not change.is_held)):
                     delay.end()
 
     def _repeat(self, group: Sequence[Change], held: HeldWrites | None) -> None:
@@ -374,7 +374,8 @@ class CheckpointLog:
 
     def _resave_newest(self) -> None:
         """Save the newest checkpoint again if this log has saved another record after it."""
-        if self._is_covered and (record := self.find(self.newest)):
+        record = self.find(self.newest) if self._is_covered else None
+        if record:
             try:
                 self._save(record)
             except Conflict:  # the process that won the conflict saves it again
@@ -455,7 +456,8 @@ class CheckpointLog:
     def newest_labels(self) -> Mapping[str, str]:
         """Return the labels of the newest version."""
         with contextlib.suppress(NotFound):
-            if version := self.agent.show().version:
+            version = self.agent.show().version
+            if version:
                 return version.labels
         return {}
 
@@ -568,11 +570,10 @@ class CheckpointLog:
 
     def _complete(self, record: Record) -> Record:
         """Return a record with the writes that its child carries."""
-        if (
-            not record.writes
-            and record.id < self.newest
-            and (carrier := _carrier_of(self.agent._db, self.agent.name, record.id))
-        ):
+        if record.writes or record.id >= self.newest:
+            return record
+        carrier = _carrier_of(self.agent._db, self.agent.name, record.id)
+        if carrier:
             with contextlib.suppress(NotFound, VersionGone):
                 return record.add(self._load(version=carrier).record.carried)
         return record

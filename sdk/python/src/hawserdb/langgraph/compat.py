@@ -187,7 +187,7 @@ class Loop:
         self.channels: Mapping[str, object] = loop.specs
         self.config: Any = loop.config
         self.ref: Callable[[], Any] = weakref.ref(loop)
-        self._overrides = [side for side in ("before", "after") if names.get("interrupt_" + side)]
+        self._overrides = [when for when in ("before", "after") if names.get("interrupt_" + when)]
         self._graph_config: Mapping[str, Any] = getattr(names.get("self"), "config", None) or {}
 
     @property
@@ -247,9 +247,9 @@ class Loop:
         """Make a subgraph apply its input, although its parent resumes."""
         self.config["configurable"].pop(RESUMING, None)
 
-    def breakpoints(self, side: str) -> list[str]:
+    def breakpoints(self, when: str) -> list[str]:
         """Return the nodes "before" or "after" which the graph stops, or ["*"] for all nodes."""
-        names = getattr(self._loop, "interrupt_" + side)
+        names = getattr(self._loop, "interrupt_" + when)
         return (
             ["*"]
             if names == "*"
@@ -258,13 +258,13 @@ class Loop:
             else []
         )
 
-    def overrides_breakpoints(self, side: str) -> bool:
-        """Report whether the call has replaced the compiled breakpoints of a side."""
-        return side in self._overrides
+    def overrides_breakpoints(self, when: str) -> bool:
+        """Report whether the call has replaced the compiled "before" or "after" breakpoints."""
+        return when in self._overrides
 
-    def set_breakpoints(self, side: str, names: Sequence[str]) -> None:
-        """Replace the breakpoints of a side."""
-        setattr(self._loop, "interrupt_" + side, "*" if "*" in names else names)
+    def set_breakpoints(self, when: str, names: Sequence[str]) -> None:
+        """Replace the breakpoints "before" or "after" nodes."""
+        setattr(self._loop, "interrupt_" + when, "*" if "*" in names else names)
 
     def continue_unapproved(
         self, checkpoint: Checkpoint, *, last_step: int | None, stops: bool
@@ -339,11 +339,9 @@ class Progress:
         loop = self.ref()
         names, self._ended_tasks = loop.interrupt_after or (), [*loop.tasks]
         for task in loop.tasks.values():
-            if (
-                TAG_HIDDEN not in (task.config or {}).get("tags", ())
-                if names == "*"
-                else task.name in names
-            ):
+            tags = (task.config or {}).get("tags", ())
+            has_breakpoint = TAG_HIDDEN not in tags if names == "*" else task.name in names
+            if has_breakpoint:
                 self.stops_after = loop.step
         type(loop).after_tick(loop)
 
@@ -354,10 +352,10 @@ class Progress:
         task's writes, as it does for delta channels.
         """
         loop = self.ref()
-        if getattr(loop, "durability", "exit") == "exit" or [task] not in (
-            [*getattr(loop, "tasks", ())],
-            self._ended_tasks,
-        ):
+        if getattr(loop, "durability", "exit") == "exit":
+            return False
+        is_only_task = [task] in ([*getattr(loop, "tasks", ())], self._ended_tasks)
+        if not is_only_task:
             return False
         return not any(
             name in WRITES_IDX_MAP or isinstance(loop.specs.get(name), DeltaChannel)

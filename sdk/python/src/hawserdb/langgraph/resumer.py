@@ -162,9 +162,8 @@ class Resumer:
 
     def _resume(self, takeover: Takeover) -> None:
         name = takeover.grant.own.name
-        if unknown := [
-            channel for channel in takeover.channels if channel not in self._graph.channels
-        ]:
+        unknown = [channel for channel in takeover.channels if channel not in self._graph.channels]
+        if unknown:
             if not takeover.grant.failures:
                 log.warning(
                     "not resuming %r, because this graph has no channel %r; give each graph a name",
@@ -186,5 +185,6 @@ class Resumer:
             )
 
     async def _run_async(self, config: RunnableConfig) -> None:
-        if inspect.isawaitable(result := self._run(config)):
+        result = self._run(config)
+        if inspect.isawaitable(result):
             await result

@@ -193,7 +193,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Return the checkpoint that a config names, by default the newest one of its thread."""
         place, id = place_of(config), get_checkpoint_id(config)  # noqa: A001
         log, loop = self._log(place), starting_run()
-        if run := self._run_of(loop, place):
+        run = self._run_of(loop, place)
+        if run:
             run.acquire_lock(WAIT)
         record = log.read(id)
         if record is None and loop and id and log.newest:
@@ -214,10 +215,12 @@ class HawserSaver(BaseCheckpointSaver[str]):
             # The checkpoint may belong to a process that has taken over.
             scope.run.check(refresh=True)
         if loop and scope and scope.run.is_resumed and record and saved:
-            if place.ns and (end := scope.run.request.replay) and not scope.has_saved(record):
+            end = scope.run.request.replay
+            if place.ns and end and not scope.has_saved(record):
                 return self._memory_before(loop, config, end)
             return scope.resume(loop, record, saved)
-        if record is None and (child := config["configurable"].get(CHILD)):
+        child = config["configurable"].get(CHILD) if record is None else None
+        if child:
             return self._placeholder_parent(place, child)
         return saved
 
@@ -244,7 +247,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Return the object that follows a root graph's starting run; the first call creates it."""
         if not loop or place.ns:
             return None
-        if run := run_of(loop.manager):
+        run = run_of(loop.manager)
+        if run:
             return run
         if not self._monitor or self._monitor.pid != os.getpid():
             self._monitor = monitor_of(self.hawser, self._ttl)
@@ -319,11 +323,13 @@ class HawserSaver(BaseCheckpointSaver[str]):
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
         """Save a checkpoint after the one in the config, and return a config that names it."""
-        if metadata.get("source") == "loop" and (scope := scope_of(config)):
+        scope = scope_of(config) if metadata.get("source") == "loop" else None
+        if scope:
             scope.wait_for_writes(get_checkpoint_id(config))
         log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
         log.wait(change)
-        if reconcile := self._reconciliation(log, config, checkpoint["id"]):
+        reconcile = self._reconciliation(log, config, checkpoint["id"])
+        if reconcile:
             reconcile()
         return new_config
 
@@ -336,7 +342,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Return the function that reconciles the stream with a saved checkpoint, if needed."""
         if not self._stream or log.root:
             return None
-        if (channels := updated_channels()) is not None:
+        channels = updated_channels()
+        if channels is not None:
             return functools.partial(
                 Reconciler(self, log, channels.get(MESSAGES)).update,
                 get_checkpoint_id(config) or "",
@@ -359,17 +366,11 @@ class HawserSaver(BaseCheckpointSaver[str]):
             change.tagging = Tagging.of(config["configurable"].get("thread_tags"))
         # A run writes its input to the channels without waiting for its first checkpoint, unless it
         # has only one thread.
-        if (
-            metadata.get("source") == "input"
-            and (log.root or log).status.runs
-            and config.get("max_concurrency") != 1
-        ):
+        is_input_of_run = metadata.get("source") == "input" and (log.root or log).status.runs
+        if is_input_of_run and config.get("max_concurrency") != 1:
             change.expects_writes = True
-        if (
-            metadata.get("source") != "update"
-            and (scope := _scope(config, log))
-            and scope.place == place
-        ):
+        scope = None if metadata.get("source") == "update" else _scope(config, log)
+        if scope and scope.place == place:
             scope.newest, change.held, scope.held = checkpoint["id"], scope.held, None
         log.enqueue(change)
         return log, change, place.config(checkpoint["id"])
@@ -416,23 +417,14 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 self._admit(log, run, parent, checkpoint["id"], follows=follows)
             before = log.find(parent)
             is_new = not is_moved and not (record and record.checkpoint)
-            if (
-                is_new
-                and parent
-                and not before
-                and log.newest
-                and not _is_self_contained(checkpoint, metadata, new_versions)
-            ):
+            has_lost_parent = is_new and parent and not before and log.newest
+            if has_lost_parent and not _is_self_contained(checkpoint, metadata, new_versions):
                 raise _gone(place, parent)
             channels: dict[str, tuple[ChannelVersion, Value]] = {}
             for name, version in checkpoint["channel_versions"].items():
                 old = before.channels.get(name) if before else None
-                if (
-                    name not in new_versions
-                    and before
-                    and old
-                    and _pad_version(old[0], before) == version
-                ):
+                is_unchanged = name not in new_versions
+                if is_unchanged and before and old and _pad_version(old[0], before) == version:
                     channels[name] = version, old[1]
                 elif name in checkpoint["channel_values"]:
                     value = checkpoint["channel_values"][name]
@@ -607,7 +599,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         id = get_checkpoint_id(config) if config else None  # noqa: A001
         end = get_checkpoint_id(before) if before else None
         wanted = Filter(filter)
-        if config and end and (loop := starting_run()):
+        loop = starting_run() if config and end else None
+        if config and loop:
             # A subgraph starts in a run from an old checkpoint.
             _enter(loop, self._log(place_of(config)), None)
         where = (config or {}).get("configurable", {})
@@ -715,7 +708,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
     def _agents_of(self, thread_id: object) -> Iterator[str]:
         """Yield the agents of a thread and of its subgraphs. An empty id has none."""
-        if thread := thread_of(thread_id):
+        thread = thread_of(thread_id)
+        if thread:
             place = Place(thread)
             for name in dict.fromkeys(
                 [place.agent(self.hawser, self._prefix), place.path(self._prefix)]
@@ -854,15 +848,13 @@ class HawserSaver(BaseCheckpointSaver[str]):
             for name in itertools.chain(names, saved):
                 with contextlib.suppress(NotFound):
                     version = self.hawser.agent(name).show().version
-                    if (
-                        not version
-                        or ANSWERED not in version.labels
-                        or not (place := place_at(self._prefix, name))
-                        or place.ns
-                    ):
+                    is_answered = version and ANSWERED in version.labels
+                    place = place_at(self._prefix, name) if is_answered else None
+                    if not version or not place or place.ns:
                         continue
                     log = CheckpointLog(self.hawser.agent(name), place)
-                    if not (record := log.read(None)):
+                    record = log.read(None)
+                    if not record:
                         continue
                     try:
                         request = Request.load(self.serde, record)
@@ -909,7 +901,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         target = place_of({"configurable": {"thread_id": target_thread_id}}).thread
         for name, place in self._places(self._agents_of(source_thread_id)).items():
             versions = list(newest_first(self.hawser, name))[::-1]
-            tags = head.tags if (head := self.hawser.agent(name).show().version) else ()
+            head = self.hawser.agent(name).show().version
+            tags = head.tags if head else ()
             for i in range(0, len(versions), BATCH):
                 for _, state, _ in self._states(versions[i : i + BATCH]):
                     stored = unpack(state)
@@ -961,7 +954,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Async version of :meth:`put`."""
         log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
         await _await_saved(log, change)
-        if reconcile := self._reconciliation(log, config, checkpoint["id"]):
+        reconcile = self._reconciliation(log, config, checkpoint["id"])
+        if reconcile:
             await _call(reconcile)
         return new_config
 
@@ -1063,7 +1057,8 @@ async def _await_saved(log: CheckpointLog, change: Change) -> None:
 
     A change that another caller saves needs no thread. A cancelled call still saves its change.
     """
-    if delay := change.delay:
+    delay = change.delay
+    if delay:
         loop, ended = asyncio.get_running_loop(), asyncio.Event()
 
         def end() -> None:

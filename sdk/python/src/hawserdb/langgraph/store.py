@@ -164,10 +164,9 @@ class HawserStore(BaseStore):
     def _name(self, namespace: tuple[str, ...]) -> str:
         """Return the name of a namespace's agent. It ends in a hash if it would be too long."""
         name = "/".join([self._prefix, *_segments(namespace)])
-        if (
-            len(name.encode()) <= MAX_NAME
-            and len((name := savable(self.hawser, name)).encode()) <= MAX_NAME
-        ):
+        if len(name.encode()) <= MAX_NAME:
+            name = savable(self.hawser, name)
+        if len(name.encode()) <= MAX_NAME:
             return name
         return (
             f"{self._stem(namespace[:-1])}/{HASHED}"
@@ -186,9 +185,10 @@ class HawserStore(BaseStore):
     def _labels(self, name: str, namespace: tuple[str, ...]) -> dict[str, str]:
         """Return the labels that store a namespace whose name contains a hash."""
         labels: dict[str, str] = {}
-        if f"/{HASHED}" in name[len(self._prefix) :] and not (
-            labels := labels_of(PATH, _path(namespace))
-        ):
+        is_hashed = f"/{HASHED}" in name[len(self._prefix) :]
+        if is_hashed:
+            labels = labels_of(PATH, _path(namespace))
+        if is_hashed and not labels:
             raise InvalidNamespaceError(
                 "the namespace exceeds 4,096 bytes when percent-encoded: shorten it"
             )
@@ -268,7 +268,8 @@ class HawserStore(BaseStore):
         item = {"value": plain(op.value)}
         if op.index and not self.index_config:
             _warn("put() ignores index")
-        if texts := self._texts(op):
+        texts = self._texts(op)
+        if texts:
             item["vectors"] = [pack(vectors[text]) for text in dict.fromkeys(texts)]
         if op.ttl is not None:
             if not (isinstance(op.ttl, (int, float)) and 0 <= 60 * op.ttl < math.inf):
@@ -281,11 +282,8 @@ class HawserStore(BaseStore):
     def _get(self, op: GetOp) -> Item | None:
         name, key = self._name(op.namespace), sanitize(str(op.key))
         item = self._namespace_cache[name].read().get(key)
-        if not item or (
-            self._omits
-            and is_expired(item, self._clock())
-            and not is_expiry_paused(self.hawser, name)
-        ):
+        is_omitted = item and self._omits and is_expired(item, self._clock())
+        if not item or (is_omitted and not is_expiry_paused(self.hawser, name)):
             return None
         if op.refresh_ttl:
             self._refresh([LocatedItem(name, op.namespace, key, item)])

@@ -109,7 +109,8 @@ def _rule_for(recorded: Mapping[str, Recorded], rule: Rule) -> Rule:
 
     ``recorded`` has an entry for each call id.
     """
-    if len(kinds := set(recorded.values())) == 1:
+    kinds = set(recorded.values())
+    if len(kinds) == 1:
         return Recorded.QUESTION in kinds
 
     async def needs_approval(context: Any, arguments: Any, call_id: str) -> bool:

@@ -157,7 +157,8 @@ def report_limit(session: SessionABC, limit: int | None) -> None:
 
     Older releases lack this hook.
     """
-    if hasattr(session, "_take_history_window") and (window := session._take_history_window()):
+    window = session._take_history_window() if hasattr(session, "_take_history_window") else None
+    if window:
         window.limit = limit
 
 
@@ -267,7 +268,8 @@ class _Runner:
         attribute = getattr(self._runner, name)
 
         def run(starting_agent: Agent[Any], input: Any, **options: Any) -> Any:  # noqa: A002
-            if (tool := _agent_tool.get()) and tool[0] is starting_agent:
+            tool = _agent_tool.get()
+            if tool and tool[0] is starting_agent:
                 _agent_tool.set(None)  # do not intercept runs that the agent's own tools start
                 starting_agent, options = tool[1](options)
             return attribute(starting_agent, input, **options)

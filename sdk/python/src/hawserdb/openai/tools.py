@@ -182,7 +182,8 @@ def _provider(steps: Steps, given: Any) -> Any:
         )
 
     async def dispose(*, run_context: Any, computer: Any) -> None:
-        if end := getattr(given, "dispose", None):
+        end = getattr(given, "dispose", None)
+        if end:
             await awaited(end(run_context=run_context, computer=computer.original))
 
     return ComputerProvider(create, dispose)

@@ -142,16 +142,17 @@ class Changes:
         )
         if effects:
             changes["effects"] = TypeAdapter(UnitSideEffects).dump_python(effects, mode="json")
-        if moved := [item for item, was in self._waiting if priorities.get(item.enqueue_id) != was]:
+        moved = [item for item, was in self._waiting if priorities.get(item.enqueue_id) != was]
+        if moved:
             changes["moved"] = [
                 [item.enqueue_id, stable_parts(item.messages), priorities.get(item.enqueue_id)]
                 for item in moved
             ]
-        if loads := [
-            item for item in compat.capability_loads(self._queue) if item not in self._loads
-        ]:
+        loads = [item for item in compat.capability_loads(self._queue) if item not in self._loads]
+        if loads:
             changes["loads"] = LOADS.dump_python(loads, mode="json")
-        if (wanted := compat.compactions(self._ctx).requested) is not self._compaction:
+        wanted = compat.compactions(self._ctx).requested
+        if wanted is not self._compaction:
             chosen = wanted and wanted.capabilities
             indexes = [
                 index
@@ -164,10 +165,8 @@ class Changes:
                 indexes,
                 wanted.fallback,
             ]
-        if (
-            self._history
-            and (difference := self._history.difference(self._ctx.messages)) is not None
-        ):
+        difference = self._history.difference(self._ctx.messages) if self._history else None
+        if difference is not None:
             changes["history"] = difference
         return changes
 
@@ -189,7 +188,8 @@ async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
     for load in LOADS.validate_python(changes.get("loads", [])):
         if load not in compat.capability_loads(queue):
             compat.capability_loads(queue).append(load)
-    if wanted := changes.get("compaction"):
+    wanted = changes.get("compaction")
+    if wanted:
         reason, focus, indexes, fallback = wanted
         chosen = tuple(item for index, item in enumerate(_capabilities(ctx)) if index in indexes)
         compat.compactions(ctx).requested = RequestedCompaction(

@@ -280,7 +280,8 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
             bare_handler.reset(token)
 
     async def first(self: Any, ctx: RunContext[Any], request_context: Any, **kwargs: Any) -> Any:
-        if self is not ctx.root_capability or not (request := request_of(ctx)):
+        request = request_of(ctx) if self is ctx.root_capability else None
+        if not request:
             return await before(self, ctx, request_context, **kwargs)
         if not resumes_suspended_response(request_context):
             # Pydantic AI's own hook does this first.
@@ -293,7 +294,8 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
         return request_context
 
     async def second(self: Any, ctx: RunContext[Any], request_context: Any) -> Any:
-        if self is ctx.root_capability and (request := request_of(ctx)):
+        request = request_of(ctx) if self is ctx.root_capability else None
+        if request:
             request.tracked.resume()
             await request.begin(1, ctx)
             prepared = await prepare(self, ctx, request_context)
@@ -305,7 +307,8 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
 
     def resuming(hook: Any) -> Any:
         async def resumed(self: Any, ctx: RunContext[Any], *args: Any, **kwargs: Any) -> Any:
-            if request := request_of(ctx):
+            request = request_of(ctx)
+            if request:
                 request.tracked.resume()
             return await hook(self, ctx, *args, **kwargs)
 
@@ -330,11 +333,8 @@ def wrap_history(
 ) -> None:
     """Pass each call of a class's ``process_history``, which no hook surrounds, to a function."""
     process = kind.process_history
-    if (
-        process is AbstractCapability.process_history
-        or process in _recording
-        or get_durable_operation_marker(process)
-    ):
+    is_default = process is AbstractCapability.process_history
+    if is_default or process in _recording or get_durable_operation_marker(process):
         return
 
     @functools.wraps(process)

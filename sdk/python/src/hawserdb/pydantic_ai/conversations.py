@@ -102,19 +102,14 @@ class HawserConversationStore(ConversationStore):
 
     def _records(self) -> Iterator[ConversationRecord]:
         for agent in self._db.agents(self._prefix):
-            if (
-                not agent.version
-                or not agent.version.size
-                or agent.name.count("/") != self._prefix.count("/") + 1
-            ):
+            is_child = agent.name.count("/") == self._prefix.count("/") + 1
+            if not agent.version or not agent.version.size or not is_child:
                 continue
             # The text is empty if the record is too long for labels.
             text = text_in(agent.version.labels, LABEL)
             record = _record_in([text.encode()] if text else self._open[agent.name].read())
-            if (
-                record
-                and (own := id_in(self._prefix, agent.name, record.conversation_id)) is not None
-            ):
+            own = id_in(self._prefix, agent.name, record.conversation_id) if record else None
+            if record and own is not None:
                 yield dataclasses.replace(record, conversation_id=own)
 
     async def read_entry(self, entry_id: str) -> ConversationEntry:
@@ -137,11 +132,12 @@ class HawserConversationStore(ConversationStore):
         likely = _last_read.get()
         others = (record.conversation_id for record in self._records())
         for conversation_id in itertools.chain([] if likely is None else [likely], others):
-            if lines := list(
+            lines = list(
                 itertools.islice(
                     _back_from(head_id, self._lines(conversation_id).read() or []), limit
                 )
-            ):
+            )
+            if lines:
                 return lines[::-1]
         raise KeyError(head_id)
 
@@ -169,9 +165,10 @@ class HawserConversationStore(ConversationStore):
         def write() -> None:
             lines = self._lines(record.conversation_id).read() or []
             stored = _record_in(lines)
-            if not (
-                stored and (stored.revision == first.revision or (entries and entries[-1] in lines))
-            ):
+            is_written = stored and (
+                stored.revision == first.revision or (entries and entries[-1] in lines)
+            )
+            if not is_written:
                 self._write(first, entries, expected_revision)
 
         await store_steps.step(f"{name}: write", lambda: _call(write))
@@ -253,9 +250,8 @@ class HawserConversationStore(ConversationStore):
         """Delete a conversation with all its messages, if it is at ``expected_revision``."""
 
         def is_expected(lines: list[bytes]) -> bool:
-            return (
-                stored := _record_in(lines)
-            ) is not None and stored.revision == expected_revision
+            stored = _record_in(lines)
+            return stored is not None and stored.revision == expected_revision
 
         if not await _call(lambda: self._lines(conversation_id).delete(is_expected)):
             raise ConversationConflict(conversation_id)

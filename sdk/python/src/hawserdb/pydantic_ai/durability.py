@@ -180,7 +180,8 @@ class HawserDurability(compat._Durability):
         events: Any = super().wrap_run_event_stream(ctx, stream=stream)
         async with contextlib.aclosing(events):
             async for event in events:
-                if steps and steps.owner is self and (text := steps.text):
+                text = steps.text if steps and steps.owner is self else None
+                if text:
                     if isinstance(event, PartStartEvent) and isinstance(event.part, TextPart):
                         text.write(event.part.content)
                     elif isinstance(event, PartDeltaEvent) and isinstance(
@@ -218,10 +219,8 @@ class HawserDurability(compat._Durability):
         steps = self._current()
         if ctx.tool_call_approved:  # perhaps by another capability
             await self._pass_deferral(ctx, call)
-        if (
-            call.tool_call_id not in steps.decided
-            and Approvals(steps.run).recorded(_call_of(call)) is Recorded.QUESTION
-        ):
+        is_undecided = call.tool_call_id not in steps.decided
+        if is_undecided and Approvals(steps.run).recorded(_call_of(call)) is Recorded.QUESTION:
             steps.has_overruled = True
             if not ctx.tool_call_approved:
                 raise ApprovalRequired
@@ -297,9 +296,10 @@ class HawserDurability(compat._Durability):
         This is needed if another rule has deferred the call in this replay.
         """
         steps = self._current()
-        if call.tool_call_id in steps.deferred or not _is_deferral(
-            Approvals(steps.run).next_record(_key_of(call)).get("result")
-        ):
+        if call.tool_call_id in steps.deferred:
+            return
+        recorded = Approvals(steps.run).next_record(_key_of(call)).get("result")
+        if not _is_deferral(recorded):
             return
         steps.has_overruled = True
         steps.deferred.add(call.tool_call_id)

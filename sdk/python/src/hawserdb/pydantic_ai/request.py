@@ -97,7 +97,8 @@ class Request:
                     )
                 )
             self.end_phase()
-            if raised and (responses := compat.responses(self._context)):
+            responses = compat.responses(self._context) if raised else None
+            if responses:
                 outcome["rejected"] = ANSWER.dump_python(responses[-1], mode="json")
             if len(self._order) > 1:
                 outcome["order"] = self._order
@@ -165,7 +166,8 @@ async def record_history(
 
     An interrupted request therefore keeps its summary.
     """
-    if not (request := request_of(ctx)):
+    request = request_of(ctx)
+    if not request:
         return await process(ctx, messages)
     processed: list[ModelMessage] = []
 

@@ -46,7 +46,8 @@ def is_recording() -> bool:
 
 async def step(name: str, call: Callable[[], Awaitable[T]]) -> T:
     """Return the result of a call, which is a numbered step in a recording block."""
-    if not (run := _run.get()):
+    run = _run.get()
+    if not run:
         return await call()
 
     async def work(_: str) -> T:
