@@ -7,18 +7,16 @@ from __future__ import annotations
 
 import collections
 import datetime
-import http.client
 import json
-import time
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from .._base.errors import HawserError, Invalid, from_problem
+from .._base.errors import HawserError, Invalid
 from .._base.version import moment
 from .._base.wake import finite_seconds
 from .._tasks.waits import Wait, block
-from .._transport.http import Interrupt
 from .._transport.stream import Stream
+from .event_source import BROKEN, EventSource, read_event
 from .handle import Handle
 
 if TYPE_CHECKING:
@@ -86,7 +84,7 @@ def sign(agent: Handle, ttl: float | datetime.timedelta) -> StreamURL:
     return StreamURL(signed["url"], signed["path"], moment(signed["expires"]))
 
 
-class StreamReader:
+class StreamReader(EventSource):
     """An iterator that yields a stream's events up to its end.
 
     If a node fails, it continues at another node. A ``with`` block connects at its start, and
@@ -94,11 +92,9 @@ class StreamReader:
     """
 
     def __init__(self, agent: Handle, after: str | None) -> None:
-        self._agent, self._after = agent, after or ""
+        super().__init__(agent._db, after)
+        self._agent = agent
         self._events: collections.deque[StreamEvent] = collections.deque()
-        self._stream: Stream | None = None
-        self._closed = False
-        self._interrupt = Interrupt(time.monotonic)
 
     def __iter__(self) -> Self:
         return self
@@ -120,14 +116,7 @@ class StreamReader:
 
     def close(self) -> None:
         """Stop reading. Any thread may call this."""
-        self._closed = True
-        self._interrupt.abort()
-        self._disconnect()
-
-    def _disconnect(self) -> None:
-        stream, self._stream = self._stream, None
-        if stream:
-            stream.close()
+        self._close()
 
     def __next__(self) -> StreamEvent:
         block(self._fill())
@@ -145,25 +134,11 @@ class StreamReader:
 
         For "now", also read the position from which the reader can resume.
         """
-        self._agent._db._transport.on_close(self.close)
+        self._db._transport.on_close(self.close)
         while not (self._closed or self._stream):
             query = {"after": self._after} if self._after else {}
-            try:
-                answer = await self._agent._db._request(
-                    "GET",
-                    "streams/" + self._agent.name,
-                    query=query,
-                    stream=READ_TIMEOUT,
-                    interrupt=self._interrupt,
-                )
-            except HawserError:
-                if self._closed:
-                    return
-                raise
-            self._stream = answer.stream
-            if self._closed or not answer.stream:
-                # The status 204 means that the position is the end.
-                self.close()
+            if not await self._open("streams/" + self._agent.name, query, READ_TIMEOUT):
+                self.close()  # the status 204 means that the position is the end
             while self._stream and self._after == NOW:
                 await self._read()
 
@@ -179,7 +154,7 @@ class StreamReader:
             # If events are pending, the next connection reports the error again.
             if error.retry == "never" and not self._events:
                 raise
-        except (OSError, http.client.HTTPException, ValueError):
+        except BROKEN:
             self._disconnect()
         except BaseException:
             # A part of an event is lost, so the reader must resume from its position.
@@ -189,16 +164,9 @@ class StreamReader:
             await Wait(RECONNECT_DELAY)
 
     async def _read_event(self, stream: Stream) -> None:
-        fields: dict[str, str] = {}
-        while (line := await stream.readline()) != b"\n":
-            if not line.endswith(b"\n"):
-                raise ConnectionError("the node closed the stream")
-            name, _, value = line[:-1].decode().partition(": ")
-            fields[name] = value
-        data = json.loads(fields.get("data", "null"))
-        if fields.get("event") == "error":
-            raise from_problem(data)
-        self._after = fields.get("id", self._after)
+        position, data = await read_event(stream)
+        if position is not None:
+            self._after = position
         if data:
             known = {
                 name: data[name] for name in ("step", "value", "version", "reason") if name in data

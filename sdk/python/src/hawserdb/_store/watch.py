@@ -7,19 +7,15 @@ from __future__ import annotations
 
 import collections
 import datetime
-import http.client
-import json
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from .._base.errors import HawserError, from_problem
+from .._base.errors import HawserError
 from .._base.version import moment
 from .._tasks.waits import Wait, block
 from .._transport.connection import Connection
-from .._transport.http import Interrupt
-from .._transport.stream import Stream
+from .event_source import BROKEN, EventSource, read_event
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -49,19 +45,16 @@ class Event:
     """Pass this cursor to ``watch(after=...)`` to resume after the event."""
 
 
-class Watch:
+class Watch(EventSource):
     """An iterator that yields events until it or its client is closed.
 
     If a node fails, it continues at another node.
     """
 
     def __init__(self, db: Connection, prefix: str, kinds: list[str], after: str | None) -> None:
-        self._db, self._after = db, after or ""
+        super().__init__(db, after)
         self._query = {"prefix": prefix, **({"kinds": ",".join(kinds)} if kinds else {})}
         self._events: collections.deque[Event] = collections.deque()
-        self._stream: Stream | None = None
-        self._closed = False
-        self._interrupt = Interrupt(time.monotonic)
         db._transport.on_close(self.close)
 
     def __iter__(self) -> Self:
@@ -75,14 +68,7 @@ class Watch:
 
     def close(self) -> None:
         """End the watch. Any thread may call this."""
-        self._closed = True
-        self._interrupt.abort()
-        self._disconnect()
-
-    def _disconnect(self) -> None:
-        stream, self._stream = self._stream, None
-        if stream:
-            stream.close()
+        self._close()
 
     def __next__(self) -> Event:
         event = block(self._next())
@@ -103,28 +89,13 @@ class Watch:
         """Connect with retries, and read the cursor from which the watch resumes without loss."""
         while not self._closed:
             headers = {"Last-Event-ID": self._after} if self._after else {}
-            try:
-                answer = await self._db._request(
-                    "GET",
-                    "events",
-                    query=self._query,
-                    headers=headers,
-                    stream=READ_TIMEOUT,
-                    interrupt=self._interrupt,
-                )
-            except HawserError:
+            if not await self._open("events", self._query, READ_TIMEOUT, headers):
                 if self._closed:
                     return
-                raise
-            if answer.stream is None:
                 raise HawserError("the node closed the watch immediately")
-            self._stream = answer.stream
-            if self._closed:  # another thread closed the watch during the call
-                self._disconnect()
-            elif await self._try_to_read():
+            if await self._try_to_read():
                 return
-            else:
-                await Wait(RECONNECT_DELAY)
+            await Wait(RECONNECT_DELAY)
 
     async def _try_to_read(self) -> bool:
         """Read events, and report whether the connection still works."""
@@ -134,7 +105,7 @@ class Watch:
             if error.retry == "never":
                 self._disconnect()
                 raise
-        except (OSError, http.client.HTTPException, ValueError):
+        except BROKEN:
             pass
         except BaseException:
             # The events that were read are lost, so the watch must resume from its cursor.
@@ -150,30 +121,17 @@ class Watch:
 
         They form one group, which shares that cursor.
         """
-        events: list[dict[str, Any]] = []
-        fields: dict[str, str] = {}
-        while True:
-            stream = self._stream
-            line = (await stream.readline()).decode() if stream else ""
-            if not line:
-                raise ConnectionError("the node closed the watch")
-            name, _, value = line.rstrip("\n").partition(": ")
-            if name:
-                fields[name] = value
-                continue
-            data = json.loads(fields.get("data", "null"))
-            if fields.get("event") == "error":
-                raise from_problem(data)
+        group: list[dict[str, Any]] = []
+        cursor = None
+        while cursor is None:
+            cursor, data = await read_event(self._stream)
             if data:
-                events.append(data)
-            if "id" in fields:
-                break
-            fields = {}
-        for i, event in enumerate(events, 1):
-            if i == len(events):
-                self._after = fields["id"]
+                group.append(data)
+        for i, event in enumerate(group, 1):
+            if i == len(group):
+                self._after = cursor
             self._events.append(_event_of(event, self._after))
-        self._after = fields["id"]
+        self._after = cursor
 
 
 def _event_of(data: Mapping[str, Any], cursor: str) -> Event:
