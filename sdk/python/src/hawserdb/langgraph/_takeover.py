@@ -17,6 +17,7 @@ from .._adapters.cache import LRUCache
 from .._base.monotonic import now
 from .._client.client import Hawser
 from .._leases.hold import LONG_POLL, Hold
+from .._workers.crashes import CrashRule
 from .._workers.queue import Claimer, Grant, Topic, postpone
 from ._answers import Reader
 from ._monitor import has_queues
@@ -28,7 +29,7 @@ from .errors import CannotResume, ConcurrentRun
 from .place import place_at
 from .record import CONTENT_TYPE
 
-MAX_RESUMES = 3  # takeovers at one checkpoint after which a thread is no longer resumed
+CRASH_RULE = CrashRule(max_crashes=4)  # at one checkpoint: the run itself, and three takeovers
 MAX_REASON = 512  # bytes of a label
 MAX_TOPICS = 64  # per claim call
 RETRY = 5.0  # seconds after which a thread is offered again that this process could not resume
@@ -75,6 +76,11 @@ class Takeover:
         self.channels: list[str] = []
         """The channels that the newest checkpoint has updated."""
 
+    @property
+    def crashes(self) -> int:
+        """The number of processes that have died at the newest checkpoint."""
+        return self.resumes + 1
+
     def open(self) -> bool:
         """Make the saver write under the claim, and report whether the thread must be resumed.
 
@@ -99,12 +105,12 @@ class Takeover:
         if record is None:
             thread.give_up(version.number, {STATUS: FAILED})
             return False
-        if self.resumes >= MAX_RESUMES:
-            if thread.give_up(version.number, {CRASHED: str(self.resumes + 1)}):
+        if CRASH_RULE.gives_up(self.crashes):
+            if thread.give_up(version.number, {CRASHED: str(self.crashes)}):
                 log.error(
                     "thread %r is no longer resumed: its process died %s times at one step",
                     thread.place.thread,
-                    self.resumes + 1,
+                    self.crashes,
                 )
             return False
         try:

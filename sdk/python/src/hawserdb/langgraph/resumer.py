@@ -7,10 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
-import contextlib
 import inspect
 import logging
-import threading
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any
 
@@ -20,10 +18,11 @@ from .._base.errors import HawserError, Invalid
 from .._base.scrub import scrub
 from .._client.aio import _wait
 from .._tasks.calls import in_thread
+from .._workers.crashes import Isolation
 from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import Claimer, Grant, Topic, checked_grace, postpone
 from ._run import topics_of
-from ._takeover import RETRY, Saver, Takeover
+from ._takeover import CRASH_RULE, RETRY, Saver, Takeover
 from .compat import check_release
 from .errors import CannotResume, ConcurrentRun
 
@@ -68,9 +67,7 @@ class Resumer:
         )
         self._claims = ClaimLoop(Claimer(saver.hawser, saver._prefix, saver._ttl))
         self._topics = [Topic(topic) for topic in topics_of(graph.name)]
-        # Repeated attempts run one at a time, so that a thread that kills its process does not use
-        # up the attempts of others.
-        self._alone = threading.Lock()
+        self._isolation = Isolation(CRASH_RULE)
         self._claiming = in_thread(
             self._claims.run,
             self._offer,
@@ -130,7 +127,7 @@ class Resumer:
     def _take_over(self, grant: Grant) -> None:
         takeover = Takeover(self._saver, grant)
         try:
-            with self._alone if takeover.resumes else contextlib.nullcontext():
+            with self._isolation.admit(takeover.crashes):
                 is_stopping = (
                     self._claims.is_stopped
                     or self._claims.is_paused

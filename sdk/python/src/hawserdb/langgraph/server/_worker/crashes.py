@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Counts the unfinished attempts of a run, so that a graph that kills its process is not repeated forever.
+"""Counts the crashes of a run, to which the workers' rule for crashes then applies.
 
-An attempt counts as a crash unless its process excuses it: at a shutdown, or after it has survived the loss of its claims.
-In a run's entry, ``failed`` lists the unfinished attempts at ``checkpoint``, and ``excused`` lists the excused attempts.
+An attempt counts as a crash unless its process excuses it: at a shutdown, or after it has survived
+the loss of its claims. In a run's entry, ``failed`` lists the unfinished attempts at
+``checkpoint``, and ``excused`` lists the excused attempts.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import contextlib
 import functools
 from collections.abc import AsyncIterator, Iterator
 
+from ...._workers.crashes import CrashRule
 from ....errors import Fenced, HawserError, OutcomeUnknown, OwnershipLost, Unavailable
 from .._common.log import log
 from .._common.tasks import background
@@ -22,7 +24,8 @@ from .._resources.backend import Backend
 from .._resources.runs import entry_of
 from .._storage.records import Records, retried
 
-MAX_CRASHES, MAX_FAILED = 3, 20  # attempts at one checkpoint
+CRASH_RULE = CrashRule(max_crashes=3)  # at one checkpoint
+MAX_FAILED = 20  # unfinished attempts at one checkpoint, with or without an excuse
 MAX_UNSAVED = 1000  # excuses; further attempts count as crashes
 RETRY = 1.0  # seconds
 
@@ -41,7 +44,7 @@ def count_crashes(entry: Json) -> int:
 def crash_message(entry: Json) -> str:
     """Return the reason to give up a run, or an empty string."""
     failed = set(entry.get("failed", ()))
-    if len(failed) < MAX_FAILED and count_crashes(entry) < MAX_CRASHES:
+    if len(failed) < MAX_FAILED and not CRASH_RULE.gives_up(count_crashes(entry)):
         return ""
     return f"{len(failed)} attempts have stopped at the same checkpoint; see the servers' logs"
 
@@ -61,7 +64,7 @@ class Excuses:
 
     @contextlib.contextmanager
     def watching(self, thread_id: str, entry: Json) -> Iterator[None]:
-        """Excuse the attempt in a block if the process drains, or loses its claims or the cluster."""
+        """Excuse a block's attempt if the process drains, or loses its claims or the cluster."""
         self._running.add(key := (thread_id, entry["run_id"], entry["attempt"]))
         try:
             yield

@@ -10,9 +10,9 @@ records are saved by compare-and-swap, after a check of the claims; a later atte
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import functools
 
+from ...._workers.crashes import Isolation
 from ....aio import AsyncAgent, AsyncOwned, AsyncServeTurn
 from ....errors import OwnershipLost
 from .._access.auth import Caller
@@ -33,7 +33,7 @@ from .._resources.state import (
 )
 from .._storage.events import END, START, EventWriter, Part
 from .._storage.records import PREFIX, retried
-from .crashes import MAX_CRASHES, Excuses, count_crashes, count_failure, crash_message
+from .crashes import CRASH_RULE, Excuses, count_crashes, count_failure, crash_message
 from .execution import Execution, Result, failure, failure_of
 
 MAX_ENDED = 4  # ended runs that a thread lists for its subscribers
@@ -45,10 +45,10 @@ LAST_DELAY = 0.5  # seconds after which a run is offered again if the process is
 
 async def work(backend: Backend) -> None:
     """Execute runs until the process has drained."""
-    excuses, last_attempt = Excuses(backend), asyncio.Lock()
+    excuses, isolation = Excuses(backend), Isolation(CRASH_RULE)
 
     async def step(turn: AsyncServeTurn[Json]) -> None:
-        await Attempt(backend, turn, excuses).make(last_attempt)
+        await Attempt(backend, turn, excuses).make(isolation)
 
     async with excuses.saving(backend.draining):
         await backend.hawser.serve(
@@ -89,10 +89,10 @@ class Attempt:
         """The run's entry in its thread. It is empty if the run has ended, or the thread is deleted."""
         return _runs.entry_of(self._thread, self._run["run_id"])
 
-    async def make(self, last_attempt: asyncio.Lock) -> None:
+    async def make(self, isolation: Isolation) -> None:
         """Execute the thread's next run, if one is due, and set the time of the next step.
 
-        A run's last attempt holds ``last_attempt``, so that a run that kills its process does not fail the runs beside it.
+        A run that ``isolation`` does not admit is offered again soon, to any process.
         """
         if (message := await self._turn.receive()) and _restored.is_notice(message.payload):
             await _restored.reconcile(self._backend, self._thread_id, was_restored=True)
@@ -112,21 +112,19 @@ class Attempt:
                 self._turn.sleep_for(0)
                 return
             self._caller = Caller.of(self._backend.project.auth, self._run)
-            is_last = await self._is_last(entry)
-            if (is_last and last_attempt.locked()) or not self._backend.may_execute(
-                self._thread_id
-            ):
+            crashes = await self._crashes(entry)
+            may_execute = self._backend.may_execute(self._thread_id)
+            admission = isolation.try_admit(crashes) if may_execute else None
+            if admission is None:
                 self._turn.sleep_for(LAST_DELAY)
                 return
-            async with (
-                last_attempt if is_last else contextlib.nullcontext(),
-                self._backend.saver.own(
+            with admission:
+                async with self._backend.saver.own(
                     self._thread_id, ttl=self._backend.ttl, timeout=OWN_TIMEOUT
-                ) as self._own,
-            ):
-                if await retried(self._begin, self._load):
-                    with self._excuses.watching(self._thread_id, self._entry):
-                        await self._execute()
+                ) as self._own:
+                    if await retried(self._begin, self._load):
+                        with self._excuses.watching(self._thread_id, self._entry):
+                            await self._execute()
         if self._thread["open"]:
             self._turn.sleep_for(
                 max(
@@ -154,13 +152,14 @@ class Attempt:
         await self._load()
         self._run_agent, _ = await self._records.find("runs", self._thread_id, self._run["run_id"])
 
-    async def _is_last(self, entry: Json) -> bool:
-        """Report whether a crash of the next attempt would fail the run."""
+    async def _crashes(self, entry: Json) -> int:
+        """Return the number of the run's crashes, including that of its latest attempt."""
         if "attempt" not in entry or "cancel" in entry:
-            return False
+            return 0
         _, checkpoint = await asyncio.to_thread(self._backend.saver.position, self._thread_id)
-        count_failure(counted := dict(entry), checkpoint)
-        return count_crashes(counted) == MAX_CRASHES - 1
+        counted = dict(entry)
+        count_failure(counted, checkpoint)
+        return count_crashes(counted)
 
     def _check(self) -> None:
         self._turn.check()
