@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import dataclasses
 import datetime
 import decimal
 import inspect
@@ -571,7 +572,8 @@ def test_a_suspect_run_can_wait_for_another(
     hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A run and the run in its step die together, so they become suspects together."""
-    monkeypatch.setattr(resume, "SUSPECT_WAIT", 0.1)
+    rule = dataclasses.replace(resume._isolation.rule, first_wait=0.1)
+    monkeypatch.setattr(resume._isolation, "rule", rule)
     parent, child = Bench(hawser, False), Bench(hawser, False)
 
     def inner(run: durable.Run) -> Any:

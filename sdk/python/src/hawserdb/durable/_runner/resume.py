@@ -12,22 +12,20 @@ import dis
 import inspect
 import itertools
 import math
-import threading
 import traceback
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from ..._base.errors import HawserError, OwnershipLost, TooLarge
-from ..._base.monotonic import now
 from ..._engine import kinds
 from ..._engine.questions import withdraw_unreached
 from ..._engine.retry import reopen
 from ..._engine.step import return_unseen_messages
+from ..._workers.crashes import SUSPECT, CrashRule, Isolation
 from .._asyncio.loops import LoopRunner
 from .._concurrency.futures import fire
 from .._driver import announce
 from .._driver.children import cancel_abandoned
-from .._driver.clock import TICK
 from .._driver.execution import Execution
 from .._driver.late import CLEANUP_WAIT
 from .._driver.pauses import Pause
@@ -52,14 +50,11 @@ from .invoke import invoke
 from .monitor import monitored
 
 MAX_REASON = 500  # characters of an error's text that the question about a failed run includes
-SUSPECT = 2  # a run is a suspect after this many consecutive processes died without progress in it
-SUSPECT_WAIT = 15.0  # seconds for which a suspect waits for other suspects; four times as long after each further death
 BODY = Policy()  # the retry policy for errors that a workflow raises outside of its steps
 BODY_RETRY = "(retry)"  # the key of the pause before a workflow is called again after an error
 
-# A process executes one suspect run at a time, so that runs which only died beside the culprit can finish.
-# The wait is bounded, because one suspect may be waiting for the result of another.
-_suspect = threading.Lock()
+# The wait for other suspects is bounded, because a run may be waiting for the result of another.
+_isolation = Isolation(CrashRule(max_crashes=MAX_DEATHS, first_wait=15.0))
 
 
 def resume(
@@ -225,10 +220,10 @@ def _await_former_owner(journal: Journal) -> None:
 
 @contextlib.contextmanager
 def _counted(execution: Execution) -> Iterator[None]:
-    """Count an execution before it begins. The count stays if the process dies before the run makes progress."""
+    """Count an execution as a crash until the run makes progress or the execution ends."""
     journal = execution.journal
     deaths = journal.deaths()
-    if deaths >= MAX_DEATHS:
+    if _isolation.rule.gives_up(deaths):
         log.warning(
             "run %r needs an answer to continue: %d processes died while executing it",
             execution.id,
@@ -236,17 +231,17 @@ def _counted(execution: Execution) -> Iterator[None]:
         )
         execution.decide(kinds.CRASHED, DIED, ["again"], reason=SET_ASIDE)
         deaths = SUSPECT
-    if deaths >= SUSPECT:
-        _isolate(execution, SUSPECT_WAIT * 4 ** (deaths - SUSPECT))
+    if _isolation.rule.is_suspect(deaths):
+        _isolate(execution, deaths)
     is_saved = True
     try:
         with execution.saving():
             is_saved = journal.count_start(deaths + 1)
         yield
     except BaseException as error:
-        if not (
-            is_saved or isinstance(error, (*FAILURES, Stopped, KeyboardInterrupt))
-        ):  # a crash without an expired claim
+        is_crash = not isinstance(error, (*FAILURES, Stopped, KeyboardInterrupt))
+        if is_crash and not is_saved:
+            # The claim will be released, so the next owner finds no expiry that shows the crash.
             with contextlib.suppress(HawserError):
                 journal.save()
         raise
@@ -274,17 +269,17 @@ def _with_mailbox(execution: Execution) -> Iterator[None]:
                 )
 
 
-def _isolate(execution: Execution, timeout: float) -> None:
-    """Wait until no other suspect runs in this process, and keep other suspects waiting until this run makes progress."""
-    end = now() + timeout
-    while now() < end:
-        if _suspect.acquire(timeout=TICK):
-            execution.progressed.add_done_callback(lambda _: _suspect.release())
-            execution.journal.claim.over.add_done_callback(lambda _: fire(execution.progressed))
-            return
+def _isolate(execution: Execution, deaths: int) -> None:
+    """Wait for a suspect run's turn, which lasts until the run makes progress or its claim ends."""
+
+    def check() -> None:
         if execution.draining.done():
             execution.stop()
         execution.check()
+
+    admission = _isolation.admit(deaths, check)
+    execution.progressed.add_done_callback(lambda _: admission.close())
+    execution.journal.claim.over.add_done_callback(lambda _: fire(execution.progressed))
 
 
 def _succeed(execution: Execution, result: Any) -> None:
