@@ -215,7 +215,7 @@ def _each_without_position(futures: Iterator[Any], labels: BranchLabels) -> Iter
 def _wrap_queue() -> None:
     """Wrap ``Queue.get``, so that a pool's thread becomes a new unnumbered branch with each item.
 
-    The thread's own position says nothing then, because a replay may give it other items.
+    The thread's own position identifies nothing then, because a replay may give it other items.
     """
     get: Callable[..., Any] = queue.Queue.get
 
@@ -224,8 +224,10 @@ def _wrap_queue() -> None:
         item = get(self, *args, **kwargs)
         # urllib3 pools its connections in a LifoQueue, and a connection is no item of work.
         scope = None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())
-        if scope and (thread := threading.current_thread()) in scope.labels.by_caller:
-            scope.labels.unordered[thread] = scope.labels.new_unnumbered()
+        if scope:
+            thread = threading.current_thread()
+            if thread in scope.labels.by_caller:
+                scope.labels.unordered[thread] = scope.labels.new_unnumbered()
         return item
 
     queue.Queue.get = get_in_run  # type: ignore[method-assign]

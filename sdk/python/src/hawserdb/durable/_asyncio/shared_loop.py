@@ -94,7 +94,8 @@ class BaseLoop(_PlatformLoop):
     ) -> asyncio.Handle:
         """Schedule a callback."""
         context = contextvars.copy_context() if context is None else context
-        if tenant := context.get(current_tenant):
+        tenant = context.get(current_tenant)
+        if tenant:
             tenant.tasks.scheduled += 1
             return self._call_soon_for_tenant(callback, args, context)
         return super().call_soon(callback, *args, context=context)
@@ -282,7 +283,8 @@ class SharedLoop(BaseLoop):
         A task whose sleep has ended thus continues before the timeout around that sleep fires.
         """
         try:
-            while timer := self._late.popleft()[1]:
+            while True:
+                _, timer = self._late.popleft()
                 timer.context.run(self._fire, timer)
                 # If slow iterations have delayed the next timer by another GRACE, fire it now.
                 if not self._late or self._late[0][0] + GRACE > self.time():

@@ -72,7 +72,10 @@ class Pauses:
         return any(inner.startswith(f"{key} / ") for inner in self.by_key)
 
     def observe(self, *, is_idle: bool) -> bool:
-        """Record whether all steps are pausing, and report whether they were since the last call."""
+        """Record whether all running steps are pausing.
+
+        Return True if that was also so at the last call, and no step or pause has changed since.
+        """
         if is_idle and self.transitions == self._idle_transitions:
             return True
         self._idle_transitions = self.transitions if is_idle else -1

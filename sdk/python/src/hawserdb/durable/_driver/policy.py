@@ -78,7 +78,8 @@ def is_final(error: BaseException) -> bool:
             return not is_marked_transient
         if isinstance(cause, NotDone):
             return True
-        if members := members_of(cause):
+        members = members_of(cause)
+        if members:
             return any(is_final(member) for member in members)
         cause = cause.__cause__
     return False

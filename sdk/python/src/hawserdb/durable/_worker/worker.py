@@ -174,7 +174,8 @@ class Worker:
                 attempt("announce its workflows", presence.renew)
                 for timer in self._timers:
                     attempt(f"start the series {timer.series.name!r}", timer.check)
-                # Wake at half seconds. Timers are due at whole seconds, so they fire before a check.
+                # Check the series at half seconds, so that their timers, which are due at whole
+                # seconds, normally fire first.
                 self._stopped.wait(PAUSE - (self._clock() + PAUSE / 2) % PAUSE)
         finally:
             presence.close()
@@ -212,8 +213,10 @@ class Worker:
         try:
             if job.name.startswith(TIMERS) and STATUS not in grant.version.labels:
                 self._fire_timer(job, grant)
-            elif delay := self._continue(job, grant):
-                postpone(grant.own, delay)
+            else:
+                delay = self._continue(job, grant)
+                if delay:
+                    postpone(grant.own, delay)
         except (OwnershipLost, Stopped):
             pass
         except BaseException as error:  # raised by the workflow, or by the cluster
