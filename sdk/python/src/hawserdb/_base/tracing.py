@@ -176,11 +176,11 @@ class ExecutionTrace:
             finally:
                 self._steps.pop(key, None)
 
-    def start_child(self, name: str, attributes: Attributes, outer: str = "") -> Span:
+    def start_child(self, name: str, attributes: Attributes) -> Span:
         """Return the span that starts a child run."""
-        return _start_span(self._tracer, name, attributes, self._parent(outer))
+        return _start_span(self._tracer, name, attributes, self._parent())
 
-    def _parent(self, outer: str) -> otel.Span:
+    def _parent(self, outer: str = "") -> otel.Span:
         """Return the parent for the caller's next span. A pool's thread has no current span."""
         from opentelemetry import trace
 

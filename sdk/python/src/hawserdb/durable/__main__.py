@@ -15,6 +15,7 @@ import unicodedata
 from collections.abc import Iterator
 from typing import TextIO
 
+from .._base import tracing
 from .._base.errors import HawserError
 from .._base.monotonic import now
 from .._client.client import Hawser
@@ -235,6 +236,7 @@ def work(
     run_until_signal(worker, f"working on {', '.join(found)}", restarter)
     if worker.has_left_threads:  # a normal exit would wait for the abandoned threads
         sys.stdout.flush()
+        tracing.flush()
         logging.shutdown()
         os._exit(0)
 

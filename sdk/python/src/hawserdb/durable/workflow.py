@@ -24,6 +24,7 @@ from .._base.errors import Busy, Conflict, Fenced, HawserError, Invalid, Ownersh
 from .._base.names import program_of
 from .._base.signatures import signature_of
 from .._base.tags import Tagging, checked_tags
+from .._base.tracing import TraceContext
 from .._base.version import Version
 from .._client.aio import _call, _poll
 from .._client.client import Hawser, client_of
@@ -45,6 +46,7 @@ from ._asyncio.loops import (
 )
 from ._asyncio.main_loop import MainLoopCall
 from ._concurrency.futures import await_thread, fire
+from ._driver import spans
 from ._driver.callee import Callee
 from ._driver.clock import Clock
 from ._driver.execution import Execution
@@ -203,7 +205,7 @@ class WorkflowFunction(Callee[P, R]):
         """
         agent = agent_of(id, hawser)
         args, kwargs = self._normalize(args, kwargs)
-        found = self._create(agent, args, kwargs)
+        found = spans.start_run(self.name, id, functools.partial(self._create, agent, args, kwargs))
         if found is not None:
             self._check_is_same(agent, found, args, kwargs)
         return RunHandle._of(id, hawser)
@@ -244,6 +246,7 @@ class WorkflowFunction(Callee[P, R]):
         agent: Agent,
         args: Sequence[Any],
         kwargs: Mapping[str, Any],
+        trace: TraceContext | None,
         parent: Mapping[str, Any] | None = None,
         inherited: Sequence[str] = (),
     ) -> Any:
@@ -252,6 +255,7 @@ class WorkflowFunction(Callee[P, R]):
             "format": LAYOUT,
             "workflow": self._tagged_name,
             "started_at": agent._db._clock(),
+            **({"trace": trace} if trace else {}),
             **({"parent": parent} if parent else {}),
         }
         state |= _pack_input(values_of(FORMAT), args, kwargs)
@@ -541,7 +545,8 @@ class WorkflowFunction(Callee[P, R]):
             runner = run_on_new_loop if self._loop_per_run else runner or run_on_default_loop
             journal.code = self._code[:8]
             journal.streams_questions = self._streams_questions
-            resume(self._function, journal, on_begin, runner, retry=retry)
+            with spans.executing(self.name, journal, on_begin) as on_traced_begin:
+                resume(self._function, journal, on_traced_begin, runner, retry=retry)
 
 
 class _LocalRun:

@@ -14,6 +14,7 @@ import sys
 import threading
 from typing import NoReturn
 
+from ..._base import tracing
 from ..._leases.renewer import renewer
 from ..._tasks.calls import in_thread
 from .._asyncio import blocks
@@ -55,6 +56,7 @@ class Restarter:
         environment = self._environment | {ISOLATED: json.dumps([*self.isolated, workflow])}
         renewer.close()
         sys.stdout.flush()
+        tracing.flush()
         logging.shutdown()
         os.chdir(self._directory)
         if sys.platform == "win32":

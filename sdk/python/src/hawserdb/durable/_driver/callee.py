@@ -9,6 +9,7 @@ import abc
 from collections.abc import Mapping, Sequence
 from typing import Any, Generic, ParamSpec, TypeVar
 
+from ..._base.tracing import TraceContext
 from ..._store.agent import Agent
 
 P = ParamSpec("P")
@@ -35,6 +36,7 @@ class Callee(Generic[P, R]):
         agent: Agent,
         args: Sequence[Any],
         kwargs: Mapping[str, Any],
+        trace: TraceContext | None,
         parent: Mapping[str, Any] | None,
         inherited: Sequence[str],
     ) -> Any: ...

@@ -22,11 +22,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..._base.errors import Invalid, NotFound
+from ..._base.tracing import TraceContext
 from ..._engine import kinds
 from ..._engine.journal import drop_fields
 from .. import control
 from .._journal.journal import agent_of, child_prefix, children_of
 from ..inspection import RunCancelled, RunFailed
+from . import spans
 from .callee import Callee
 from .execution import Execution
 from .mailbox import UNSEEN, Wait, failure_of, result_of
@@ -81,13 +83,12 @@ class ChildWait(Wait):
                 not execution.journal.needs_cleanup
             ):  # a child of a cleanup step outlives the cancellation
                 parent["started_at"] = execution.journal.about.get("started_at", 0)
-            call.workflow._create(
-                agent_of(self.source, self._db),
-                call.args,
-                call.kwargs,
-                parent,
-                execution.journal.claim.tags,
-            )
+            agent, tags = agent_of(self.source, self._db), execution.journal.claim.tags
+
+            def create(trace: TraceContext | None) -> Any:
+                return call.workflow._create(agent, call.args, call.kwargs, trace, parent, tags)
+
+            spans.start_child(call.workflow.name, self.source, create, execution)
         if execution.host.run_child and not self.mailbox.has_stopped(self.source):
             execution.host.run_child(call.workflow, self.source)
         elif execution.host.run_child:

@@ -23,6 +23,7 @@ from typing import Any, NoReturn, TypeVar
 
 from ..._base.errors import HawserError, Invalid, OwnershipLost
 from ..._base.monotonic import now
+from ..._base.tracing import ExecutionTrace
 from ..._codec.values import printable
 from ..._engine import kinds
 from ..._engine.journal import drop_fields, name_of_question
@@ -157,6 +158,8 @@ class Execution:
         self.host = Host()
         self.ending = Ending()
         self.output = WorkflowOutput()
+        self.trace: ExecutionTrace | None = None
+        """The spans of this execution, if the application has a tracer."""
 
         self.draining: Future[None] = Future()
         """Done when the process shuts down. Running steps finish, and no others begin."""

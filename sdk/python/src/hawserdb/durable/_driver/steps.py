@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar, cast
 
 from ..._base.errors import HawserError, Invalid, TooLarge
+from ..._base.tracing import ExecutionTrace
 from ..._codec.values import printable
 from ..._engine import commands, events, kinds
 from ..._engine import scope as scopes
@@ -377,7 +378,11 @@ class Step:
     async def _call_once(self, began: Record) -> events.Event | None:
         """Make an attempt, and classify its end by the step's policy."""
         execution, failures = self._execution, began["failures"] + 1
-        if (ended := await self._make_attempt(began)) is None:
+        if execution.trace:
+            ended = await self._make_traced_attempt(execution.trace, began)
+        else:
+            ended = await self._make_attempt(began)
+        if ended is None:
             return None
         value, error = ended
         if error is not None:
@@ -417,6 +422,17 @@ class Step:
                 describe(error),
             )
             await self._check(is_interrupted=True)
+
+    async def _make_traced_attempt(self, trace: ExecutionTrace, began: Record) -> Ended | None:
+        """Do what ``_make_attempt`` does, as one span."""
+        name, number = self._state.op.name, began["failures"] + 1
+        with trace.step(name, self.key, number, self._outer or "") as span:
+            ended = await self._make_attempt(began)
+            if ended is None:
+                span.record("cancelled")
+            else:
+                span.record_error(ended[1])
+            return ended
 
     async def _make_attempt(self, began: dict[str, Any]) -> Ended | None:
         """Call the function once. Return None if the call was stopped because the step is cancelled."""

@@ -15,6 +15,7 @@ from typing import Any, Protocol
 
 from ..._base.errors import HawserError, Invalid, NotFound
 from ..._base.monotonic import now
+from ..._base.tracing import TraceContext
 from ..._base.version import FINISHED
 from ..._client.client import Hawser, client_of
 from ..._codec.values import Values
@@ -68,6 +69,7 @@ STABLE = (
     "format",
     "workflow",
     "started_at",
+    "trace",
     "input",
     "input_types",
     "keywords",
@@ -449,6 +451,12 @@ class Journal:
         """Add fields to the entry of a question in ``about["asked"]``, which outlasts the question's answer."""
         with self.changing:
             self.about.setdefault("asked", {}).setdefault(name, {}).update(fields)
+            self._is_first_stale = True
+
+    def set_trace(self, context: TraceContext) -> None:
+        """Record the trace that all later executions continue."""
+        with self.changing:
+            self.about["trace"] = context
             self._is_first_stale = True
 
     def note_announced(self, question_id: str, kind: str) -> None:

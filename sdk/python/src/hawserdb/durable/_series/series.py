@@ -16,6 +16,7 @@ import logging
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+from ..._base import tracing
 from ..._base.errors import Conflict, HawserError, Invalid, NotFound
 from ..._client.client import Hawser
 from ..._store.agent import Agent
@@ -383,7 +384,8 @@ class Series:
     def _start(self, hawser: Hawser, start: Start, period: datetime.datetime) -> None:
         run = self._run_id(period)
         try:
-            start(run, period.astimezone(self.schedule.zone))
+            with tracing.without_current_span():
+                start(run, period.astimezone(self.schedule.zone))
         except Invalid as error:
             if hawser.agent(PREFIX + run).load(default=None) is None:
                 raise
