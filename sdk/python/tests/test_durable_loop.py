@@ -289,7 +289,7 @@ def test_a_block_delays_other_runs_and_is_logged_with_its_stack(
         # The victim's timeout expires, but the time of the block does not count against its step.
         for _ in range(4):
             clock.skipped += HOUR
-            until(lambda: victims[0].lag() >= clock.skipped)
+            until(lambda: victims[0].host.lag() >= clock.skipped)
         may_end.set()
         until(lambda: "answered" in events and not victims[0].attempts)
         clock.skipped += HOUR  # the timers that expired during the block fire now
