@@ -22,6 +22,7 @@ from .._base.errors import Busy, HawserError
 from .._client.aio import _call
 from .._leases.hold import Hold
 from .._store.agent import Owned
+from ._decisions import Decisions
 from ._interrupts import ANSWERED
 from ._monitor import RunMonitor
 from ._request import RESUMED_ID, Request, is_by_id
@@ -81,6 +82,7 @@ class Run:
         self.has_new_answer = False
         """Whether the run is the first one to receive an answer from the console."""
         self.is_takeover = takeover is not None
+        self.decisions = Decisions()
         # The checkpoint whose tasks the run continues, if it does not begin with a new checkpoint.
         self._origin = ""
         self._saves_command = False  # whether the run begins by saving the writes of a Command

@@ -412,6 +412,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         names = self.serde.serde if isinstance(self.serde, EncryptedSerializer) else self.serde
 
         def apply(log: CheckpointLog, record: Record | None) -> Record:
+            if run:
+                run.decisions.save_before(log, checkpoint["id"])
             if not is_moved:
                 _reject_purged(log, run, parent, checkpoint["id"])
                 self._admit(log, run, parent, checkpoint["id"], follows=follows)
@@ -545,6 +547,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
         def apply(log: CheckpointLog, record: Record | None) -> Record | None:
             if run:
+                run.decisions.save_before(log, id)
                 run.check(refresh=bool(place.ns))
             if record is None and id <= log.deleted:
                 return None  # saving would recreate a deleted thread
@@ -580,6 +583,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         else:
             log.enqueue(change)
         if scope:
+            scope.run.decisions.on_writes(log, change, task_id, writes)
             scope.on_writes(id)
         return log, change
 
