@@ -33,7 +33,7 @@ from starlette.routing import Route
 from hawserdb import OwnershipLost
 from hawserdb.langgraph.server._graph.saver import ServerSaver
 from hawserdb.langgraph.server._resources.admission import Admission
-from hawserdb.langgraph.server._worker.worker import Attempt
+from hawserdb.langgraph.server._worker.worker import RunAttempt
 
 
 def crash_point(name):
@@ -46,7 +46,7 @@ def crash_point(name):
 
 
 def add_crash_point(name):
-    method = getattr(Attempt, name)
+    method = getattr(RunAttempt, name)
 
     async def call(*args):
         result = await method(*args)
@@ -56,21 +56,21 @@ def add_crash_point(name):
             await asyncio.sleep(0.02)
         return result
 
-    setattr(Attempt, name, call)
+    setattr(RunAttempt, name, call)
 
 
 for step in ("_load", "_begin", "_call_graph", "_end"):
     add_crash_point(step)
 
 
-async def make(attempt, last_attempt, make=Attempt.make):
+async def make(attempt, isolation, make=RunAttempt.make):
     """Create the file postponed when a run has to wait for the last attempt of another run."""
-    await make(attempt, last_attempt)
-    if last_attempt.locked() and hasattr(attempt, "_run") and not hasattr(attempt, "_own"):
+    await make(attempt, isolation)
+    if isolation._suspect.locked() and hasattr(attempt, "_run") and not hasattr(attempt, "_own"):
         pathlib.Path("postponed").touch()
 
 
-Attempt.make = make
+RunAttempt.make = make
 
 
 async def append(admission, run, entry, append=Admission._append):

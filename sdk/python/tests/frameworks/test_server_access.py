@@ -18,7 +18,7 @@ from langgraph_sdk import Auth
 from server_users import ObjectId
 from test_server_records import MANY, run  # noqa: F401
 
-from hawserdb.langgraph.server._access.auth import Caller, Filter
+from hawserdb.langgraph.server._access.auth import Caller, AuthFilter
 from hawserdb.langgraph.server._access.user import (
     ChangedField,
     authenticated_user,
@@ -149,7 +149,7 @@ def search(run, monkeypatch):  # noqa: F811
         async def scan(records):
             return sorted(
                 thread["name"]
-                for thread in await records.scan("threads", Filter.of(rules), options)
+                for thread in await records.scan("threads", AuthFilter.of(rules), options)
             )
 
         read.clear()

@@ -14,9 +14,9 @@ import pytest
 from server_processes import Deployment, say, texts, turns
 
 from hawserdb import NotFound, VersionGone
-from hawserdb.langgraph.server._access.auth import Filter
+from hawserdb.langgraph.server._access.auth import AuthFilter
 from hawserdb.langgraph.server._api.routes import ROUTES
-from hawserdb.langgraph.server._storage.records import contains
+from hawserdb.langgraph.server._storage.search import contains
 
 RUN = {"assistant_id": "chat", "input": say("hi")}
 CRON = {**RUN, "schedule": "7 3 29 2 *"}
@@ -270,8 +270,8 @@ def test_a_reused_id_shows_nothing_of_its_other_owner(server, ada):
 def test_a_filter_distinguishes_booleans_from_numbers(stored, other):
     metadata = {"one": stored, "many": [stored]}
     for value in (stored, other):
-        assert Filter.of({"one": value}).allows({"metadata": metadata}) == (value is stored)
-        assert Filter.of({"many": {"$contains": [value]}}).allows({"metadata": metadata}) == (
+        assert AuthFilter.of({"one": value}).allows({"metadata": metadata}) == (value is stored)
+        assert AuthFilter.of({"many": {"$contains": [value]}}).allows({"metadata": metadata}) == (
             value is stored
         )
         assert contains(metadata, {"one": value}) == (value is stored)

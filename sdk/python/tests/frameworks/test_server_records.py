@@ -16,10 +16,10 @@ import pytest
 from server_processes import Deployment, say
 
 from hawserdb.aio import AsyncHawser
-from hawserdb.langgraph.server._access.auth import ANY, Filter
+from hawserdb.langgraph.server._access.auth import ANY, AuthFilter
 from hawserdb.langgraph.server._startup import record_project
 from hawserdb.langgraph.server._storage import records as _records
-from hawserdb.langgraph.server._storage.records import Records
+from hawserdb.langgraph.server._storage.records import ServerRecords
 from model.node import Node
 
 MANY = {f"key{i}": "text" for i in range(20)}
@@ -33,7 +33,7 @@ def run(hawser):
 
     async def call(function):
         async with AsyncHawser(hawser.url, namespace=namespace) as client:
-            return await function(Records(client, time.time))
+            return await function(ServerRecords(client, time.time))
 
     return lambda function: asyncio.run(call(function))
 
@@ -44,7 +44,7 @@ def test_the_metadata_of_one_user_does_not_enter_the_search_of_another(run, monk
 
     async def fill(records):
         if origin == "known key":
-            await records.learn(Filter.of({"owner": "ann"}))
+            await records.learn(AuthFilter.of({"owner": "ann"}))
         for number, owner in enumerate(["ann"] * 5 + ["ben"]):
             agent, thread = (
                 records.agent("threads", str(number)),
@@ -73,7 +73,7 @@ def test_the_metadata_of_one_user_does_not_enter_the_search_of_another(run, monk
             return run(scan), read
 
     run(fill)
-    ben = Filter.of({"owner": "ben"})
+    ben = AuthFilter.of({"owner": "ben"})
     found, read = search(ben)
     # This search renews the outdated tags.
     assert (found, len(read)) == (["ben"], 1 if origin == "known key" else 6)
@@ -84,7 +84,7 @@ def test_the_metadata_of_one_user_does_not_enter_the_search_of_another(run, monk
     monkeypatch.setattr(_records, "MAX_SCAN", 6)
     assert (
         len(search(ANY, metadata={"key19": "text"})[0])
-        == len(search(Filter.of({"key18": "text"}))[0])
+        == len(search(AuthFilter.of({"key18": "text"}))[0])
         == 6
     )
 

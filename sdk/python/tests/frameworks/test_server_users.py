@@ -20,7 +20,7 @@ from starlette.exceptions import HTTPException
 from wait import until
 
 from hawserdb.langgraph import HawserStore
-from hawserdb.langgraph.server._access.auth import Caller, Filter
+from hawserdb.langgraph.server._access.auth import Caller, AuthFilter
 from hawserdb.langgraph.server._access.user import (
     ChangedField,
     authenticated_user,
@@ -74,7 +74,7 @@ def test_a_value_without_a_json_form_is_refused_by_its_name(server, path, body):
 @pytest.mark.parametrize("value", [ObjectId("a"), float("nan"), {"$contains": [ObjectId("a")]}])
 def test_a_filter_never_matches_by_a_lost_value(value):
     with pytest.raises(HTTPException, match="'org' in the filter"):
-        Filter.of({"org": value})
+        AuthFilter.of({"org": value})
 
 
 def test_the_handler_of_a_run_cannot_read_a_changed_field(server):

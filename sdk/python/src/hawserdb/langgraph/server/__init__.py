@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A server for LangGraph's Agent Server protocol. Install it with ``hawserdb[langgraph-server]``."""
+"""A server for LangGraph's Agent Server protocol, in the extra ``hawserdb[langgraph-server]``."""
 
 from ..._base.extra import extra
 

@@ -15,7 +15,7 @@ from ._project.config import AEGRA_FILE
 from ._project.imports import imports_of_other_servers
 from ._project.loader import Project
 from ._resources.state import OWN_TIMEOUT
-from ._storage.records import Records
+from ._storage.records import ServerRecords
 from .compat import handler_of, has_handlers
 
 RESOURCES = {  # the actions that return or change the data of a user
@@ -57,7 +57,7 @@ NO_EFFECT = {  # the documented variables of LangGraph's licensed server, with a
 
 
 def log_notes(project: Project) -> None:
-    """Log the settings that have no effect, or that protect less than they seem to. Values are never logged."""
+    """Log the settings that have no effect, or protect less than they seem to. Log no values."""
     for note in (*project.notes, *imports_of_other_servers(project.config)):
         log.warning("%s", note)
     for name, advice in NO_EFFECT.items():
@@ -65,13 +65,11 @@ def log_notes(project: Project) -> None:
             log.warning("%s has no effect on Hawser's server: %s", name, advice)
     if project.auth and not has_handlers(project.auth):
         log.warning(
-            "all users share all threads, assistants, crons and items, because auth has no @auth.on handler; add one"
+            "all users share all threads, assistants, crons and items, "
+            "because auth has no @auth.on handler; add one"
         )
-    if (
-        (project.folder / AEGRA_FILE).exists()
-        or project.config.is_for_aegra
-        or "aegra_api" in sys.modules
-    ):
+    has_aegra_file = project.config.is_for_aegra or (project.folder / AEGRA_FILE).exists()
+    if has_aegra_file or "aegra_api" in sys.modules:
         _log_differences_from_aegra(project)
 
 
@@ -83,10 +81,12 @@ def _log_differences_from_aegra(project: Project) -> None:
             AEGRA_FILE,
             AEGRA_FILE,
         )
-    if not (auth := project.auth):
+    auth = project.auth
+    if not auth:
         if (project.folder / "auth.py").exists():
             log.warning(
-                "older releases of Aegra load auth.py and isolate its users, but Hawser needs that file in auth.path"
+                "older releases of Aegra load auth.py and isolate its users, "
+                "but Hawser needs that file in auth.path"
             )
         return
     shared = [
@@ -94,18 +94,25 @@ def _log_differences_from_aegra(project: Project) -> None:
         for name, actions in RESOURCES.items()
         if not all(handler_of(auth, name, action) for action in actions)
     ]
+    if shared:
+        names = ", ".join(shared)
+        advice = f"Users can access each other's data in: {names}; add handlers for all actions"
+    else:
+        advice = (
+            "Check that each handler returns a filter for the user, or limits the store's namespace"
+        )
     log.warning(
-        "Aegra isolates users by itself, but Hawser isolates them only through the filters of @auth.on handlers. %s",
-        f"Users can access each other's data in: {', '.join(shared)}; add handlers for all actions"
-        if shared
-        else "Check that each handler returns a filter for the user, or limits the store's namespace",
+        "Aegra isolates users by itself, "
+        "but Hawser isolates them only through the filters of @auth.on handlers. %s",
+        advice,
     )
 
 
-async def record_project(records: Records, project: Project) -> None:
+async def record_project(records: ServerRecords, project: Project) -> None:
     """Store the project's graphs in the namespace, and warn if it had other graphs.
 
-    The claim also reports the cluster's time, which a process without a worker would otherwise never learn.
+    The claim also reports the cluster's time, which a process without a worker would otherwise
+    never learn.
     """
     async with records.agent("project").claim(timeout=OWN_TIMEOUT) as own:
         claimed: Any = own
@@ -114,8 +121,11 @@ async def record_project(records: Records, project: Project) -> None:
             return
         if earlier is not None:
             log.warning(
-                "the namespace %r was last served with other graphs: %s. If they belong to another project, the two projects "
-                "execute each other's runs; give each project its own HAWSER_NAMESPACE. After a deploy, ignore this warning",
-                *(records.hawser.namespace, json.dumps(earlier)),
+                "the namespace %r was last served with other graphs: "
+                "%s. If they belong to another project, the two projects "
+                "execute each other's runs; "
+                "give each project its own HAWSER_NAMESPACE. After a deploy, ignore this warning",
+                records.hawser.namespace,
+                json.dumps(earlier),
             )
         await claimed.save({"graphs": project.paths})

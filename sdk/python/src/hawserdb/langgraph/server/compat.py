@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Every use of the private parts of LangGraph, its SDK and langchain-core, which have no public API for a server."""
+"""Every use of the private parts of LangGraph, its SDK and langchain-core.
+
+They have no public API for a server.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +24,14 @@ from ..compat import RUNTIME
 LANGGRAPH = Release("LangGraph", "langgraph", "1.3.5", oldest="1.2.25")
 SDK = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17", oldest="0.4.17")
 
-IS_RUN = "__is_for_execution__"  # in a factory's config; factories that were written for LangGraph's server read this key
+# A key in a factory's config. Factories that were written for LangGraph's server read it.
+IS_RUN = "__is_for_execution__"
 NO_WRITES = "__no_writes__"  # a channel whose value LangGraph saves, and otherwise ignores
 PUT_CHECKPOINT = "_put_checkpoint"  # the method with which a loop creates and saves a checkpoint
-SNAPSHOTS = "_delta_channels_forced_snapshot"  # the delta channels that a loop's next saved checkpoint contains in full
-UNTRACKED_CACHES = {
-    "_blob_payloads"
-}  # Deep Agents reads the values of this channel from its backend again
+# The delta channels that a loop's next saved checkpoint contains in full.
+SNAPSHOTS = "_delta_channels_forced_snapshot"
+# Deep Agents reads the values of this channel from its backend again.
+UNTRACKED_CACHES = {"_blob_payloads"}
 
 LANGGRAPH.refuse_newer()
 
@@ -102,7 +106,10 @@ def handler_of(auth: Auth, resource: str, action: str) -> Any:
 
 
 def is_general(auth: Auth, resource: str, action: str) -> bool:
-    """Report whether the handler of an action names no resource, like ``@auth.on`` and ``@auth.on(actions=...)``."""
+    """Report whether an action's handler names no resource, like a plain ``@auth.on``.
+
+    ``@auth.on(actions=...)`` names no resource either.
+    """
     has_own = any(auth._handlers.get((resource, each)) for each in (action, "*"))
     return not has_own and handler_of(auth, resource, action) is not None
 
@@ -125,7 +132,10 @@ def server_runtime(purpose: Any, user: Any, store: BaseStore, context: Any) -> o
 
 
 class _AmbientConfig(dict[str, Any]):
-    """A config that answers lookups but lists no items. A graph therefore inherits nothing from it, and keeps its own store."""
+    """A config that answers lookups but lists no items.
+
+    A graph therefore inherits nothing from it, and keeps its own store.
+    """
 
     def __init__(self, entries: Mapping[str, Any]) -> None:
         self.entries = entries
@@ -143,7 +153,7 @@ class _AmbientConfig(dict[str, Any]):
 
 @contextlib.contextmanager
 def ambient_store(store: BaseStore, given: Mapping[str, Any]) -> Iterator[None]:
-    """Make LangGraph's ``get_store()`` return a store in a block outside of any node, and ``get_config()`` a config."""
+    """Make LangGraph's ``get_store()`` and ``get_config()`` work in a block outside of any node."""
     configurable = {**given.get("configurable", {}), RUNTIME: Runtime(store=store)}
     config: Any = _AmbientConfig({**given, "configurable": configurable})
     token = var_child_runnable_config.set(config)
@@ -154,22 +164,26 @@ def ambient_store(store: BaseStore, given: Mapping[str, Any]) -> Iterator[None]:
 
 
 def copy_of(graph: Any, **changes: object) -> Any:
-    """Return a changed copy of a graph. LangGraph's copy omits the classes that ``compile`` has allowed for deserialization."""
+    """Return a changed copy of a graph.
+
+    LangGraph's copy omits the classes that ``compile`` has allowed for deserialization.
+    """
     copy = graph.copy(changes)
     copy._serde_allowlist = graph._serde_allowlist
     return copy
 
 
 class LoopHook:
-    """Replaces a method of one loop. LangGraph needs a bound method, and the saver needs the loop to be freed at once."""
+    """Replaces a method of one loop.
+
+    LangGraph needs a bound method, and the saver needs the loop to be freed at once.
+    """
 
     def __init__(self, loop: Any, name: str, function: Callable[..., Any]) -> None:
-        self._loop, self._name, self._function, self._earlier = (
-            weakref.ref(loop),
-            name,
-            function,
-            vars(loop).get(name),
-        )
+        self._loop = weakref.ref(loop)
+        self._name = name
+        self._function = function
+        self._earlier = vars(loop).get(name)  # the hook that this one wraps
         setattr(loop, name, self._call)
 
     def _call(self, *args: Any, **options: Any) -> Any:
@@ -194,18 +208,27 @@ class _RootControl(RunControl):
 
 
 def drain_only_root(loop: Any, must_stop: Callable[[], bool]) -> None:
-    """Give a root graph its own control. Subgraphs inherit the run's control, and raise their drain in the calling node."""
+    """Give a root graph its own control.
+
+    Subgraphs inherit the run's control, and raise their drain in the calling node.
+    """
     loop.control = _RootControl(loop.control, must_stop)
 
 
 def next_interrupt_id(loop: Any, task_id: str, answers: int) -> str | None:
-    """Return the id of the question that a running task asks after a number of answers, or None for an unknown task."""
+    """Return the id of the question that a running task asks after a number of answers.
+
+    Return None for an unknown task.
+    """
     task = getattr(loop, "tasks", {}).get(task_id)
     return _interrupt_id(task.config["configurable"]["checkpoint_ns"], answers) if task else None
 
 
 def without_validation(graph: Any) -> Any:
-    """Return a copy of a graph for reading states. LangGraph otherwise validates the input of the next nodes at each read."""
+    """Return a copy of a graph for reading states.
+
+    LangGraph otherwise validates the input of the next nodes at each read.
+    """
     if not isinstance(graph, Pregel):
         return graph
     nodes = {
@@ -221,21 +244,17 @@ def validate_input(graph: Any, name: str, values: Mapping[str, Any]) -> None:
     """Raise the error that a node's state class has for the values of a graph."""
     node = graph.nodes.get(name)
     if node and node.mapper:
-        managed = {
-            key: 1 for key in node.channels if isinstance(graph.channels.get(key), type)
-        }  # such as RemainingSteps
+        # No state contains managed values, such as RemainingSteps.
+        managed = {key: 1 for key in node.channels if isinstance(graph.channels.get(key), type)}
         node.mapper({**managed, **{key: values[key] for key in node.channels if key in values}})
 
 
 def subgraph_of(graph: Any, name: str) -> tuple[Any, bool]:
     """Return the local subgraph of a node or None, and whether that subgraph is the node itself."""
     node = graph.nodes.get(name)
-    subgraph = (
-        next((each for each in node.subgraphs[:1] if isinstance(each, Pregel)), None)
-        if node
-        else None
-    )
-    return subgraph, subgraph is not None and subgraph is node.bound
+    if not node or not node.subgraphs or not isinstance(node.subgraphs[0], Pregel):
+        return None, False
+    return node.subgraphs[0], node.subgraphs[0] is node.bound
 
 
 @functools.cache
@@ -257,7 +276,10 @@ def wrap_nodes(wrap: Callable[[Any, str, str], Any]) -> None:
 
 
 class _NoSave:
-    """Stands for the save of a graph without a checkpointer, for which LangGraph waits with ``durability="sync"``."""
+    """Replaces the save of a graph without a checkpointer.
+
+    With ``durability="sync"``, LangGraph waits for that save.
+    """
 
     def __get__(self, loop: Any, _: object = None) -> _NoSave:
         if loop is None or loop.checkpointer is not None:
@@ -272,5 +294,8 @@ class _NoSave:
 
 
 def allow_subgraphs_without_checkpoints() -> None:
-    """Let a subgraph with ``checkpointer=False`` inherit ``durability="sync"``, with which LangGraph 1.3 fails."""
+    """Let a subgraph with ``checkpointer=False`` inherit ``durability="sync"``.
+
+    LangGraph 1.3 fails with that combination.
+    """
     PregelLoop._put_checkpoint_fut = _NoSave()  # type: ignore[assignment]

@@ -20,6 +20,10 @@ from starlette.requests import Request
 from ...._base.signatures import signature_of
 from ....errors import Invalid
 from .._common.wire import Json, exact, is_equal, listed
+from .._schema.assistant import StoredAssistant
+from .._schema.cron import StoredCron
+from .._schema.run import StoredCaller
+from .._schema.thread import StoredThread
 from ..compat import authenticator_of, handler_of, resources_of
 from .user import (
     ChangedField,
@@ -44,18 +48,21 @@ ARGUMENTS = (
 )
 IDS = ("thread_id", "run_id", "assistant_id", "cron_id")
 
+Guarded = StoredThread | StoredCron | StoredAssistant
+"""The records to whose metadata filters apply."""
+
 
 @dataclass(frozen=True)
-class Filter:
+class AuthFilter:
     """The conditions that a handler puts on the metadata of records."""
 
     equal: Json = field(default_factory=dict)
     contained: Json = field(default_factory=dict)
-    also: Filter | None = None
+    also: AuthFilter | None = None
     """The filter of a second handler."""
 
     @classmethod
-    def of(cls, result: object) -> Filter:
+    def of(cls, result: object) -> AuthFilter:
         """Parse the result of a handler. An unknown form denies the request."""
         found = cls()
         if result is None or result is True:
@@ -65,43 +72,52 @@ class Filter:
                 500, "an authorization handler must return None, a bool or a filter"
             )
         for key, rule in exact(result, "the filter").items():
-            for operator, value in (
-                rule if isinstance(rule, dict) and rule else {"$eq": rule}
-            ).items():
+            conditions = rule if isinstance(rule, dict) and rule else {"$eq": rule}
+            for operator, value in conditions.items():
                 if key.startswith("$") or operator not in ("$eq", "$contains"):
                     raise HTTPException(
                         500, f"the authorization filter for {key!r} may use only $eq and $contains"
                     )
-                (found.equal if operator == "$eq" else found.contained)[key] = value
+                if operator == "$eq":
+                    found.equal[key] = value
+                else:
+                    found.contained[key] = value
         return found
 
-    def allows(self, record: Json) -> bool:
+    def allows(self, record: Guarded) -> bool:
         """Report whether a record meets all conditions."""
         if self.also and not self.also.allows(record):
             return False
         metadata = record["metadata"]
-        return all(
-            key in metadata and is_equal(metadata[key], value) for key, value in self.equal.items()
-        ) and all(
-            isinstance(metadata.get(key), list)
-            and all(any(is_equal(item, each) for each in metadata[key]) for item in listed(value))
-            for key, value in self.contained.items()
-        )
+        for key, value in self.equal.items():
+            if key not in metadata or not is_equal(metadata[key], value):
+                return False
+        return all(_has_items(metadata.get(key), value) for key, value in self.contained.items())
 
-    def check_write(self, record: Json) -> None:
-        """Refuse to save a record outside the filter, which could appear among the records of another user."""
+    def check_write(self, record: Guarded) -> None:
+        """Raise 403 for a record outside the filter, which another user's searches could return."""
         if not self.allows(record):
             raise HTTPException(
                 403, "the metadata does not match the filter of the authorization handler"
             )
 
 
-ANY = Filter()
+ANY = AuthFilter()
+
+
+def _has_items(items: object, wanted: object) -> bool:
+    """Report whether ``items`` is a list that contains a value, or each item of a list."""
+    if not isinstance(items, list):
+        return False
+    return all(any(is_equal(item, each) for each in items) for item in listed(wanted))
 
 
 @dataclass(frozen=True)
 class Caller:
-    """The user of a request, a run or a cron. ``auth`` and ``user`` are None if no handlers apply."""
+    """The user of a request, a run or a cron.
+
+    ``auth`` and ``user`` are None if no handlers apply.
+    """
 
     auth: Auth | None
     user: User | None = field(repr=False)
@@ -113,36 +129,40 @@ class Caller:
     """The headers that graphs receive in ``configurable``."""
 
     @classmethod
-    def of(cls, auth: Auth | None, record: Json) -> Caller:
+    def of(cls, auth: Auth | None, record: StoredCaller, headers: Json | None = None) -> Caller:
         """Return the caller that has created a run, or has last changed a cron."""
-        headers = record.get("request", {}).get("headers", {})
+        headers = headers or {}
         if copy := record["user"]:
             return cls(auth, user_for_handlers(copy), record=copy, headers=headers)
-        return replace(SERVER if record.get("is_by_server") else cls(auth, None), headers=headers)
+        caller = SERVER if record.get("is_by_server") else cls(auth, None)
+        return replace(caller, headers=headers)
 
     @functools.cached_property
     def stored_user(self) -> Json | None:
         """The user as records contain it."""
         return self.record or (stored_copy(self.user) if self.user else None)
 
-    def stored(self) -> Json:
-        """Return the fields of a record from which :meth:`of` restores the caller."""
-        return {"user": self.stored_user, "is_by_server": self.is_server}
-
     @functools.cached_property
     def with_stand_ins(self) -> Caller:
-        """This caller for a handler whose filter has no effect. The handler can read the text of a stored user's id objects."""
+        """This caller for a handler whose filter has no effect.
+
+        The handler can read the text of a stored user's id objects.
+        """
         return replace(self, user=user_with_stand_ins(self.record)) if self.record else self
 
     async def ask(self, permission: str, value: Json) -> object:
-        """Call the handler for "RESOURCE.ACTION", which may change ``value``, and return its result. Raise 403 for a denial."""
+        """Call the handler for the permission "RESOURCE.ACTION", and return its result.
+
+        The handler may change ``value``. Raise 403 if it denies the request.
+        """
         names: Any = permission.split(".")
         if not self.auth or not (handler := handler_of(self.auth, *names)):
             return None
         if not self.user:
             raise HTTPException(
                 403,
-                "the cron or run has no user, because it was created before the project had auth; update it",
+                "the cron or run has no user, because it was created before the project had auth; "
+                "update it",
             )
         user: Any = self.user
         value.update({key: uuid.UUID(value[key]) for key in IDS if isinstance(value.get(key), str)})
@@ -160,30 +180,35 @@ class Caller:
             raise HTTPException(403, "the authorization handler has denied the request")
         return result
 
-    async def authorize(self, permission: str, value: Json) -> Filter:
-        """Do what :meth:`ask` does, and return the handler's filter. The metadata in ``value`` then contains only JSON types."""
-        allowed = Filter.of(await self.ask(permission, value))
+    async def authorize(self, permission: str, value: Json) -> AuthFilter:
+        """Do what :meth:`ask` does, and return the handler's filter.
+
+        The metadata in ``value`` then contains only JSON types.
+        """
+        allowed = AuthFilter.of(await self.ask(permission, value))
         if self.auth and isinstance(value.get("metadata"), Mapping):
             value["metadata"] = exact(value["metadata"], "the metadata")
         return allowed
 
-    async def may_read(self, thread: Json) -> bool:
+    async def may_read(self, thread: StoredThread) -> bool:
         """Report whether a response may contain the state of a thread."""
         try:
-            return (
-                await self.authorize("threads.read", {"thread_id": thread["thread_id"]})
-            ).allows(thread)
+            allowed = await self.authorize("threads.read", {"thread_id": thread["thread_id"]})
         except HTTPException as error:
             if error.status_code >= 500:
                 raise
             return False
+        return allowed.allows(thread)
 
 
 SERVER = Caller(None, None, is_server=True)
 
 
 def check_auth(auth: object) -> Auth:
-    """Return the project's ``Auth``, or raise Invalid if the server would not call all of its handlers."""
+    """Return the project's ``Auth``.
+
+    Raise Invalid if the server would not call all its handlers.
+    """
     if not isinstance(auth, Auth) or not authenticator_of(auth):
         raise Invalid(
             "auth.path must name a langgraph_sdk.Auth that has an @auth.authenticate function"
@@ -191,11 +216,13 @@ def check_auth(auth: object) -> Auth:
     for name, parameter in signature_of(authenticator_of(auth)).parameters.items():
         if name not in ARGUMENTS and parameter.default is parameter.empty:
             raise Invalid(
-                f"the authenticate function has the parameter {name!r}; use only {', '.join(ARGUMENTS)}"
+                f"the authenticate function has the parameter {name!r}; "
+                f"use only {', '.join(ARGUMENTS)}"
             )
     if unknown := resources_of(auth) - {"*", "threads", "assistants", "crons", "store"}:
         raise Invalid(
-            f"auth has a handler for the unknown resource {min(unknown)!r}; the handlers of threads also guard runs"
+            f"auth has a handler for the unknown resource {min(unknown)!r}; "
+            "the handlers of threads also guard runs"
         )
     return auth
 
@@ -205,27 +232,25 @@ async def authenticate(auth: Auth | None, request: Request, body: object) -> Cal
     if not auth:
         return Caller(None, None)
     function, headers = authenticator_of(auth), request.headers
-    values = (
-        request,
-        request.scope,
-        body,
-        request.scope["path"],
-        request.method,
-        request.path_params,
-        dict(request.query_params),
-    )
-    offered = dict(
-        zip(ARGUMENTS, (*values, dict(headers.raw), headers.get("authorization")), strict=True)
-    )
+    offered = {
+        "request": request,
+        "scope": request.scope,
+        "body": body,
+        "path": request.scope["path"],
+        "method": request.method,
+        "path_params": request.path_params,
+        "query_params": dict(request.query_params),
+        "headers": dict(headers.raw),
+        "authorization": headers.get("authorization"),
+    }
     arguments = {
         name: offered[name] for name in signature_of(function).parameters if name in offered
     }
     try:
-        result = (
-            function(**arguments)
-            if inspect.iscoroutinefunction(function)
-            else await asyncio.to_thread(function, **arguments)
-        )
+        if inspect.iscoroutinefunction(function):
+            result = function(**arguments)
+        else:
+            result = await asyncio.to_thread(function, **arguments)
         user = authenticated_user(await result if inspect.isawaitable(result) else result)
     except Auth.exceptions.HTTPException as error:
         raise HTTPException(error.status_code, error.detail, error.headers) from None

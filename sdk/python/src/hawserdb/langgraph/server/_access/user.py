@@ -1,10 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The user that ``authenticate`` has returned, and the copy of that user in the record of a run or a cron.
+"""The user that ``authenticate`` has returned, and its copy in the record of a run or a cron.
 
-The copy contains the JSON form of each field. Its entry ``TYPES`` lists the fields whose JSON form differs from their value.
-Its entry ``OBJECTS`` locates the objects within those fields.
+The copy contains the JSON form of each field. Its entry ``TYPES`` lists the fields whose JSON form
+differs from their value. Its entry ``OBJECTS`` locates the objects within those fields.
 """
 
 from __future__ import annotations
@@ -37,9 +37,12 @@ STANDARD = ("identity", "display_name", "is_authenticated", "permissions")
 
 
 class User:
-    """An authenticated user, whose fields are both attributes and items. It is no Mapping, so events never contain it.
+    """An authenticated user, whose fields are both attributes and items.
 
-    Reading a field in ``changed`` raises ChangedField. ``source`` provides the methods and properties of a user object.
+    It is no Mapping, so events never contain it.
+
+    Reading a field in ``changed`` raises ChangedField. ``source`` provides the methods and
+    properties of a user object.
     """
 
     def __init__(self, fields: Json, changed: Collection[str] = (), source: object = None) -> None:
@@ -105,30 +108,32 @@ def permissions_of(user: User) -> Any:
 
 
 def authenticated_user(result: object) -> User | None:
-    """Return the user in the result of ``authenticate`` with its original values, or None if the result has no user."""
+    """Return the user in the result of ``authenticate`` with its original values, or None."""
     if isinstance(result, str):
         fields: Json = {"identity": result}
     elif isinstance(result, Mapping):
         fields = dict(result)
     else:
-        names = (
-            *STANDARD,
-            *getattr(result, "__dict__", ()),
-            *(getattr(result, "model_extra", None) or ()),
-        )
-        fields = {
-            name: getattr(result, name)
-            for name in names
-            if not name.startswith("_") and hasattr(result, name)
-        }
-        items: Any = result if isinstance(result, Iterable) else ()
-        with contextlib.suppress(
-            Exception
-        ):  # the SDK's protocol BaseUser also has items, but few classes implement them
-            fields = {**{name: items[name] for name in items}, **fields}
+        fields = _fields_of_object(result)
     if not fields.get("identity") or not fields.get("is_authenticated", True):
         return None
     return User(fields, source=None if isinstance(result, str) else result)
+
+
+def _fields_of_object(user: object) -> Json:
+    """Return the public attributes and the items of a user object."""
+    extra = getattr(user, "model_extra", None) or ()
+    names = (*STANDARD, *getattr(user, "__dict__", ()), *extra)
+    fields = {
+        name: getattr(user, name)
+        for name in names
+        if not name.startswith("_") and hasattr(user, name)
+    }
+    items: Any = user if isinstance(user, Iterable) else ()
+    # The SDK's protocol BaseUser also has items, but few classes implement them.
+    with contextlib.suppress(Exception):
+        fields = {**{name: items[name] for name in items}, **fields}
+    return fields
 
 
 def stored_copy(user: User) -> Json:
@@ -139,9 +144,8 @@ def stored_copy(user: User) -> Json:
     for name in (*user, *_computed_fields(user._source)):
         key = str(name)
         copy[key], types[key] = None, CHANGED
-        with contextlib.suppress(
-            Exception
-        ):  # properties, conversions and comparisons run the project's code
+        # Properties, conversions and comparisons run the project's code.
+        with contextlib.suppress(Exception):
             value = user[name]
             copy[key] = plain(value)
             kind = type(value).__name__
@@ -151,10 +155,8 @@ def stored_copy(user: User) -> Json:
                 del types[key]
             else:
                 objects[key] = list(objects_in(value, copy[key]))
-    for name in (
-        "identity",
-        "display_name",
-    ):  # LangGraph and the records of crons need these fields
+    # LangGraph and the records of crons need these fields.
+    for name in ("identity", "display_name"):
         if copy[name] is None and name in types:
             copy[name] = str(user[name])
     return {**copy, TYPES: types, OBJECTS: objects}
@@ -188,7 +190,7 @@ def user_for_handlers(copy: Json) -> User:
 
 
 def user_with_stand_ins(copy: Json) -> User:
-    """Return a stored user in whose fields each changed object has a stand-in, which provides the text of that object."""
+    """Return a stored user with a stand-in for each changed object, which provides its text."""
     user, objects = user_for_handlers(copy), copy.get(OBJECTS, {})
     fields = {name: with_stand_ins(name, copy[name], found) for name, found in objects.items()}
     return User({**user._fields, **fields}, [name for name in user._changed if name not in fields])
@@ -201,7 +203,10 @@ def _contains_null(value: object) -> bool:
 
 
 def user_for_graphs(copy: Json) -> User:
-    """Return a stored user with the JSON form of each field. An object without that form is unreadable, or has a stand-in."""
+    """Return a stored user with the JSON form of each field.
+
+    An object without that form is unreadable, or has a stand-in.
+    """
     lost = [name for name in copy.get(TYPES, ()) if copy[name] is None and name not in STANDARD]
     fields = {name: value for name, value in copy.items() if name not in (TYPES, OBJECTS, *lost)}
     for name, found in copy.get(OBJECTS, {}).items():

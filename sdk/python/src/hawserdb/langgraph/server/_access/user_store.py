@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The store that a graph receives. It passes each operation to the store's handler, as the user of the run."""
+"""The store that a graph receives.
+
+It passes each operation to the store's handler, as the user of the run.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ from starlette.exceptions import HTTPException
 
 from .._common.wire import Json, exact, pick
 from ..compat import handler_of, is_general
-from .auth import ANY, Caller, Filter
+from .auth import ANY, AuthFilter, Caller
 
 T = TypeVar("T")
 Namespace = tuple[str, ...]
@@ -43,7 +46,7 @@ def namespace_in(value: Json) -> Namespace:
 
 
 class _Scoped(NamedTuple):
-    """An operation with the handler's namespace, which is ``actual``. The graph has named ``given``."""
+    """An authorized operation. The graph has named ``given``, and the handler ``actual``."""
 
     op: Op
     given: Namespace
@@ -83,12 +86,8 @@ class UserStore(BaseStore):
         """Authorize and execute operations."""
         given = list(ops)
         scoped = run_async(self._loop, lambda: self._authorize_all(given))
-        return [
-            each.as_given(result)
-            for each, result in zip(
-                scoped, self._store.batch(each.op for each in scoped), strict=True
-            )
-        ]
+        results = self._store.batch(each.op for each in scoped)
+        return [each.as_given(result) for each, result in zip(scoped, results, strict=True)]
 
     async def abatch(self, ops: Iterable[Op]) -> list[Result]:
         """Async version of :meth:`batch`."""
@@ -103,25 +102,19 @@ class UserStore(BaseStore):
         if isinstance(op, ListNamespacesOp):
             return await self._authorize_listing(op)
         if isinstance(op, SearchOp):
-            actual, fields = await self._ask(
-                "search",
-                op.namespace_prefix,
-                pick(op._asdict(), ("filter", "query", "limit", "offset")),
-            )
-            return _Scoped(
-                op._replace(namespace_prefix=actual, **fields), tuple(op.namespace_prefix), actual
-            )
+            given = tuple(op.namespace_prefix)
+            fields = pick(op._asdict(), ("filter", "query", "limit", "offset"))
+            actual, fields = await self._ask("search", given, fields)
+            return _Scoped(op._replace(namespace_prefix=actual, **fields), given, actual)
         if isinstance(op, PutOp) and op.value is not None:
-            actual, fields = await self._ask(
-                "put",
-                op.namespace,
-                {"key": op.key, "value": copy.copy(op.value), "index": op.index},
-            )
+            action = "put"
+            fields = {"key": op.key, "value": copy.copy(op.value), "index": op.index}
         else:
-            actual, fields = await self._ask(
-                "get" if isinstance(op, GetOp) else "delete", op.namespace, {"key": op.key}
-            )
-        return _Scoped(op._replace(namespace=actual, **fields), tuple(op.namespace), actual)
+            action = "get" if isinstance(op, GetOp) else "delete"
+            fields = {"key": op.key}
+        given = tuple(op.namespace)
+        actual, fields = await self._ask(action, given, fields)
+        return _Scoped(op._replace(namespace=actual, **fields), given, actual)
 
     async def _authorize_listing(self, op: ListNamespacesOp) -> _Scoped:
         paths = {
@@ -137,9 +130,11 @@ class UserStore(BaseStore):
             **pick(op._asdict(), ("max_depth", "limit", "offset")),
         }
         actual, fields = await self._ask("list_namespaces", given, options)
-        if "*" in actual[: max(len(actual) - len(given), 0)]:
+        added_prefix = actual[: max(len(actual) - len(given), 0)]
+        if "*" in added_prefix:
             raise PermissionError(
-                "the prefix that the store's handler has added contains *, which would match other users"
+                "the prefix that the store's handler has added contains *, "
+                "which would match other users"
             )
         if fields["max_depth"] is not None:
             fields["max_depth"] += len(actual) - len(given)
@@ -147,29 +142,29 @@ class UserStore(BaseStore):
             MatchCondition("prefix", actual),
             MatchCondition("suffix", tuple(fields.pop("suffix") or ())),
         )
-        return _Scoped(
-            op._replace(match_conditions=tuple(each for each in conditions if each.path), **fields),
-            given,
-            actual,
-        )
+        effective = tuple(each for each in conditions if each.path)
+        return _Scoped(op._replace(match_conditions=effective, **fields), given, actual)
 
     async def _ask(self, action: str, namespace: Namespace, fields: Json) -> tuple[Namespace, Json]:
-        """Return the namespace and the other fields as the handler has left them. Raise PermissionError for a denial."""
+        """Return the namespace and the other fields as the handler has left them.
+
+        Raise PermissionError for a denial.
+        """
         auth, given = self._caller.auth, tuple(namespace)
         handler = auth and handler_of(auth, "store", action)
         is_default = bool(auth and is_general(auth, "store", action))
-        value: Json = {**fields, "namespace": given, **({"metadata": {}} if is_default else {})}
+        value: Json = {**fields, "namespace": given}
+        if is_default:  # a handler for all resources expects metadata
+            value["metadata"] = {}
+        caller = self._caller.with_stand_ins if is_default else self._caller
         try:
-            result = await (self._caller.with_stand_ins if is_default else self._caller).ask(
-                f"store.{action}", value
-            )
-            if not is_default and Filter.of(result) != ANY:
+            result = await caller.ask(f"store.{action}", value)
+            if not is_default and AuthFilter.of(result) != ANY:
                 raise HTTPException(403, NO_FILTER)
             return _without_repeated_prefix(namespace_in(value), given), pick(value, fields)
         except HTTPException as error:
-            if is_default and await _denies_everything(
-                handler
-            ):  # a default for clients, which does not concern graphs
+            # A handler that denies everything by default is meant for clients, not for graphs.
+            if is_default and await _denies_everything(handler):
                 return given, fields
             raise PermissionError(f"the graph may not use store.{action}: {error.detail}") from None
 
@@ -185,7 +180,10 @@ def _without_repeated_prefix(actual: Namespace, given: Namespace) -> Namespace:
 
 
 class _WasRead(BaseException):
-    """A handler has read an argument. This is no Exception, so that the handler does not catch it."""
+    """A handler has read an argument.
+
+    This is no Exception, so that the handler does not catch it.
+    """
 
 
 class _Unreadable:
@@ -206,9 +204,10 @@ async def _denies_everything(handler: Any) -> bool:
 
 
 def run_async(loop: asyncio.AbstractEventLoop, function: Callable[[], Coroutine[Any, Any, T]]) -> T:
-    """Run a coroutine function for sync code, if possible on ``loop``, because a handler's connections belong to that loop.
+    """Run a coroutine function for sync code, if possible on ``loop``.
 
-    An async node that calls sync code blocks the loop. The function then runs on a new loop.
+    A handler's connections belong to that loop. An async node that calls sync code blocks the loop,
+    and the function then runs on a new loop.
     """
     started = concurrent.futures.Future[None]()
 

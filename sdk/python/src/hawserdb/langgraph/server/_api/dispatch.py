@@ -24,7 +24,7 @@ from .._common.wire import checked, decode, from_query, unsupported
 from .._project.config import HeaderPatterns
 from .._project.headers import select_headers
 from .._project.loader import Project
-from .._resources.backend import Backend, Call
+from .._resources.backend import ApiCall, Backend
 from .routes import Row
 
 STATUSES = (
@@ -36,12 +36,13 @@ STATUSES = (
     (Busy, 409),
 )
 UNSUPPORTED = ("mcp", "a2a", "ui")  # the first segments of paths
-THREAD_EVENTS = re.compile(
-    r"/threads/[^/]+/stream/events"
-)  # the thread protocol's clients can open a WebSocket here
+# The thread protocol's clients can try to open a WebSocket here.
+THREAD_EVENTS = re.compile(r"/threads/[^/]+/stream/events")
 HEALTH = "/ok"
-OWN_ROUTES = "hawserdb.routes"  # in the scope of a request that has passed the middleware of http.app: the rest of that app
-AUTHENTICATED = "hawserdb.authenticated"  # in the scope of a request that was authenticated before that middleware: its caller
+# This key in a scope contains the routes of http.app, after the request has passed its middleware.
+OWN_ROUTES = "hawserdb.routes"
+# This key in a scope contains the caller, if authentication has preceded that middleware.
+AUTHENTICATED = "hawserdb.authenticated"
 MAX_DEPTH = 100  # of nested JSON
 
 
@@ -53,7 +54,10 @@ async def _body(request: Request) -> bytes:
 
 
 async def buffered(scope: Scope, receive: Receive) -> tuple[Request, Receive]:
-    """Return a request whose body is read, and a ``receive`` that repeats the body. A WebSocket's request is its handshake."""
+    """Return a request whose body is read, and a ``receive`` that repeats the body.
+
+    A WebSocket's request is its handshake.
+    """
 
     async def receive_nothing() -> Message:
         return {"type": "http.request"}
@@ -91,7 +95,10 @@ def route_path(scope: Scope) -> str:
 
 
 def set_user(scope: Scope, caller: Caller) -> None:
-    """Set ``request.user`` and ``request.auth``. Without a user, keep those that the project's middleware has set."""
+    """Set ``request.user`` and ``request.auth``.
+
+    Without a user, keep those that the project's middleware has set.
+    """
     if caller.user:
         scope.update(user=caller.user, auth=AuthCredentials())
         scope["auth"].scopes = permissions_of(caller.user)
@@ -107,7 +114,8 @@ def _check_depth(body: object) -> None:
             for each in level
             if isinstance(each, (dict, list))
         )
-        if not (level := [item for items in children for item in items]):
+        level = [item for items in children for item in items]
+        if not level:
             return
     raise HTTPException(422, f"the body is nested more than {MAX_DEPTH} levels deep")
 
@@ -119,26 +127,24 @@ async def dispatch(backend: Backend, row: Row, request: Request) -> Response:
         raise HTTPException(422, f"the body must be a JSON object: {body}")
     _check_depth(body)
     patterns = backend.project.http.configurable_headers or HeaderPatterns(None, None)
-    caller = dataclasses.replace(
-        caller, headers=select_headers(request.headers, patterns.includes, patterns.excludes)
-    )
+    headers = select_headers(request.headers, patterns.includes, patterns.excludes)
+    caller = dataclasses.replace(caller, headers=headers)
     if isinstance(body, list) and "items" in row.fields:
         body = {"items": body}
     query = {
         name: from_query(request.query_params.getlist(name), row.fields.get(name))
         for name in request.query_params
     }
-    options = checked(
-        {**query, **body} if isinstance(body, dict) else body, row.fields, required=row.required
-    )
-    result = await row.handle(Call(backend, caller, request, row.permission, options))
+    given = {**query, **body} if isinstance(body, dict) else body
+    options = checked(given, row.fields, required=row.required)
+    result = await row.handle(ApiCall(backend, caller, request, row.permission, options))
     if isinstance(result, Response):
         return result
     return Response(status_code=204) if result is None else json_response(result)
 
 
 async def dispatch_other(backend: Backend, scope: Scope, receive: Receive, send: Send) -> None:
-    """Pass a request for any other path to the project's ``http.app``, with the user in ``request.user``."""
+    """Pass a request for any other path to ``http.app``, with the user in ``request.user``."""
     app = backend.project.app
     if has_public_routes(backend.project):
         caller = scope.get(CALLER) or SERVER
@@ -149,11 +155,9 @@ async def dispatch_other(backend: Backend, scope: Scope, receive: Receive, send:
         raise unsupported("the transport websocket")
     if not app:
         segment = route_path(scope).removeprefix("/").partition("/")[0]
-        raise (
-            unsupported(f"/{segment}")
-            if segment in UNSUPPORTED
-            else HTTPException(404, "the server has no such route")
-        )
+        if segment in UNSUPPORTED:
+            raise unsupported(f"/{segment}")
+        raise HTTPException(404, "the server has no such route")
     set_user(scope, caller)
     scope["router"] = app.router  # url_for searches the router
     with acting_as(caller), backend.providing_store(caller):
@@ -161,11 +165,15 @@ async def dispatch_other(backend: Backend, scope: Scope, receive: Receive, send:
 
 
 async def on_error(request: Request, error: Exception) -> Response:
-    """Return the response for an HTTPException or a HawserError. Details about the cluster appear only in the log."""
+    """Return the response for an HTTPException or a HawserError.
+
+    Details about the cluster appear only in the log.
+    """
     if isinstance(error, HTTPException):
         return error_response(error)
-    if status := next((status for kind, status in STATUSES if isinstance(error, kind)), None):
-        return error_response(HTTPException(status, str(error)))
+    for kind, status in STATUSES:
+        if isinstance(error, kind):
+            return error_response(HTTPException(status, str(error)))
     log.warning(
         "%s %r has failed: %s", request.scope.get("method", "GET"), request.scope["path"], error
     )

@@ -1,10 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Applies the middleware of the project's ``http.app`` to all routes, and finds the routes that the project replaces.
+"""Applies the middleware of ``http.app`` to all routes, and finds the routes that it replaces.
 
-A request enters ``http.app``, and passes its middleware. The last middleware hands the request to the server's router,
-which serves the request, or returns it to the routes of ``http.app``.
+A request enters ``http.app``, and passes its middleware. The last middleware hands the request to
+the server's router, which serves the request, or returns it to the routes of ``http.app``.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ from .dispatch import (
     set_user,
 )
 
-PROGRESS = "hawserdb.progress"  # the key of a _Progress in the scope
+PROGRESS = "hawserdb.progress"  # the key of a _ResponseState in the scope
 OTHER_SEGMENT = "-"
 
 
 @dataclass
-class _Progress:
+class _ResponseState:
     is_cut: bool = False
     """Whether the route has returned without completing its response."""
 
@@ -69,14 +69,19 @@ class _Handover:
         scope[OWN_ROUTES] = self._own_routes
         with acting_as(None):
             await self._router(scope, receive, send_watched)
-        scope.get(PROGRESS, _Progress()).is_cut = is_open
+        scope.get(PROGRESS, _ResponseState()).is_cut = is_open
 
 
 class OwnMiddleware:
-    """Passes requests through the middleware of ``http.app``. The requests of the project's own code skip it."""
+    """Passes requests through the middleware of ``http.app``.
+
+    The requests of the project's own code skip it.
+    """
 
     def __init__(self, router: ASGIApp, backend: Backend, app: Starlette) -> None:
-        self._router, self._backend, self._app = router, backend, app
+        self._router = router
+        self._backend = backend
+        self._app = app
         app.user_middleware.append(Middleware(_Handover, router))
         app.middleware_stack = None  # Starlette builds the stack again at the next request
 
@@ -85,10 +90,13 @@ class OwnMiddleware:
         if scope["type"] == "lifespan" or scope.get(CALLER):
             await self._router(scope, receive, send)
             return
-        progress = scope[PROGRESS] = _Progress()
+        progress = scope[PROGRESS] = _ResponseState()
 
         async def send_unless_cut(message: Message) -> None:
-            """Keep a cut response incomplete. BaseHTTPMiddleware completes it, and clients would not reconnect."""
+            """Keep a cut response incomplete.
+
+            BaseHTTPMiddleware completes it, and clients would not reconnect.
+            """
             if not (progress.is_cut and _is_last(message)):
                 await send(message)
 
@@ -102,7 +110,10 @@ class OwnMiddleware:
             await self._app(scope, receive, send_unless_cut)
 
     async def _authenticate_first(self, scope: Scope, request: Request) -> Caller:
-        """Authenticate a request if ``middleware_order`` asks for it. Return the caller as which the middleware acts."""
+        """Authenticate a request if ``middleware_order`` asks for it.
+
+        Return the caller as which the middleware acts.
+        """
         project = self._backend.project
         if project.http.middleware_order != "auth_first":
             return SERVER
@@ -130,7 +141,10 @@ def _matches(route: BaseRoute, method: str, segments: list[str]) -> bool:
 
 
 def serves(app: Starlette, method: str, path: str) -> bool:
-    """Report whether an application has a route or a mount for a request. One that matches any first segment does not count."""
+    """Report whether an application has a route or a mount for a request.
+
+    One that matches any first segment does not count.
+    """
     segments = path.split("/")
     other = ["", OTHER_SEGMENT, *segments[2:]]
     return any(
@@ -140,7 +154,9 @@ def serves(app: Starlette, method: str, path: str) -> bool:
 
 
 def replaces(app: Starlette, method: str, path: str) -> bool:
-    """Report whether an application has a route for exactly this path. A mount or a wider pattern does not count.
+    """Report whether an application has a route for exactly this path.
+
+    A mount or a wider pattern does not count.
 
     FastAPI hides the routes of included routers, so this probes with sample paths.
     """

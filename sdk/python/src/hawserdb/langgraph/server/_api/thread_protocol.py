@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The routes of the thread protocol, in which a client sends commands to a thread, and subscribes to its channels."""
+"""The routes of the thread protocol: a client sends commands, and subscribes to channels."""
 
 from __future__ import annotations
 
@@ -13,14 +13,16 @@ from collections.abc import AsyncGenerator, Iterator, Sequence
 from starlette.exceptions import HTTPException
 from starlette.responses import Response
 
-from .._access.auth import Filter
+from .._access.auth import AuthFilter
 from .._common.response import SSE, OpenResponse, frame
 from .._common.wire import Fields, Json, checked, pick, unsupported
 from .._graph.saver import is_by_id
 from .._resources.admission import COMMAND, CREATE, Admission
-from .._resources.backend import Call
+from .._resources.backend import ApiCall
 from .._resources.feed import Feed, open_seq
-from .._storage.events import END, END_NUMBER, GAP, SPAN, START, Event, gap, is_takeover
+from .._schema.run import RunOutcome, has_failed
+from .._schema.thread import StoredThread
+from .._storage.events import END, END_NUMBER, GAP, SPAN, START, RunEvent, gap, is_takeover
 
 SEND: Fields = {"id": int, "method": str, "params": dict}
 SUBSCRIBE: Fields = {
@@ -38,11 +40,8 @@ RUN_START: Fields = {
     "input": object,
     "multitaskStrategy": CREATE["multitask_strategy"],
 }
-ANSWER: Fields = {
-    "interrupt_id": str,
-    "namespace": [str],
-    "response": object,
-}  # the id alone identifies an interrupt
+# The namespace is ignored, because the id alone identifies an interrupt.
+ANSWER: Fields = {"interrupt_id": str, "namespace": [str], "response": object}
 RESPOND: Fields = {**SHARED, **ANSWER, **pick(COMMAND, ("update", "goto")), "responses": [dict]}
 CHANNELS = {
     "values",
@@ -55,15 +54,16 @@ CHANNELS = {
     "tasks",
     "custom",
 }
-GAP_NAME = (
-    "hawser.gap"  # the protocol has no event for a gap, so a reader must name this custom channel
-)
-# A client watches these channels on a second connection, which it does not synchronize with its commands and other events.
-# Python's client takes a replayed end for the end of the run that it is starting, and stops reading at an interrupt.
-WATCHER, WATCHER_DELAY = {"lifecycle", "input"}, 0.25  # seconds
+# The protocol has no event for a gap, so a reader must name this custom channel.
+GAP_NAME = "hawser.gap"
+# A client watches these channels on a second connection, which it does not synchronize with its
+# commands and other events. Python's client takes a replayed end for the end of the run that it is
+# starting, and stops reading at an interrupt.
+WATCHER = {"lifecycle", "input"}
+WATCHER_DELAY = 0.25  # seconds by which the server delays those two events on that connection
 
 
-async def send(call: Call) -> Json:
+async def send(call: ApiCall) -> Json:
     """Execute a command, which starts a run."""
     method, params = call.options["method"], call.options.get("params", {})
     if method == "run.start":
@@ -73,9 +73,8 @@ async def send(call: Call) -> Json:
         options = await _answering_run(call, checked(params, RESPOND, within="params"))
     else:
         raise unsupported(f"the command {method!r}")
-    found = await Admission(call.backend, call.caller, call.id("thread_id"), options).admit(
-        "thread"
-    )
+    admission = Admission(call.backend, call.caller, call.id("thread_id"), options)
+    found = await admission.admit("thread")
     meta = {"applied_through_seq": open_seq(found.thread)}
     return {
         "type": "success",
@@ -85,25 +84,27 @@ async def send(call: Call) -> Json:
     }
 
 
-async def _answering_run(call: Call, params: Json) -> Json:
+async def _answering_run(call: ApiCall, params: Json) -> Json:
     given = params.get("responses") or [pick(params, ANSWER)]
     answers = [checked(each, ANSWER, required=["interrupt_id"], within="params") for each in given]
-    if not is_by_id(resume := {each["interrupt_id"]: each.get("response") for each in answers}):
+    resume = {each["interrupt_id"]: each.get("response") for each in answers}
+    if not is_by_id(resume):
         raise HTTPException(422, "params.interrupt_id must be the id of an interrupt")
     allowed = await call.caller.authorize("threads.read", {"thread_id": call.id("thread_id")})
-    _, thread = await call.records.get("threads", call.id("thread_id"), allowed)
-    if not (
-        assistant_id := thread.get("assistant_id")
-        or thread.get("graph_id")
-        or thread["metadata"].get("graph_id")
-    ):
+    _, thread = await call.records.get_thread(call.id("thread_id"), allowed)
+    graph_id = thread.get("graph_id") or thread["metadata"].get("graph_id")
+    assistant_id = thread.get("assistant_id") or graph_id
+    if not assistant_id:
         raise HTTPException(409, "the thread has had no run, so it does not wait for an answer")
     command = {"resume": resume, **pick(params, ("update", "goto"))}
     return {**pick(params, SHARED), "assistant_id": str(assistant_id), "command": command}
 
 
-async def subscribe(call: Call) -> Response:
-    """Stream a thread's events after ``since``. By default start at its oldest open run, or else at its newest run."""
+async def subscribe(call: ApiCall) -> Response:
+    """Stream a thread's events after ``since``.
+
+    By default start at its oldest open run, or else at its newest run.
+    """
     thread, allowed = await call.thread()
     for channel in call.options["channels"]:
         if channel not in CHANNELS and not channel.startswith("custom:"):
@@ -111,7 +112,7 @@ async def subscribe(call: Call) -> Response:
     return OpenResponse(SSE, _frames(call, thread, allowed), call.backend.drained)
 
 
-async def _frames(call: Call, thread: Json, allowed: Filter) -> AsyncGenerator[str]:
+async def _frames(call: ApiCall, thread: StoredThread, allowed: AuthFilter) -> AsyncGenerator[str]:
     options, translator = call.options, _Translator()
     modes = {channel.partition(":")[0] for channel in options["channels"]}
     since = options.get("since", open_seq(thread))
@@ -119,12 +120,11 @@ async def _frames(call: Call, thread: Json, allowed: Filter) -> AsyncGenerator[s
     if "since" not in options and thread["ended"] and not thread["open"]:
         if modes == WATCHER:
             await asyncio.sleep(WATCHER_DELAY)
-            _, thread = await call.records.get("threads", thread["thread_id"], allowed)
+            _, thread = await call.records.get_thread(thread["thread_id"], allowed)
         if not thread["open"]:
             since = min(since, SPAN * thread["ended"][-1]["first_attempt"])
-    async with contextlib.aclosing(
-        Feed(call, thread, allowed, modes.__contains__).of_thread(since)
-    ) as batches:
+    feed = Feed(call, thread, allowed, lambda mode: mode in modes)
+    async with contextlib.aclosing(feed.of_thread(since)) as batches:
         async for batch in batches:
             events = [
                 each
@@ -137,15 +137,18 @@ async def _frames(call: Call, thread: Json, allowed: Filter) -> AsyncGenerator[s
             yield "".join(map(_frame, events))
 
 
-def _selected(event: Event, translator: _Translator, options: Json) -> Iterator[Event]:
-    """Yield the events that a subscription receives for a stored event. A gap concerns all namespaces."""
+def _selected(event: RunEvent, translator: _Translator, options: Json) -> Iterator[RunEvent]:
+    """Yield the events that a subscription receives for a stored event.
+
+    A gap concerns all namespaces.
+    """
     if f"custom:{GAP_NAME}" in options["channels"] and (event.mode == GAP or is_takeover(event)):
         payload = json.loads(gap(event.run_id, event.seq).text)
         yield _derived(event, "custom", {"name": GAP_NAME, "payload": payload})
     yield from (each for each in translator.translate(event) if _matches(each, options))
 
 
-def _matches(event: Event, options: Json) -> bool:
+def _matches(event: RunEvent, options: Json) -> bool:
     channel = event.mode.partition(".")[0]
     if channel == "custom" and channel not in options["channels"]:
         channel = f"custom:{json.loads(event.text).get('name', '')}"
@@ -165,14 +168,12 @@ def _is_below(namespace: Sequence[str], prefix: list[str], depth: int | None) ->
     )
 
 
-def _frame(event: Event) -> str:
+def _frame(event: RunEvent) -> str:
     # JavaScript's client reads the run's id from an event id of this form.
     event_id = ":".join(("synth", event.run_id, str(event.seq), event.mode, *event.namespace))
-    params = {
-        "namespace": event.namespace,
-        "timestamp": event.millis,
-        **({"node": event.node} if event.node else {}),
-    }
+    params = {"namespace": event.namespace, "timestamp": event.millis}
+    if event.node:
+        params["node"] = event.node
     envelope = json.dumps(
         {
             "type": "event",
@@ -182,82 +183,83 @@ def _frame(event: Event) -> str:
             "params": params,
         }
     )
+    # The data is already JSON, so it is inserted before the two closing braces.
     return frame(event.mode, envelope[:-2] + ', "data": ' + event.text + "}}", event.seq)
 
 
-def _derived(event: Event, mode: str, data: object, offset: int = 0) -> Event:
+def _derived(event: RunEvent, mode: str, data: object, offset: int = 0) -> RunEvent:
     return event._replace(mode=mode, text=json.dumps(data), seq=event.seq + offset)
 
 
 class _Translator:
-    """Converts the starts and ends of runs to events of the protocol, and retracts the partial messages of a failed attempt."""
+    """Converts the starts and ends of runs to events of the protocol.
+
+    It also retracts the partial messages of a failed attempt.
+    """
 
     def __init__(self) -> None:
         self._run_id = ""
         self._values: dict[tuple[str, ...], str] = {}
-        self._partial: dict[
-            tuple[str, ...], list[str]
-        ] = {}  # the ids of the messages since the last values, by namespace
+        # The ids of the messages since the last values, by namespace.
+        self._partial: dict[tuple[str, ...], list[str]] = {}
 
-    def translate(self, event: Event) -> Iterator[Event]:
+    def translate(self, event: RunEvent) -> Iterator[RunEvent]:
         """Yield the events that replace a stored event."""
         namespace = tuple(event.namespace)
         if event.mode == START:
-            yield from self._retract(event) if event.run_id == self._run_id else self._start(event)
-            self._run_id, self._values, self._partial = event.run_id, {}, {}
+            is_same_run = event.run_id == self._run_id
+            yield from self._retract(event) if is_same_run else self._start(event)
+            self._run_id = event.run_id
+            self._values = {}
+            self._partial = {}
         elif event.mode == END:
             yield from self._end(event)
         elif event.mode == "values":
             if event.seq % SPAN == END_NUMBER - 1:  # the final state, in place of lost events
                 yield from self._retract(event._replace(seq=event.seq - 1))
                 self._partial = {}
-            self._values[namespace], self._partial[namespace] = event.text, []
+            self._values[namespace] = event.text
+            self._partial[namespace] = []
             yield event
         elif event.protocol == "thread":
-            if (
-                event.mode == "messages"
-                and '"message-start"' in event.text
-                and (key := json.loads(event.text).get("id"))
-            ):
+            starts_message = event.mode == "messages" and '"message-start"' in event.text
+            key = json.loads(event.text).get("id") if starts_message else None
+            if key:
                 self._partial.setdefault(namespace, []).append(key)
             yield event
 
-    def _start(self, event: Event) -> Iterator[Event]:
+    def _start(self, event: RunEvent) -> Iterator[RunEvent]:
         start = json.loads(event.text)
         yield _derived(event, "lifecycle", {"event": "running", "graph_name": start["graph_id"]})
         if start["answers"]:
             yield _derived(event, "input.answered", {"interrupt_ids": start["answers"]})
 
-    def _retract(self, event: Event) -> Iterator[Event]:
-        """Add the partial messages to the state, without text. A client removes them when the next state lacks them."""
+    def _retract(self, event: RunEvent) -> Iterator[RunEvent]:
+        """Add the partial messages to the state, without text.
+
+        A client removes them when the next state lacks them.
+        """
         for namespace, ids in self._partial.items():
             values = json.loads(self._values.get(namespace, "null")) if ids else None
             if isinstance(values, dict) and isinstance(values.get("messages"), list):
                 values["messages"] += [{"type": "ai", "id": key, "content": ""} for key in ids]
                 yield _derived(event._replace(namespace=namespace), "values", values)
 
-    def _end(self, event: Event) -> Iterator[Event]:
-        outcome = json.loads(event.text)
-        if (
-            outcome["status"] != "success"
-        ):  # otherwise a page would keep the partial messages below all later messages
+    def _end(self, event: RunEvent) -> Iterator[RunEvent]:
+        outcome: RunOutcome = json.loads(event.text)
+        if outcome["status"] != "success":
+            # Otherwise a page would keep the partial messages below all later messages.
             retractions = list(self._retract(event._replace(seq=event.seq - 2)))
             yield from retractions
-            yield from (
-                each._replace(seq=event.seq - 1, text=self._values[tuple(each.namespace)])
-                for each in retractions
-            )
+            for each in retractions:
+                yield each._replace(seq=event.seq - 1, text=self._values[tuple(each.namespace)])
         interrupts = outcome.get("interrupts", [])
-        for i, each in enumerate(
-            interrupts
-        ):  # JavaScript's client reads "payload", and Python's client reads "value"
-            yield _derived(
-                event,
-                "input.requested",
-                {"interrupt_id": each["id"], "payload": each["value"], "value": each["value"]},
-                i,
-            )
+        for offset, interrupt in enumerate(interrupts):
+            # JavaScript's client reads "payload", and Python's client reads "value".
+            value = interrupt["value"]
+            question = {"interrupt_id": interrupt["id"], "payload": value, "value": value}
+            yield _derived(event, "input.requested", question, offset)
         data = {"event": "interrupted" if outcome.get("is_paused") else "completed"}
-        if "error" in outcome:
+        if has_failed(outcome):
             data = {"event": "failed", "error": outcome["error"]["message"]}
         yield _derived(event, "lifecycle", data, len(interrupts))

@@ -41,7 +41,11 @@ def frame(name: str, text: str, seq: int) -> str:
 
 
 class OpenResponse(Response):
-    """A body with heartbeats. At ``stop`` or in an outage it stays incomplete, because only then do all clients reconnect."""
+    """A response whose body stays open, with heartbeats.
+
+    At ``stop`` or in an outage the body stays incomplete, because only then do all clients
+    reconnect.
+    """
 
     def __init__(
         self,
@@ -51,13 +55,12 @@ class OpenResponse(Response):
         headers: Mapping[str, str] | None = None,
         on_disconnect: Callable[[], Awaitable[object]] | None = None,
     ) -> None:
-        self.status_code, self.media_type = 200, media_type
-        self._texts, self._filler, self._stop, self._on_disconnect = (
-            texts,
-            FILLERS[media_type],
-            stop,
-            on_disconnect,
-        )
+        self.status_code = 200
+        self.media_type = media_type
+        self._texts = texts
+        self._filler = FILLERS[media_type]
+        self._stop = stop
+        self._on_disconnect = on_disconnect
         self.init_headers(
             {"Cache-Control": "no-store", "X-Accel-Buffering": "no", **(headers or {})}
         )
@@ -84,11 +87,12 @@ class OpenResponse(Response):
             background(await_disconnect()) as gone,
             background(self._stop.wait()) as stop,
         ):
-            while not (
-                await asyncio.wait(
+            while True:
+                done, _ = await asyncio.wait(
                     [body, gone, stop], timeout=HEARTBEAT, return_when=asyncio.FIRST_COMPLETED
                 )
-            )[0]:
+                if done:
+                    break
                 await write(self._filler)
         try:
             if not body.cancelled():

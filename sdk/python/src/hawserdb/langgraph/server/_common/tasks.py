@@ -15,8 +15,12 @@ T = TypeVar("T")
 
 @contextlib.asynccontextmanager
 async def background(work: Coroutine[Any, Any, T]) -> AsyncIterator[asyncio.Task[T]]:
-    """Run a task during a block, and then cancel and join it. The block must read the task's result to see its error."""
+    """Run a task during a block, and then cancel and join it.
+
+    The block must read the task's result to see its error.
+    """
     task = asyncio.create_task(work)
+    # Reading the exception keeps asyncio from logging it as never retrieved.
     task.add_done_callback(lambda _: task.cancelled() or task.exception())
     try:
         yield task

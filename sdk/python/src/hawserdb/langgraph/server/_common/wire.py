@@ -13,7 +13,6 @@ import decimal
 import enum
 import functools
 import json
-import logging
 import pathlib
 import re
 import uuid
@@ -33,22 +32,23 @@ from langgraph.types import Interrupt, Send
 from pydantic import BaseModel, SecretBytes, SecretStr, TypeAdapter
 from starlette.exceptions import HTTPException
 
+from .log import log
+
 Json = dict[str, Any]
+"""A JSON object whose keys a client, a project or LangGraph chooses. See ``_schema`` for ours."""
 Fields = Mapping[str, Any]
-"""The rule for each field: a type, a range, a set of strings, ``[rule]`` for a list, or a tuple of alternatives."""
+"""The rule for each field of a request.
+
+A rule is a type, a range, a set of strings, ``[rule]`` for a list, or a tuple of alternatives.
+"""
 
 MAX_SCAN = 10_000  # records that one search reads
 PAGE: Fields = {"limit": range(1, 1001), "offset": range(MAX_SCAN)}
 SORTED: Fields = {**PAGE, "sort_order": {"asc", "desc"}, "select": [str]}
 OPTIONS = orjson.OPT_NON_STR_KEYS | orjson.OPT_SERIALIZE_NUMPY | orjson.OPT_PASSTHROUGH_DATACLASS
 IF_EXISTS = {"raise", "do_nothing"}
-MESSAGES = {
-    AIMessage,
-    AIMessageChunk,
-    HumanMessage,
-    SystemMessage,
-    ToolMessage,
-}  # these classes have no custom serializers
+# The classes of messages that have no custom serializers.
+MESSAGES = {AIMessage, AIMessageChunk, HumanMessage, SystemMessage, ToolMessage}
 LONG_NUMBER = re.compile(rb"\d{19}")
 VALUES = "values."  # the prefix that selects one key of a state
 MAX_TYPES = 1000  # classes whose JSON form is cached
@@ -70,7 +70,10 @@ def unsupported(name: str) -> HTTPException:
 def checked(
     given: object, fields: Fields, *, required: Collection[str] = (), within: str = ""
 ) -> Json:
-    """Return the fields of an object that are not null. Raise 422 for an unknown, missing or malformed field."""
+    """Return the fields of an object that are not null.
+
+    Raise 422 for an unknown, missing or malformed field.
+    """
     if not isinstance(given, dict):
         raise HTTPException(422, f"{within or 'the body'} must be a JSON object")
     prefix = within and within + "."
@@ -107,20 +110,21 @@ def _describe(rule: Any) -> str:
 
 
 def from_query(texts: Sequence[str], rule: Any) -> object:
-    """Decode a query parameter. Python's client repeats the parameter for a list, and JavaScript's client sends JSON."""
+    """Decode a query parameter.
+
+    Python's client repeats the parameter for a list, and JavaScript's client sends JSON.
+    """
     if not any(texts):
         return None
     try:
         value = orjson.loads(texts[-1]) if rule is not str else texts[-1]
     except ValueError:
         value = texts[-1]
-    if isinstance(rule, list):
-        return (
-            value
-            if isinstance(value, list)
-            else [part for text in texts for part in text.split(",")]
-        )
-    return bool(value) if rule is bool and value in (0, 1) else value
+    if isinstance(rule, list) and not isinstance(value, list):
+        return [part for text in texts for part in text.split(",")]
+    if rule is bool and value in (0, 1):
+        return bool(value)
+    return value
 
 
 def id_of(text: str, name: str) -> str:
@@ -138,9 +142,8 @@ def new_id() -> str:
 
 def timestamp_of(seconds: float) -> str:
     """Convert seconds since 1970 to a timestamp that sorts as text."""
-    return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat(
-        timespec="microseconds"
-    )
+    moment = datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc)
+    return moment.isoformat(timespec="microseconds")
 
 
 def seconds_of(text: str) -> float:
@@ -171,15 +174,17 @@ def selection(options: Json, names: Sequence[str]) -> Sequence[str]:
 
 
 def selected(state: Json, options: Json) -> Json:
-    """Return the fields of a state that the option ``select`` names. "values.KEY" selects one key of the values."""
+    """Return the fields of a state that the option ``select`` names.
+
+    "values.KEY" selects one key of the values.
+    """
     names = options.get("select", ())
     keys = [name.removeprefix(VALUES) for name in names if name.startswith(VALUES)]
     whole = [name for name in names if not name.startswith(VALUES)]
     found = pick(state, selection({"select": whole}, list(state))) if whole or not keys else {}
     if keys and "values" not in found:
-        found["values"] = (
-            pick(state["values"], keys) if isinstance(state["values"], dict) else state["values"]
-        )
+        values = state["values"]
+        found["values"] = pick(values, keys) if isinstance(values, dict) else values
     return found
 
 
@@ -189,19 +194,24 @@ def pick(record: Mapping[str, Any], names: Collection[str]) -> Json:
 
 
 def decode(text: bytes) -> Any:
-    """Decode JSON, or raise ValueError. orjson is strict and fast, but converts integers beyond 64 bits to floats."""
+    """Decode JSON, or raise ValueError.
+
+    orjson is strict and fast, but converts integers beyond 64 bits to floats.
+    """
     value = orjson.loads(text)
     return json.loads(text) if LONG_NUMBER.search(text) else value
 
 
 def encode(value: object) -> bytes:
-    """Encode a graph's value as one line of JSON. An object without a JSON form becomes null, with a warning in the log."""
+    """Encode a graph's value as one line of JSON.
+
+    An object without a JSON form becomes null, with a warning in the log.
+    """
     try:
         return orjson.dumps(value, _convert, OPTIONS)
     except TypeError:  # orjson rejects lone surrogates and very large integers
-        finite = json.loads(
-            json.dumps(value, default=_convert, skipkeys=True), parse_constant=lambda _: None
-        )
+        text = json.dumps(value, default=_convert, skipkeys=True)
+        finite = json.loads(text, parse_constant=lambda _: None)  # NaN and infinity become null
         return json.dumps(finite, ensure_ascii=False).encode(errors="replace")
 
 
@@ -211,7 +221,10 @@ def plain(value: object) -> Any:
 
 
 def exact(fields: Mapping[str, Any], name: str) -> Json:
-    """Return the JSON form of fields that a handler has set. Raise 500 for a value that would become null."""
+    """Return the JSON form of fields that a handler has set.
+
+    Raise 500 for a value that would become null.
+    """
     found = {}
     for key, value in fields.items():
         try:
@@ -234,9 +247,7 @@ def _convert(value: Any) -> object:
 @functools.lru_cache(MAX_TYPES)
 def _warn_once(name: str) -> None:
     if not name.startswith("hawserdb."):  # the server hides its own objects
-        logging.getLogger("hawserdb").warning(
-            "values of the class %s have no JSON form, so clients receive null", name
-        )
+        log.warning("values of the class %s have no JSON form, so clients receive null", name)
 
 
 @functools.lru_cache(MAX_TYPES)
@@ -249,7 +260,10 @@ def _adapter(kind: Any) -> TypeAdapter[Any] | None:
 
 
 def _model_fields(model: BaseModel) -> object:
-    """Return the fields of a model. If a field has no JSON form of its own, the model's serializers may provide one."""
+    """Return the fields of a model.
+
+    If a field has no JSON form of its own, the model's serializers may provide one.
+    """
     fields = model.model_dump()
     try:
         orjson.dumps(fields, _json_form, OPTIONS)
@@ -261,14 +275,11 @@ def _model_fields(model: BaseModel) -> object:
 
 def _json_form(value: Any) -> object:
     """Convert an object that JSON lacks, or raise TypeError."""
-    if isinstance(
-        value, BaseModel
-    ):  # model_dump is slow, and each "values" event contains all messages
-        return (
-            {**vars(value), **(value.model_extra or {})}
-            if type(value) in MESSAGES
-            else _model_fields(value)
-        )
+    if isinstance(value, BaseModel):
+        # model_dump is slow, and each "values" event contains all messages.
+        if type(value) in MESSAGES:
+            return {**vars(value), **(value.model_extra or {})}
+        return _model_fields(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
         if isinstance(value, Interrupt):
@@ -295,9 +306,10 @@ def _json_form(value: Any) -> object:
     kind: Any = type(value)
     if kind.__module__ == "numpy" and hasattr(value, "tolist"):
         return value.tolist()
-    if not isinstance(value, (SecretStr, SecretBytes)) and (
-        adapter := _adapter(kind)
-    ):  # all secrets have one form
+    # Pydantic converts all secrets to the same text, which would make them compare as equal.
+    is_secret = isinstance(value, (SecretStr, SecretBytes))
+    adapter = None if is_secret else _adapter(kind)
+    if adapter:
         with contextlib.suppress(Exception):
             return adapter.dump_python(value, mode="json", warnings="error")
     raise TypeError(f"{type(value).__name__} has no JSON form")

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Keeps ``sys.exit`` in a graph from ending the process. asyncio raises SystemExit out of the event loop from any task."""
+"""Keeps ``sys.exit`` in a graph from ending the process.
+
+asyncio raises SystemExit out of the event loop from any task.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,10 @@ class GraphExit(Exception):
 
 
 class _TaskExit(BaseException):
-    """Replaces SystemExit between the tasks of a graph. Like SystemExit, it passes ``except Exception``."""
+    """Replaces SystemExit between the tasks of a graph.
+
+    Like SystemExit, it passes ``except Exception``.
+    """
 
     def __init__(self, error: BaseException) -> None:
         super().__init__(repr(error))
@@ -54,9 +60,8 @@ def catch_exits_of_tasks(loop: asyncio.AbstractEventLoop) -> None:
         if not _is_in_graph.get():
             return create(loop, work, **options)
         task = create(loop, _without_exit(work), **options)
-        task.add_done_callback(
-            lambda _: work.close()
-        )  # a task that is cancelled before its start never awaits the work
+        # A task that is cancelled before its start never awaits the work.
+        task.add_done_callback(lambda _: work.close())
         return task
 
     loop.set_task_factory(create_task)

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Saves the last valid state of a run with ``durability="exit"``, so that a repair drops only the rejected step."""
+"""Saves the last valid state of a run with ``durability="exit"``.
+
+A repair then drops only the step that the state class has rejected.
+"""
 
 from __future__ import annotations
 
@@ -11,12 +14,16 @@ from collections.abc import Callable, Iterator
 from pydantic import BaseModel, ValidationError
 
 from .._common.wire import Json
-from .loop import Steps
+from .loop import GraphSteps
 
 
-def keep_last_valid(steps: Steps) -> None:
-    """Make a graph save the checkpoint before a step whose result a state class rejects. A valid run saves nothing more."""
-    if not steps.saves_only_at_exit or not (models := steps.models()):
+def keep_last_valid(steps: GraphSteps) -> None:
+    """Make a graph save the checkpoint before a step whose result a state class rejects.
+
+    A valid run saves nothing more.
+    """
+    models = steps.models() if steps.saves_only_at_exit else {}
+    if not models:
         return
     save_previous: Callable[[], None] | None = None
 
@@ -36,7 +43,10 @@ def keep_last_valid(steps: Steps) -> None:
 
 
 def _rejects(model: type[BaseModel], values: Json) -> bool:
-    """Report whether a class rejects a value. A missing field does not count, because a later step may set it."""
+    """Report whether a class rejects a value.
+
+    A missing field does not count, because a later step may set it.
+    """
     try:
         model(**values)
     except ValidationError as error:

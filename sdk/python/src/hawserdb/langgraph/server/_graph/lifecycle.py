@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Derives the stream mode ``lifecycle``, which reports the start and the end of each subgraph, from the events of tasks."""
+"""Derives the stream mode ``lifecycle`` from the events of tasks.
+
+That mode reports the start and the end of each subgraph.
+"""
 
 from __future__ import annotations
 
@@ -14,21 +17,21 @@ from .._common.wire import Json, listed
 from .._storage.events import Part
 
 LIFECYCLE = "lifecycle"
-ALTERED = {
-    "messages",
-    "messages-tuple",
-    "events",
-}  # the root graph's events in these modes change if subgraphs are streamed
+# The root graph's events in these modes change if subgraphs are streamed.
+ALTERED = {"messages", "messages-tuple", "events"}
 
 
-class _Task(NamedTuple):
+class _StartedTask(NamedTuple):
     id: str
     name: str
     tool_call_id: str | None
 
 
 def check_lifecycle(options: Json) -> None:
-    """Raise 422 if the mode ``lifecycle``, which needs the events of subgraphs, would alter another mode of a run."""
+    """Raise 422 if the mode ``lifecycle`` would alter another mode of a run.
+
+    The mode needs the events of subgraphs.
+    """
     modes = set(listed(options.get("stream_mode", [])))
     if LIFECYCLE in modes and modes & ALTERED and not options.get("stream_subgraphs"):
         raise HTTPException(
@@ -53,13 +56,15 @@ def _ending(result: Json) -> Json:
 
 
 class Lifecycle:
-    """Tracks the subgraphs of one attempt. A subgraph starts with its first task, and ends with the task that has called it."""
+    """Tracks the subgraphs of one attempt.
+
+    A subgraph starts with its first task, and ends with the task that has called it.
+    """
 
     def __init__(self) -> None:
-        self._running: dict[str, _Task] = {}  # by id
-        self._open: dict[
-            tuple[str, ...], _Task
-        ] = {}  # the calling task of each subgraph, by namespace
+        self._running: dict[str, _StartedTask] = {}  # by id
+        # The calling task of each subgraph, by namespace.
+        self._open: dict[tuple[str, ...], _StartedTask] = {}
 
     def on_task(self, namespace: Sequence[str], task: Json) -> Iterator[Part]:
         """Yield the events that follow from the start or the result of a task."""
@@ -70,22 +75,25 @@ class Lifecycle:
                 yield self._event(ended, _ending(task))
                 del self._open[ended]
             return
-        if namespace and namespace not in self._open and (caller := self._caller_of(namespace)):
+        is_new_subgraph = bool(namespace) and namespace not in self._open
+        caller = self._caller_of(namespace) if is_new_subgraph else None
+        if caller:
             self._open[namespace] = caller
             yield self._event(namespace, {"event": "started"})
-        self._running[task["id"]] = _Task(
+        self._running[task["id"]] = _StartedTask(
             task["id"], task["name"], _tool_call_id(task.get("input"))
         )
 
-    def _caller_of(self, namespace: tuple[str, ...]) -> _Task | None:
-        """Return the task that has called a subgraph. With ``checkpointer=True``, the namespace has only that task's name."""
-        segment = next(
-            (each for each in reversed(namespace) if not each.isdecimal()), ""
-        )  # a repeated call adds a number
+    def _caller_of(self, namespace: tuple[str, ...]) -> _StartedTask | None:
+        """Return the task that has called a subgraph.
+
+        With ``checkpointer=True``, the namespace has only that task's name.
+        """
+        # A repeated call adds a number.
+        segment = next((each for each in reversed(namespace) if not each.isdecimal()), "")
         name, _, task_id = segment.partition(":")
-        return self._running.get(task_id) or next(
-            (task for task in reversed(self._running.values()) if task.name == name), None
-        )
+        with_name = (task for task in reversed(self._running.values()) if task.name == name)
+        return self._running.get(task_id) or next(with_name, None)
 
     def on_failure(self, error: Exception) -> Iterator[Part]:
         """Yield the ends of the subgraphs that the failure of the run has stopped."""
@@ -93,9 +101,7 @@ class Lifecycle:
             yield self._event(namespace, _ending({"error": error}))
 
     def _event(self, namespace: tuple[str, ...], data: Json) -> Part:
-        call_id = self._open[namespace].tool_call_id
-        return Part(
-            LIFECYCLE,
-            {**data, "namespace": namespace, **({"tool_call_id": call_id} if call_id else {})},
-            namespace,
-        )
+        data = {**data, "namespace": namespace}
+        if call_id := self._open[namespace].tool_call_id:
+            data["tool_call_id"] = call_id
+        return Part(LIFECYCLE, data, namespace)

@@ -3,7 +3,8 @@
 
 """Observes the steps of a running graph through private parts of LangGraph's loop.
 
-A checkpointer cannot do that: its calls arrive late, lack untracked values, and are omitted with ``durability="exit"``.
+A checkpointer cannot do that: its calls arrive late, lack untracked values, and are omitted with
+``durability="exit"``.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from ..compat import PUT_CHECKPOINT, SNAPSHOTS, LoopHook
 Writes = Sequence[tuple[str, Any]]
 
 
-class Steps:
+class GraphSteps:
     """The steps of a graph that is about to start."""
 
     def __init__(self, loop: Any) -> None:
@@ -65,11 +66,11 @@ class Steps:
             self._loop.channels[name].update([values[name]])
 
     def models(self) -> dict[type[BaseModel], Sequence[str]]:
-        """Return the Pydantic classes that validate the input of nodes, with the channels that each one reads."""
+        """Return the Pydantic classes that validate the input of nodes, with their channels."""
         return dict(_models(self._loop.nodes))
 
     def on_writes(self, change: Callable[[str, Writes], Writes]) -> None:
-        """Pass the id and the writes of each ended task to a function, and continue with the writes that it returns."""
+        """Pass the id and the writes of each ended task to ``change``, which returns new writes."""
         LoopHook(
             self._loop,
             "put_writes",
@@ -79,12 +80,14 @@ class Steps:
     def on_checkpoint(
         self, around: Callable[[Json], contextlib.AbstractContextManager[None]]
     ) -> None:
-        """Create each checkpoint within a context. The argument is the metadata object that the checkpointer will receive."""
+        """Create each checkpoint within a context.
+
+        The argument is the metadata object that the checkpointer will receive.
+        """
 
         def put(proceed: Callable[[Json], None], metadata: Json) -> None:
-            if (
-                metadata is self._loop.checkpoint_metadata
-            ):  # the graph exits, and saves the checkpoint of its last step
+            # The graph exits, and saves the checkpoint of its last step.
+            if metadata is self._loop.checkpoint_metadata:
                 return proceed(metadata)
             with around(metadata):
                 return proceed(metadata)
@@ -92,7 +95,9 @@ class Steps:
         LoopHook(self._loop, PUT_CHECKPOINT, put)
 
     def on_continue(self, checkpoint_id: str, around: Callable[[Callable[[], bool]], bool]) -> None:
-        """Wrap the planning of the step that follows a stored checkpoint. A graph with new input has no such step.
+        """Wrap the planning of the step that follows a stored checkpoint.
+
+        A graph with new input has no such step.
 
         The argument of ``around`` plans the step, and reports whether nodes will run.
         """
@@ -106,7 +111,10 @@ class Steps:
         LoopHook(self._loop, "tick", tick)
 
     def later_save(self) -> Callable[[], None]:
-        """Return a function that saves the present checkpoint. Call it before the graph creates its next checkpoint."""
+        """Return a function that saves the present checkpoint.
+
+        Call it before the graph creates its next checkpoint.
+        """
         channels = {name: channel.copy() for name, channel in self._loop.channels.items()}
         earlier = copy_checkpoint(self._loop.checkpoint), channels, self._loop.updated_channels
 
@@ -119,9 +127,8 @@ class Steps:
             try:
                 getattr(loop, PUT_CHECKPOINT)(loop.checkpoint_metadata)
             finally:
-                getattr(loop, SNAPSHOTS).update(
-                    deltas
-                )  # the last checkpoint would otherwise rely on writes before this one
+                # The last checkpoint would otherwise rely on writes before this one.
+                getattr(loop, SNAPSHOTS).update(deltas)
                 loop.checkpoint, loop.channels, loop.updated_channels = present
 
         return save

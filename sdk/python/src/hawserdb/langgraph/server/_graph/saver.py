@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The server's checkpointer and store. This is the only module of the server that uses private parts of the adapter."""
+"""The server's checkpointer and store, which extend private parts of the adapter."""
 
 from __future__ import annotations
 
@@ -28,20 +28,28 @@ from .._common.wire import Json
 from ..compat import drain_only_root, next_interrupt_id
 from .delivery import Delivery
 from .last_valid import keep_last_valid
-from .loop import Steps, Writes
+from .loop import GraphSteps, Writes
 from .untracked import Untracked
 
-# With this in ``configurable``, the input None continues the stored request: it passes no breakpoint, and reuses no answer.
+# With this in ``configurable``, the input None continues the stored request: it passes no
+# breakpoint, and reuses no answer.
 CONTINUE = {RESUMED_ID: None}
 
 
 class ServedRun(NamedTuple):
-    """The settings that the saver applies to the graphs of one attempt, because LangGraph has no arguments for them."""
+    """The settings that the saver applies to an attempt's graphs.
+
+    LangGraph has no arguments for them.
+    """
 
     thread_id: str
+    """The id of the run's thread."""
     is_stopping: Callable[[], bool]
+    """Reports whether the process is draining."""
     delivery: Delivery
+    """The run's answers."""
     untracked: Untracked
+    """Preserves the untracked values for a takeover."""
     stops_again: bool
     """Whether the root graph goes back to a breakpoint, and must not pass it."""
 
@@ -58,18 +66,17 @@ served_run = contextvars.ContextVar[ServedRun | None]("served_run", default=None
 
 
 def _served(config: RunnableConfig) -> ServedRun | None:
-    """Return the current attempt, unless a config belongs to another root graph that a node calls."""
+    """Return the current attempt, or None for another root graph that a node calls."""
     run, where = served_run.get(), config["configurable"]
-    return (
-        run
-        if run and (where.get("checkpoint_ns") or run.thread_id == where.get("thread_id"))
-        else None
-    )
+    if not run:
+        return None
+    is_subgraph = bool(where.get("checkpoint_ns"))
+    return run if is_subgraph or run.thread_id == where.get("thread_id") else None
 
 
-def _follow(run: ServedRun, loop: Loop) -> Steps:
+def _follow(run: ServedRun, loop: Loop) -> GraphSteps:
     """Pass the steps of a starting graph to the observers of its run."""
-    steps, ref = Steps(loop.ref()), loop.ref
+    steps, ref = GraphSteps(loop.ref()), loop.ref
 
     def examine(task_id: str, writes: Writes) -> Writes:
         run.delivery.on_writes(
@@ -90,30 +97,32 @@ class ServerSaver(HawserSaver):
     _is_served = True
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        """Return a checkpoint. If a graph starts with this call, prepare its drain, its answers and its untracked values."""
-        saved, run = super().get_tuple(config), _served(config)
-        if not run or not (loop := starting_run()):
+        """Return a checkpoint.
+
+        If a graph starts with this call, prepare its drain, its answers and its untracked values.
+        """
+        saved = super().get_tuple(config)
+        run = _served(config)
+        loop = starting_run() if run else None
+        if not run or not loop:
             return saved
-        scope, steps = scope_of(loop.config), _follow(run, loop)
+        scope = scope_of(loop.config)
+        steps = _follow(run, loop)
         if not config["configurable"].get("checkpoint_ns"):
             drain_only_root(
                 loop.ref(), lambda: run.is_stopping() and not run.untracked.would_lose(steps)
             )
             if run.stops_again and saved and scope:
-                scope.progress.stops_after = (
-                    saved.metadata["step"] + 1
-                )  # labels the fork, so that a takeover stops too
+                # This labels the fork, so that a takeover stops at the breakpoint too.
+                scope.progress.stops_after = saved.metadata["step"] + 1
                 loop.continue_unapproved(saved.checkpoint, last_step=None, stops=True)
-        saved = saved and run.untracked.restore(steps, saved)
-        if not saved or (
-            scope and scope.run.has_new_answer
-        ):  # the console has answered before the thread was adopted
-            return saved
-        return saved._replace(
-            pending_writes=run.delivery.pending_writes(
-                saved.checkpoint["id"], saved.pending_writes or ()
-            )
-        )
+        if not saved:
+            return None
+        saved = run.untracked.restore(steps, saved)
+        if scope and scope.run.has_new_answer:
+            return saved  # the console has answered before the server adopted the thread
+        writes = run.delivery.pending_writes(saved.checkpoint["id"], saved.pending_writes or ())
+        return saved._replace(pending_writes=writes)
 
     def _put(
         self,
@@ -128,7 +137,7 @@ class ServerSaver(HawserSaver):
         return super()._put(without_unstored(config), checkpoint, metadata, *args, **options)
 
     def has_answer_without_id(self, thread_id: str) -> bool:
-        """Report whether a thread's newest checkpoint has stored an answer that names no interrupt."""
+        """Report whether a thread's newest checkpoint has an answer that names no interrupt."""
         record = self._logs[self.agent(thread_id).name].read(None)
         return any(
             (write.task, write.channel) == (NULL_TASK, RESUME)
@@ -136,7 +145,7 @@ class ServerSaver(HawserSaver):
         )
 
     def answers_since(self, thread_id: str, checkpoint_id: str) -> Sequence[SavedAnswers]:
-        """Return the answers that tasks have saved at a checkpoint, and at the later checkpoints of all graphs of a thread."""
+        """Return the answers that tasks have saved at a checkpoint or later, in any subgraph."""
         since = itertools.takewhile(
             lambda saved: saved.config["configurable"]["checkpoint_id"] >= checkpoint_id,
             self.list({"configurable": {"thread_id": thread_id}}),
@@ -149,7 +158,7 @@ class ServerSaver(HawserSaver):
         ]
 
     def last_change(self, thread_id: str) -> datetime.datetime:
-        """Return the time of the newest save of a thread or its subgraphs, for :meth:`roll_back`."""
+        """Return the time of the last save of a thread or its subgraphs, for :meth:`roll_back`."""
         times = (
             info.version.created_at
             for info in self.hawser.agents(self.agent(thread_id).name)
@@ -159,10 +168,10 @@ class ServerSaver(HawserSaver):
 
     def adopt(self, own: Owned) -> None:
         """Reserve the open question of another saver's thread for the server."""
-        if (version := own.show().version) and ASKS in version.labels:
-            own._save_encoded(
-                own.load(as_=bytes), version.content_type, labels={**version.labels, SERVED: "true"}
-            )
+        version = own.show().version
+        if version and ASKS in version.labels:
+            labels = {**version.labels, SERVED: "true"}
+            own._save_encoded(own.load(as_=bytes), version.content_type, labels=labels)
 
     def without_secrets(self, config: Json) -> Json:
         """Return a run's config without the entries that checkpoints omit."""
@@ -176,7 +185,10 @@ class ServerSaver(HawserSaver):
         }
 
     def position(self, thread_id: str) -> tuple[str, str]:
-        """Return the id of the run whose input the thread has last stored, and the newest checkpoint id, including subgraphs."""
+        """Return the id of the run whose input the thread has last stored, and a checkpoint id.
+
+        That checkpoint is the newest one of the root graph and all subgraphs.
+        """
         name = self.agent(thread_id).name
         record = self._logs[name].read(None)
         config = Request.load(self.serde, record).config if record and record.request else {}
@@ -188,7 +200,7 @@ class ServerSaver(HawserSaver):
         return config.get("configurable", {}).get("run_id", ""), max(ids, default="")
 
     def newest(self, thread_id: str) -> str:
-        """Return the id of the newest checkpoint that this process has read or saved, without a request."""
+        """Return the id of the newest checkpoint that this process knows. This sends no request."""
         return self._logs[self.agent(thread_id).name].newest
 
     def roll_back(self, own: Owned, moment: datetime.datetime) -> None:
@@ -199,13 +211,12 @@ class ServerSaver(HawserSaver):
             agent = own if info.name == own.name else self.hawser.agent(info.name)
             agent.load(as_=bytes)
             own.check()
-            if before := next(
-                (each for each in agent.versions() if each.created_at <= moment), None
-            ):
+            before = next((each for each in agent.versions() if each.created_at <= moment), None)
+            if before:
                 agent.rollback(before.number)
-            elif not self._logs[
-                info.name
-            ].is_truncated():  # otherwise retention has removed the earlier state
+            elif not self._logs[info.name].is_truncated():
+                # The agent is newer than the moment. In a truncated log, retention would have
+                # removed the earlier state.
                 agent.delete()
 
 
@@ -220,6 +231,9 @@ class ServerStore(HawserStore):
 
 
 def cluster_clock(hawser: Any) -> Callable[[], float]:
-    """Return a function that estimates the cluster's time in seconds since 1970. Each claim corrects the estimate."""
+    """Return a function that estimates the cluster's time in seconds since 1970.
+
+    Each claim corrects the estimate.
+    """
     clock: Callable[[], float] = hawser._clock
     return clock

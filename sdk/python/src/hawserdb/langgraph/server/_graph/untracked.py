@@ -3,10 +3,11 @@
 
 """Keeps a takeover from silently losing an ``UntrackedValue``.
 
-Each checkpoint and each finished task of a graph with such values has a mark. The mark contains the counters, such as those
-of LangChain's call limits, and only the names of other values, which may be secrets. A takeover restores the counters and the
-values that the run's request contains, and fails the run if it would lack another value. Later runs ignore the marks, as LangGraph
-begins each run without untracked values.
+Each checkpoint and each finished task of a graph with such values has a mark. The mark contains the
+counters, such as those of LangChain's call limits, and only the names of other values, which may be
+secrets. A takeover restores the counters and the values that the run's request contains, and fails
+the run if it would lack another value. Later runs ignore the marks, as LangGraph begins each run
+without untracked values.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from __future__ import annotations
 import contextlib
 import copy
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any
+from typing import Any, TypedDict
 
 from langgraph.checkpoint.base import WRITES_IDX_MAP, CheckpointTuple
 from langgraph.checkpoint.serde.types import TASKS
@@ -22,19 +23,39 @@ from langgraph.types import Send
 
 from ...compat import NULL_TASK
 from .._common.wire import Json
+from .._schema.run import RunRequest
 from ..compat import NO_WRITES, UNTRACKED_CACHES
-from .loop import Steps, Writes
+from .loop import GraphSteps, Writes
 
 MARK = "hawser_untracked"  # the key in a checkpoint
 MAX_COUNT = 2**63  # a checkpoint cannot contain larger integers
 
 
+class UntrackedMark(TypedDict):
+    """The stored description of the untracked values at a checkpoint, or of those of a task."""
+
+    run_id: str
+    """The id of the run that has saved the mark."""
+    attempt: int
+    """The number of the attempt that has saved the mark."""
+    counters: Json
+    """The values that consist only of numbers, by the name of their channel."""
+    given: list[str]
+    """The channels whose values equal those in the run's request."""
+    lost: list[str]
+    """The channels whose values a takeover cannot restore."""
+
+
 class UntrackedValueLost(BaseException):
-    """A takeover lacks a value. This is no Exception, so that a node that calls the graph does not catch it."""
+    """A takeover lacks a value.
+
+    This is no Exception, so that a node that calls the graph does not catch it.
+    """
 
     def __init__(self, names: Iterable[str]) -> None:
         super().__init__(
-            f"the run has lost its process, and with it the untracked values {', '.join(sorted(names))}; "
+            "the run has lost its process, "
+            f"and with it the untracked values {', '.join(sorted(names))}; "
             "send new input, or run without input to continue without them"
         )
 
@@ -54,7 +75,10 @@ def _is_counter(value: object) -> bool:
 
 
 def _is_same(value: Any, given: object) -> bool:
-    """Report whether a value equals a JSON value, and has the same types. This calls no comparison of the project's objects."""
+    """Report whether a value equals a JSON value, and has the same types.
+
+    This calls no comparison of the project's objects.
+    """
     has_same_type = type(value) is type(given)
     if not has_same_type:
         return False
@@ -67,8 +91,8 @@ def _is_same(value: Any, given: object) -> bool:
     return bool(value == given)
 
 
-def _present(steps: Steps) -> Writes:
-    """Return the untracked values of a graph between two steps, and its pending ``Send`` objects."""
+def _present(steps: GraphSteps) -> Writes:
+    """Return a graph's untracked values between two steps, and its pending ``Send`` objects."""
     sends = steps.values([TASKS]).get(TASKS, ())
     return [*steps.values(steps.untracked).items(), *((TASKS, send) for send in sends)]
 
@@ -76,17 +100,16 @@ def _present(steps: Steps) -> Writes:
 class Untracked:
     """The marks of one attempt of a run."""
 
-    def __init__(self, run_id: str, attempt: int, request: Json) -> None:
-        self._run_id, self._attempt = run_id, attempt
+    def __init__(self, run_id: str, attempt: int, request: RunRequest) -> None:
+        self._run_id = run_id
+        self._attempt = attempt
         given = request["command"].get("update") if request["command"] else request.get("input")
-        self._given: Json = (
-            copy.deepcopy(given) if isinstance(given, dict) else {}
-        )  # a node can change the original in place
-        self._unsaved: dict[
-            int, tuple[Json, Json]
-        ] = {}  # the metadata and the mark of each checkpoint, by the metadata's id
+        # A node can change the original in place.
+        self._given: Json = copy.deepcopy(given) if isinstance(given, dict) else {}
+        # The metadata and the mark of each checkpoint, by the metadata's id.
+        self._unsaved: dict[int, tuple[Json, UntrackedMark]] = {}
 
-    def follow(self, steps: Steps) -> None:
+    def follow(self, steps: GraphSteps) -> None:
         """Mark the checkpoints and the tasks of a graph."""
 
         @contextlib.contextmanager
@@ -99,20 +122,18 @@ class Untracked:
             counts_as_finished = any(
                 name not in WRITES_IDX_MAP and name not in steps.untracked for name, _ in writes
             )
-            is_repeated = (
-                task_id != NULL_TASK and not counts_as_finished
-            )  # a takeover does not apply a command's update again
-            return (
-                [*writes, (NO_WRITES, mark)]
-                if not is_repeated and (mark := self._mark(steps, writes))
-                else writes
-            )
+            # A takeover repeats an unfinished task. It does not repeat the update of a command,
+            # which belongs to the null task.
+            if task_id != NULL_TASK and not counts_as_finished:
+                return writes
+            mark = self._mark(steps, writes)
+            return [*writes, (NO_WRITES, mark)] if mark else writes
 
         if steps.untracked:
             steps.on_checkpoint(mark_checkpoint)
             steps.on_writes(mark_task)
 
-    def would_lose(self, steps: Steps) -> bool:
+    def would_lose(self, steps: GraphSteps) -> bool:
         """Report whether a takeover would fail if a graph stopped before its next step."""
         mark = self._mark(steps, _present(steps))
         return bool(mark and mark["lost"])
@@ -122,12 +143,17 @@ class Untracked:
         found = self._unsaved.pop(id(metadata), None)
         return {**checkpoint, MARK: found[1]} if found else checkpoint
 
-    def restore(self, steps: Steps, saved: CheckpointTuple) -> CheckpointTuple:
-        """Prepare a graph to continue from a checkpoint, and return that checkpoint with the untracked writes of its tasks."""
+    def restore(self, steps: GraphSteps, saved: CheckpointTuple) -> CheckpointTuple:
+        """Prepare a graph to continue from a checkpoint.
+
+        Return that checkpoint with the untracked writes of its tasks.
+        """
         own = self._if_inherited(dict(saved.checkpoint).get(MARK))
-        writes, lost = list(saved.pending_writes or ()), set(own.get("lost", ()))
+        writes = list(saved.pending_writes or ())
+        lost = set(own["lost"] if own else ())
         for task_id, channel, value in saved.pending_writes or ():
-            if channel == NO_WRITES and (mark := self._if_inherited(value)):
+            mark = self._if_inherited(value) if channel == NO_WRITES else None
+            if mark:
                 writes += [
                     (task_id, name, kept)
                     for name, kept in self._kept(mark).items()
@@ -149,7 +175,7 @@ class Untracked:
             steps.on_continue(saved.checkpoint["id"], prepare)
         return saved._replace(pending_writes=writes)
 
-    def _mark(self, steps: Steps, writes: Writes) -> Json | None:
+    def _mark(self, steps: GraphSteps, writes: Writes) -> UntrackedMark | None:
         values = {name: value for name, value in writes if name in steps.untracked}
         counters = {name: copy.copy(value) for name, value in values.items() if _is_counter(value)}
         given = [
@@ -177,17 +203,16 @@ class Untracked:
             "lost": lost,
         }
 
-    def _kept(self, mark: Json) -> Json:
+    def _kept(self, mark: UntrackedMark) -> Json:
         """Return the values that a takeover restores from a mark."""
         return {
             **{name: copy.deepcopy(self._given[name]) for name in mark["given"]},
             **mark["counters"],
         }
 
-    def _if_inherited(self, mark: Any) -> Json:
-        """Return a mark if an earlier attempt of this run has saved it, or else an empty dict."""
-        return (
-            mark
-            if mark and mark["run_id"] == self._run_id and mark["attempt"] != self._attempt
-            else {}
-        )
+    def _if_inherited(self, stored: Any) -> UntrackedMark | None:
+        """Return a mark if an earlier attempt of this run has saved it."""
+        mark: UntrackedMark | None = stored
+        if mark and mark["run_id"] == self._run_id and mark["attempt"] != self._attempt:
+            return mark
+        return None

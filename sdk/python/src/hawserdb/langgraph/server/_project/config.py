@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Reads ``langgraph.json`` or ``aegra.json`` into typed records. This module imports none of the project's code."""
+"""Reads ``langgraph.json`` or ``aegra.json`` into typed records.
+
+This module imports none of the project's code.
+"""
 
 from __future__ import annotations
 
@@ -10,19 +13,19 @@ import json
 import pathlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import Literal
 
 from starlette.exceptions import HTTPException
 
 from ....errors import Invalid
 from .._common.wire import Fields, Json, checked
+from .._schema.thread import ThreadTtl
 
 LANGGRAPH_FILE, AEGRA_FILE = "langgraph.json", "aegra.json"
 STRATEGIES = {"delete", "keep_latest"}
 MAX_TTL = 100 * 365 * 24 * 60  # minutes
-MIN_SIMILARITY = (
-    0.75  # of an unknown key to a known key, from which the unknown key counts as misspelled
-)
+# An unknown key counts as misspelled if it is at least this similar to a known key.
+MIN_SIMILARITY = 0.75
 WORDS = ("author",)  # these keys resemble a known key, but are not misspelled
 
 # These keys describe how to build an image, so they do not concern a running server.
@@ -65,9 +68,9 @@ CORS: Fields = {
     "allow_origin_regex": str,
     "max_age": int,
 }
-HEADERS: Fields = {
-    name: [str] for name in ("includes", "excludes", "include", "exclude")
-}  # projects use both spellings
+# Projects use both spellings.
+HEADERS: Fields = {name: [str] for name in ("includes", "excludes", "include", "exclude")}
+GRAPH: Fields = {"path": str, "description": str}
 AUTH: Fields = {"path": str, "disable_studio_auth": bool, "openapi": dict, "cache": dict}
 STORE: Fields = {"index": dict, "ttl": dict, "scopes": dict}
 CHECKPOINTER: Fields = {"ttl": dict, "serde": dict, "durability": {"sync", "async", "exit"}}
@@ -97,7 +100,10 @@ class CannotStart(Invalid):
 
 @dataclass
 class Findings:
-    """The results of checking a project. Each obstacle prevents the start, and contains its remedy. Notes are logged."""
+    """The results of checking a project.
+
+    Each obstacle prevents the start, and contains its remedy. Notes are logged.
+    """
 
     obstacles: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
@@ -105,7 +111,10 @@ class Findings:
 
 @dataclass(frozen=True)
 class HeaderPatterns:
-    """Names of headers in lower case, in which ``*`` matches any text. ``excludes`` has precedence."""
+    """Names of headers in lower case, in which ``*`` matches any text.
+
+    ``excludes`` has precedence.
+    """
 
     includes: tuple[str, ...] | None = None
     """None if the file has no such list."""
@@ -149,7 +158,7 @@ class Config:
     http: Http
     store: Json
     """The arguments ``index`` and ``ttl`` of the store."""
-    thread_ttl: Json | None
+    thread_ttl: ThreadTtl | None
     serde: Json
     """The arguments of LangGraph's serializer."""
     durability: str
@@ -169,25 +178,31 @@ def _is_for_aegra(file: pathlib.Path) -> bool:
     return "aegra" in file.name  # such as aegra.prod.json
 
 
-def checked_ttl(given: object) -> Json:
+def checked_ttl(given: object) -> ThreadTtl:
     """Return the time to live of a thread, in minutes, with its strategy."""
     ttl = checked(
         given, {"ttl": (int, float), "strategy": STRATEGIES}, required=["ttl"], within="ttl"
     )
     if not 0 < ttl["ttl"] <= MAX_TTL:
         raise HTTPException(422, f"ttl must be above 0, and at most {MAX_TTL} minutes")
-    return {"strategy": "delete", **ttl}
+    return {"strategy": ttl.get("strategy", "delete"), "ttl": ttl["ttl"]}
 
 
 def find_file(path: pathlib.Path) -> pathlib.Path:
-    """Return the absolute path of a project's file. ``aegra.json`` replaces a missing ``langgraph.json``."""
+    """Return the absolute path of a project's file.
+
+    ``aegra.json`` replaces a missing ``langgraph.json``.
+    """
     file = (path / LANGGRAPH_FILE if path.is_dir() else path).resolve()
     other = file.with_name(AEGRA_FILE)
     return other if file.name == LANGGRAPH_FILE and not file.exists() and other.exists() else file
 
 
 def read_config(path: pathlib.Path, findings: Findings, *, replace_storage: bool = False) -> Config:
-    """Read a project's file, and add its problems to ``findings``. Raise CannotStart if the file is no JSON object."""
+    """Read a project's file, and add its problems to ``findings``.
+
+    Raise CannotStart if the file is no JSON object.
+    """
     file = find_file(path)
     try:
         given = json.loads(file.read_bytes())
@@ -196,11 +211,22 @@ def read_config(path: pathlib.Path, findings: Findings, *, replace_storage: bool
             [f"{file} must be JSON, without comments or trailing commas: {error}"]
         ) from None
     except OSError as error:
-        remedy = f"start the server in the folder of {LANGGRAPH_FILE} or {AEGRA_FILE}, or pass that file with --config"
+        remedy = (
+            f"start the server in the folder of {LANGGRAPH_FILE} or {AEGRA_FILE}, "
+            "or pass that file with --config"
+        )
         raise CannotStart.of([f"cannot read {file}: {error.strerror}; {remedy}"]) from None
     if not isinstance(given, dict):
         raise CannotStart.of([f"{file} must contain a JSON object with the key graphs"])
     return _Parser(file, findings, replace_storage).config(given)
+
+
+def _intended_key(unknown: str, candidates: Sequence[str]) -> str | None:
+    """Return the key that an unknown key misspells, or None."""
+    if unknown in WORDS:
+        return None
+    similar = difflib.get_close_matches(unknown.lower(), candidates, 1, MIN_SIMILARITY)
+    return similar[0] if similar else None
 
 
 class _Parser:
@@ -218,16 +244,15 @@ class _Parser:
         checkpointer = self._storage(
             "checkpointer", top.get("checkpointer", {}), CHECKPOINTER, "threads"
         )
-        env = top.get(
-            "env", ".env" if _is_for_aegra(self._file) else {}
-        )  # Aegra always reads that file
+        default_env = ".env" if _is_for_aegra(self._file) else {}  # Aegra always reads that file
+        env = top.get("env", default_env)
+        if isinstance(env, list):  # a list only names variables of the environment
+            env = {}
         return Config(
             file=self._file,
             graphs=self._graphs(top.get("graphs", {})),
             dependencies=top.get("dependencies", ()),
-            env={}
-            if isinstance(env, list)
-            else env,  # a list only names variables of the environment
+            env=env,
             auth=self._auth(top["auth"]) if "auth" in top else None,
             http=self._http(top.get("http", {})),
             store=self._store(top.get("store", {})),
@@ -245,8 +270,12 @@ class _Parser:
         required: str = "",
         on_unknown: Callable[[str], None] | None = None,
     ) -> Json:
-        """Return the valid keys of a section that are not null. By default, an unknown key causes only a note."""
-        prefix, valid = name and name + ".", Json()
+        """Return the valid keys of a section that are not null.
+
+        By default, an unknown key causes only a note.
+        """
+        prefix = f"{name}." if name else ""
+        valid: Json = {}
         absent = [
             key for key in fields if key not in given and key not in (*BUILD, *INSTALL, *REFUSED)
         ]
@@ -258,11 +287,9 @@ class _Parser:
                     self._refuse(error.detail)
             elif value is None:
                 continue
-            elif key not in WORDS and (
-                similar := difflib.get_close_matches(key.lower(), absent, 1, MIN_SIMILARITY)
-            ):
+            elif intended := _intended_key(key, absent):
                 self._refuse(
-                    f"{prefix}{key} is unknown; rename the key to {similar[0]}, or remove it"
+                    f"{prefix}{key} is unknown; rename the key to {intended}, or remove it"
                 )
             else:
                 (on_unknown or self._ignore)(prefix + key)
@@ -277,18 +304,16 @@ class _Parser:
         graphs = {}
         for name, entry in given.items():
             keys = entry if isinstance(entry, dict) else {"path": entry}
-            if "path" in (
-                valid := self._section(
-                    f"graphs.{name}", keys, {"path": str, "description": str}, required="path"
-                )
-            ):
+            valid = self._section(f"graphs.{name}", keys, GRAPH, required="path")
+            if "path" in valid:
                 graphs[name] = GraphEntry(**valid)
         return graphs
 
     def _auth(self, given: Json) -> str | None:
         def refuse(key: str) -> None:
             self._refuse(
-                f"{key} is not supported; remove the key, and make that check in the handlers of auth.path"
+                f"{key} is not supported; "
+                "remove the key, and make that check in the handlers of auth.path"
             )
 
         auth = self._section("auth", given, AUTH, required="path", on_unknown=refuse)
@@ -301,12 +326,12 @@ class _Parser:
     def _http(self, given: Json) -> Http:
         http = self._section("http", given, HTTP)
         prefix = http.get("mount_prefix", "").strip("/")
+        cors = self._section("http.cors", http.get("cors", {}), CORS)
+        headers = http.get("configurable_headers")
         return Http(
             app=http.get("app"),
-            cors=self._section("http.cors", http.get("cors", {}), CORS),
-            configurable_headers=self._headers(http["configurable_headers"])
-            if "configurable_headers" in http
-            else None,
+            cors=cors,
+            configurable_headers=None if headers is None else self._headers(headers),
             middleware_order=http.get("middleware_order"),
             enable_custom_route_auth=http.get("enable_custom_route_auth"),
             mount_prefix=prefix and "/" + prefix,
@@ -317,16 +342,17 @@ class _Parser:
         lists = self._section("http.configurable_headers", given, HEADERS)
 
         def patterns(*keys: str) -> tuple[str, ...] | None:
-            return (
-                tuple(each.lower() for key in keys for each in lists.get(key, ()))
-                if lists.keys() & keys
-                else None
-            )
+            if lists.keys().isdisjoint(keys):
+                return None
+            return tuple(each.lower() for key in keys for each in lists.get(key, ()))
 
         return HeaderPatterns(patterns("includes", "include"), patterns("excludes", "exclude"))
 
     def _storage(self, name: str, given: Json, fields: Fields, contents: str) -> Json:
-        """Return the section of the checkpointer or the store. Each unknown key, such as ``path``, selects other storage."""
+        """Return the section of the checkpointer or the store.
+
+        Each unknown key, such as ``path``, selects other storage.
+        """
         own: list[str] = []
         given = {
             key: value for key, value in given.items() if (key, value) != ("backend", "default")
@@ -334,12 +360,15 @@ class _Parser:
         valid = self._section(name, given, fields, on_unknown=own.append)
         if own and self._replace_storage:
             self._note(
-                f"Hawser replaces the project's own {name} ({', '.join(own)}), whose {contents} are not visible"
+                f"Hawser replaces the project's own {name} ({', '.join(own)}), "
+                f"whose {contents} are not visible"
             )
         elif own:
             self._refuse(
-                f"the project has its own {name} ({', '.join(own)}), whose {contents} would not be visible in Hawser; "
-                f"pass --replace-storage, and copy the {contents} that you need as the migration guide describes"
+                f"the project has its own {name} ({', '.join(own)}), "
+                f"whose {contents} would not be visible in Hawser; "
+                "pass --replace-storage, "
+                f"and copy the {contents} that you need as the migration guide describes"
             )
         return valid
 
@@ -347,32 +376,30 @@ class _Parser:
         store = self._storage("store", given, STORE, "items")
         if store.pop("scopes", None):
             self._refuse(
-                "store.scopes is not supported; remove the key, and add the prefixes in an @auth.on.store handler"
+                "store.scopes is not supported; "
+                "remove the key, and add the prefixes in an @auth.on.store handler"
             )
         return store
 
-    def _thread_ttl(self, given: Json) -> Json | None:
+    def _thread_ttl(self, given: Json) -> ThreadTtl | None:
         ttl = self._section("checkpointer.ttl", given, THREAD_TTL)
+        if "default_ttl" not in ttl:
+            return None
         try:
-            return (
-                checked_ttl({"ttl": ttl["default_ttl"], "strategy": ttl.get("strategy")})
-                if "default_ttl" in ttl
-                else None
-            )
+            return checked_ttl({"ttl": ttl["default_ttl"], "strategy": ttl.get("strategy")})
         except HTTPException as error:
             self._refuse(
-                f"checkpointer.ttl.default_{error.detail}; remove the key to keep threads indefinitely"
+                f"checkpointer.ttl.default_{error.detail}; "
+                "remove the key to keep threads indefinitely"
             )
             return None
 
     def _serde(self, given: Json) -> Json:
-        options: dict[str, Any] = self._section("checkpointer.serde", given, SERDE)
-        for key in given.keys() & {
-            "allowed_json_modules",
-            "allowed_msgpack_modules",
-        }:  # null allows only LangGraph's types
+        options = self._section("checkpointer.serde", given, SERDE)
+        for key in given.keys() & {"allowed_json_modules", "allowed_msgpack_modules"}:
             allowed = options.get(key)
-            options[key] = (
-                [tuple(path) for path in allowed] if isinstance(allowed, list) else allowed or None
-            )
+            if isinstance(allowed, list):
+                options[key] = [tuple(path) for path in allowed]
+            else:
+                options[key] = allowed or None  # None allows only LangGraph's types
         return options

@@ -22,7 +22,7 @@ def is_async(embed: object) -> bool:
 
 
 class AsyncEmbedder(Embeddings):
-    """Calls an async function on ``loop``, because the function's connections belong to the server's event loop."""
+    """Calls an async function on the server's event loop, to which its connections belong."""
 
     loop: asyncio.AbstractEventLoop
 

@@ -29,21 +29,25 @@ from .._common.wire import Json, pick
 CONFIG_NAME = re.compile(
     "_*((run|runnable|graph)_?)?(cfg|conf|config|configuration)_*", re.IGNORECASE
 )
-KNOWN_TYPES = {
-    "ServerRuntime": ServerRuntime,
-    "RunnableConfig": RunnableConfig,
-}  # often imported only for type checkers
+# Projects often import these types only for type checkers.
+KNOWN_TYPES = {"ServerRuntime": ServerRuntime, "RunnableConfig": RunnableConfig}
 
 
 class Factory:
-    """A graph factory. The constructor raises Invalid if the server has no argument for a required parameter."""
+    """A graph factory.
+
+    The constructor raises Invalid if the server has no argument for a required parameter.
+    """
 
     def __init__(self, function: Any) -> None:
         self.function = function
         self.context_schema: Any = None
         """The type ``T`` of a parameter with the annotation ``ServerRuntime[T]``."""
         self.ignored: str | None = None
-        """The name of the only parameter, if that parameter keeps its default. Other servers pass the config to it."""
+        """The name of the only parameter, if that parameter keeps its default.
+
+        Other servers pass the config to it.
+        """
         self._kinds: dict[str, str] = {}
         self._parameters = signature_of(function).parameters.values()
         named = [
@@ -63,17 +67,16 @@ class Factory:
             elif is_required:
                 raise Invalid(
                     f"the server has no argument for the factory's parameter {parameter.name!r}; "
-                    "annotate the parameter with RunnableConfig or ServerRuntime, or give it a default"
+                    "annotate the parameter with RunnableConfig or ServerRuntime, "
+                    "or give it a default"
                 )
             elif len(named) == 1:
                 self.ignored = parameter.name
 
     def _classify(self, name: str, annotation: Any) -> None:
         """Record the kind of a parameter whose annotation or name is unambiguous."""
-        is_runtime, is_config = (
-            "ServerRuntime" in str(annotation),
-            "RunnableConfig" in str(annotation),
-        )
+        is_runtime = "ServerRuntime" in str(annotation)
+        is_config = "RunnableConfig" in str(annotation)
         if is_runtime or (name == "runtime" and not is_config):
             self._kinds[name] = "runtime"
             generic = (
@@ -109,21 +112,25 @@ class Factory:
             graph = graph.compile()
         if not isinstance(graph, Pregel):
             raise TypeError(
-                f"the graph factory has returned a value of the class {type(graph).__name__}; return a graph"
+                f"the graph factory has returned a value of the class {type(graph).__name__}; "
+                "return a graph"
             )
         return graph
 
 
 def _resolved(function: Any, annotation: Any) -> Any:
-    """Evaluate an annotation that is or contains a string. Return it unchanged if one of its names is undefined."""
+    """Evaluate an annotation that is or contains a string.
+
+    Return it unchanged if one of its names is undefined.
+    """
     while isinstance(function, functools.partial):
         function = function.func
-    module = inspect.getmodule(function := inspect.unwrap(function))
+    function = inspect.unwrap(function)
+    module = inspect.getmodule(function)
     names = {**KNOWN_TYPES, **getattr(function, "__globals__", vars(module) if module else {})}
     try:
-        return typing.get_type_hints(
-            types.SimpleNamespace(__annotations__={"it": annotation}), names
-        )["it"]
+        holder = types.SimpleNamespace(__annotations__={"it": annotation})
+        return typing.get_type_hints(holder, names)["it"]
     except Exception:  # an annotation can be any expression
         return annotation
 
@@ -135,7 +142,10 @@ def _members(annotation: Any) -> Iterator[Any]:
 
 
 def _is_optional_config(parameter: inspect.Parameter) -> bool:
-    """Report whether an optional parameter is the config. Parameters such as ``confirm`` and ``llm_config`` keep their defaults."""
+    """Report whether an optional parameter is the config.
+
+    Parameters such as ``confirm`` and ``llm_config`` keep their defaults.
+    """
     has_fitting_default = parameter.default is None or isinstance(parameter.default, Mapping)
     return has_fitting_default and CONFIG_NAME.fullmatch(parameter.name) is not None
 
@@ -152,11 +162,17 @@ def _accepts_dict(annotation: Any) -> bool:
 
 
 def typed_context(schema: Any, context: Json, configurable: Json) -> object:
-    """Return a run's context as an instance of a schema. Without a context, use ``configurable``, or None if it does not fit."""
+    """Return a run's context as an instance of a schema.
+
+    Without a context, use ``configurable``, or None if it does not fit.
+    """
     is_model = isinstance(schema, type) and issubclass(schema, BaseModel)
-    if not is_model and not (isinstance(schema, type) and dataclasses.is_dataclass(schema)):
+    is_dataclass = isinstance(schema, type) and dataclasses.is_dataclass(schema)
+    if not is_model and not is_dataclass:
         return context or (configurable if schema or configurable else None)
-    if context:  # a dataclass ignores further keys as a model does, because a factory and its graph can have different schemas
+    # A dataclass ignores further keys as a model does, because a factory and its graph can have
+    # different schemas.
+    if context:
         return schema(**(context if is_model else _accepted(schema, context)))
     try:
         if is_model:
@@ -171,7 +187,10 @@ def typed_context(schema: Any, context: Json, configurable: Json) -> object:
 
 
 def _accepted(dataclass: type, context: Json) -> Json:
-    """Return the entries of a context that a dataclass's constructor accepts. Pydantic accepts more than its signature lists."""
+    """Return the entries of a context that a dataclass's constructor accepts.
+
+    Pydantic accepts more than its signature lists.
+    """
     parameters = signature_of(dataclass).parameters
     takes_any_key = is_pydantic_dataclass(dataclass) or any(
         each.kind is each.VAR_KEYWORD for each in parameters.values()

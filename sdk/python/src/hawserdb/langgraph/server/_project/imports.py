@@ -45,7 +45,10 @@ def load_environment(config: Config) -> None:
 
 
 def _read_env(file: pathlib.Path) -> dict[str, str | None]:
-    """Return the variables in a file. The file may be missing, because deployments usually set the environment instead."""
+    """Return the variables in a file.
+
+    The file may be missing, because deployments usually set the environment instead.
+    """
     try:
         return dotenv.dotenv_values(file, encoding="utf-8-sig")
     except UnicodeError:
@@ -57,7 +60,8 @@ def _read_env(file: pathlib.Path) -> dict[str, str | None]:
 def local_folders(config: Config) -> list[pathlib.Path]:
     """Return the project's folder, and those of its dependencies that are folders."""
     folders = ((config.folder / dependency).resolve() for dependency in (".", *config.dependencies))
-    return [folder for folder in folders if os.path.isdir(folder)]  # noqa: PTH112  # Path.is_dir rejects long requirements
+    # Path.is_dir raises an error for a long requirement.
+    return [folder for folder in folders if os.path.isdir(folder)]  # noqa: PTH112
 
 
 def extend_path(config: Config) -> None:
@@ -65,9 +69,8 @@ def extend_path(config: Config) -> None:
     for folder in local_folders(config):
         if folder != config.folder and (folder / "__init__.py").exists():
             _add_path(folder.parent)
-            sys.path.append(
-                str(folder)
-            )  # last, so that agent/agent.py does not hide its own package
+            # Last, so that agent/agent.py does not hide its own package.
+            sys.path.append(str(folder))
         for root in (folder, folder / "src"):
             if root.is_dir():
                 _add_path(root)
@@ -79,20 +82,27 @@ def _add_path(folder: pathlib.Path) -> None:
 
 
 def imports_of_other_servers(config: Config) -> Iterator[str]:
-    """Yield a note for each loaded module of the project that imports another server, also within a function."""
+    """Yield a note for each loaded module of the project that imports another server.
+
+    This searches the source, so it also finds an import within a function.
+    """
     roots = tuple(f"{folder}{os.sep}" for folder in local_folders(config))
     files = (
         vars(module).get("__file__")
         for module in list(sys.modules.values())
         if type(module) is types.ModuleType
     )
-    for file in sorted(
-        {file for file in files if file and file.startswith(roots) and "site-packages" not in file}
-    ):
+    own = {
+        file for file in files if file and file.startswith(roots) and "site-packages" not in file
+    }
+    for file in sorted(own):
         with contextlib.suppress(OSError):
             if found := OTHER_IMPORT.search(pathlib.Path(file).read_text(errors="replace")):
                 server = OTHER_SERVERS[found[1]]
-                yield f"{file} imports {found[1]}; that code fails if it needs {server} to be running; {PUBLIC_APIS}"
+                yield (
+                    f"{file} imports {found[1]}; that code fails if it needs {server} "
+                    f"to be running; {PUBLIC_APIS}"
+                )
 
 
 class Importer:
@@ -103,26 +113,27 @@ class Importer:
         self._failures: dict[str, str] = {}
 
     def load(self, path: str) -> Any:
-        """Return the object at ``./file.py:name`` or ``module:name``. Raise Invalid with the cause and a remedy."""
+        """Return the object at ``./file.py:name`` or ``module:name``.
+
+        Raise Invalid with the cause and a remedy.
+        """
         source, _, name = path.rpartition(":")
         if (source or name).endswith(JAVASCRIPT):
             raise Invalid(
-                "JavaScript is not supported; remove the entry, and serve that code with another server"
+                "JavaScript is not supported; "
+                "remove the entry, and serve that code with another server"
             )
         if not source:
             raise Invalid(f"{path!r} must have the form ./file.py:name or module:name")
         if source in self._failures:
             raise Invalid(self._failures[source])
         try:
-            is_file = source.endswith(".py")
-            module = (
-                _import_file((self._folder / source).resolve())
-                if is_file
-                else importlib.import_module(source)
-            )
-            found = getattr(
-                module, name, module
-            )  # a module's __getattr__ can import further modules
+            if source.endswith(".py"):
+                module = _import_file((self._folder / source).resolve())
+            else:
+                module = importlib.import_module(source)
+            # A module's __getattr__ can import further modules.
+            found = getattr(module, name, module)
         except _BadPath as error:
             raise Invalid(str(error)) from None
         except (Exception, SystemExit) as error:
@@ -141,31 +152,38 @@ class Importer:
         if isinstance(error, SyntaxError) and error.filename and error.filename.endswith(".py"):
             file = pathlib.Path(error.filename)  # the traceback ends in the importing module
             name = file.relative_to(self._folder) if file.is_relative_to(self._folder) else file
-            return f"{name}, line {error.lineno}, raises {type(error).__name__}: {error.msg}; correct the code"
+            cause = f"{type(error).__name__}: {error.msg}"
+            return f"{name}, line {error.lineno}, raises {cause}; correct the code"
         own = [
             (file, line)
             for file, line in places
             if file.is_relative_to(self._folder) and "site-packages" not in file.parts
         ]
-        where = (
-            f"{own[-1][0].relative_to(self._folder)}, line {own[-1][1]}," if own else "the import"
-        )
+        where = "the import"
+        if own:
+            file, line = own[-1]
+            where = f"{file.relative_to(self._folder)}, line {line},"
         missing = (error.name or "") if isinstance(error, ModuleNotFoundError) else ""
-        for package in (
-            missing.partition(".")[0],
-            *(part for file, _ in places for part in file.parts),
-        ):
+        folders = (part for file, _ in places for part in file.parts)
+        for package in (missing.partition(".")[0], *folders):
             if server := OTHER_SERVERS.get(package):
                 return f"{where} needs {package}, which is a part of {server}; {PUBLIC_APIS}"
         if missing and "." not in missing:
-            remedy = f"install the project's dependencies for {sys.executable}, or add the module's folder to dependencies"
+            remedy = (
+                f"install the project's dependencies for {sys.executable}, "
+                "or add the module's folder to dependencies"
+            )
         elif isinstance(error, ImportError):
-            remedy = "correct the import, or install a release of that package that has the name and supports LangGraph 1.2 or 1.3"
+            remedy = (
+                "correct the import, or install a release of that package that has the name "
+                "and supports LangGraph 1.2 or 1.3"
+            )
         else:
             remedy = (
                 "set the variables and create the files that this code needs, or correct the code"
             )
-        return f"{where} raises {type(error).__name__}: {' '.join(str(error).split()).rstrip('.')}; {remedy}"
+        message = " ".join(str(error).split()).rstrip(".")
+        return f"{where} raises {type(error).__name__}: {message}; {remedy}"
 
 
 class _BadPath(Exception):
@@ -173,17 +191,14 @@ class _BadPath(Exception):
 
 
 def _import_file(file: pathlib.Path) -> object:
-    """Import a file under its ordinary name, because checkpoints name the modules of their classes."""
+    """Import a file under its ordinary name, because checkpoints store the modules of classes."""
     if not file.is_file():
         raise _BadPath(
             f"{file} does not exist; correct the path, which is relative to the project's JSON file"
         )
     outside_package = [folder for folder in file.parents if not (folder / "__init__.py").exists()]
-    for root in (
-        *(folder for folder in outside_package if str(folder) in sys.path),
-        outside_package[0],
-        file.parent,
-    ):
+    on_path = (folder for folder in outside_package if str(folder) in sys.path)
+    for root in (*on_path, outside_package[0], file.parent):
         _add_path(root)
         parts = file.relative_to(root).with_suffix("").parts
         if not any("." in part for part in parts) and _is_found_in(root, parts[0]):
@@ -191,15 +206,16 @@ def _import_file(file: pathlib.Path) -> object:
             if pathlib.Path(module.__file__ or "").resolve() == file:
                 return module
     raise _BadPath(
-        f"cannot import {file}, because its name contains a dot or belongs to another module; rename the file"
+        f"cannot import {file}, because its name contains a dot or belongs to another module; "
+        "rename the file"
     )
 
 
 def _is_found_in(root: pathlib.Path, name: str) -> bool:
     """Report whether Python imports a top-level module or package from a folder."""
-    if not (spec := importlib.util.find_spec(name)):
+    spec = importlib.util.find_spec(name)
+    if not spec:
         return False
-    paths = spec.submodule_search_locations or (
-        [spec.origin] if spec.origin and spec.has_location else []
-    )
+    files = [spec.origin] if spec.origin and spec.has_location else []
+    paths = spec.submodule_search_locations or files
     return any(pathlib.Path(path).resolve().parent == root for path in paths)

@@ -25,7 +25,7 @@ from ....errors import Invalid
 from ...saver import HawserSaver
 from ...store import HawserStore
 from .._access.auth import check_auth
-from .._common.wire import Json
+from .._schema.assistant import StoredAssistant
 from .config import CannotStart, Findings, GraphEntry, read_config
 from .embedder import AsyncEmbedder, is_async
 from .factory import Factory
@@ -34,23 +34,26 @@ from .imports import Importer, extend_path, load_environment
 ASSISTANTS = uuid.uuid5(uuid.NAMESPACE_URL, "https://github.com/hawserdb/hawser/assistants")
 EPOCH = "1970-01-01T00:00:00.000000+00:00"
 ENCRYPTION_KEY = "LANGGRAPH_AES_KEY"
+# The server replaces a graph's saver and store of these classes without a note.
+REPLACEABLE = (InMemorySaver, InMemoryStore, HawserSaver, HawserStore)
 
 
 class Project:
-    """The objects that a project's file names. Loading them extends the environment and ``sys.path``.
+    """The objects that a project's file names.
 
-    The constructor raises CannotStart with all obstacles. ``replace_storage`` accepts a project's own checkpointer and store.
+    Loading them extends the environment and ``sys.path``.
+
+    The constructor raises CannotStart with all obstacles. ``replace_storage`` accepts a project's
+    own checkpointer and store.
     """
 
     def __init__(self, file: pathlib.Path, *, replace_storage: bool = False) -> None:
         findings = Findings()
         config = self.config = read_config(file, findings, replace_storage=replace_storage)
-        self.folder, self.http, self.cors, self.ttl = (
-            config.folder,
-            config.http,
-            config.http.cors,
-            config.thread_ttl,
-        )
+        self.folder = config.folder
+        self.http = config.http
+        self.cors = config.http.cors
+        self.ttl = config.thread_ttl
         self.notes = findings.notes
         self.store = dict(config.store)
         self.auth: Auth | None = None
@@ -73,7 +76,10 @@ class Project:
 
     @contextlib.contextmanager
     def _checking(self, key: str) -> Iterator[None]:
-        """Record the error of a block as an obstacle. Keys with the same problem share one obstacle."""
+        """Record the error of a block as an obstacle.
+
+        Keys with the same problem share one obstacle.
+        """
         try:
             yield
         except Invalid as error:
@@ -83,9 +89,8 @@ class Project:
         with self._checking("env"):
             load_environment(self.config)
         extend_path(self.config)
-        if (
-            self.config.auth is not None
-        ):  # Studio has no exemption here, and no OpenAPI document is served
+        # Studio has no exemption here, and no OpenAPI document is served.
+        if self.config.auth is not None:
             with self._checking("auth.path"):
                 self.auth = check_auth(self._importer.load(self.config.auth))
         if index := self.store.get("index"):
@@ -100,14 +105,17 @@ class Project:
         with self._checking(ENCRYPTION_KEY):  # last, because a module can load further variables
             if os.environ.get(ENCRYPTION_KEY):
                 raise Invalid(
-                    "this server would store checkpoints, requests and events unencrypted; encrypt the nodes' disks "
-                    "and backups instead, and remove the variable from the environment and the env file"
+                    "this server would store checkpoints, requests and events unencrypted; "
+                    "encrypt the nodes' disks "
+                    "and backups instead, "
+                    "and remove the variable from the environment and the env file"
                 )
 
     def _load_embedder(self, embed: object) -> object:
         if not isinstance(embed, str):
             raise Invalid(
-                'the key must be a model such as "openai:text-embedding-3-small", or a function such as "./file.py:embed"'
+                'the key must be a model such as "openai:text-embedding-3-small", '
+                'or a function such as "./file.py:embed"'
             )
         if ".py:" in embed:
             own = self._importer.load(embed)
@@ -117,14 +125,16 @@ class Project:
         except Exception as error:  # each provider has its own errors
             cause = " ".join(str(error).split()).rstrip(".")
             raise Invalid(
-                f"cannot create {embed!r}: {cause}; install langchain and the provider's package, and set its key"
+                f"cannot create {embed!r}: {cause}; "
+                "install langchain and the provider's package, and set its key"
             ) from None
 
     def _load_app(self, path: str) -> Starlette:
         app = self._importer.load(path)
         if not isinstance(app, Starlette):
             raise Invalid(
-                f"{path} is no Starlette or FastAPI application; mount it in one, and name that application"
+                f"{path} is no Starlette or FastAPI application; "
+                "mount it in one, and name that application"
             )
         return app
 
@@ -140,7 +150,8 @@ class Project:
             return graph
         if not callable(graph):
             raise Invalid(
-                f"{path} is neither a graph nor a function that returns a graph; call it in the node of a StateGraph"
+                f"{path} is neither a graph nor a function that returns a graph; "
+                "call it in the node of a StateGraph"
             )
         factory = Factory(graph)
         if factory.ignored:
@@ -153,21 +164,21 @@ class Project:
     def _note_replaced_storage(self, name: str, graph: Pregel[Any, Any, Any, Any]) -> None:
         saver = graph.checkpointer if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         for own in (saver, graph.store):
-            if own is not None and not isinstance(
-                own, (InMemorySaver, InMemoryStore, HawserSaver, HawserStore)
-            ):
+            if own is not None and not isinstance(own, REPLACEABLE):
                 self.notes.append(
-                    f"Hawser replaces the {type(own).__name__} of the graph {name!r}, whose data is not visible"
+                    f"Hawser replaces the {type(own).__name__} of the graph {name!r}, "
+                    "whose data is not visible"
                 )
 
-    def default_assistant(self, name: str) -> Json | None:
+    def default_assistant(self, name: str) -> StoredAssistant | None:
         """Return the default assistant with an id or with the name of its graph."""
-        return self.assistants.get(name) or next(
-            (each for each in self.assistants.values() if each["assistant_id"] == name), None
-        )
+        if name in self.assistants:
+            return self.assistants[name]
+        with_id = (each for each in self.assistants.values() if each["assistant_id"] == name)
+        return next(with_id, None)
 
 
-def _default_assistant(name: str, entry: GraphEntry) -> Json:
+def _default_assistant(name: str, entry: GraphEntry) -> StoredAssistant:
     return {
         "assistant_id": str(uuid.uuid5(ASSISTANTS, name)),
         "graph_id": name,

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Restarts the process when a file of the project changes. The new program replaces the old one, so it keeps its pid."""
+"""Restarts the process when a file of the project changes.
+
+The new program replaces the old one, so it keeps its pid.
+"""
 
 from __future__ import annotations
 
@@ -19,33 +22,33 @@ from .config import CannotStart, Findings, find_file, read_config
 from .imports import local_folders
 
 PERIOD = 0.5  # seconds between two scans
-SKIPPED = (
-    "node_modules",
-    "__pycache__",
-    "site-packages",
-    ".hawser",
-)  # the ends of the names of folders
+# A scan skips the folders whose names end like this.
+SKIPPED = ("node_modules", "__pycache__", "site-packages", ".hawser")
 
 
 class Reloader:
-    """Watches a project's files. Create it before the project is loaded, because loading changes the environment."""
+    """Watches a project's files.
+
+    Create it before the project is loaded, because loading changes the environment.
+    """
 
     def __init__(self, path: pathlib.Path) -> None:
-        self._environment, self._directory = dict(os.environ), pathlib.Path.cwd()
+        self._environment = dict(os.environ)
+        self._directory = pathlib.Path.cwd()
         file = find_file(path)
-        self._files, self._folders = [file], [file.parent]
+        self._files = [file]
+        self._folders = [file.parent]
         with contextlib.suppress(CannotStart):
             config = read_config(file, Findings())
-            self._files += [config.folder / config.env] if isinstance(config.env, str) else []
+            if isinstance(config.env, str):
+                self._files.append(config.folder / config.env)
             self._folders = local_folders(config)
         self._versions = self._scan()
 
     def _scan(self) -> dict[pathlib.Path, tuple[int, int]]:
         versions = {}
-        for file in {
-            *self._files,
-            *(file for folder in self._folders for file in _python_files(folder)),
-        }:
+        sources = (file for folder in self._folders for file in _python_files(folder))
+        for file in {*self._files, *sources}:
             with contextlib.suppress(OSError):
                 status = file.stat()
                 versions[file] = status.st_mtime_ns, status.st_size
@@ -79,11 +82,12 @@ class Reloader:
         sys.stdout.flush()
         sys.stderr.flush()
         os.chdir(self._directory)
-        os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], self._environment)  # noqa: S606
+        arguments = [sys.executable, *sys.orig_argv[1:]]
+        os.execve(sys.executable, arguments, self._environment)  # noqa: S606
 
 
 def _python_files(root: pathlib.Path) -> Iterator[pathlib.Path]:
-    """Yield the Python files below a folder, except those of hidden folders and installed packages."""
+    """Yield the Python files below a folder, except in hidden folders and installed packages."""
     for folder, children, names in os.walk(root):
         children[:] = [
             name for name in children if not name.startswith(".") and not name.endswith(SKIPPED)

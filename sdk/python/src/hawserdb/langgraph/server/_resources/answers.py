@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Decides which question an answer belongs to. Only the questions of a thread's newest state can be answered."""
+"""Decides which question an answer belongs to.
+
+Only the questions of a thread's newest state can be answered.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +17,12 @@ from langgraph.types import PregelTask, StateSnapshot
 from starlette.exceptions import HTTPException
 
 from .._common.wire import Json, listed
-from .._graph.delivery import Delivery, Offer
+from .._graph.delivery import AnswerOffer, Delivery
 from .._graph.saver import SavedAnswers, ServerSaver, is_by_id
+from .._schema.run import RunCommand, RunRequest, is_answer
+from .._schema.thread import StoredThread
 from ..compat import subgraph_of
-from .state import BREAKPOINT, Reader, checkpoint_id_of, questions
+from .state import BREAKPOINT, StateReader, checkpoint_id_of, questions
 
 MAX_EDITS = 100  # consecutive edits of a subgraph's state through which an answer still arrives
 
@@ -26,7 +31,7 @@ class UnusedAnswer(Exception):
     """No question has received the answer of a run."""
 
 
-def answers_by_id(command: Json) -> Json:
+def answers_by_id(command: RunCommand) -> Json:
     """Return the answers of a command that names interrupts, or an empty dict."""
     return command["resume"] if is_by_id(command.get("resume")) else {}
 
@@ -36,9 +41,12 @@ def _ids(state: StateSnapshot) -> list[str]:
 
 
 async def _moved_subgraph(
-    reader: Reader, graph: Any, state: StateSnapshot, question: str
+    reader: StateReader, graph: Any, state: StateSnapshot, question: str
 ) -> StateSnapshot | None:
-    """Return the state of a subgraph that has been edited or has continued, although its parent still shows its question."""
+    """Return the state of a subgraph that has left the question which its parent still shows.
+
+    Such a subgraph has been edited, or has continued.
+    """
     task = _task_with(state, question)
     subgraph = subgraph_of(graph, task.name)[0] if task else None
     if not task or not subgraph:
@@ -64,7 +72,7 @@ def _is_edit(state: StateSnapshot) -> bool:
 
 
 async def _state_before_edits(
-    reader: Reader, state: StateSnapshot, question: str
+    reader: StateReader, state: StateSnapshot, question: str
 ) -> StateSnapshot | None:
     """Return the state in which a question was open when the edits of a state began."""
     for _ in range(MAX_EDITS):
@@ -76,89 +84,110 @@ async def _state_before_edits(
     return None
 
 
-async def _saved_answers(reader: Reader, checkpoint_id: str) -> Sequence[SavedAnswers]:
+async def _saved_answers(reader: StateReader, checkpoint_id: str) -> Sequence[SavedAnswers]:
     saver: ServerSaver = reader.graph.checkpointer
     return await asyncio.to_thread(saver.answers_since, reader.thread_id, checkpoint_id)
 
 
 async def _offers(
-    reader: Reader, before: StateSnapshot, edited: StateSnapshot, asker: PregelTask
-) -> list[Offer]:
-    """Return the offers for the task that replaces ``asker``. That task begins again, so only its first question qualifies."""
+    reader: StateReader, before: StateSnapshot, edited: StateSnapshot, asker: PregelTask
+) -> list[AnswerOffer]:
+    """Return the offers for the task that replaces ``asker`` after an edit.
+
+    That task begins again, so only its first question can receive the answer.
+    """
     below = f"{before.config['configurable']['checkpoint_ns']}|{asker.name}"
+    subgraphs = (f"{below}:{asker.id}|", f"{below}|")
     for saved in await _saved_answers(reader, checkpoint_id_of(before)):
-        if saved.task_id == asker.id or f"{saved.namespace}|".startswith(
-            (f"{below}:{asker.id}|", f"{below}|")
-        ):
+        is_within_asker = f"{saved.namespace}|".startswith(subgraphs)
+        if saved.task_id == asker.id or is_within_asker:  # this is not its first question
             return []
     tasks = [task for task in edited.tasks if task.path == asker.path]
-    return [Offer(checkpoint_id_of(edited), None, task.id, len(edited.tasks) > 1) for task in tasks]
+    return [
+        AnswerOffer(checkpoint_id_of(edited), None, task.id, len(edited.tasks) > 1)
+        for task in tasks
+    ]
 
 
-async def open_questions(reader: Reader, state: StateSnapshot) -> dict[str, list[Offer] | None]:
+async def open_questions(
+    reader: StateReader, state: StateSnapshot
+) -> dict[str, list[AnswerOffer] | None]:
     """Return the ids of the open questions in the newest state.
 
-    The value is None if LangGraph delivers an answer by that id. An edit of a subgraph gives the asking task a new id.
-    The value then has an offer without an answer for that task, or is empty if no task would ask that question next.
+    The value is None if LangGraph delivers an answer by that id. An edit of a subgraph gives the
+    asking task a new id. The value then has an offer without an answer for that task, or is empty
+    if no task would ask that question next.
     """
-    found: dict[str, list[Offer] | None] = {}
+    found: dict[str, list[AnswerOffer] | None] = {}
     for question in _ids(state):
-        if not (inner := await _moved_subgraph(reader, reader.graph, state, question)):
+        inner = await _moved_subgraph(reader, reader.graph, state, question)
+        if not inner:
             found[question] = None
-        elif (before := await _state_before_edits(reader, inner, question)) and (
-            asker := _task_with(before, question)
-        ):
+            continue
+        before = await _state_before_edits(reader, inner, question)
+        asker = _task_with(before, question) if before else None
+        if before and asker:
             found[question] = await _offers(reader, before, inner, asker)
         elif not inner.next:  # the node has asked after its subgraph had ended
             found[question] = None
     return found
 
 
-def drop_repeated_input(request: Json, state: StateSnapshot) -> None:
-    """Remove the input beside an answer, in which CopilotKit repeats the state. Raise 422 if it ends with a new user message."""
+def drop_repeated_input(request: RunRequest, state: StateSnapshot) -> None:
+    """Remove the input beside an answer, in which CopilotKit repeats the state.
+
+    Raise 422 if it ends with a new user message.
+    """
     given = request.pop("input", None)
-    if (
-        not isinstance(given, dict)
-        or not isinstance(state.values, dict)
-        or "messages" not in state.values
-    ):
+    has_messages = isinstance(state.values, dict) and "messages" in state.values
+    if not isinstance(given, dict) or not has_messages:
         return
     known = _messages(state.values["messages"])
     for last in _messages(listed(given.get("messages"))[-1:]):
-        if last.type == "human" and not any(
-            last.text == each.text or (last.id and last.id == each.id) for each in known
-        ):
+        if last.type == "human" and not any(_is_same_message(last, each) for each in known):
             raise HTTPException(
                 422,
-                "an answer ignores input, which has a new message; put that message into command.update",
+                "an answer ignores input, which has a new message; "
+                "put that message into command.update",
             )
 
 
+def _is_same_message(a: BaseMessage, b: BaseMessage) -> bool:
+    return a.text == b.text or (bool(a.id) and a.id == b.id)
+
+
 def _messages(value: object) -> list[BaseMessage]:
-    """Return the messages in a value of a state, or an empty list if the value has another form."""
+    """Return the messages in a value of a state, or an empty list if it has another form."""
     try:
         return convert_to_messages(listed(value))
     except (ValueError, TypeError, KeyError, NotImplementedError):
         return []
 
 
-def bind(request: Json, thread: Json, state: StateSnapshot, ids: list[str]) -> list[str]:
-    """Address the answer of a request to the open questions in ``ids``, and return the ids of the answered questions."""
+def bind(
+    request: RunRequest, thread: StoredThread, state: StateSnapshot, ids: list[str]
+) -> list[str]:
+    """Address the answer of a request to the open questions in ``ids``.
+
+    Return the ids of the answered questions, or ``BREAKPOINT`` if the answer passes a breakpoint.
+    """
     command, named = request["command"], request["checkpoint"].get("checkpoint_id")
     if given := answers_by_id(command):
         ids = [key for key in ids if key in given]
-        if len(ids) < (len(given) if request.get("strict_resume") else 1):
+        required = len(given) if request.get("strict_resume") else 1
+        if len(ids) < required:
             raise HTTPException(
                 409,
                 "the interrupt is unknown or already has an answer; read the thread's state again",
             )
-        command["resume"] = {
-            key: given[key] for key in ids
-        }  # LangGraph would give a node's first answer to its next question
+        # Drop the answers to closed questions. LangGraph would give such an answer to the node's
+        # next question.
+        command["resume"] = {key: given[key] for key in ids}
     elif named and named != checkpoint_id_of(state):
         raise HTTPException(
             409,
-            "the answer is for an earlier checkpoint; to be asked again, run from there without input",
+            "the answer is for an earlier checkpoint; "
+            "to be asked again, run from there without input",
         )
     elif len(ids) > 1:
         raise HTTPException(
@@ -167,37 +196,44 @@ def bind(request: Json, thread: Json, state: StateSnapshot, ids: list[str]) -> l
         )
     elif ids:
         command["resume"] = {ids[0]: command["resume"]}
-    elif (
-        thread["status"] != "interrupted" or not state.next or _follows_failed_answer(thread, state)
-    ):
+    elif not _waits_at_breakpoint(thread, state):
         raise HTTPException(409, "the thread does not wait for an answer; read its state again")
     if used_questions(thread, state).intersection(ids):
         raise HTTPException(
             409,
-            "the interrupt has an answer whose run has failed; retry it without input, or send new input",
+            "the interrupt has an answer whose run has failed; "
+            "retry it without input, or send new input",
         )
     request["checkpoint"] = {}
     return ids or [BREAKPOINT]
 
 
-def passes_breakpoint(request: Json) -> bool:
-    """Report whether a request continues from its checkpoint. LangGraph then passes a breakpoint at that checkpoint."""
-    return (
-        not request["command"].get("goto") if request["command"] else request.get("input") is None
-    )
+def passes_breakpoint(request: RunRequest) -> bool:
+    """Report whether a request continues from its checkpoint.
+
+    LangGraph then passes a breakpoint at that checkpoint.
+    """
+    if request["command"]:
+        return not request["command"].get("goto")
+    return request.get("input") is None
 
 
-async def returns_to_breakpoint(saver: ServerSaver, thread: Json, request: Json) -> bool:
-    """Report whether a request continues from an earlier checkpoint at which a run has stopped, or from an edit of it."""
-    named, stops = request["checkpoint"].get("checkpoint_id"), thread.get("breakpoints", ())
-    if not (named and stops and passes_breakpoint(request)) or "resume" in request["command"]:
+async def returns_to_breakpoint(
+    saver: ServerSaver, thread: StoredThread, request: RunRequest
+) -> bool:
+    """Report whether a request continues from an earlier breakpoint, or from an edit of one."""
+    named = request["checkpoint"].get("checkpoint_id")
+    breakpoints = thread.get("breakpoints", [])
+    if not named or not breakpoints:
+        return False
+    if is_answer(request["command"]) or not passes_breakpoint(request):
         return False
     where = {"thread_id": thread["thread_id"]}
     newest = await saver.aget_tuple({"configurable": where})
     if not newest or newest.checkpoint["id"] == named:
         return False
     for _ in range(MAX_EDITS):
-        if named in stops:
+        if named in breakpoints:
             return True
         saved = await saver.aget_tuple({"configurable": {**where, "checkpoint_id": named}})
         if not saved or saved.metadata.get("source") != "update" or not saved.parent_config:
@@ -206,42 +242,51 @@ async def returns_to_breakpoint(saver: ServerSaver, thread: Json, request: Json)
     return False
 
 
-def _follows_failed_answer(thread: Json, state: StateSnapshot) -> bool:
-    """Report whether an answer without a question would repeat an answer whose run has not succeeded."""
-    return any(key != BREAKPOINT for key in thread.get("answered", ())) and not _is_edit(state)
+def _waits_at_breakpoint(thread: StoredThread, state: StateSnapshot) -> bool:
+    """Report whether a thread without an open question accepts an answer."""
+    # After a failed answer, a second one would repeat it, unless the state was edited in between.
+    has_failed_answer = any(key != BREAKPOINT for key in thread.get("answered", ()))
+    if has_failed_answer and not _is_edit(state):
+        return False
+    return thread["status"] == "interrupted" and bool(state.next)
 
 
-def used_questions(thread: Json, state: StateSnapshot) -> set[str]:
-    """Return the questions whose nodes have failed after an answer. LangGraph keeps that answer, and would ignore another."""
-    return {each.id for task in state.tasks if task.error for each in task.interrupts}.intersection(
-        thread.get("answered", ())
-    )
+def used_questions(thread: StoredThread, state: StateSnapshot) -> set[str]:
+    """Return the questions whose nodes have failed after an answer.
+
+    LangGraph keeps that answer, and would ignore another.
+    """
+    of_failed_tasks = {each.id for task in state.tasks if task.error for each in task.interrupts}
+    return of_failed_tasks.intersection(thread.get("answered", ()))
 
 
-async def plan_delivery(reader: Reader, command: Json, *, continues: bool) -> Delivery:
-    """Return the delivery of a run's answers. Raise UnusedAnswer if their questions have closed while the run was waiting."""
-    state, by_id = await reader.state(), answers_by_id(command)
+async def plan_delivery(reader: StateReader, command: RunCommand, *, continues: bool) -> Delivery:
+    """Return the delivery of a run's answers.
+
+    Raise UnusedAnswer if their questions have closed while the run was waiting.
+    """
+    state = await reader.state()
+    by_id = answers_by_id(command)
     found = await open_questions(reader, state)
-    # Otherwise an earlier attempt may have delivered the answers, or an offer delivers them.
-    delivery = Delivery(
-        by_id, awaited=set() if continues else {key for key in by_id if found.get(key) is None}
-    )
-    is_awaited = by_id.keys() <= found.keys() if by_id else bool(state.next) and not found
-    if not continues and not is_awaited:
-        raise UnusedAnswer(
-            "the question was closed before the run began; read the thread's state again"
-        )
+    delivery = Delivery(by_id)
+    if not continues:  # otherwise an earlier attempt may have delivered the answers
+        is_at_breakpoint = bool(state.next) and not found
+        is_awaited = by_id.keys() <= found.keys() if by_id else is_at_breakpoint
+        if not is_awaited:
+            raise UnusedAnswer(
+                "the question was closed before the run began; read the thread's state again"
+            )
+        # LangGraph delivers these answers by their ids. Offers deliver the others.
+        delivery.awaited = {key for key in by_id if found[key] is None}
     for question, answer in by_id.items():
         delivery.is_unused |= found.get(question) == []
         delivery.offers += [offer._replace(answer=answer) for offer in found.get(question) or ()]
     if continues:
         saver: ServerSaver = reader.graph.checkpointer
         if not by_id and await asyncio.to_thread(saver.has_answer_without_id, reader.thread_id):
-            delivery.offers.append(Offer(checkpoint_id_of(state), command["resume"]))
+            delivery.offers.append(AnswerOffer(checkpoint_id_of(state), command["resume"]))
         for offer in tuple(delivery.offers):
-            if any(
-                offer.answer in saved.answers
-                for saved in await _saved_answers(reader, offer.checkpoint_id)
-            ):
+            delivered = await _saved_answers(reader, offer.checkpoint_id)
+            if any(offer.answer in saved.answers for saved in delivered):
                 delivery.offers.remove(offer)
     return delivery

@@ -1,20 +1,23 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Assistants, which are versioned settings for a graph. Each graph also has a default assistant, which is not stored."""
+"""Assistants, which are versioned settings for a graph.
+
+Each graph also has a default assistant, which is not stored.
+"""
 
 from __future__ import annotations
 
 import contextlib
 import itertools
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, cast
 
 from pydantic import TypeAdapter
 from starlette.exceptions import HTTPException
 from starlette.responses import Response
 
-from .._access.auth import Caller, Filter
+from .._access.auth import AuthFilter, Caller
 from .._common.response import json_response
 from .._common.wire import (
     IF_EXISTS,
@@ -30,9 +33,10 @@ from .._common.wire import (
     selection,
     unsupported,
 )
-from .._storage import records as _records
+from .._schema.assistant import AssistantVersion, StoredAssistant
 from .._storage.records import retried
-from .backend import Backend, Call, config_for
+from .._storage.search import contains, count_of, matches, page_of
+from .backend import ApiCall, Backend, config_for
 
 POSITIVE = range(1, 2**31)
 CONFIG: Fields = {"configurable": dict, "metadata": dict, "tags": [str], "run_name": str}
@@ -59,7 +63,7 @@ MAX_VERSIONS = 1000
 
 def _id(backend: Backend, name: str) -> str:
     if default := backend.project.default_assistant(name):
-        return str(default["assistant_id"])
+        return default["assistant_id"]
     try:
         return id_of(name, "assistant_id")
     except HTTPException:
@@ -69,28 +73,32 @@ def _id(backend: Backend, name: str) -> str:
         ) from None
 
 
-async def _load(backend: Backend, caller: Caller, name: str) -> Json:
+async def _load(backend: Backend, caller: Caller, name: str) -> StoredAssistant:
     key = _id(backend, name)
     allowed = await caller.authorize("assistants.read", {"assistant_id": key, "metadata": {}})
-    if (default := backend.project.default_assistant(key)) and allowed.allows(default):
+    default = backend.project.default_assistant(key)
+    if default and allowed.allows(default):
         return default
-    return (await backend.records.get("assistants", key, allowed))[1]
+    _, assistant = await backend.records.get_assistant(key, allowed)
+    return assistant
 
 
-async def for_run(backend: Backend, caller: Caller, options: Json) -> Json:
-    """Return the assistant of a run or a cron. The default assistants need no permission of their own."""
+async def for_run(backend: Backend, caller: Caller, options: Mapping[str, Any]) -> StoredAssistant:
+    """Return the assistant of a run or a cron.
+
+    The default assistants need no permission of their own.
+    """
     if "assistant_id" not in options:
         raise HTTPException(422, "assistant_id is required")
-    return backend.project.default_assistant(options["assistant_id"]) or await _load(
-        backend, caller, options["assistant_id"]
-    )
+    name = options["assistant_id"]
+    return backend.project.default_assistant(name) or await _load(backend, caller, name)
 
 
-async def _in_path(call: Call) -> Json:
+async def _in_path(call: ApiCall) -> StoredAssistant:
     return await _load(call.backend, call.caller, call.request.path_params["assistant_id"])
 
 
-async def _authorize_change(call: Call, value: Json) -> tuple[str, Filter]:
+async def _authorize_change(call: ApiCall, value: Json) -> tuple[str, AuthFilter]:
     key = value["assistant_id"] = _id(call.backend, call.request.path_params["assistant_id"])
     allowed = await call.authorize(value)
     if call.backend.project.default_assistant(key):
@@ -100,31 +108,41 @@ async def _authorize_change(call: Call, value: Json) -> tuple[str, Filter]:
     return key, allowed
 
 
-def _with_version(call: Call, assistant: Json, value: Json, allowed: Filter) -> Json:
-    """Return an assistant with a new version, which has the settings in ``value``."""
-    history = assistant["versions"]
+def _with_version(
+    call: ApiCall, assistant: Mapping[str, Any], value: Json, allowed: AuthFilter
+) -> StoredAssistant:
+    """Return an assistant with a new version, which has the settings in ``value``.
+
+    For the first version, ``assistant`` has no settings yet, and ``value`` has all of them.
+    """
+    history: list[AssistantVersion] = assistant["versions"]
     if len(history) >= MAX_VERSIONS:
         raise HTTPException(
             409, f"the assistant has {MAX_VERSIONS} versions; create another assistant"
         )
-    changed = {
-        **assistant,
-        **exact(pick(value, UPDATE), "the assistant"),
-        "version": len(history) + 1,
-    }
+    settings = exact(pick(value, UPDATE), "the assistant")
+    changed = cast("StoredAssistant", {**assistant, **settings, "version": len(history) + 1})
     changed["metadata"] = {**assistant["metadata"], **changed["metadata"]}
     changed["config"] = checked(changed["config"], CONFIG, within="config")
     if changed["graph_id"] not in call.backend.project.graphs:
         raise HTTPException(404, f"graph {changed['graph_id']!r} is not in langgraph.json")
     allowed.check_write(changed)
-    version = {
-        **pick(changed, ("assistant_id", "version", *UPDATE)),
+    version: AssistantVersion = {
+        "assistant_id": changed["assistant_id"],
+        "version": changed["version"],
+        "graph_id": changed["graph_id"],
+        "name": changed["name"],
+        "description": changed["description"],
+        "config": changed["config"],
+        "context": changed["context"],
+        "metadata": changed["metadata"],
         "created_at": call.records.timestamp(),
     }
-    return {**changed, "versions": [*history, version]}
+    changed["versions"] = [*history, version]
+    return changed
 
 
-async def create(call: Call) -> Json:
+async def create(call: ApiCall) -> Json:
     """Create an assistant."""
     key = id_of(call.options.get("assistant_id") or new_id(), "assistant_id")
     value = {
@@ -138,8 +156,8 @@ async def create(call: Call) -> Json:
     }
     allowed = await call.authorize(value)
 
-    async def change() -> Json:
-        agent, existing = await call.records.find("assistants", key)
+    async def change() -> StoredAssistant:
+        agent, existing = await call.records.find_assistant(key)
         if existing or call.backend.project.default_assistant(key):
             if call.options.get("if_exists") != "do_nothing":
                 raise HTTPException(409, f"assistant {key} already exists")
@@ -150,30 +168,33 @@ async def create(call: Call) -> Json:
             "metadata": {},
             "versions": [],
         }
-        await call.records.save(agent, assistant := _with_version(call, empty, value, allowed))
+        assistant = _with_version(call, empty, value, allowed)
+        await call.records.save(agent, assistant)
         return assistant
 
     return pick(await retried(change), SHOWN)
 
 
-async def read(call: Call) -> Json:
+async def read(call: ApiCall) -> Json:
     """Return an assistant."""
     return pick(await _in_path(call), SHOWN)
 
 
-async def update(call: Call) -> Json:
+async def update(call: ApiCall) -> Json:
     """Add a version to an assistant, or select the existing version in the option ``version``."""
     value = {"metadata": {}, **call.options}
     key, allowed = await _authorize_change(call, value)
 
-    async def change() -> Json:
-        agent, assistant = await call.records.get("assistants", key, allowed)
-        if not (number := call.options.get("version")):
+    async def change() -> StoredAssistant:
+        agent, assistant = await call.records.get_assistant(key, allowed)
+        number: int | None = call.options.get("version")
+        if not number:
             assistant = _with_version(call, assistant, value, allowed)
         elif number > len(assistant["versions"]):
             raise HTTPException(404, f"version {number} of assistant {key} not found")
         else:
-            assistant |= pick(assistant["versions"][number - 1], ("version", *UPDATE))
+            version = assistant["versions"][number - 1]
+            assistant = {**assistant, **version, "created_at": assistant["created_at"]}
             allowed.check_write(assistant)
         await call.records.save(agent, assistant)
         return assistant
@@ -181,64 +202,58 @@ async def update(call: Call) -> Json:
     return pick(await retried(change), SHOWN)
 
 
-async def delete(call: Call) -> None:
+async def delete(call: ApiCall) -> None:
     """Delete an assistant."""
     if call.options.get("delete_threads"):
         raise unsupported("delete_threads")
     key, allowed = await _authorize_change(call, {})
-    await (await call.records.get("assistants", key, allowed))[0].delete()
+    agent, _ = await call.records.get_assistant(key, allowed)
+    await agent.delete()
 
 
-async def versions(call: Call) -> list[Json]:
+async def versions(call: ApiCall) -> list[AssistantVersion]:
     """Return a page of an assistant's versions, newest first."""
-    assistant, wanted = await _in_path(call), call.options.get("metadata", {})
-    found = (
-        each
-        for each in reversed(assistant.get("versions", [assistant]))
-        if _records.contains(each["metadata"], wanted)
-    )
-    return await _records.page(found, call.options)
+    assistant = await _in_path(call)
+    history: list[AssistantVersion] = assistant.get("versions") or [assistant]
+    wanted = call.options.get("metadata", {})
+    found = (each for each in reversed(history) if contains(each["metadata"], wanted))
+    return await page_of(found, call.options)
 
 
-async def _scan(call: Call) -> Iterator[Json]:
+async def _scan(call: ApiCall) -> Iterator[StoredAssistant]:
     options = {"metadata": {}, **call.options}
     allowed = await call.authorize(options)
-    defaults = (
-        each
-        for each in call.backend.project.assistants.values()
-        if _records.matches(each, allowed, options)
-    )
-    found = itertools.chain(await call.records.scan("assistants", allowed, options), defaults)
-    return (
-        each for each in found if call.options.get("name", "").casefold() in each["name"].casefold()
-    )
+    stored = await call.records.scan("assistants", allowed, options)
+    all_defaults = call.backend.project.assistants.values()
+    defaults = (each for each in all_defaults if matches(each, allowed, options))
+    name = call.options.get("name", "").casefold()
+    return (each for each in itertools.chain(stored, defaults) if name in each["name"].casefold())
 
 
-async def search(call: Call) -> Response:
+async def search(call: ApiCall) -> Response:
     """Return a page of assistants, with the offset of the next page in a header."""
     names, limit = selection(call.options, SHOWN), call.options.get("limit", 10)
-    found = await _records.page(await _scan(call), {**call.options, "limit": limit + 1})
-    headers = (
-        {"X-Pagination-Next": str(call.options.get("offset", 0) + limit)}
-        if len(found) > limit
-        else {}
-    )
+    found = await page_of(await _scan(call), {**call.options, "limit": limit + 1})
+    headers = {}
+    if len(found) > limit:
+        headers["X-Pagination-Next"] = str(call.options.get("offset", 0) + limit)
     return json_response([pick(each, names) for each in found[:limit]], headers)
 
 
-async def count(call: Call) -> int:
+async def count(call: ApiCall) -> int:
     """Count assistants."""
-    return await _records.count(await _scan(call))
+    return await count_of(await _scan(call))
 
 
-def _graph(call: Call, assistant: Json) -> contextlib.AbstractAsyncContextManager[Any]:
-    config = config_for(
-        assistant["config"], call.caller, pick(assistant, ("graph_id", "assistant_id"))
-    )
+def _graph(
+    call: ApiCall, assistant: StoredAssistant
+) -> contextlib.AbstractAsyncContextManager[Any]:
+    ids = {"graph_id": assistant["graph_id"], "assistant_id": assistant["assistant_id"]}
+    config = config_for(assistant["config"], call.caller, ids)
     return call.backend.graph(config, call.caller, "assistants.read")
 
 
-def _schemas(assistant: Json, graph: Any) -> Json:
+def _schemas(assistant: StoredAssistant, graph: Any) -> Json:
     def schema(build: Callable[[], object]) -> object:
         try:
             return build()
@@ -254,21 +269,23 @@ def _schemas(assistant: Json, graph: Any) -> Json:
     return {"graph_id": assistant["graph_id"], **found, "config_schema": found["context_schema"]}
 
 
-async def drawing(call: Call) -> object:
+async def drawing(call: ApiCall) -> object:
     """Return the nodes and edges of an assistant's graph."""
     async with _graph(call, await _in_path(call)) as graph:
         return (await graph.aget_graph(xray=call.options.get("xray", False))).to_json()
 
 
-async def schemas(call: Call) -> Json:
+async def schemas(call: ApiCall) -> Json:
     """Return the JSON schemas of an assistant's graph."""
-    async with _graph(call, assistant := await _in_path(call)) as graph:
+    assistant = await _in_path(call)
+    async with _graph(call, assistant) as graph:
         return _schemas(assistant, graph)
 
 
-async def subgraphs(call: Call) -> Json:
+async def subgraphs(call: ApiCall) -> Json:
     """Return the JSON schemas of the subgraphs of an assistant's graph."""
-    async with _graph(call, assistant := await _in_path(call)) as graph:
+    assistant = await _in_path(call)
+    async with _graph(call, assistant) as graph:
         found = graph.aget_subgraphs(
             namespace=call.request.path_params.get("namespace"), **call.options
         )

@@ -9,13 +9,14 @@ import datetime
 import math
 import uuid
 import zoneinfo
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from typing import cast
 
 from starlette.exceptions import HTTPException
 
 from ...._base.cron import UTC, Cron
 from ....aio import AsyncAgent
-from .._access.auth import ANY, Caller, Filter
+from .._access.auth import ANY, AuthFilter, Caller
 from .._common.log import log
 from .._common.wire import (
     SORTED,
@@ -29,11 +30,13 @@ from .._common.wire import (
     plain,
     selection,
 )
-from .._storage import records as _records
-from .._storage.records import due_of, retried, thread_tags
-from . import assistants as _assistants
+from .._schema.cron import CronPayload, StoredCron
+from .._storage.records import cron_due, retried
+from .._storage.run_tags import thread_tags
+from .._storage.search import count_of, page_of
+from . import assistants
 from .admission import REPEATABLE, Admission
-from .backend import Backend, Call
+from .backend import ApiCall, Backend
 
 OWN: Fields = {
     "schedule": str,
@@ -47,18 +50,22 @@ COUNT: Fields = {"assistant_id": str, "thread_id": str, "metadata": dict, "enabl
 KEYS = ("cron_id", "assistant_id", "thread_id", "created_at", "updated_at", "next_run_date")
 SEARCH: Fields = {**COUNT, **SORTED, "sort_by": {*KEYS, "end_time"}}
 SHOWN = (*KEYS, *OWN, "payload", "metadata", "user_id")
-ON_TIME = 3.0  # seconds after its scheduled time in which a run starts even if the cron has ended meanwhile
+# Seconds after its scheduled time in which a run starts even if the cron has ended meanwhile.
+ON_TIME = 3.0
 
 
-def _zone(cron: Json) -> datetime.tzinfo:
+def _zone(cron: StoredCron) -> datetime.tzinfo:
     try:
         return zoneinfo.ZoneInfo(cron["timezone"]) if cron["timezone"] else UTC
     except (KeyError, ValueError, OSError):
         raise HTTPException(422, "timezone must be an IANA name, such as Europe/Paris") from None
 
 
-def _end(cron: Json) -> float:
-    """Return the time after which a cron starts no run. An ``end_time`` without an offset is in the cron's time zone."""
+def _end(cron: StoredCron) -> float:
+    """Return the time after which a cron starts no run.
+
+    An ``end_time`` without an offset is in the cron's time zone.
+    """
     if not cron["end_time"]:
         return math.inf
     try:
@@ -68,7 +75,7 @@ def _end(cron: Json) -> float:
         raise HTTPException(422, "end_time must be a time such as 2030-01-01T00:00:00Z") from None
 
 
-def _next_date(cron: Json, now: float) -> str | None:
+def _next_date(cron: StoredCron, now: float) -> str | None:
     """Return the first scheduled time from now on, or None if the cron is disabled or has ended."""
     date = Cron(cron["schedule"], _zone(cron)).after(datetime.datetime.fromtimestamp(now, UTC))
     return date.isoformat() if date.timestamp() <= _end(cron) and cron["enabled"] else None
@@ -78,34 +85,45 @@ def _user_id(caller: Caller) -> object:
     return caller.stored_user and caller.stored_user["identity"]
 
 
-def _value(call: Call, **ids: object) -> Json:
-    """Return the argument of an authorization handler, which may change the metadata in either of its two places."""
+def _value(call: ApiCall, **ids: object) -> Json:
+    """Return the argument of an authorization handler.
+
+    The handler may change the metadata at the top level, or within the payload.
+    """
     payload = {"metadata": {}, **pick(call.options, REPEATABLE)}
     return {**pick(call.options, OWN), **ids, "payload": payload, "metadata": payload["metadata"]}
 
 
 async def _save(
-    call: Call,
+    call: ApiCall,
     agent: AsyncAgent,
-    cron: Json,
+    earlier: StoredCron,
     value: Json,
-    allowed: Filter,
-    others: dict[AsyncAgent, Json] | None = None,
+    allowed: AuthFilter,
+    others: Mapping[AsyncAgent, object] | None = None,
 ) -> Json:
-    given = exact(value["payload"], "the cron")
-    metadata = {**cron["metadata"], **given.get("metadata", {}), **value["metadata"]}
-    payload = {**cron["payload"], **given, "metadata": metadata}
-    thread_tags(checked(payload.get("config", {}), _assistants.CONFIG, within="config"))
-    cron |= {
-        **pick(call.options, OWN),
+    """Save a cron with the request's options and the handler's ``value``. Return its view."""
+    given = cast("CronPayload", exact(value["payload"], "the cron"))
+    metadata = {**earlier["metadata"], **given.get("metadata", {}), **value["metadata"]}
+    payload: CronPayload = {**earlier["payload"], **given, "metadata": metadata}
+    config = checked(payload.get("config", {}), assistants.CONFIG, within="config")
+    thread_tags(config)  # raises an error for invalid tags
+    options = call.options
+    cron: StoredCron = {
+        **earlier,
+        "schedule": options.get("schedule", earlier["schedule"]),
+        "timezone": options.get("timezone", earlier["timezone"]),
+        "end_time": options.get("end_time", earlier["end_time"]),
+        "enabled": options.get("enabled", earlier["enabled"]),
+        "on_run_completed": options.get("on_run_completed", earlier["on_run_completed"]),
         "metadata": metadata,
         "payload": payload,
         "user_id": _user_id(call.caller),
-        **call.caller.stored(),
+        "user": call.caller.stored_user,
+        "is_by_server": call.caller.is_server,
     }
-    cron["assistant_id"] = (await _assistants.for_run(call.backend, call.caller, payload))[
-        "assistant_id"
-    ]
+    assistant = await assistants.for_run(call.backend, call.caller, payload)
+    cron["assistant_id"] = assistant["assistant_id"]
     cron["next_run_date"] = _next_date(cron, call.records.now())
     if cron["thread_id"] and cron["on_run_completed"] == "delete":
         raise HTTPException(
@@ -113,101 +131,114 @@ async def _save(
             "on_run_completed can delete only the threads of a cron that has no thread of its own",
         )
     allowed.check_write(cron)
-    await call.records.save(agent, cron, others, due=due_of(cron, call.records.now()))
+    await call.records.save(agent, cron, others, due=cron_due(cron))
     return pick(cron, SHOWN)
 
 
-async def create(call: Call) -> Json:
+async def create(call: ApiCall) -> Json:
     """Create a cron, for one thread or with a new thread for each run."""
-    key, thread_id = new_id(), call.id("thread_id") if call.request.path_params else None
-    value = _value(call, cron_id=key, thread_id=thread_id, user_id=_user_id(call.caller))
+    cron_id = new_id()
+    thread_id = call.id("thread_id") if call.request.path_params else None
+    value = _value(call, cron_id=cron_id, thread_id=thread_id, user_id=_user_id(call.caller))
     allowed = await call.authorize(value)
-    readable = (
-        await call.caller.authorize("threads.read", {"thread_id": thread_id}) if thread_id else ANY
-    )
-    cron: Json = {**dict.fromkeys(OWN), "cron_id": key, "thread_id": thread_id, "enabled": True}
-    cron["created_at"] = call.records.timestamp()
+    readable = ANY
+    if thread_id:
+        readable = await call.caller.authorize("threads.read", {"thread_id": thread_id})
+    defaults: StoredCron = {
+        "schedule": call.options["schedule"],
+        "timezone": None,
+        "end_time": None,
+        "enabled": True,
+        "on_run_completed": None,
+        "cron_id": cron_id,
+        "thread_id": thread_id,
+        "created_at": call.records.timestamp(),
+        "metadata": {},
+        "payload": {},
+    }
 
     async def change() -> Json:
-        thread = (
-            dict([await call.records.get("threads", thread_id, readable)]) if thread_id else None
-        )
-        return await _save(
-            call,
-            call.records.agent("crons", key),
-            {**cron, "metadata": {}, "payload": {}},
-            value,
-            allowed,
-            thread,
-        )
+        others = {}
+        if thread_id:  # saving the thread too keeps the cron from outliving it
+            thread_agent, thread = await call.records.get_thread(thread_id, readable)
+            others[thread_agent] = thread
+        agent = call.records.agent("crons", cron_id)
+        return await _save(call, agent, defaults, value, allowed, others)
 
     return await retried(change)
 
 
-async def read(call: Call) -> Json:
+async def read(call: ApiCall) -> Json:
     """Return a cron."""
     allowed = await call.authorize({"cron_id": call.id("cron_id")})
-    return pick((await call.records.get("crons", call.id("cron_id"), allowed))[1], SHOWN)
+    _, cron = await call.records.get_cron(call.id("cron_id"), allowed)
+    return pick(cron, SHOWN)
 
 
-async def update(call: Call) -> Json:
+async def update(call: ApiCall) -> Json:
     """Change a cron. An ``end_time`` of null removes its end."""
     value = _value(call, cron_id=call.id("cron_id"))
     allowed = await call.authorize(value)
-    end = pick(await call.request.json(), ["end_time"]) if await call.request.body() else {}
+    # call.options omits the fields that are null.
+    body = await call.request.json() if await call.request.body() else {}
 
     async def change() -> Json:
-        agent, cron = await call.records.get("crons", call.id("cron_id"), allowed)
-        return await _save(call, agent, cron | end, value, allowed)
+        agent, cron = await call.records.get_cron(call.id("cron_id"), allowed)
+        if "end_time" in body:
+            cron["end_time"] = body["end_time"]
+        return await _save(call, agent, cron, value, allowed)
 
     return await retried(change)
 
 
-async def delete(call: Call) -> None:
+async def delete(call: ApiCall) -> None:
     """Delete a cron."""
     allowed = await call.authorize({"cron_id": call.id("cron_id")})
-    await call.records.get("crons", call.id("cron_id"), allowed)
+    await call.records.get_cron(call.id("cron_id"), allowed)
     await retried(lambda: call.records.delete_below("crons", call.id("cron_id")))
 
 
-async def _scan(call: Call) -> Iterator[Json]:
+async def _scan(call: ApiCall) -> Iterator[StoredCron]:
     options = {"metadata": {}, **call.options}
     if default := call.backend.project.default_assistant(call.options.get("assistant_id", "")):
         options["assistant_id"] = default["assistant_id"]
-    options |= {
-        name: id_of(text, name)
-        for name, text in pick(options, ("assistant_id", "thread_id")).items()
-    }
+    for name in ("assistant_id", "thread_id"):
+        if name in options:
+            options[name] = id_of(options[name], name)
     return await call.records.scan("crons", await call.authorize(options), plain(options))
 
 
-async def search(call: Call) -> list[Json]:
+async def search(call: ApiCall) -> list[Json]:
     """Return a page of crons."""
     names = selection(call.options, (*SHOWN, "now")) if call.options.get("select") else SHOWN
-    crons = await _records.page(await _scan(call), call.options)
+    crons = await page_of(await _scan(call), call.options)
     return [pick({**cron, "now": call.records.timestamp()}, names) for cron in crons]
 
 
-async def count(call: Call) -> int:
+async def count(call: ApiCall) -> int:
     """Count crons."""
-    return await _records.count(await _scan(call))
+    return await count_of(await _scan(call))
 
 
 async def sweep(backend: Backend, cron_id: str) -> float:
-    """Start a cron's run if it is due. Return the next time, or 0 for none. A repeated call derives the same run id."""
-    agent, cron = await backend.records.find("crons", cron_id)
+    """Start a cron's run if it is due. Return the time of the next run, or 0 for none."""
+    agent, cron = await backend.records.find_cron(cron_id)
+    if not cron:
+        return 0
     now = backend.records.now()
-    if 0 < (due := due_of(cron, now)) <= now:
+    due = cron_due(cron)
+    if 0 < due <= now:
         if now <= max(_end(cron), due + ON_TIME):
             await _start(backend, agent, cron)
         cron["next_run_date"] = _next_date(cron, backend.records.now())
         await backend.records.save(agent, cron)
-    return due_of(cron, now)
+    return cron_due(cron)
 
 
-async def _start(backend: Backend, agent: AsyncAgent, cron: Json) -> None:
+async def _start(backend: Backend, agent: AsyncAgent, cron: StoredCron) -> None:
+    """Admit a cron's due run. A repeated call derives the same run id, and so starts nothing."""
     cron_id = cron["cron_id"]
-    run_id = str(uuid.uuid5(uuid.UUID(cron_id), cron["next_run_date"]))
+    run_id = str(uuid.uuid5(uuid.UUID(cron_id), str(cron["next_run_date"])))
     options = {
         **cron["payload"],
         "metadata": {**cron["metadata"], "cron_id": cron_id},
@@ -215,8 +246,7 @@ async def _start(backend: Backend, agent: AsyncAgent, cron: Json) -> None:
     }
     caller = Caller.of(backend.project.auth, cron)
     try:
-        await Admission(
-            backend, caller, cron["thread_id"], options, run_id, cron=(agent, cron)
-        ).admit()
+        thread_id = cron["thread_id"]
+        await Admission(backend, caller, thread_id, options, run_id, cron=(agent, cron)).admit()
     except HTTPException as error:
         log.warning("cron %s skips its run at %s: %s", cron_id, cron["next_run_date"], error.detail)

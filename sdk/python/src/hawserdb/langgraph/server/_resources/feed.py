@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Follows the events of a run or a thread. If a run's last events are lost or have expired, its record replaces them."""
+"""Follows the events of a run or a thread.
+
+If a run's last events are lost or have expired, its record replaces them.
+"""
 
 from __future__ import annotations
 
@@ -14,44 +17,46 @@ from typing import Any
 from starlette.exceptions import HTTPException
 
 from ....errors import HawserError
-from .._access.auth import Filter
+from .._access.auth import AuthFilter
 from .._common.tasks import background
-from .._common.wire import Json, encode, seconds_of
-from .._storage.events import END, END_NUMBER, SPAN, Event, EventDecoder, gap
-from .._storage.records import Records
-from .backend import Call
+from .._common.wire import encode, seconds_of
+from .._schema.run import RunOutcome, StoredRun
+from .._schema.thread import EndedEntry, RunEntry, StoredThread, entry_of
+from .._storage.events import END, END_NUMBER, SPAN, EventChunk, EventDecoder, RunEvent, gap
+from .._storage.records import ServerRecords
+from .backend import ApiCall
 from .state import snapshot
 
 PERIOD = 5.0  # seconds between two checks of the thread's record
 LATE = 3.0  # seconds of silence after which the remaining events of an ended run count as lost
 MAX_BATCH = 256 << 10  # characters
-REMOVED: Json = {"status": "interrupted", "attempt": 0}  # the outcome of a run that has no record
+# The outcome of a run that was cancelled in the queue, or that has no record.
+REMOVED: RunOutcome = {"status": "interrupted", "attempt": 0}
 
 
-async def stream_position(records: Records, thread_id: str) -> str:
+async def stream_position(records: ServerRecords, thread_id: str) -> str:
     """Return the current end of a thread's stream."""
     async with records.agent("work", thread_id).follow_stream(after="now") as reader:
         return reader.position
 
 
-def open_seq(thread: Json) -> int:
-    """Return a seq between the events of a thread's ended runs and those of its open and future runs."""
-    return SPAN * int(
-        min(entry.get("first_attempt", thread["attempt"] + 1) for entry in thread["open"] or [{}])
-    )
+def open_seq(thread: StoredThread) -> int:
+    """Return a seq after the events of a thread's ended runs, and before those of other runs."""
+    next_attempt = thread["attempt"] + 1
+    starts = (entry.get("first_attempt", next_attempt) for entry in thread["open"])
+    return SPAN * min(starts, default=next_attempt)
 
 
-async def final_values(call: Call, thread: Json, outcome: Json) -> Any:
-    """Return the state at the end of a run, or the thread's newest state if that checkpoint is gone."""
+async def final_values(call: ApiCall, thread: StoredThread, outcome: RunOutcome) -> Any:
+    """Return the state at the end of a run, or the newest state if that checkpoint is gone."""
     if checkpoint_id := outcome.get("checkpoint_id"):
+        checkpoint = {"checkpoint_id": checkpoint_id}
         with contextlib.suppress(HTTPException):
-            return (
-                await snapshot(call.backend, thread, call.caller, {"checkpoint_id": checkpoint_id})
-            ).values
+            return (await snapshot(call.backend, thread, call.caller, checkpoint)).values
     return (await snapshot(call.backend, thread, call.caller)).values
 
 
-def with_interrupts(values: Any, outcome: Json) -> Any:
+def with_interrupts(values: Any, outcome: RunOutcome) -> Any:
     """Add the questions of a run to its final state."""
     if not outcome.get("interrupts"):
         return values
@@ -59,120 +64,131 @@ def with_interrupts(values: Any, outcome: Json) -> Any:
 
 
 class Feed:
-    """Yields batches of events. It ends if the thread is deleted, or stops matching the caller's filter."""
+    """Yields batches of events.
+
+    It ends if the thread is deleted, or stops matching the caller's filter.
+    """
 
     def __init__(
-        self, call: Call, thread: Json, allowed: Filter, wants: Callable[[str], bool]
+        self, call: ApiCall, thread: StoredThread, allowed: AuthFilter, wants: Callable[[str], bool]
     ) -> None:
-        self._call, self._thread, self._allowed, self._wants = call, thread, allowed, wants
+        self._call = call
+        self._thread = thread
+        self._thread_id = thread["thread_id"]
+        self._allowed = allowed
+        self._wants = wants
         self._decoder = EventDecoder(call.records, thread["thread_id"], wants)
         self._only = ""  # the only run to follow
         self._current = ""  # the run whose end is outstanding
-        self._seq = 0
+        self._seq = 0  # of the last event that was yielded or skipped
         self._attempt = 0  # the next attempt whose events must arrive, or 0 if it is unknown
         call.backend.await_thread(thread["thread_id"])
 
-    def of_run(self, run: Json) -> AsyncGenerator[list[Event]]:
+    def of_run(self, run: StoredRun) -> AsyncGenerator[list[RunEvent]]:
         """Follow a run from its start to its end."""
         self._only = self._current = run["run_id"]
         return self._follow(run["position"])
 
-    def of_thread(self, since: int) -> AsyncGenerator[list[Event]]:
+    def of_thread(self, since: int) -> AsyncGenerator[list[RunEvent]]:
         """Follow all runs, from the start of the run that contains a seq."""
-        thread = self._thread
-        starts = [
-            (SPAN * each.get("first_attempt", thread["attempt"] + 1), each)
-            for each in (*thread["ended"], *thread["open"])
-        ]
-        self._seq = max((seq for seq, _ in starts if seq <= since), default=0)
-        self._attempt = max(since // SPAN + bool(since % SPAN), 1)
-        return self._follow(
-            next((entry["position"] for seq, entry in starts if seq == self._seq), "")
-        )
+        next_attempt = self._thread["attempt"] + 1
+        entries: list[EndedEntry | RunEntry] = [*self._thread["ended"], *self._thread["open"]]
+        positions: dict[int, str] = {}  # by the seq at which a run starts
+        for entry in entries:
+            positions.setdefault(SPAN * entry.get("first_attempt", next_attempt), entry["position"])
+        self._seq = max((seq for seq in positions if seq <= since), default=0)
+        is_within_attempt = since % SPAN > 0
+        self._attempt = max(since // SPAN + is_within_attempt, 1)
+        return self._follow(positions.get(self._seq, ""))
 
-    async def _follow(self, position: str) -> AsyncGenerator[list[Event]]:
+    async def _follow(self, position: str) -> AsyncGenerator[list[RunEvent]]:
         async with contextlib.aclosing(self._chunks(position)) as chunks:
             async for chunk in chunks:
                 for run_id in self._lost_runs(chunk):
                     yield await self._ending(run_id)
-                if (
-                    chunk
-                    and self._only in ("", chunk["run"])
-                    and chunk["attempt"] >= self._seq // SPAN
-                ):
+                if chunk and self._is_followed(chunk):
                     async for batch in self._batches(chunk):
                         yield batch
                 if self._only and not self._current:
                     return
 
-    async def _batches(self, chunk: Json) -> AsyncGenerator[list[Event]]:
-        batch, size = self._gap_before(chunk), 0
+    def _is_followed(self, chunk: EventChunk) -> bool:
+        is_from_old_attempt = chunk["attempt"] < self._seq // SPAN
+        return self._only in ("", chunk["run"]) and not is_from_old_attempt
+
+    async def _batches(self, chunk: EventChunk) -> AsyncGenerator[list[RunEvent]]:
+        batch = self._gap_before(chunk)
+        size = 0
         async for event in self._decoder.decode(chunk):
-            if event.seq > self._seq:
-                self._seq, self._current = event.seq, "" if event.mode == END else event.run_id
-                batch.append(event)
-                if (size := size + len(event.text)) > MAX_BATCH:
-                    yield batch
-                    batch, size = [], 0
+            if event.seq <= self._seq:
+                continue
+            self._seq = event.seq
+            self._current = "" if event.mode == END else event.run_id
+            batch.append(event)
+            size += len(event.text)
+            if size > MAX_BATCH:
+                yield batch
+                batch = []
+                size = 0
         yield batch
 
-    def _gap_before(self, chunk: Json) -> list[Event]:
-        """Return a gap if the stream has lost earlier attempts, or the start of a chunk's attempt."""
-        attempt, number = chunk["attempt"], chunk["events"][0][0]
+    def _gap_before(self, chunk: EventChunk) -> list[RunEvent]:
+        """Return a gap if the stream has lost earlier attempts, or the start of this attempt."""
+        attempt = chunk["attempt"]
+        first_number = chunk["events"][0][0]
         has_begun = self._seq // SPAN == attempt and self._seq % SPAN > 0
-        is_missing = (number > 1 and not has_begun) or 0 < self._attempt < attempt
+        lacks_start = first_number > 1 and not has_begun
+        lacks_attempts = 0 < self._attempt < attempt
         self._attempt = max(self._attempt, attempt + 1)
-        return [gap(chunk["run"], attempt * SPAN + number - 1)] if is_missing else []
+        if lacks_start or lacks_attempts:
+            return [gap(chunk["run"], attempt * SPAN + first_number - 1)]
+        return []
 
     def _ended_runs(self) -> list[str]:
-        """Return the runs that have ended according to the thread's record, and whose last event has not arrived."""
+        """Return the runs that have ended, but whose last event has not arrived."""
         if self._only:
-            return (
-                []
-                if any(entry["run_id"] == self._only for entry in self._thread["open"])
-                else [self._only]
-            )
+            return [] if entry_of(self._thread, self._only) else [self._only]
         return [
             entry["run_id"]
             for entry in self._thread["ended"]
             if entry["attempt"] * SPAN + END_NUMBER > self._seq
         ]
 
-    def _lost_runs(self, chunk: Json | None) -> list[str]:
+    def _lost_runs(self, chunk: EventChunk | None) -> list[str]:
         """Return the runs whose last event cannot arrive after a chunk, or after a silence."""
         if not chunk:
             return self._ended_runs()
         return [self._current] if self._seq and self._current not in ("", chunk["run"]) else []
 
-    async def _ending(self, run_id: str) -> list[Event]:
-        _, run = await self._call.records.find("runs", self._thread["thread_id"], run_id)
-        outcome = run.get("outcome", REMOVED)
-        listed = (entry["attempt"] for entry in self._thread["ended"] if entry["run_id"] == run_id)
-        self._seq, self._current = (
-            max(outcome["attempt"], self._seq // SPAN, *listed) * SPAN + END_NUMBER,
-            "",
-        )
-        millis = int(1000 * seconds_of((run or self._thread)["updated_at"]))
-        end = Event(
-            run_id, run.get("protocol", "run"), millis, self._seq, END, encode(outcome).decode()
-        )
-        self._attempt = max(self._attempt, self._seq // SPAN + 1)
-        lost = [gap(run_id, end.seq - 2)] if outcome["attempt"] else []
-        if not self._wants("values"):
-            return [*lost, end]
-        values = with_interrupts(await final_values(self._call, self._thread, outcome), outcome)
-        await self._call.records.get(
-            "threads", self._thread["thread_id"], self._allowed
-        )  # the id may have a new owner
-        return [
-            *lost,
-            end._replace(seq=end.seq - 1, mode="values", text=encode(values).decode()),
-            end,
-        ]
+    async def _load_thread(self) -> StoredThread:
+        """Return the thread. Raise 404 if it is deleted, or if its id now has another owner."""
+        _, thread = await self._call.records.get_thread(self._thread_id, self._allowed)
+        return thread
 
-    async def _chunks(self, position: str) -> AsyncGenerator[Json | None]:
-        """Yield the stream's chunks, and None whenever no events of ended runs are to be expected."""
-        queue, records = asyncio.Queue[Json](1), self._call.records
+    async def _ending(self, run_id: str) -> list[RunEvent]:
+        """Return the events that replace the lost end of a run: a gap, its values and its end."""
+        _, run = await self._call.records.find_run(self._thread_id, run_id)
+        outcome = run.get("outcome", REMOVED) if run else REMOVED
+        listed = (entry["attempt"] for entry in self._thread["ended"] if entry["run_id"] == run_id)
+        attempt = max(outcome["attempt"], self._seq // SPAN, *listed)
+        self._seq = attempt * SPAN + END_NUMBER
+        self._current = ""
+        self._attempt = max(self._attempt, attempt + 1)
+
+        millis = int(1000 * seconds_of((run or self._thread)["updated_at"]))
+        protocol = run["protocol"] if run else "run"
+        end = RunEvent(run_id, protocol, millis, self._seq, END, encode(outcome).decode())
+        events = [gap(run_id, end.seq - 2)] if outcome["attempt"] else []
+        if self._wants("values"):
+            values = await final_values(self._call, self._thread, outcome)
+            await self._load_thread()  # the values may belong to a new owner of the id
+            text = encode(with_interrupts(values, outcome)).decode()
+            events.append(end._replace(seq=end.seq - 1, mode="values", text=text))
+        return [*events, end]
+
+    async def _chunks(self, position: str) -> AsyncGenerator[EventChunk | None]:
+        """Yield the stream's chunks, and None when the missing events count as lost."""
+        queue = asyncio.Queue[EventChunk](1)
         check_at = time.monotonic() + PERIOD
         async with background(self._read(position, queue)) as reading:
             while True:
@@ -186,30 +202,24 @@ class Feed:
                     return
                 yield None if getting.cancelled() else getting.result()
                 if time.monotonic() >= check_at:
-                    if (
-                        self._only and not self._seq
-                    ):  # a run that was cancelled in the queue has no events
+                    # A run that was cancelled in the queue has no events.
+                    if self._only and not self._seq:
                         yield None
                     try:
-                        _, self._thread = await records.get(
-                            "threads", self._thread["thread_id"], self._allowed
-                        )
+                        self._thread = await self._load_thread()
                     except HTTPException:
                         return
                     check_at = time.monotonic() + PERIOD
 
-    async def _read(self, position: str, queue: asyncio.Queue[Json]) -> None:
+    async def _read(self, position: str, queue: asyncio.Queue[EventChunk]) -> None:
+        work = self._call.records.agent("work", self._thread_id)
         try:
-            async with self._call.records.agent("work", self._thread["thread_id"]).follow_stream(
-                after=position
-            ) as reader:
+            async with work.follow_stream(after=position) as reader:
                 async for event in reader:
                     if event.type == "chunk":
                         await queue.put(event.value)
         except HawserError as error:
             if error.code != "compacted" or not position:
                 raise
-            await self._call.records.get(
-                "threads", self._thread["thread_id"], self._allowed
-            )  # the id may have a new owner
+            await self._load_thread()  # the stream may belong to a new owner of the id
             await self._read("", queue)

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The routes of the store. An authorization handler restricts them by checking or replacing the namespace."""
+"""The routes of the store.
+
+An authorization handler restricts them by checking or replacing the namespace.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from .._access.auth import ANY
 from .._access.user_store import NO_FILTER, namespace_in
 from .._common.response import json_response
 from .._common.wire import PAGE, Fields, Json, pick
-from .backend import Call
+from .backend import ApiCall
 
 DELETE: Fields = {"namespace": [str], "key": str}
 PUT: Fields = {**DELETE, "value": dict, "index": (bool, [str]), "ttl": (int, float)}
@@ -32,7 +35,7 @@ NAMESPACES: Fields = {**PAGE, "prefix": [str], "suffix": [str], "max_depth": ran
 
 @contextlib.asynccontextmanager
 async def _authorized(
-    call: Call, namespace: list[str], **defaults: object
+    call: ApiCall, namespace: list[str], **defaults: object
 ) -> AsyncIterator[tuple[tuple[str, ...], Json]]:
     """Yield the namespace and the options as the handler has left them."""
     value = {**defaults, **call.options, "namespace": tuple(namespace)}
@@ -44,7 +47,7 @@ async def _authorized(
         raise HTTPException(422, str(error)) from None
 
 
-async def put(call: Call) -> None:
+async def put(call: ApiCall) -> None:
     """Store an item."""
     async with _authorized(call, call.options["namespace"], index=None) as (namespace, value):
         if value["index"] and not call.backend.store.index_config:
@@ -55,44 +58,37 @@ async def put(call: Call) -> None:
         )
 
 
-async def get(call: Call) -> Response:
+async def get(call: ApiCall) -> Response:
     """Return an item, or null."""
     async with _authorized(call, call.options["namespace"].split(".")) as (namespace, value):
         item = await call.backend.store.aget(namespace, **pick(value, ("key", "refresh_ttl")))
     return json_response(item and item.dict())
 
 
-async def delete(call: Call) -> None:
+async def delete(call: ApiCall) -> None:
     """Delete an item."""
     async with _authorized(call, call.options["namespace"]) as (namespace, value):
         await call.backend.store.adelete(namespace, value["key"])
 
 
-async def search(call: Call) -> Json:
+async def search(call: ApiCall) -> Json:
     """Return a page of items."""
     defaults = {"filter": None, "query": None, "limit": 10, "offset": 0}
-    async with _authorized(call, call.options.get("namespace_prefix", []), **defaults) as (
-        namespace,
-        value,
-    ):
+    prefix = call.options.get("namespace_prefix", [])
+    async with _authorized(call, prefix, **defaults) as (namespace, value):
         if value["query"] and not call.backend.store.index_config:
             raise HTTPException(422, "query needs store.index in langgraph.json")
-        items = await call.backend.store.asearch(
-            namespace, **pick(value, (*defaults, "refresh_ttl"))
-        )
+        options = pick(value, (*defaults, "refresh_ttl"))
+        items = await call.backend.store.asearch(namespace, **options)
     return {"items": [item.dict() for item in items]}
 
 
-async def namespaces(call: Call) -> Json:
+async def namespaces(call: ApiCall) -> Json:
     """Return a page of namespaces."""
     defaults = {"max_depth": None, "limit": 100, "offset": 0}
-    async with _authorized(call, call.options.get("prefix", []), suffix=None, **defaults) as (
-        prefix,
-        value,
-    ):
+    given = call.options.get("prefix", [])
+    async with _authorized(call, given, suffix=None, **defaults) as (prefix, value):
         suffix = tuple(value["suffix"] or ())
-        return {
-            "namespaces": await call.backend.store.alist_namespaces(
-                prefix=prefix, suffix=suffix, **pick(value, defaults)
-            )
-        }
+        options = pick(value, defaults)
+        found = await call.backend.store.alist_namespaces(prefix=prefix, suffix=suffix, **options)
+    return {"namespaces": found}

@@ -16,12 +16,13 @@ from starlette.exceptions import HTTPException
 
 from ....aio import AsyncOwned
 from ....errors import HawserError
-from .._access.auth import Caller, Filter
+from .._access.auth import AuthFilter, Caller
 from .._common.wire import PAGE, Fields, Json, checked, pick, selected
 from .._project.factory import Factory
+from .._schema.thread import StoredThread, ThreadStatus, has_graph
 from .._storage.records import retried
 from ..compat import without_validation
-from .backend import Backend, Call, config_for
+from .backend import ApiCall, Backend, config_for
 
 CHECKPOINT: Fields = {
     "thread_id": str,
@@ -44,7 +45,10 @@ BREAKPOINT = "breakpoint"  # replaces the id of an interrupt among the answers o
 
 
 def checkpoint_in(options: Json) -> Json:
-    """Return the keys of ``configurable`` that select a checkpoint. They never select another thread."""
+    """Return the keys of ``configurable`` that select a checkpoint.
+
+    They never select another thread.
+    """
     given = {
         **checked(options.get("checkpoint", {}), CHECKPOINT, within="checkpoint"),
         **pick(options, ["checkpoint_id"]),
@@ -52,39 +56,51 @@ def checkpoint_in(options: Json) -> Json:
     return {key: value for key, value in given.items() if value and key != "thread_id"}
 
 
-def _config(backend: Backend, thread: Json, caller: Caller, checkpoint: Json) -> Json | None:
+def _config(
+    backend: Backend, thread: StoredThread, caller: Caller, checkpoint: Json
+) -> Json | None:
     """Return the config of a thread, or None if the thread has no graph yet."""
-    graph_id = thread.get("graph_id") or str(thread["metadata"].get("graph_id"))
-    if "graph_id" not in thread and graph_id not in backend.project.graphs:
+    if not has_graph(thread) and _graph_id(thread) not in backend.project.graphs:
         return None
+    return _config_at(thread, caller, checkpoint)
+
+
+def _config_at(thread: StoredThread, caller: Caller, checkpoint: Json) -> Json:
+    """Return the config of a thread that has a graph."""
     ids = {
         "checkpoint_ns": "",
         **checkpoint,
         "thread_id": thread["thread_id"],
-        "graph_id": graph_id,
+        "graph_id": _graph_id(thread),
+        **pick(thread, ["assistant_id"]),
     }
-    ids |= pick(thread, ["assistant_id"])
     return config_for(thread["config"], caller, ids)
 
 
-class Reader:
-    """Reads the states of one thread, also those that the graph's state class or its reducers reject."""
+def _graph_id(thread: StoredThread) -> str:
+    """Return the name of a thread's graph. Before the first run, the metadata can name one."""
+    return thread.get("graph_id") or str(thread["metadata"].get("graph_id"))
+
+
+class StateReader:
+    """Reads the states of one thread, also those that its state class or its reducers reject."""
 
     def __init__(self, graph: Any, config: Json) -> None:
-        self.graph, self._config = graph, config
+        self.graph = graph
+        self._config = config
         self.thread_id: str = config["configurable"]["thread_id"]
 
     def config_at(self, checkpoint: Any) -> Json:
         """Return the thread's config with the checkpoint that another config names."""
-        named = (
-            pick(checkpoint["configurable"], ("checkpoint_ns", "checkpoint_id"))
-            if checkpoint
-            else {}
-        )
+        given = checkpoint["configurable"] if checkpoint else {}
+        named = pick(given, ("checkpoint_ns", "checkpoint_id"))
         return {**self._config, "configurable": {**self._config["configurable"], **named}}
 
     async def state(self, checkpoint: Any = None, *, subgraphs: bool = False) -> StateSnapshot:
-        """Return a state. Omit its pending writes if a reducer rejects them, as after a run with a malformed message."""
+        """Return a state.
+
+        Omit its pending writes if a reducer rejects them, as after a run with a malformed message.
+        """
         config = self.config_at(checkpoint)
         if state := await try_state(self.graph, config, subgraphs=subgraphs):
             return state
@@ -107,42 +123,58 @@ async def try_state(graph: Any, config: Json, *, subgraphs: bool = False) -> Sta
 
 
 @contextlib.asynccontextmanager
-async def reading(backend: Backend, thread: Json, caller: Caller) -> AsyncIterator[Reader]:
+async def reading(
+    backend: Backend, thread: StoredThread, caller: Caller
+) -> AsyncIterator[StateReader]:
     """Yield a reader for a thread that has a graph."""
-    config = cast("Json", _config(backend, thread, caller, {}))
+    config = _config_at(thread, caller, {})
     async with backend.graph(config, caller, "threads.read") as graph:
-        yield Reader(graph, config)
+        yield StateReader(graph, config)
 
 
 async def snapshot(
     backend: Backend,
-    thread: Json,
+    thread: StoredThread,
     caller: Caller,
     checkpoint: Json | None = None,
     *,
     subgraphs: bool = False,
 ) -> StateSnapshot:
     """Return the state of a thread, by default its newest state."""
-    state = StateSnapshot(
-        {}, (), {"configurable": {"thread_id": thread["thread_id"]}}, None, None, None, (), ()
-    )
+    state = _empty_state(thread["thread_id"])
     if config := _config(backend, thread, caller, checkpoint or {}):
         async with backend.graph(config, caller, "threads.read") as graph:
-            state = await Reader(graph, config).state(subgraphs=subgraphs)
+            state = await StateReader(graph, config).state(subgraphs=subgraphs)
     if checkpoint and "checkpoint_id" in checkpoint and not state.created_at:
         raise HTTPException(404, f"checkpoint {checkpoint['checkpoint_id']!r} not found")
     return state
 
 
+def _empty_state(thread_id: str) -> StateSnapshot:
+    return StateSnapshot(
+        values={},
+        next=(),
+        config={"configurable": {"thread_id": thread_id}},
+        metadata=None,
+        created_at=None,
+        parent_config=None,
+        tasks=(),
+        interrupts=(),
+    )
+
+
 async def snapshots(
-    backend: Backend, threads: Sequence[Json], caller: Caller
+    backend: Backend, threads: Sequence[StoredThread], caller: Caller
 ) -> dict[str, StateSnapshot | Exception]:
-    """Return the newest states of threads by their ids, or the errors of their graphs. Similar threads share one graph."""
+    """Return the newest states of threads by their ids, or the errors of their graphs.
+
+    Similar threads share one graph.
+    """
     found: dict[str, StateSnapshot | Exception] = {}
-    groups: dict[object, list[Json]] = {}
+    groups: dict[object, list[StoredThread]] = {}
     limit = asyncio.Semaphore(MAX_GRAPHS)
 
-    async def read_group(group: list[Json]) -> None:
+    async def read_group(group: list[StoredThread]) -> None:
         try:
             async with limit:
                 await _read_with_one_graph(backend, group, caller, found)
@@ -160,26 +192,30 @@ async def snapshots(
 
 
 async def _read_with_one_graph(
-    backend: Backend, group: list[Json], caller: Caller, found: dict[str, Any]
+    backend: Backend,
+    group: list[StoredThread],
+    caller: Caller,
+    found: dict[str, StateSnapshot | Exception],
 ) -> None:
     if len(group) == 1:
         found[group[0]["thread_id"]] = await snapshot(backend, group[0], caller)
         return
     async with reading(backend, group[0], caller) as first:
         for thread in group:
-            found[thread["thread_id"]] = await Reader(
-                first.graph, cast("Json", _config(backend, thread, caller, {}))
-            ).state()
+            reader = StateReader(first.graph, _config_at(thread, caller, {}))
+            found[thread["thread_id"]] = await reader.state()
 
 
-async def _graph_key(backend: Backend, thread: Json) -> object:
+async def _graph_key(backend: Backend, thread: StoredThread) -> object:
     """Return a value that is equal for the threads that one graph can read.
 
-    A factory with a config can build another graph for each thread. The state of a thread without tasks consists only of its
-    channels, so such threads share a graph if they have the same config and have written the same channels.
-    A factory without that parameter can still choose its graph by the assistant or the config, through ``get_config()``.
+    A factory with a config can build another graph for each thread. The state of a thread without
+    tasks consists only of its channels, so such threads share a graph if they have the same config
+    and have written the same channels. A factory without that parameter can still choose its graph
+    by the assistant or the config, through ``get_config()``.
     """
-    graph = backend.project.graphs.get(name := thread.get("graph_id", ""))
+    name = thread.get("graph_id", "")
+    graph = backend.project.graphs.get(name)
     if graph is not None and not isinstance(graph, Factory):
         return name
     settings = name, thread.get("assistant_id"), json.dumps(thread.get("config"), sort_keys=True)
@@ -198,22 +234,23 @@ def checkpoint_id_of(state: StateSnapshot) -> str:
 
 
 def questions(state: StateSnapshot) -> list[Any]:
-    """Return the interrupts that wait for an answer. The state at a checkpoint id also lists those of finished tasks."""
+    """Return the interrupts that wait for an answer.
+
+    The state at a checkpoint id also lists those of finished tasks.
+    """
     return [each for task in state.tasks if task.result is None for each in task.interrupts]
 
 
-def status_of(state: StateSnapshot) -> str:
+def status_of(state: StateSnapshot) -> ThreadStatus:
     """Return the status of a thread that has no open run."""
     return "interrupted" if state.next or questions(state) else "idle"
 
 
 def checkpoint_of(config: Any) -> Json | None:
     """Return the checkpoint that a config names, as clients see it."""
-    return (
-        {"checkpoint_ns": "", "checkpoint_id": None, **pick(config["configurable"], CHECKPOINT)}
-        if config
-        else None
-    )
+    if not config:
+        return None
+    return {"checkpoint_ns": "", "checkpoint_id": None, **pick(config["configurable"], CHECKPOINT)}
 
 
 def view(state: StateSnapshot) -> Json:
@@ -236,7 +273,7 @@ def view(state: StateSnapshot) -> Json:
     }
 
 
-async def read(call: Call) -> Json:
+async def read(call: ApiCall) -> Json:
     """Return one state of a thread."""
     thread, _ = await call.thread()
     checkpoint = checkpoint_in({**call.options, **call.request.path_params})
@@ -250,37 +287,45 @@ async def read(call: Call) -> Json:
     return selected(view(state), call.options)
 
 
-async def history(call: Call) -> list[Json]:
+def _before(given: str | Json) -> Json:
+    """Return the config for the option ``before``: a checkpoint's id, a checkpoint or a config."""
+    if isinstance(given, str):
+        given = {"checkpoint_id": given}
+    checkpoint = given.get("configurable", given)
+    return {
+        "configurable": checked(checkpoint, CHECKPOINT, required=["checkpoint_id"], within="before")
+    }
+
+
+async def history(call: ApiCall) -> list[Json]:
     """Return the states of a thread, newest first."""
     thread, _ = await call.thread()
     options = call.options
-    if before := options.get("before"):
-        given = (
-            {"checkpoint_id": before}
-            if isinstance(before, str)
-            else before.get("configurable", before)
-        )
-        before = {
-            "configurable": checked(given, CHECKPOINT, required=["checkpoint_id"], within="before")
-        }
-    if not (config := _config(call.backend, thread, call.caller, checkpoint_in(options))):
+    before = options.get("before")
+    if before:
+        before = _before(before)
+    config = _config(call.backend, thread, call.caller, checkpoint_in(options))
+    if not config:
         return []
     async with call.backend.graph(config, call.caller, "threads.read") as graph:
-        query = {
-            "filter": options.get("metadata"),
-            "before": before,
-            "limit": options.get("limit", 10),
-        }
-        states = without_validation(graph).aget_state_history(config, **query)
+        states = without_validation(graph).aget_state_history(
+            config, filter=options.get("metadata"), before=before, limit=options.get("limit", 10)
+        )
         return [selected(view(state), options) async for state in states]
 
 
 @contextlib.asynccontextmanager
-async def own_idle(backend: Backend, thread_id: str, allowed: Filter) -> AsyncIterator[AsyncOwned]:
-    """Keep workers away from the checkpoints of a thread during a block. Raise 409 if the thread has an open run."""
+async def own_idle(
+    backend: Backend, thread_id: str, allowed: AuthFilter
+) -> AsyncIterator[AsyncOwned]:
+    """Keep workers away from the checkpoints of a thread during a block.
+
+    Raise 409 if the thread has an open run.
+    """
 
     async def check() -> None:
-        if (await backend.records.get("threads", thread_id, allowed))[1]["open"]:
+        _, thread = await backend.records.get_thread(thread_id, allowed)
+        if thread["open"]:
             raise HTTPException(
                 409, f"thread {thread_id} has an unfinished run; wait for that run, or cancel it"
             )
@@ -291,23 +336,23 @@ async def own_idle(backend: Backend, thread_id: str, allowed: Filter) -> AsyncIt
         yield own
 
 
-async def update(call: Call) -> Json:
+async def update(call: ApiCall) -> Json:
     """Save a checkpoint with changed values."""
     thread, allowed = await call.thread()
     backend, options, caller = call.backend, call.options, call.caller
-    if not (config := _config(backend, thread, caller, checkpoint_in(options))):
+    config = _config(backend, thread, caller, checkpoint_in(options))
+    if not config:
         raise HTTPException(
             409,
             "the thread has no graph yet; start a run, or set graph_id in the thread's metadata",
         )
 
     async def set_status() -> None:
-        agent, current = await call.records.get("threads", thread["thread_id"])
+        agent, current = await call.records.get_thread(thread["thread_id"])
         if not current["open"]:
-            status = status_of(await snapshot(backend, current, caller))
-            await call.records.save(
-                agent, {**current, "status": status, "state_updated_at": call.records.timestamp()}
-            )
+            current["status"] = status_of(await snapshot(backend, current, caller))
+            current["state_updated_at"] = call.records.timestamp()
+            await call.records.save(agent, current)
 
     async with (
         own_idle(backend, thread["thread_id"], allowed) as own,
@@ -318,16 +363,14 @@ async def update(call: Call) -> Json:
             updated = await graph.aupdate_state(
                 config, options.get("values"), options.get("as_node")
             )
-            await graph.aget_state(
-                Reader(graph, config).config_at(updated)
-            )  # validates the input of the next nodes
+            # Reading the state validates the input of the next nodes.
+            await graph.aget_state(StateReader(graph, config).config_at(updated))
         except HawserError:
             raise
         except Exception as error:  # reducers raise errors of any type
             await asyncio.to_thread(backend.saver.roll_back, own.sync, before)
-            reason = (
-                error if await caller.may_read(thread) else type(error).__name__
-            )  # the message can quote the state
+            # The message can quote the state.
+            reason = error if await caller.may_read(thread) else type(error).__name__
             raise HTTPException(422, f"the graph rejects the update: {reason}") from None
         await retried(set_status)
     saved = checkpoint_of(updated)

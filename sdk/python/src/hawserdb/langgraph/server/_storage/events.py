@@ -3,9 +3,13 @@
 
 """Stores the events of runs in the output stream of ``server/work/THREAD``, and decodes them.
 
-A chunk is a batch of events of one attempt. An event's JSON is stored as its difference from the attempt's previous event
-of the same mode, because tokens repeat their metadata and ``values`` repeats the state. If the difference is large, the JSON
-becomes a version of ``server/large/THREAD/MODE``. A reader therefore decodes each attempt from its start.
+A chunk is a batch of events of one attempt. An event's JSON is stored as its difference from the
+attempt's previous event of the same mode, because tokens repeat their metadata and ``values``
+repeats the state. If the difference is large, the JSON becomes a version of
+``server/large/THREAD/MODE``. A reader therefore decodes each attempt from its start.
+
+Each event has a sequence number, its *seq*, which increases within a thread. Clients resume a
+stream after a seq.
 """
 
 from __future__ import annotations
@@ -15,25 +19,51 @@ import bisect
 import contextlib
 import json
 from collections.abc import AsyncIterator, Callable, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypedDict
 
 from ....aio import AsyncAgent, AsyncServeTurn
 from ....errors import HawserError, NotFound, VersionGone
 from .._common.log import log
 from .._common.tasks import background, is_set_within
 from .._common.wire import Json, encode
-from .records import LargeEvents, Records, retried
+from .._schema.run import RunProtocol, StoredRun
+from .records import LargeEvents, ServerRecords, retried
 
 START, END = "start", "end"  # the modes of an attempt's first event, and of a run's last event
-UNTRACKED = "untracked"  # the mode of the final values that checkpoints omit; only the result of a run shows them
-GAP = (
-    "gap"  # the mode of an event that a reader receives in place of lost events; it is never stored
-)
+# The mode of the final values that checkpoints omit. Only the result of a run shows them.
+UNTRACKED = "untracked"
+# The mode of an event that a reader receives in place of lost events. It is never stored.
+GAP = "gap"
 SPAN = 1 << 24  # an event's seq is its attempt times SPAN, plus its number
 END_NUMBER = SPAN - (1 << 16)  # the thread protocol uses the later numbers for interrupts
 MAX_INLINE, MAX_CHUNK = 8 << 10, 56 << 10  # bytes
-FIRST_DELAY = 0.25  # seconds that the first batch waits for a token, because the cluster paces all appends except the first
-PERIOD = 0.1  # min seconds between two batches that are not full; a batch costs as much CPU time as several tokens
+# The seconds that the first batch waits for a token. The cluster paces all appends except the
+# first.
+FIRST_DELAY = 0.25
+# The min seconds between two batches that are not full. A batch costs as much CPU time as several
+# tokens.
+PERIOD = 0.1
+
+# An event's JSON in a chunk: either the number of a version of the mode's large agent, or the list
+# [length of the common prefix, differing text, length of the common suffix].
+Content = int | list[Any]
+# An event in a chunk: [number within the attempt, mode, namespace, node, content].
+ChunkItem = list[Any]
+
+
+class EventChunk(TypedDict):
+    """A batch of events, as the stream stores it."""
+
+    run: str
+    """The id of the run."""
+    protocol: RunProtocol
+    """The protocol that determines the form of the events."""
+    attempt: int
+    """The number of the attempt that has produced the events."""
+    millis: int
+    """The time of the batch in milliseconds since 1970."""
+    events: list[ChunkItem]
+    """The events in their order."""
 
 
 class Part(NamedTuple):
@@ -46,7 +76,7 @@ class Part(NamedTuple):
     is_token: bool = False
 
 
-class Event(NamedTuple):
+class RunEvent(NamedTuple):
     """A stored event. ``protocol`` is "run" or "thread", and ``text`` is JSON."""
 
     run_id: str
@@ -59,37 +89,50 @@ class Event(NamedTuple):
     node: str = ""
 
 
-def gap(run_id: str, seq: int) -> Event:
+def gap(run_id: str, seq: int) -> RunEvent:
     """Return the event that replaces lost events up to a seq."""
-    return Event(run_id, "run", 0, seq, GAP, json.dumps({"reason": "expired"}))
+    return RunEvent(run_id, "run", 0, seq, GAP, json.dumps({"reason": "expired"}))
 
 
-def is_takeover(event: Event) -> bool:
-    """Report whether an event starts a later attempt of a run. A killed worker loses its last batch, whose steps may be saved."""
+def is_takeover(event: RunEvent) -> bool:
+    """Report whether an event starts a later attempt of a run.
+
+    A killed worker loses its last batch, whose steps may be saved.
+    """
     return event.mode == START and json.loads(event.text)["attempt"] > 1
 
 
 def _common_ends(old: str, new: str) -> tuple[int, int]:
     """Return the lengths of the common prefix and suffix, which do not overlap."""
+
+    def longest(limit: int, is_common: Callable[[int], bool]) -> int:
+        return bisect.bisect(range(1, limit + 1), False, key=lambda length: not is_common(length))
+
     size = min(len(old), len(new))
-    head = bisect.bisect(range(1, size + 1), False, key=lambda n: not new.startswith(old[:n]))
-    return head, bisect.bisect(
-        range(1, size - head + 1), False, key=lambda n: not new.endswith(old[-n:])
-    )
+    head = longest(size, lambda length: new.startswith(old[:length]))
+    tail = longest(size - head, lambda length: new.endswith(old[-length:]))
+    return head, tail
 
 
 class EventWriter:
-    """Writes the events of one attempt. If the cluster refuses an event, the run continues without further events."""
+    """Writes the events of one attempt.
+
+    If the cluster refuses an event, the run continues without further events.
+    """
 
     def __init__(
-        self, records: Records, turn: AsyncServeTurn[Json], run: Json, attempt: int
+        self, records: ServerRecords, turn: AsyncServeTurn[Json], run: StoredRun, attempt: int
     ) -> None:
-        self._records, self._turn, self._thread_id = records, turn, run["thread_id"]
-        self._header = {"run": run["run_id"], "protocol": run["protocol"], "attempt": attempt}
-        self._previous: dict[str, str] = {}
+        self._records = records
+        self._turn = turn
+        self._thread_id = run["thread_id"]
+        self._run_id = run["run_id"]
+        self._protocol = run["protocol"]
+        self._attempt = attempt
+        self._previous: dict[str, str] = {}  # the JSON of the last event, by mode
         self._large = records.large_events[run["run_id"], attempt] = LargeEvents()
         self._large_agents: dict[str, AsyncAgent] = {}  # by mode
-        self._batch: list[object] = []
+        self._batch: list[ChunkItem] = []
         self._number = self._size = 0
         self._has_failed = False
         self._has_events, self._has_token = asyncio.Event(), asyncio.Event()
@@ -110,15 +153,17 @@ class EventWriter:
         text = data.decode()
         head, tail = _common_ends(self._previous.get(part.mode, ""), text)
         middle = text[head : len(text) - tail]
-        content: object = [head, middle, tail]
+        content: Content = [head, middle, tail]
         if len(middle) > MAX_INLINE or len(json.dumps(middle)) > MAX_INLINE:
             content = await self._save_large(part.mode, data)
             self._large[part.mode] = self._number, text
         item = [self._number, part.mode, list(part.namespace), part.node, content]
-        if self._size + (size := len(json.dumps(item))) > MAX_CHUNK:
+        size = len(json.dumps(item))
+        if self._size + size > MAX_CHUNK:
             await self._send()
         self._batch.append(item)
-        self._previous[part.mode], self._size = text, self._size + size
+        self._previous[part.mode] = text
+        self._size += size
         self._has_events.set()
         if part.is_token and not self._has_token.is_set():
             self._has_token.set()
@@ -127,9 +172,9 @@ class EventWriter:
     async def _save_large(self, mode: str, data: bytes) -> int:
         async def change() -> int:
             self._turn.check()
-            agent = self._large_agents.pop(mode, None) or await self._records.open_large(
-                self._thread_id, self._header["run"], mode
-            )
+            agent = self._large_agents.pop(mode, None)
+            if not agent:
+                agent = await self._records.open_large(self._thread_id, self._run_id, mode)
             version = await agent.save(data)
             self._large_agents[mode] = agent
             return version.number
@@ -149,29 +194,42 @@ class EventWriter:
             await asyncio.sleep(PERIOD)
 
     async def _send(self) -> None:
-        batch, self._batch, self._size = self._batch, [], 0
+        batch = self._batch
+        self._batch = []
+        self._size = 0
         self._has_events.clear()
-        if batch and not self._has_failed:
-            try:
-                await self._turn.stream(
-                    {**self._header, "millis": int(1000 * self._records.now()), "events": batch}
-                )
-            except HawserError as error:
-                self._fail(error)
+        if not batch or self._has_failed:
+            return
+        chunk: EventChunk = {
+            "run": self._run_id,
+            "protocol": self._protocol,
+            "attempt": self._attempt,
+            "millis": int(1000 * self._records.now()),
+            "events": batch,
+        }
+        try:
+            await self._turn.stream(chunk)
+        except HawserError as error:
+            self._fail(error)
 
     def _fail(self, error: HawserError) -> None:
         self._has_failed = True
-        log.warning("run %s streams no further events: %s", self._header["run"], error)
+        log.warning("run %s streams no further events: %s", self._run_id, error)
 
 
 class EventDecoder:
-    """Decodes consecutive chunks. It omits the unwanted modes, and yields a gap for an event whose base has expired."""
+    """Decodes consecutive chunks.
 
-    def __init__(self, records: Records, thread_id: str, wants: Callable[[str], bool]) -> None:
+    It omits the unwanted modes, and yields a gap for an event whose base has expired.
+    """
+
+    def __init__(
+        self, records: ServerRecords, thread_id: str, wants: Callable[[str], bool]
+    ) -> None:
         self._records, self._thread_id, self._wants = records, thread_id, wants
         self._previous: dict[str, str] = {}
 
-    async def decode(self, chunk: Json) -> AsyncIterator[Event]:
+    async def decode(self, chunk: EventChunk) -> AsyncIterator[RunEvent]:
         """Yield the events of a chunk."""
         large = self._records.large_events.get((chunk["run"], chunk["attempt"]), LargeEvents())
         for number, mode, namespace, node, content in chunk["events"]:
@@ -179,9 +237,11 @@ class EventDecoder:
                 continue
             cached, text = large.get(mode, (0, ""))
             seq = chunk["attempt"] * SPAN + number
-            if cached == number or (text := await self._text(mode, content)):
+            if cached != number:
+                text = await self._text(mode, content)
+            if text:
                 self._previous[mode] = text
-                yield Event(
+                yield RunEvent(
                     chunk["run"],
                     chunk["protocol"],
                     chunk["millis"],
@@ -194,13 +254,13 @@ class EventDecoder:
             else:
                 yield gap(chunk["run"], seq)
 
-    async def _text(self, mode: str, content: Any) -> str:
+    async def _text(self, mode: str, content: Content) -> str:
         old = self._previous.pop(mode, "")
         if isinstance(content, list):
             head, middle, tail = content
-            return (
-                f"{old[:head]}{middle}{old[len(old) - tail :]}" if head + tail <= len(old) else ""
-            )
+            if head + tail > len(old):  # the previous event has expired
+                return ""
+            return f"{old[:head]}{middle}{old[len(old) - tail :]}"
         agent: Any = self._records.agent("large", self._thread_id, mode)
         try:
             return str(await agent.load(version=content, as_=bytes), "utf-8")

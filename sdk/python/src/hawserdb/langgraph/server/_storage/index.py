@@ -1,11 +1,14 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Chooses the tags by which searches find records. Each value in the metadata, and each item of a list, becomes a tag.
+"""Chooses the tags by which searches find records.
 
-A record with too many values is partial. It has tags for the keys of authorization filters first, so that only its own users read
-it in their searches. ``server/index`` lists those keys, and only grows. A partial record has a tag with the length of that list.
-If even the lists under those keys are too long, the record is also wide, and each search by an item of a list reads it.
+Each value in the metadata, and each item of a list, becomes a tag.
+
+A record with too many values is partial. It has tags for the keys of authorization filters first,
+so that only its own users read it in their searches. ``server/index`` lists those keys, and only
+grows. A partial record has a tag with the length of that list. If even the lists under those keys
+are too long, the record is also wide, and each search by an item of a list reads it.
 """
 
 from __future__ import annotations
@@ -14,19 +17,20 @@ import hashlib
 import json
 from collections.abc import Iterable, Sequence
 
-from .._access.auth import Filter
+from .._access.auth import AuthFilter
 from .._common.wire import Json, listed
 
 PARTIAL, WIDE = "partial", "wide"
 OVERFLOW = "overflow"  # release 0.4.0 gave a record with too many strings only this tag
 ALL_VALUES = "values"  # release 0.4.0 omits this tag, and the tags of values that are no strings
-MAX_INDEXED, MAX_TAG = 12, 100  # metadata values with a tag; bytes of a readable tag
+MAX_INDEXED = 12  # metadata values with a tag
+MAX_TAG = 100  # bytes of a readable tag
 MAX_KEYS = 8  # keys of filters
 MAX_QUERY = 3  # tags in one query, besides the status
 
 
-def required_by(allowed: Filter) -> Json:
-    """Return metadata whose tags each record within a filter has."""
+def required_by(allowed: AuthFilter) -> Json:
+    """Return the metadata that a filter requires. Each allowed record has the tags of it."""
     return {
         **{key: listed(value) for key, value in allowed.contained.items() if value != []},
         **allowed.equal,
@@ -39,21 +43,16 @@ def only_strings(metadata: Json) -> Json:
 
 
 def _tags(metadata: Json, keys: Iterable[str]) -> list[str]:
-    return list(
-        dict.fromkeys(
-            tag for key in keys if key in metadata for tag in _tags_of(key, metadata[key])
-        )
-    )
+    """Return the distinct tags of the values under some keys, in the order of those keys."""
+    tags = (tag for key in keys if key in metadata for tag in _tags_of(key, metadata[key]))
+    return list(dict.fromkeys(tags))
 
 
 def _tags_of(key: str, value: object) -> list[str]:
     if isinstance(value, str):
         text = f"{key}={value}"
-        return [
-            text
-            if len(text) <= MAX_TAG and text.isascii() and text.isprintable()
-            else _digest(text)
-        ]
+        is_readable = len(text) <= MAX_TAG and text.isascii() and text.isprintable()
+        return [text if is_readable else _digest(text)]
     parts = [[item] for item in value] if isinstance(value, list) and value else [value]
     return ["#" + _digest(json.dumps([key, _normalized(part)], sort_keys=True)) for part in parts]
 
@@ -87,7 +86,8 @@ def metadata_tags(metadata: Json, filter_keys: Sequence[str]) -> list[str]:
         return [ALL_VALUES, *_tags(metadata, keys)]
     marks = [ALL_VALUES, PARTIAL, f"{PARTIAL}:{len(filter_keys)}"]
     if len(_tags(metadata, filter_keys)) >= MAX_INDEXED:
-        marks, metadata = [*marks, WIDE], _without_lists(metadata)
+        marks.append(WIDE)
+        metadata = _without_lists(metadata)
     return [*marks, *_tags(metadata, keys)][: MAX_INDEXED + 2]
 
 
@@ -100,13 +100,19 @@ def outdated_tags(required: Json, filter_keys: Sequence[str]) -> list[str]:
 
 
 def queries_for(required: Json, wanted: Json, filter_keys: Sequence[str]) -> list[list[str]]:
-    """Return queries that together find all records with the values of a filter and a search, or none if no tag applies."""
-    tags = list(dict.fromkeys([*_tags(required, required), *_tags(wanted, only_strings(wanted))]))[
-        :MAX_QUERY
-    ]
+    """Return queries that together find all records with the values of a filter and a search.
+
+    Return no query if no tag applies.
+    """
+    all_tags = [*_tags(required, required), *_tags(wanted, only_strings(wanted))]
+    tags = list(dict.fromkeys(all_tags))[:MAX_QUERY]
     if not tags:
         return []
-    certain, single = _tags(required, filter_keys), _tags(_without_lists(required), filter_keys)
-    partial = [] if set(tags) <= set(certain) else [[*certain[: MAX_QUERY - 1], PARTIAL]]
-    wide = [] if single == certain else [[*single[: MAX_QUERY - 1], WIDE]]
-    return [tags, *partial, *wide, *([tag] for tag in outdated_tags(required, filter_keys))]
+    queries = [tags]
+    on_partial_records = _tags(required, filter_keys)
+    if not set(tags) <= set(on_partial_records):
+        queries.append([*on_partial_records[: MAX_QUERY - 1], PARTIAL])
+    on_wide_records = _tags(_without_lists(required), filter_keys)
+    if on_wide_records != on_partial_records:
+        queries.append([*on_wide_records[: MAX_QUERY - 1], WIDE])
+    return [*queries, *([tag] for tag in outdated_tags(required, filter_keys))]

@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Gives the records that release 0.4.0 has saved the tags for lists and other values that are no strings.
+"""Adds the tags for lists and other values that are not strings to the records of release 0.4.0.
 
-No query finds the records that lack a tag. A search that needs those tags therefore first lists the records that have changed
-since the previous check, which also covers a rolling upgrade. It loads only the records of 0.4.0.
+No query finds the records that lack a tag. A search that needs those tags therefore first lists the
+records that have changed since the previous check, which also covers a rolling upgrade. It loads
+only the records of 0.4.0.
 """
 
 from __future__ import annotations
@@ -18,13 +19,18 @@ from ...._base.version import AgentInfo
 from ....errors import Conflict
 from .index import ALL_VALUES
 
-OVERLAP = 60.0  # seconds by which a save may follow the time in its record, also because of the writer's clock
+# Seconds by which a save may follow the time in its record, also because of the writer's clock.
+OVERLAP = 60.0
 
 
 async def reindex(
     progress: Any, records: Iterable[AgentInfo], renew: Callable[[str], None], now: float
 ) -> None:
-    """Pass the name of each old record to ``renew``. ``records`` begins with the newest, and ``progress`` has the last check."""
+    """Pass the name of each record of release 0.4.0 to ``renew``.
+
+    ``records`` begins with the newest record. The agent ``progress`` stores the time of the last
+    check.
+    """
     checked = (await progress.load(default={})).get("checked", 0)
 
     def renew_all() -> None:

@@ -19,10 +19,9 @@ from ...._workers.crashes import CrashRule
 from ....errors import Fenced, HawserError, OutcomeUnknown, OwnershipLost, Unavailable
 from .._common.log import log
 from .._common.tasks import background
-from .._common.wire import Json
 from .._resources.backend import Backend
-from .._resources.runs import entry_of
-from .._storage.records import Records, retried
+from .._schema.thread import RunEntry, entry_of, is_live
+from .._storage.records import ServerRecords, retried
 
 CRASH_RULE = CrashRule(max_crashes=3)  # at one checkpoint
 MAX_FAILED = 20  # unfinished attempts at one checkpoint, with or without an excuse
@@ -30,18 +29,19 @@ MAX_UNSAVED = 1000  # excuses; further attempts count as crashes
 RETRY = 1.0  # seconds
 
 
-def count_failure(entry: Json, checkpoint: str) -> None:
+def count_failure(entry: RunEntry, checkpoint: str) -> None:
     """Record that the run's latest attempt has stopped at a checkpoint."""
     earlier = entry["failed"] if entry.get("checkpoint") == checkpoint else []
-    entry.update(failed=[*earlier, entry["attempt"]][-MAX_FAILED:], checkpoint=checkpoint)
+    entry["failed"] = [*earlier, entry["attempt"]][-MAX_FAILED:]
+    entry["checkpoint"] = checkpoint
 
 
-def count_crashes(entry: Json) -> int:
+def count_crashes(entry: RunEntry) -> int:
     """Return the number of the run's failed attempts that have no excuse."""
     return len(set(entry.get("failed", ())).difference(entry.get("excused", ())))
 
 
-def crash_message(entry: Json) -> str:
+def crash_message(entry: RunEntry) -> str:
     """Return the reason to give up a run, or an empty string."""
     failed = set(entry.get("failed", ()))
     if len(failed) < MAX_FAILED and not CRASH_RULE.gives_up(count_crashes(entry)):
@@ -63,9 +63,10 @@ class Excuses:
             yield
 
     @contextlib.contextmanager
-    def watching(self, thread_id: str, entry: Json) -> Iterator[None]:
+    def watching(self, thread_id: str, entry: RunEntry) -> Iterator[None]:
         """Excuse a block's attempt if the process drains, or loses its claims or the cluster."""
-        self._running.add(key := (thread_id, entry["run_id"], entry["attempt"]))
+        key = (thread_id, entry["run_id"], entry["attempt"])
+        self._running.add(key)
         try:
             yield
         except (asyncio.CancelledError, Fenced, OwnershipLost, OutcomeUnknown, Unavailable):
@@ -84,7 +85,8 @@ class Excuses:
             self._excuse(key)
 
     async def _save_all(self) -> None:
-        while key := await self._unsaved.get():
+        while True:
+            key = await self._unsaved.get()
             try:
                 await retried(functools.partial(save_excuse, self._records, *key))
             except HawserError as error:
@@ -97,10 +99,12 @@ class Excuses:
                     await asyncio.sleep(RETRY)
 
 
-async def save_excuse(records: Records, thread_id: str, run_id: str, attempt: int) -> None:
+async def save_excuse(records: ServerRecords, thread_id: str, run_id: str, attempt: int) -> None:
     """Record that an attempt is no crash. Raise Conflict if another writer interferes."""
-    agent, thread = await records.find("threads", thread_id)
-    entry = entry_of(thread, run_id) if thread and not thread.get("is_deleted") else {}
+    agent, thread = await records.find_thread(thread_id)
+    if not is_live(thread):
+        return
+    entry = entry_of(thread, run_id)
     if entry and attempt not in entry.get("excused", ()):
         entry["excused"] = sorted({*entry.get("excused", ()), attempt})[-MAX_FAILED:]
         await records.save(agent, thread)

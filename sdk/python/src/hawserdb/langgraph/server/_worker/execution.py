@@ -17,7 +17,7 @@ from ....errors import Fenced, HawserError, OwnershipLost
 from .._access.auth import Caller
 from .._access.local import run_caller
 from .._common.log import log
-from .._common.wire import Json, plain
+from .._common.wire import plain
 from .._graph.delivery import Delivery
 from .._graph.exits import GraphExit
 from .._graph.saver import ServedRun, served_run
@@ -25,6 +25,8 @@ from .._graph.untracked import Untracked
 from .._resources.answers import UnusedAnswer, plan_delivery, returns_to_breakpoint
 from .._resources.backend import Backend
 from .._resources.state import reading
+from .._schema.run import RunError, RunOutcome, RunStatus, StoredRun, has_failed, is_answer
+from .._schema.thread import EntryNotes, RunEntry, StoredThread
 from .._storage.events import UNTRACKED, EventWriter
 from .invoke import invoke
 from .repair import Inspection, continue_from
@@ -32,32 +34,40 @@ from .run_parts import PAUSED
 
 MAX_MESSAGE = 4000  # characters of an error
 MAX_CAUSES = 20  # chained exceptions that are examined
-UNUSED = "no interrupt has received the answer, because its node has not asked again; check the thread's state"
+UNUSED = (
+    "no interrupt has received the answer, because its node has not asked again; "
+    "check the thread's state"
+)
 
 
 @dataclass
 class Result:
     """The end of a run. ``outcome`` contains its status and its error."""
 
-    outcome: Json
+    outcome: RunOutcome
     is_idle: bool = False
     """Whether the graph is known to have no work left."""
     keeps_questions: bool = False
     """Whether the thread's questions are open for other answers, although the run has failed."""
 
 
-def failure(kind: str, message: str, status: str = "error") -> Json:
+def failure(kind: str, message: str, status: RunStatus = "error") -> RunOutcome:
     """Return the outcome of a failed run."""
-    return {"status": status, "error": plain({"error": kind, "message": message[:MAX_MESSAGE]})}
+    error = RunError(error=kind, message=message[:MAX_MESSAGE])
+    return {"status": status, "error": plain(error)}  # plain replaces lone surrogates
 
 
-def failure_of(error: BaseException) -> Json:
-    """Return the outcome for an error of the project's code. Raise the error if another attempt can succeed."""
-    if isinstance(error, (Fenced, OwnershipLost)) or (
-        isinstance(error, HawserError) and error.retry != "never"
-    ):
+def failure_of(error: BaseException) -> RunOutcome:
+    """Return the outcome for an error of the project's code.
+
+    Raise the error if another attempt can succeed.
+    """
+    has_lost_claim = isinstance(error, (Fenced, OwnershipLost))
+    is_transient = isinstance(error, HawserError) and error.retry != "never"
+    if has_lost_claim or is_transient:
         raise error
-    return failure(error.kind if isinstance(error, GraphExit) else type(error).__name__, str(error))
+    kind = error.kind if isinstance(error, GraphExit) else type(error).__name__
+    return failure(kind, str(error))
 
 
 def _is_refused_answer(error: BaseException | None) -> bool:
@@ -72,19 +82,19 @@ def _is_refused_answer(error: BaseException | None) -> bool:
 
 
 @dataclass
-class Execution:
+class GraphExecution:
     """The work of an attempt that a cancellation or a timeout stops."""
 
     backend: Backend
-    thread: Json
-    run: Json
+    thread: StoredThread
+    run: StoredRun
     caller: Caller
     events: EventWriter
-    entry: Json
+    entry: RunEntry
     """The run's entry in its thread at the start of the attempt."""
     continues: bool
     """Whether an earlier attempt has stored the run's input."""
-    note: Callable[[Json], Awaitable[None]]
+    note: Callable[[EntryNotes], Awaitable[None]]
     """Saves fields in the run's entry, for later attempts."""
     roll_back: Callable[[], Awaitable[bool]]
     """Restores the checkpoints from before the run, and reports whether that was possible."""
@@ -92,16 +102,18 @@ class Execution:
     async def result(self) -> Result | None:
         """Return the end of the run, or None if another process must continue the run."""
         run_caller.set(self.caller)
-        result = Result(self.entry["failure"]) if "failure" in self.entry else await self._call()
-        if result and "error" in result.outcome and await self._repair(result, may_repeat=True):
-            self.continues = False
-            self.run = {
-                **self.run,
-                "request": {**self.run["request"], "checkpoint": {}},
-            }  # it may name the rejected state
-            result = await self._call()
-            if result and "error" in result.outcome:
-                await self._repair(result, may_repeat=False)
+        noted_failure = self.entry.get("failure")
+        result = Result(noted_failure) if noted_failure else await self._call()
+        if not result or not has_failed(result.outcome):
+            return result
+        if not await self._repair(result, may_repeat=True):
+            return result
+        # Call the graph again from the newest checkpoint. The request may name the rejected one.
+        self.continues = False
+        self.run = {**self.run, "request": {**self.run["request"], "checkpoint": {}}}
+        result = await self._call()
+        if result and has_failed(result.outcome):
+            await self._repair(result, may_repeat=False)
         return result
 
     async def _call(self) -> Result | None:
@@ -110,7 +122,7 @@ class Execution:
         except GraphDrained:
             return None
         except BaseException as error:
-            if isinstance(error, GeneratorExit) or _is_cancelled():
+            if isinstance(error, GeneratorExit) or _is_task_cancelled():
                 raise
             outcome = failure_of(error)
             log.exception(
@@ -120,32 +132,28 @@ class Execution:
 
     async def _delivery(self) -> Delivery:
         command = self.run["request"]["command"]
-        if "resume" not in command:
+        if not is_answer(command):
             return Delivery()
         async with reading(self.backend, self.thread, self.caller) as reader:
             return await plan_delivery(reader, command, continues=self.continues)
 
     async def _stream(self, delivery: Delivery) -> Result:
-        stops_again = not self.continues and await returns_to_breakpoint(
-            self.backend.saver, self.thread, self.run["request"]
+        request = self.run["request"]
+        stops_again = False
+        if not self.continues:
+            stops_again = await returns_to_breakpoint(self.backend.saver, self.thread, request)
+        served = ServedRun(
+            thread_id=self.run["thread_id"],
+            is_stopping=self.backend.draining.is_set,
+            delivery=delivery,
+            untracked=Untracked(self.run["run_id"], self.entry["attempt"], request),
+            stops_again=stops_again,
         )
-        untracked = Untracked(self.run["run_id"], self.entry["attempt"], self.run["request"])
-        served_run.set(
-            ServedRun(
-                self.run["thread_id"],
-                self.backend.draining.is_set,
-                delivery,
-                untracked,
-                stops_again,
-            )
-        )
-        result, is_noted = (
-            Result({"status": "success"}, is_idle=True),
-            self.continues and "has_unused_answer" in self.entry,
-        )
-        async with contextlib.aclosing(
-            invoke(self.backend, self.run, self.caller, continues=self.continues)
-        ) as parts:
+        served_run.set(served)
+        result = Result({"status": "success"}, is_idle=True)
+        is_noted = self.continues and self.entry.get("has_unused_answer", False)
+        parts = invoke(self.backend, self.run, self.caller, continues=self.continues)
+        async with contextlib.aclosing(parts):
             async for part in parts:
                 if delivery.is_unused and not is_noted:
                     await self.note({"has_unused_answer": True})
@@ -161,15 +169,18 @@ class Execution:
         return result
 
     async def _repair(self, result: Result, *, may_repeat: bool) -> bool:
-        """Remove the values that the state class has rejected. Report whether they were older, so that the run can succeed."""
+        """Remove the values that the state class has rejected.
+
+        Report whether those values were older than the run, so that a second call can succeed.
+        """
         try:
             async with reading(self.backend, self.thread, self.caller) as reader:
                 inspection = Inspection(reader, self.run, result.outcome["error"]["error"])
                 repair = await inspection.find_repair()
                 if repair.valid:
-                    await self.note(
-                        {"failure": result.outcome}
-                    )  # a copy lacks the request, so an attempt would begin again
+                    # The copied checkpoint lacks the run's request. Without this note, a later
+                    # attempt would send the input again.
+                    await self.note({"failure": result.outcome})
                     await continue_from(reader, repair.valid)
                 if not repair.is_input_rejected or not await self.roll_back():
                     return False
@@ -194,7 +205,10 @@ class Execution:
             return False
 
 
-def _is_cancelled() -> bool:
-    """Report whether the server has cancelled the current task. A node can also raise CancelledError itself."""
+def _is_task_cancelled() -> bool:
+    """Report whether the server has cancelled the current task.
+
+    A node can also raise CancelledError itself.
+    """
     task: Any = asyncio.current_task()
     return bool(task.cancelling())

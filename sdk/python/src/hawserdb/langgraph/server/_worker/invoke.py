@@ -17,27 +17,26 @@ from .._access.auth import Caller
 from .._common.wire import Json, listed, pick
 from .._graph.saver import CONTINUE
 from .._resources.backend import IDS, Backend, RunContext, config_for
+from .._schema.run import RunRequest, StoredRun, is_answer, stream_modes
 from .._storage.events import UNTRACKED, Part
 from .run_parts import PAUSED, run_parts
 from .thread_parts import thread_parts
 
 
 async def invoke(
-    backend: Backend, run: Json, caller: Caller, *, continues: bool
+    backend: Backend, run: StoredRun, caller: Caller, *, continues: bool
 ) -> AsyncGenerator[Part]:
-    """Run the graph, and yield its events and ``PAUSED``. ``continues`` means that the thread has stored the run's input."""
+    """Run the graph, and yield its events and ``PAUSED``.
+
+    ``continues`` means that the thread has stored the run's input.
+    """
     request = run["request"]
     ids = pick(run, IDS)
-    checkpoint = (
-        {} if "resume" in request["command"] else request["checkpoint"]
-    )  # release 0.4.0 has admitted both
-    config = config_for(
-        request["config"], caller, {**ids, **(CONTINUE if continues else checkpoint)}
-    )
+    config = config_for(request["config"], caller, {**ids, **_start(request, continues)})
     config["metadata"] = {**config.get("metadata", {}), **run["metadata"], **ids}
     if not continues:
         config["run_id"] = uuid.UUID(run["run_id"])  # the id of the trace
-    arguments = {"input": None if continues else _input(request), "config": config}
+    arguments: Json = {"input": None if continues else _input(request), "config": config}
     arguments["durability"] = (
         backend.project.config.durability if request.get("checkpoint_during", True) else "exit"
     )
@@ -52,30 +51,26 @@ async def invoke(
                 yield part
 
 
-async def _assistant_defaults(backend: Backend, run: Json) -> Json:
-    """Return the ``configurable`` of a run's assistant, if the run's context could replace one of its values."""
+async def _assistant_defaults(backend: Backend, run: StoredRun) -> Json:
+    """Return the ``configurable`` of a run's assistant, if the context has one of its keys."""
     request = run["request"]
     if request["context"].keys().isdisjoint(request["config"].get("configurable", {})):
         return {}
-    _, assistant = await backend.records.find("assistants", run["assistant_id"])
+    _, assistant = await backend.records.find_assistant(run["assistant_id"])
     return dict(assistant["config"].get("configurable", {})) if assistant else {}
 
 
-async def _parts(graph: Any, arguments: Json, run: Json) -> AsyncGenerator[Part]:
+async def _parts(graph: Any, arguments: Json, run: StoredRun) -> AsyncGenerator[Part]:
     """Yield the events of a graph, and then the final values that its checkpoints omit."""
-    modes = set(listed(run["request"].get("stream_mode") or "values"))
+    modes = set(stream_modes(run["request"]))
     names = [
         name
         for name in listed(graph.output_channels)
         if isinstance(graph.channels.get(name), UntrackedValue)
     ]
     if run["protocol"] == "run":
-        parts = run_parts(
-            graph,
-            arguments,
-            modes | {"values"} if names else modes,
-            run["request"].get("stream_subgraphs", False),
-        )
+        needed = modes | {"values"} if names else modes
+        parts = run_parts(graph, arguments, needed, run["request"].get("stream_subgraphs", False))
     else:
         parts = thread_parts(graph, arguments)
     untracked: Json = {}
@@ -89,16 +84,27 @@ async def _parts(graph: Any, arguments: Json, run: Json) -> AsyncGenerator[Part]
         yield Part(UNTRACKED, untracked)
 
 
-def _input(request: Json) -> object:
-    if not (command := request["command"]):
+def _start(request: RunRequest, continues: bool) -> Json:
+    """Return the keys of ``configurable`` that select the point at which the graph starts."""
+    if continues:
+        return CONTINUE
+    # Release 0.4.0 has admitted answers that also name a checkpoint.
+    return {} if is_answer(request["command"]) else request["checkpoint"]
+
+
+def _input(request: RunRequest) -> object:
+    command = request["command"]
+    if not command:
         return request.get("input")
     goto = [
         each if isinstance(each, str) else Send(each["node"], each.get("input"))
         for each in listed(command.get("goto", []))
     ]
     update = command.get("update")
-    if isinstance(update, list) and all(
-        isinstance(pair, list) and len(pair) == 2 for pair in update
-    ):
+    if isinstance(update, list) and all(map(_is_pair, update)):
         update = [tuple(pair) for pair in update]
     return Command(resume=command.get("resume"), update=update, goto=goto)
+
+
+def _is_pair(value: object) -> bool:
+    return isinstance(value, list) and len(value) == 2

@@ -3,8 +3,9 @@
 
 """Finds the last valid state of a thread after its state class has rejected a value.
 
-LangGraph saves a value before it validates the state, and then fails in every later run. A rejected input is rolled back. After
-a rejected result, a copy of the last valid checkpoint becomes the newest one. A rollback would reopen answered questions.
+LangGraph saves a value before it validates the state, and then fails in every later run. A rejected
+input is rolled back. After a rejected result, a copy of the last valid checkpoint becomes the
+newest one. A rollback would reopen answered questions.
 """
 
 from __future__ import annotations
@@ -19,8 +20,8 @@ from langgraph.types import StateSnapshot
 from pydantic import BaseModel
 
 from ....errors import HawserError
-from .._common.wire import Json
-from .._resources.state import Reader, checkpoint_id_of
+from .._resources.state import StateReader, checkpoint_id_of
+from .._schema.run import StoredRun
 from ..compat import subgraph_of, validate_input
 
 MAX_STEPS = 100  # checkpoints of a run that are searched for a valid one
@@ -41,28 +42,34 @@ def _metadata(state: StateSnapshot | None, key: str) -> object:
 
 
 class Inspection:
-    """Examines a thread after a run has failed. Only a validation error of the same class as the run's error counts."""
+    """Examines a thread after a run has failed.
 
-    def __init__(self, reader: Reader, run: Json, error_class: str) -> None:
-        self._reader, self._run, self._error_class = reader, run, error_class
+    Only a validation error of the same class as the run's error counts.
+    """
+
+    def __init__(self, reader: StateReader, run: StoredRun, error_class: str) -> None:
+        self._reader = reader
+        self._run = run
+        self._error_class = error_class
         self._validators: list[Validator] = []  # of the root graph
 
     async def find_repair(self) -> Repair:
         """Return the repair for the values that the run has saved."""
-        request, repair = self._run["request"], Repair()
-        has_input = request.get("input") is not None or bool(request["command"].get("update"))
+        request = self._run["request"]
+        has_update = bool(request["command"].get("update"))
+        has_input = request.get("input") is not None or has_update
+        repair = Repair()
         try:
             newest = await self._reader.state()
         except HawserError:
             raise
         except Exception:  # a reducer rejects the update of a command
-            return Repair(is_input_rejected=bool(request["command"].get("update")))
+            return Repair(is_input_rejected=has_update)
         self._validators = await self._inspect_tasks(self._reader.graph, newest, repair)
         if not self._rejects(self._validators, newest):
             return repair
-        saved = await self._reader.state(
-            newest.config
-        )  # without the results of the unfinished step
+        # A state that is read by its checkpoint's id lacks the results of the unfinished step.
+        saved = await self._reader.state(newest.config)
         if not self._rejects(self._validators, saved) and _metadata(saved, "source") != "input":
             repair.valid.append(saved)
         elif await self._is_before_first_step(saved):
@@ -72,48 +79,39 @@ class Inspection:
         return repair
 
     async def find_earlier_repair(self) -> Repair:
-        """Return the repair for the last step before the run, after a rollback. LangGraph does not validate a last result."""
+        """Return the repair for the last step before the run, after a rollback.
+
+        LangGraph does not validate a last result.
+        """
         newest = await self._reader.state()
-        if self._run["request"]["checkpoint"].get("checkpoint_id") not in (
-            None,
-            checkpoint_id_of(newest),
-        ):
+        named = self._run["request"]["checkpoint"].get("checkpoint_id")
+        if named not in (None, checkpoint_id_of(newest)):
             return Repair()
         parent = await self._parent(newest)
-        if (
-            parent
-            and self._rejects(self._validators, newest)
-            and self._is_valid_parent(self._validators, parent)
-        ):
-            return Repair(valid=[parent])
-        return Repair()
+        if not parent or not self._rejects(self._validators, newest):
+            return Repair()
+        return Repair(valid=[parent] if self._is_valid_parent(self._validators, parent) else [])
 
     async def _inspect_tasks(
         self, graph: Any, state: StateSnapshot, repair: Repair
     ) -> list[Validator]:
-        """Return the validators of a state's tasks, and add the memories of their subgraphs to the repair."""
+        """Return the validators of a state's tasks. Add their subgraphs' memories to ``repair``."""
         validators: list[Validator] = []
         for task in state.tasks:
             validators.append(functools.partial(validate_input, graph, task.name))
             schema = getattr(getattr(graph, "builder", None), "state_schema", None)
-            if (
-                task.name == START
-                and task.error
-                and isinstance(schema, type)
-                and issubclass(schema, BaseModel)
-            ):
-                validators.append(
-                    schema.model_validate
-                )  # a conditional entry point has read the state
+            # START fails if a conditional entry point reads an invalid state.
+            has_entry_failed = task.name == START and task.error
+            if has_entry_failed and isinstance(schema, type) and issubclass(schema, BaseModel):
+                validators.append(schema.model_validate)
             subgraph, is_node = subgraph_of(graph, task.name)
             if not subgraph or not task.state:
                 continue
             inner = await self._reader.state(task.state)
             inner_validators = await self._inspect_tasks(subgraph, inner, repair)
             if self._rejects(inner_validators, inner):
-                if is_node and await self._is_before_first_step(
-                    inner
-                ):  # the value comes from this graph's state
+                # The value comes from this graph's state.
+                if is_node and await self._is_before_first_step(inner):
                     validators += inner_validators
                 if subgraph.checkpointer is True:
                     repair.valid += await self._last_valid(inner_validators, inner, earlier_steps=2)
@@ -129,7 +127,10 @@ class Inspection:
         return False
 
     def _is_valid_parent(self, validators: list[Validator], parent: StateSnapshot) -> bool:
-        """Report whether a thread can continue from a state. Before its first input, a state lacks the required fields."""
+        """Report whether a thread can continue from a state.
+
+        Before its first input, a state lacks the required fields.
+        """
         return not parent.parent_config or not self._rejects(validators, parent)
 
     def _is_own(self, state: StateSnapshot) -> bool:
@@ -149,19 +150,25 @@ class Inspection:
     async def _last_valid(
         self, validators: list[Validator], state: StateSnapshot, earlier_steps: int = 1
     ) -> list[StateSnapshot]:
-        """Return the newest valid ancestor of a state, or else its parent. It may precede the run by ``earlier_steps``."""
+        """Return the newest valid ancestor of a state, or else its parent.
+
+        It may precede the run by ``earlier_steps``.
+        """
         ancestors: list[StateSnapshot] = []
-        while (
-            len(ancestors) < MAX_STEPS and earlier_steps and (parent := await self._parent(state))
-        ):
+        while len(ancestors) < MAX_STEPS and earlier_steps:
+            parent = await self._parent(state)
+            if not parent:
+                break
             if not self._rejects(validators, parent):
                 return [parent]
-            ancestors.append(state := parent)
-            earlier_steps -= not self._is_own(parent)
+            ancestors.append(parent)
+            state = parent
+            if not self._is_own(parent):
+                earlier_steps -= 1
         return ancestors[:1]
 
 
-async def continue_from(reader: Reader, states: list[StateSnapshot]) -> None:
+async def continue_from(reader: StateReader, states: list[StateSnapshot]) -> None:
     """Make a copy of each state the newest state of its graph."""
     for state in states:
         await reader.graph.aupdate_state(reader.config_at(state.config), None, "__copy__")

@@ -18,10 +18,10 @@ from .._graph.lifecycle import LIFECYCLE, Lifecycle
 from .._resources.state import checkpoint_of
 from .._storage.events import Part
 
-PAUSED = Part(
-    "paused", None
-)  # reports to the worker that the graph may have paused, and is not stored
+# Reports to the worker that the graph may have paused. This part is not stored.
+PAUSED = Part("paused", None)
 COMMAND = "command"  # the mode in which RemoteGraph receives a command for its own graph
+TOKEN_MODES = ("messages-tuple", "messages/partial", "custom")
 TOOL_EVENTS = {  # LangGraph's event and its field, with the names that clients expect
     "tool-started": ("input", "on_tool_start", "input"),
     "tool-output-delta": ("delta", "on_tool_event", "data"),
@@ -39,30 +39,28 @@ async def run_parts(
         async with contextlib.aclosing(parts(graph, arguments, modes, subgraphs)) as items:
             async for part in items:
                 yield part
-    except (
-        ParentCommand
-    ) as error:  # the run still fails, because other clients have no parent graph
+    except ParentCommand as error:
+        command = error.args[0]
         yield Part(
-            COMMAND,
-            {"graph": Command.PARENT, "update": error.args[0].update, "goto": error.args[0].goto},
+            COMMAND, {"graph": Command.PARENT, "update": command.update, "goto": command.goto}
         )
-        raise
+        raise  # the run still fails, because other clients have no parent graph
 
 
 async def _with_lifecycle(
     graph: Any, arguments: Json, modes: set[str], subgraphs: bool
 ) -> AsyncGenerator[Part]:
     lifecycle = Lifecycle()
+    parts = _native_parts(graph, arguments, (modes - {LIFECYCLE}) | {"tasks"}, subgraphs=True)
     try:
-        async with contextlib.aclosing(
-            _native_parts(graph, arguments, modes - {LIFECYCLE} | {"tasks"}, True)
-        ) as parts:
+        async with contextlib.aclosing(parts):
             async for part in parts:
-                for derived in (
-                    lifecycle.on_task(part.namespace, part.data) if part.mode == "tasks" else ()
-                ):
-                    yield derived
-                if (subgraphs or not part.namespace) and (part.mode != "tasks" or "tasks" in modes):
+                if part.mode == "tasks":
+                    for derived in lifecycle.on_task(part.namespace, part.data):
+                        yield derived
+                wants_graph = subgraphs or not part.namespace
+                wants_mode = part.mode != "tasks" or "tasks" in modes
+                if wants_graph and wants_mode:
                     yield part
     except GraphBubbleUp:  # a drain or a command is no failure
         raise
@@ -75,31 +73,31 @@ async def _with_lifecycle(
 async def _native_parts(
     graph: Any, arguments: Json, modes: set[str], subgraphs: bool
 ) -> AsyncGenerator[Part]:
+    """Yield the events in the modes that LangGraph itself provides."""
     native = {mode.removesuffix("-tuple") for mode in modes - {"events"}} | {"updates"}
-    call, converter = (
-        graph.astream_events if "events" in modes else graph.astream,
-        _Converter(modes),
-    )
-    async with contextlib.aclosing(
-        call(**arguments, stream_mode=sorted(native), subgraphs=subgraphs)
-    ) as items:
+    wants_events = "events" in modes
+    stream = graph.astream_events if wants_events else graph.astream
+    converter = _Converter(modes)
+    items = stream(**arguments, stream_mode=sorted(native), subgraphs=subgraphs)
+    async with contextlib.aclosing(items):
         async for item in items:
-            if "events" in modes and (item["event"] != "on_chain_stream" or item["parent_ids"]):
+            if wants_events and not _is_root_chunk(item):
                 yield Part("events", item)
                 continue
-            *prefix, mode, data = item["data"]["chunk"] if "events" in modes else item
-            namespace, data = prefix[0] if subgraphs else (), _without_configs(mode, data)
-            if "events" in modes:
+            *prefix, mode, data = item["data"]["chunk"] if wants_events else item
+            namespace = prefix[0] if subgraphs else ()
+            data = _without_configs(mode, data)
+            if wants_events:
                 yield Part("events", {**item, "data": {"chunk": (*prefix, mode, data)}})
             if mode == "updates" and "__interrupt__" in data:
                 yield PAUSED
             for name, value in converter.convert(mode, data):
-                yield Part(
-                    name,
-                    value,
-                    namespace,
-                    is_token=name in ("messages-tuple", "messages/partial", "custom"),
-                )
+                yield Part(name, value, namespace, is_token=name in TOKEN_MODES)
+
+
+def _is_root_chunk(event: Json) -> bool:
+    """Report whether an event of ``astream_events`` contains an item of the graph's ``astream``."""
+    return event["event"] == "on_chain_stream" and not event["parent_ids"]
 
 
 class _Converter:
@@ -116,7 +114,8 @@ class _Converter:
         if mode == "messages":
             yield from self._accumulate(*data)
         elif mode == "tools" and data["event"] in TOOL_EVENTS:
-            (source, event, target), key = TOOL_EVENTS[data["event"]], data["tool_call_id"]
+            source, event, target = TOOL_EVENTS[data["event"]]
+            key = data["tool_call_id"]
             name = self._tools.setdefault(key, data.get("tool_name", ""))
             yield mode, {"event": event, "toolCallId": key, "name": name, target: data.get(source)}
         else:
@@ -127,9 +126,8 @@ class _Converter:
         if key not in self._messages:
             yield "messages/metadata", {key: {"metadata": metadata}}
         if isinstance(message, BaseMessageChunk):
-            whole = self._messages[str(key)] = (
-                self._messages[key] + message if key in self._messages else message
-            )
+            whole = self._messages[key] + message if key in self._messages else message
+            self._messages[str(key)] = whole
             yield "messages/partial", [message_chunk_to_message(whole)]
         else:
             yield "messages/complete", [message]
@@ -142,7 +140,7 @@ def _without_configs(mode: str, data: Any) -> Any:
 
 
 def _checkpoint(data: Json) -> Json:
-    """Reduce the configs in an event to their checkpoints, because a config can contain secrets."""
+    """Reduce an event's configs to their checkpoints, because a config can contain secrets."""
     own, parent = checkpoint_of(data["config"]), checkpoint_of(data.get("parent_config"))
     configs = {
         "config": {"configurable": own},

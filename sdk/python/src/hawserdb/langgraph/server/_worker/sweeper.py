@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Handles the timers of crons and threads. A timer is saved with its record, and one query returns the earliest timers."""
+"""Handles the timers of crons and threads.
+
+A timer is saved with its record, and one query returns the earliest timers.
+"""
 
 from __future__ import annotations
 
@@ -11,17 +14,16 @@ from ....errors import Conflict, HawserError
 from ..._recovery import is_expiry_paused
 from .._common.log import log
 from .._common.tasks import background
-from .._resources import crons as _crons
-from .._resources import restored as _restored
-from .._resources import threads as _threads
+from .._resources import crons, restored, threads
 from .._resources.backend import Backend
+from .._schema.housekeeping import StoredTimer
 from .._storage.records import DUE, PREFIX, due_order
 
 PERIOD = 1.0  # seconds between two queries
 RETRY = 30.0  # seconds after which any process repeats the work of a timer
 CHECK_PERIOD = 60.0  # seconds between two checks for restored crons and assistants
 BATCH = 8
-SWEEPS = {"threads": _threads.sweep, "crons": _crons.sweep}
+SWEEPS = {"threads": threads.sweep, "crons": crons.sweep}
 
 
 async def sweep(backend: Backend) -> None:
@@ -36,16 +38,17 @@ async def sweep(backend: Backend) -> None:
                 log.warning(
                     "cannot read the timers of crons and threads, and will retry: %s", error
                 )
-            if not any(
-                await asyncio.gather(
-                    *(_handle(backend, name, number) for name, number in timers.items())
-                )
-            ):
+            handlers = (_handle(backend, name, number) for name, number in timers.items())
+            successes = await asyncio.gather(*handlers)
+            if not any(successes):
                 await asyncio.sleep(PERIOD)
 
 
 def _due_timers(backend: Backend) -> dict[str, int]:
-    """Return the versions of the earliest due timers, by name. While retention is paused, return only those of crons."""
+    """Return the versions of the earliest due timers, by name.
+
+    While retention is paused, return only those of crons.
+    """
     hawser = backend.hawser.sync
 
     def below(prefix: str) -> dict[str, int]:
@@ -56,23 +59,28 @@ def _due_timers(backend: Backend) -> dict[str, int]:
             if timer and (timer.order or 0) > due_order(backend.records.now())
         }
 
-    timers, crons = below(f"{PREFIX}/{DUE}"), f"{PREFIX}/{DUE}/crons"
-    has_threads = any(not name.startswith(crons) for name in timers)
-    return below(crons) if has_threads and is_expiry_paused(hawser, PREFIX) else timers
+    timers = below(f"{PREFIX}/{DUE}")
+    of_crons = f"{PREFIX}/{DUE}/crons"
+    has_threads = any(not name.startswith(of_crons) for name in timers)
+    return below(of_crons) if has_threads and is_expiry_paused(hawser, PREFIX) else timers
 
 
 async def _check_restored(backend: Backend) -> None:
-    """Find the restored records for which no worker gets a message: crons, assistants, and the threads of release 0.4.0."""
+    """Periodically reconcile the restored records for which no worker gets a message.
+
+    These are crons, assistants, and the threads of release 0.4.0.
+    """
     records = backend.records
     while True:
         next_check = records.now() + CHECK_PERIOD
         try:
-            await _restored.check_all(backend, "crons")
-            await _restored.check_all(backend, "assistants")
-            agent, index = await records.find("index")
+            await restored.check_all(backend, "crons")
+            await restored.check_all(backend, "assistants")
+            agent, index = await records.find_index()
             if not index.get("has_checked_threads"):
-                await _restored.check_all(backend, "threads")
-                await agent.save({**index, "has_checked_threads": True})
+                await restored.check_all(backend, "threads")
+                index["has_checked_threads"] = True
+                await agent.save(index)
         except Conflict:
             pass
         except Exception:
@@ -82,21 +90,27 @@ async def _check_restored(backend: Backend) -> None:
 
 
 async def _handle(backend: Backend, name: str, number: int) -> bool:
-    """Postpone a timer so that other processes skip it, and do its work. Report whether that succeeded."""
+    """Postpone a timer so that other processes skip it, and do its work.
+
+    Report whether that succeeded.
+    """
     kind, key = name.split("/")[-2:]
 
     async def set_time(seconds: float) -> None:
-        await agent.save({"at": seconds}, tags=[DUE], order=due_order(seconds))
+        await agent.save(StoredTimer(at=seconds), tags=[DUE], order=due_order(seconds))
 
     try:
-        agent, _ = await backend.records.find(DUE, kind, key)
-        if (
-            agent.head != number
-        ):  # only the order counts, because a restored timer can have another time in its state
+        agent, _ = await backend.records.find_timer(kind, key)
+        # The listing has shown that this version is due. The time in a restored timer's state can
+        # differ from its order, so it is not checked.
+        if agent.head != number:
             return False
         await set_time(backend.records.now() + RETRY)
         following = await SWEEPS[kind](backend, key)
-        await (set_time(following) if following else agent.delete())
+        if following:
+            await set_time(following)
+        else:
+            await agent.delete()
     except Conflict:
         return False
     except Exception:

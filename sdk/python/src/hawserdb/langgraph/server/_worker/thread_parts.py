@@ -18,13 +18,15 @@ from .run_parts import PAUSED
 
 TASKS = "hawser-tasks"
 
-warnings.filterwarnings(
-    "ignore", category=DeprecationWarning, module=__name__
-)  # the project cannot act on this module's calls
+# The project cannot act on this module's calls.
+warnings.filterwarnings("ignore", category=DeprecationWarning, module=__name__)
 
 
 class _AllChannels(StreamTransformer):
-    """Requests the modes of all channels, and forwards the events of tasks, which LangGraph's own transformers drop."""
+    """Requests the modes of all channels, and forwards the events of tasks.
+
+    LangGraph's own transformers drop those events.
+    """
 
     required_stream_modes = ("updates", "custom", "tools", "checkpoints")
 
@@ -39,15 +41,16 @@ class _AllChannels(StreamTransformer):
 
 
 async def thread_parts(graph: Any, arguments: Json) -> AsyncGenerator[Part]:
-    """Yield the events of all channels. Clients expect a checkpoint before its values, and LangGraph emits it after them."""
-    values = None
-    async with await graph.astream_events(
-        **arguments, version="v3", transformers=[_AllChannels]
-    ) as events:
+    """Yield the events of all channels.
+
+    Clients expect a checkpoint before its values, and LangGraph emits it after them.
+    """
+    values = None  # the root graph's values, held back until the next event
+    stream = await graph.astream_events(**arguments, version="v3", transformers=[_AllChannels])
+    async with stream as events:
         async for event in events:
-            for part in _convert(
-                event["method"], event["params"]["namespace"], event["params"]["data"]
-            ):
+            params = event["params"]
+            for part in _convert(event["method"], params["namespace"], params["data"]):
                 if values and part.mode == "checkpoints":
                     yield part
                     yield values
@@ -55,7 +58,10 @@ async def thread_parts(graph: Any, arguments: Json) -> AsyncGenerator[Part]:
                     continue
                 if values:
                     yield values
-                if not (values := part if part.mode == "values" and not part.namespace else None):
+                if part.mode == "values" and not part.namespace:
+                    values = part
+                else:
+                    values = None
                     yield part
     if values:
         yield values
@@ -67,11 +73,9 @@ def _convert(method: str, namespace: list[str], data: Any) -> Iterator[Part]:
     elif method == "updates":
         if "__interrupt__" in data:
             yield PAUSED
-        nodes = (node for node in data if not node.startswith("__"))
-        yield from (
-            Part(method, {"node": node, "values": data[node] or {}}, namespace, node)
-            for node in nodes
-        )
+        for node in data:
+            if not node.startswith("__"):
+                yield Part(method, {"node": node, "values": data[node] or {}}, namespace, node)
     elif method == "checkpoints":
         configs = {"id": data["config"], "parent_id": data.get("parent_config")}
         ids = {
@@ -84,11 +88,8 @@ def _convert(method: str, namespace: list[str], data: Any) -> Iterator[Part]:
         if data["event"] != "drained":  # another process continues the subgraph
             yield Part(method, data, data["namespace"])
     elif method == f"custom:{TASKS}":  # a task's input repeats the state
-        yield Part(
-            "tasks",
-            {name: value for name, value in data["data"].items() if name != "input"},
-            data["namespace"],
-        )
+        task = {name: value for name, value in data["data"].items() if name != "input"}
+        yield Part("tasks", task, data["namespace"])
     elif method.startswith("custom"):
         name = method.partition(":")[2]
         yield Part(
@@ -104,15 +105,8 @@ def _message_parts(namespace: list[str], message: Any, metadata: Json) -> Iterat
         events = message_to_events(message, message_id=message.id)
     node = metadata.get("langgraph_node", "")
     for event in events:
-        extra = (
-            {"metadata": {**event.get("metadata", {}), "langgraph_node": node}}
-            if event["event"] == "message-start"
-            else {}
-        )
-        yield Part(
-            "messages",
-            {**event, **extra},
-            namespace,
-            node,
-            is_token=event["event"] == "content-block-delta",
-        )
+        data = dict(event)
+        if event["event"] == "message-start":
+            data["metadata"] = {**event.get("metadata", {}), "langgraph_node": node}
+        is_token = event["event"] == "content-block-delta"
+        yield Part("messages", data, namespace, node, is_token=is_token)
