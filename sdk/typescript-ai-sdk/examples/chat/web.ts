@@ -15,8 +15,21 @@ import type { HawserChats } from "@hawserdb/ai-sdk";
 import { build } from "esbuild";
 
 const html = `<!doctype html><html lang="en"><meta charset="utf-8"><title>Chat</title>
-<style>body { font: 16px/1.5 system-ui; max-width: 40em; margin: 2em auto } .user { font-weight: bold }</style>
-<main></main><script type="module" src="/page.js"></script>`;
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<style>
+  :root { color-scheme: light dark; font: 1rem/1.5 system-ui, sans-serif; }
+  body { max-width: 42rem; margin: 0 auto; padding: 0 1rem; overflow-wrap: anywhere; }
+  h1 { margin: 0; padding: 1rem 0; border-bottom: 1px solid #8884; font-size: 1.1rem; }
+  p { margin: 0.75rem 0; white-space: pre-wrap; }
+  .user p { width: fit-content; max-width: 85%; margin: 1.25rem 0 0.75rem auto; padding: 0.5rem 0.9rem; border-radius: 10px; background: #8882; }
+  p:has(button), [role="alert"] { padding-left: 0.9rem; border-left: 3px solid #8886; }
+  form { position: sticky; bottom: 0; display: flex; gap: 0.5rem; padding: 1rem 0; background: Canvas; }
+  input, button { padding: 0.4rem 0.8rem; border: 1px solid #888; border-radius: 6px; background: Canvas; color: inherit; font: inherit; }
+  input { flex: 1; min-width: 0; }
+  button { flex: none; cursor: pointer; }
+  input + button { border-color: transparent; background: CanvasText; color: Canvas; }
+</style>
+<h1>Chat</h1><main></main><script type="module" src="/page.js"></script>`;
 
 /** Returns the web server. */
 export async function web(chats: HawserChats): Promise<Server> {
