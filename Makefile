@@ -232,9 +232,15 @@ costs: # record the costs of saves and restores for TestCosts, and update the ta
 console-build: # write the files of the web console that are embedded, from their source (needs Node.js)
 	cd gateway/console && npm ci --no-audit --no-fund && npm run build
 
-screenshots: # take the pictures of docs/console.md anew (needs Node.js and Chromium)
+page-build: # write the files of the LangGraph server's page into the Python package (needs Node.js)
+	cd sdk/trypage && npm ci --no-audit --no-fund && npm run build
+
+screenshots: # take the manual's pictures again (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser
 	cd gateway/console && npm ci --no-audit --no-fund && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/screenshots.run.js
+	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt); \
+	cd sdk/trypage && npm ci --no-audit --no-fund && node build.mjs --tests dist && \
+	HAWSER_PYTHON="$$tools/bin/python" HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/screenshots.run.js
 
 # Releases.
 

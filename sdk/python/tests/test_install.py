@@ -166,6 +166,8 @@ def test_python_from_wheels(project, python, tmp_path):
         assert stat.S_IMODE(wheel.stat().st_mode) == 0o644
         with zipfile.ZipFile(wheel) as archive:
             assert all(entry.external_attr >> 16 & stat.S_IROTH for entry in archive.infolist())
+    with zipfile.ZipFile(wheels[0]) as archive:
+        assert "hawserdb/langgraph/server/_page/page.js" in archive.namelist()
     run(
         *PIP,
         "--python",

@@ -113,6 +113,11 @@ def add_server_flags(command: argparse.ArgumentParser) -> None:
         help="accept this site's pages; may be repeated",
     )
     add(
+        "--public-page",
+        action="store_true",
+        help="serve the page for trying a graph to other machines too",
+    )
+    add(
         "--replace-storage",
         action="store_true",
         default=None,

@@ -29,6 +29,7 @@ from ._api.dispatch import HEALTH, dispatch, dispatch_other, on_error, route_pat
 from ._api.guard import Guard
 from ._api.own_app import OwnMiddleware, replaces, serves
 from ._api.routes import ADDED_ROUTES, ROUTES
+from ._api.try_page import TryPage
 from ._common.log import log
 from ._common.response import error_response, json_response
 from ._common.tasks import background
@@ -96,6 +97,7 @@ def create_app(
     ttl: float = 3,
     run_timeout: float = 86400,
     replace_storage: bool = False,
+    public_page: bool = False,
 ) -> Starlette:
     """Return the ASGI application that ``python -m hawserdb.langgraph serve`` runs. Create only one in a process.
 
@@ -109,6 +111,7 @@ def create_app(
         ttl: The seconds after which a dead or paused process loses its runs.
         run_timeout: The max seconds for one attempt of a run.
         replace_storage: Start although the project names its own checkpointer or store, whose data is then not visible.
+        public_page: Serve the page for trying a graph to other machines too.
 
     Returns:
         The application.
@@ -136,6 +139,7 @@ def create_app(
     )
     if project.app and project.app.user_middleware:
         app.add_middleware(OwnMiddleware, backend, project.app)
+    app.add_middleware(TryPage, project.app, public_page)
     if project.http.mount_prefix:
         app.add_middleware(_Prefix, project.http.mount_prefix)
     app.add_middleware(TraceHeaders)

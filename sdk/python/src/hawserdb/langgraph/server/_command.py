@@ -18,6 +18,7 @@ import signal
 import socket
 import sys
 import threading
+import urllib.parse
 from types import FrameType
 from typing import Any
 
@@ -27,6 +28,7 @@ from starlette.applications import Starlette
 from ..._base.program import find_program
 from ...errors import HawserError
 from ._api.guard import is_loopback
+from ._api.try_page import page_address
 from ._app import FOLDER, create_app
 from ._common import traces
 from ._common.log import log
@@ -43,9 +45,11 @@ CLEANUP = 4.0  # further seconds for requests and the project's lifespan, if no 
 
 
 class _Server(uvicorn.Server):
-    def __init__(self, config: uvicorn.Config, backend: Backend, grace: float) -> None:
+    def __init__(
+        self, config: uvicorn.Config, backend: Backend, grace: float, public_page: bool
+    ) -> None:
         super().__init__(config)
-        self._backend, self._grace = backend, grace
+        self._backend, self._grace, self._public_page = backend, grace, public_page
         self.reloader: Reloader | None = None
         """Set if a changed file has caused the shutdown."""
         self.has_signal = False
@@ -59,7 +63,8 @@ class _Server(uvicorn.Server):
         await super().startup(sockets)
         if self.started:
             port = self.servers[0].sockets[0].getsockname()[1]
-            sys.stderr.write(_summary(self._backend.project, self.config.host, port))
+            summary = _summary(self._backend.project, self.config.host, port, self._public_page)
+            sys.stderr.write(summary)
 
     async def on_tick(self, counter: int) -> bool:
         """Also exit if the worker has failed."""
@@ -148,14 +153,26 @@ def _location(project: Project) -> tuple[str, dict[str, str]]:
     )
 
 
-def _summary(project: Project, host: str, port: int) -> str:
+def _page_link(project: Project, url: str) -> str:
+    """Return the link to the page. It names a graph if ``auth`` may hide the list of graphs."""
+    link = url + page_address(project.app)
+    if project.auth and project.graphs:
+        return f"{link}#{urllib.parse.urlencode({'graph': next(iter(project.graphs))})}"
+    return link
+
+
+def _summary(project: Project, host: str, port: int, public_page: bool) -> str:
     place, variables = _location(project)
     address = {"0.0.0.0": "localhost", "::": "localhost"}.get(  # noqa: S104
         host, f"[{host}]" if ":" in host else host
     )  # noqa: RUF100, S104
+    url = f"http://{address}:{port}{project.http.mount_prefix}"
+    has_page = public_page or is_loopback(address.strip("[]"))
+    page = _page_link(project, url) if has_page else "needs --public-page with this --host"
     return (
         f"Graphs:   {', '.join(project.graphs)}\n"
-        f"URL:      http://{address}:{port}{project.http.mount_prefix}\n"
+        f"URL:      {url}\n"
+        f"Try:      {page}\n"
         f"Data:     {place}\n"
         f"Console:  {' '.join(f'{name}={shlex.quote(value)}' for name, value in variables.items())} hawser console\n"
     )
@@ -218,7 +235,7 @@ def listen(host: str, port: int, grace: float = GRACE, reload: bool = False, **o
         lifespan="on",
         timeout_graceful_shutdown=int(grace) + 2,
     )
-    server = _Server(config, backend, grace)
+    server = _Server(config, backend, grace, bool(options.get("public_page")))
     for number in (
         signal.SIGTERM,
         signal.SIGINT,

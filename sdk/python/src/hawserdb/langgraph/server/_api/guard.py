@@ -33,6 +33,15 @@ def is_loopback(host: str) -> bool:
         return False
 
 
+def is_local(scope: Scope) -> bool:
+    """Report whether a request comes from this machine, and names it as its host.
+
+    Another site can point its own name at this machine, so the name must be local too.
+    """
+    host, peer = Headers(scope=scope).get("host", "").lower(), scope.get("client")
+    return bool(re.fullmatch(LOCAL_HOST, host)) and (not peer or is_loopback(peer[0]))
+
+
 def _own_cors(project: Project) -> Json:
     """Return the options in ``http.cors``, or else those of a CORSMiddleware in ``http.app``."""
     for kind, args, options in (
@@ -105,15 +114,8 @@ class Guard:
             await self._cors(scope, receive_limited, send)
 
     def _check(self, scope: Scope, headers: Headers) -> None:
-        host, origin, peer = (
-            headers.get("host", "").lower(),
-            headers.get("origin"),
-            scope.get("client"),
-        )
-        # Another site can point its own name at this machine, so the name must be local too.
-        if self._is_local and not (
-            re.fullmatch(LOCAL_HOST, host) and (not peer or is_loopback(peer[0]))
-        ):
+        host, origin = headers.get("host", "").lower(), headers.get("origin")
+        if self._is_local and not is_local(scope):
             raise HTTPException(
                 403,
                 "without auth in langgraph.json, only localhost is served; see --allow-unauthenticated",

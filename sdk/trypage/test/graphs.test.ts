@@ -1,0 +1,100 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Tests graphs with JSON input, breakpoints, failures, subgraphs and parallel questions. `make full` runs this file.
+
+import assert from "node:assert/strict";
+import { after, afterEach, before, test } from "node:test";
+import { partial, press, Stage, say, shows, whole } from "./stage";
+
+const stage = new Stage();
+before(() => stage.serve());
+afterEach(() => stage.closePages());
+after(() => stage.stop());
+
+test("a graph without messages takes JSON and a context, pauses at a breakpoint, and is retried after an error", async () => {
+  const page = await stage.open(`${stage.link}#graph=counter`);
+  const input = page.getByLabel("Input");
+  assert.deepEqual(JSON.parse(await input.inputValue()), { count: 0 });
+  for (const [text, message] of [
+    ["{count: 1}", /not valid JSON/],
+    ['{"count": 9007199254740993}', /Write it as a string/],
+  ] as const) {
+    await input.fill(text);
+    await press(page, "Send");
+    assert.match(await input.evaluate((field: HTMLTextAreaElement) => field.validationMessage), message);
+  }
+  await press(page, "Settings");
+  await page.getByLabel("Context of runs").fill('{"step": 10}');
+  await press(page, "Save");
+  await input.fill('{"count": 5}');
+  await input.press("Control+Enter");
+  await shows(page, { status: "Paused before check", current: ["check"], state: { count: 15 } });
+
+  await press(page, "Continue");
+  const failed = { status: "Failed", problem: "RuntimeError: the service is down", current: ["check"] };
+  await shows(page, failed);
+  await page.reload();
+  await shows(page, failed);
+  stage.openGate("repaired");
+  await press(page, "Retry");
+  await shows(page, { status: "Ready", problem: "", state: { count: 15 } });
+});
+
+test("parallel questions get their own answers", async () => {
+  const page = await stage.open(`${stage.link}#graph=parallel`);
+  await press(page, "Send");
+  await shows(page, { status: "Waiting for your answer", current: ["flag", "review"] });
+  const flag = page.getByRole("region", { name: "Question" }).filter({ hasText: "flag" });
+  await flag.getByLabel("JSON").check();
+  await flag.getByRole("textbox").fill("false");
+  assert.equal(await page.getByRole("button", { name: "Reject" }).count(), 0);
+  await press(page, "Approve");
+  await shows(page, { status: "Waiting for your answer", current: ["flag"] });
+  await press(page, "Answer");
+  await shows(page, { status: "Ready", state: { answers: [false, { decisions: [{ type: "approve" }] }] } });
+});
+
+test("a subgraph streams and asks, and its run can be stopped and continued", async () => {
+  const page = await stage.open(`${stage.link}#graph=nested`);
+  await say(page, "wait stop");
+  await shows(page, { status: "Running inner › model", current: ["inner"], messages: partial("wait stop") });
+  await press(page, "Stop");
+  await shows(page, { status: "Paused before inner", messages: ["wait stop"] });
+  stage.openGate("stop");
+  await press(page, "Continue");
+  await shows(page, { status: "Ready", messages: whole("wait stop") });
+
+  await say(page, "Refund");
+  const asked = [...whole("wait stop"), "Refund", 'refund({"order":17})'];
+  await shows(page, { status: "Waiting for your answer", messages: asked });
+  await page.getByRole("textbox", { name: "Answer" }).fill("no");
+  await press(page, "Answer");
+  await shows(page, {
+    status: "Ready",
+    messages: [...asked, "The answer was: no", "I have checked the order. The answer was: no"],
+  });
+});
+
+test("a new conversation shows nothing of a running one, to which Back returns", async () => {
+  const page = await stage.open(`${stage.link}#graph=support`);
+  await say(page, "wait back");
+  await shows(page, { messages: partial("wait back") });
+  await press(page, "New conversation");
+  stage.openGate("back");
+  await say(page, "hello");
+  await shows(page, { status: "Ready", messages: whole("hello") });
+  await page.goBack();
+  await shows(page, { status: "Ready", messages: whole("wait back") });
+});
+
+test("a message keeps its text while the server is down", async () => {
+  const page = await stage.open(`${stage.link}#graph=support`);
+  await shows(page, { status: "Ready" });
+  await stage.kill();
+  await say(page, "hello");
+  await shows(page, { problem: "The server did not respond. Check the conversation before you send again." });
+  await stage.serve();
+  await press(page, "Send");
+  await shows(page, { status: "Ready", problem: "", messages: whole("hello") });
+});

@@ -1,0 +1,134 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Runs a node, the LangGraph server for test/project, and Chromium.
+
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { createInterface } from "node:readline";
+import { setTimeout } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { isDeepStrictEqual } from "node:util";
+import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import { openBrowser, openConsole, type Watched } from "../../../gateway/console/test/browser";
+import { startServer } from "../../typescript/src/testing";
+
+const timeout = 180_000;
+const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta.url));
+
+/** The processes that the tests of one file share. */
+export class Stage {
+  /** The link that the server has printed. */
+  link = "";
+  #gates = mkdtempSync(`${tmpdir()}/trypage-`);
+  #browser?: Browser;
+  #node?: Awaited<ReturnType<typeof startServer>>;
+  #server?: ChildProcess;
+  #pages: Watched[] = [];
+
+  /** Starts the server with flags. A later start uses the same port. */
+  async serve(...flags: string[]): Promise<void> {
+    this.#browser ??= await openBrowser();
+    this.#node ??= await startServer();
+    const port = this.link ? new URL(this.link).port : "0";
+    const command = ["-m", "hawserdb.langgraph", "serve", "--port", port, ...flags];
+    const env = { ...process.env, PYTHONPATH: pathOf("../../python/src"), HAWSER_URL: this.#node.url, GATES: this.#gates };
+    const server = spawn(process.env.HAWSER_PYTHON ?? "python3", command, {
+      env,
+      cwd: pathOf("../test/project"),
+      stdio: ["ignore", "ignore", "pipe"],
+    });
+    this.#server = server;
+    const log: string[] = [];
+    this.link = await new Promise((resolve, reject) => {
+      server.on("error", reject).on("close", () => reject(new Error(`the server has exited:\n${log.join("\n")}`)));
+      createInterface(server.stderr).on("line", (line) => {
+        log.push(line);
+        if (line.startsWith("Try:")) resolve(line.slice("Try:".length).trim());
+      });
+    });
+  }
+
+  /** Ends the server as `kill -9` does. */
+  async kill(): Promise<void> {
+    if (this.#server?.kill("SIGKILL")) await once(this.#server, "exit");
+  }
+
+  openGate(name: string): void {
+    writeFileSync(`${this.#gates}/${name}`, "");
+  }
+
+  /** Opens a link in a browser context of its own. */
+  async open(link: string, options: BrowserContextOptions = {}): Promise<Page> {
+    const { origin } = new URL(link);
+    const watched = await openConsole(this.#browser as Browser, origin, link.slice(origin.length + 1), options);
+    watched.page.setDefaultTimeout(timeout);
+    this.#pages.push(watched);
+    return watched.page;
+  }
+
+  /** Closes the pages. It fails if one has had an error, a dialog, a violation of its policy, or a request to another origin. */
+  async closePages(): Promise<void> {
+    const pages = this.#pages.splice(0);
+    for (const { page } of pages) await page.context().close();
+    assert.deepEqual(
+      pages.flatMap(({ faults }) => faults),
+      [],
+    );
+  }
+
+  async stop(): Promise<void> {
+    await this.#browser?.close();
+    await this.kill();
+    await this.#node?.stop();
+    rmSync(this.#gates, { recursive: true });
+  }
+}
+
+/** The visible parts of the page. `current` lists the marked nodes of the drawing. */
+interface Shown {
+  status: string;
+  problem: string;
+  messages: string[];
+  current: string[];
+  state: unknown;
+}
+
+function readPage(): Shown {
+  const texts = (selector: string) => [...document.querySelectorAll(selector)].map((each) => each.textContent.trim());
+  return {
+    status: texts("#status").join(),
+    problem: texts("#problem").join(),
+    messages: texts("article > :not(h2)"),
+    current: texts("[aria-current]"),
+    state: JSON.parse(texts("#values").join() || "{}"),
+  };
+}
+
+/** Waits until the page shows the expected parts at the same time. */
+export async function shows(page: Page, expected: Partial<Shown>): Promise<void> {
+  for (const deadline = Date.now() + timeout; ; await setTimeout(100)) {
+    const actual = await page.evaluate(readPage);
+    if (isDeepStrictEqual(actual, { ...actual, ...expected })) return;
+    if (Date.now() > deadline) assert.deepEqual(actual, { ...actual, ...expected });
+  }
+}
+
+/** Sends a message. */
+export async function say(page: Page, text: string): Promise<void> {
+  await page.getByLabel("Message").fill(text);
+  await press(page, "Send");
+}
+
+export async function press(page: Page, name: string): Promise<void> {
+  await page.getByRole("button", { name, exact: true }).click();
+}
+
+/** Returns a message and the model's answer up to its gate. */
+export const partial = (text: string) => [text, `You said ${text}.`];
+
+/** Returns a message and the model's whole answer. */
+export const whole = (text: string) => [text, `You said ${text}. That is all.`];
