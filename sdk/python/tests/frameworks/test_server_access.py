@@ -18,7 +18,7 @@ from langgraph_sdk import Auth
 from server_users import ObjectId
 from test_server_records import MANY, run  # noqa: F401
 
-from hawserdb.langgraph.server._access.auth import Caller, AuthFilter
+from hawserdb.langgraph.server._access.auth import AuthFilter, Caller
 from hawserdb.langgraph.server._access.user import (
     ChangedField,
     authenticated_user,

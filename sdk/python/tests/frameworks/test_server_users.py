@@ -20,7 +20,7 @@ from starlette.exceptions import HTTPException
 from wait import until
 
 from hawserdb.langgraph import HawserStore
-from hawserdb.langgraph.server._access.auth import Caller, AuthFilter
+from hawserdb.langgraph.server._access.auth import AuthFilter, Caller
 from hawserdb.langgraph.server._access.user import (
     ChangedField,
     authenticated_user,
