@@ -52,11 +52,14 @@ class _Route(Route):
     """The application whose routes have precedence."""
 
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
-        """Treat another method like another path, so that the request is authenticated and can reach ``http.app``."""
+        """Treat another method like another path.
+
+        Such a request is then authenticated, and can reach ``http.app``.
+        """
         match, child = super().matches(scope)
-        if match is not Match.FULL or (
-            self.yields_to and serves(self.yields_to, scope["method"], route_path(scope))
-        ):
+        if match is not Match.FULL:
+            return Match.NONE, {}
+        if self.yields_to and serves(self.yields_to, scope["method"], route_path(scope)):
             return Match.NONE, {}
         return match, child
 
@@ -68,7 +71,10 @@ class _DisabledRoute(_Route):
 
 
 class _Prefix:
-    """Serves all routes below ``http.mount_prefix``. Health checks and the project's own clients can omit the prefix."""
+    """Serves all routes below ``http.mount_prefix``.
+
+    Health checks and the project's own clients can omit the prefix.
+    """
 
     def __init__(self, app: ASGIApp, prefix: str) -> None:
         self._app, self._prefix = app, prefix
@@ -80,11 +86,8 @@ class _Prefix:
             if f"{route_path(scope)}/".startswith(f"{self._prefix}/"):
                 scope["root_path"] = scope.get("root_path", "") + self._prefix
             else:
-                app = error_response(
-                    HTTPException(
-                        404, f"all routes begin with http.mount_prefix, which is {self._prefix}"
-                    )
-                )
+                detail = f"all routes begin with http.mount_prefix, which is {self._prefix}"
+                app = error_response(HTTPException(404, detail))
         await app(scope, receive, send)
 
 
@@ -99,18 +102,21 @@ def create_app(
     replace_storage: bool = False,
     public_page: bool = False,
 ) -> Starlette:
-    """Return the ASGI application that ``python -m hawserdb.langgraph serve`` runs. Create only one in a process.
+    """Return the ASGI application that ``python -m hawserdb.langgraph serve`` runs.
 
-    It uses the cluster in ``$HAWSER_URL`` or ``$HAWSER_CONTEXT``, or else the folder ``langgraph.hawser`` beside ``config``.
+    Create only one in a process. It uses the cluster in ``$HAWSER_URL`` or ``$HAWSER_CONTEXT``, or
+    else the folder ``langgraph.hawser`` beside ``config``.
 
     Args:
         config: The path of ``langgraph.json``.
         worker: Execute runs and crons during the application's lifespan.
         allow_unauthenticated: Serve other machines although the project has no ``auth``.
-        allow_origins: Further sites whose pages may call the server, such as ``https://chat.example.com``.
+        allow_origins: Further sites whose pages may call the server, such as
+            ``https://chat.example.com``.
         ttl: The seconds after which a dead or paused process loses its runs.
         run_timeout: The max seconds for one attempt of a run.
-        replace_storage: Start although the project names its own checkpointer or store, whose data is then not visible.
+        replace_storage: Start although the project names its own checkpointer or store, whose data
+            is then not visible.
         public_page: Serve the page for trying a graph to other machines too.
 
     Returns:
@@ -122,16 +128,13 @@ def create_app(
     """
     if not (ttl > 0 and run_timeout > 0):
         raise Invalid("ttl and run_timeout must be above 0 seconds")
-    connect_local_clients(local := LocalApp())
+    local = LocalApp()
+    connect_local_clients(local)
     allow_subgraphs_without_checkpoints()
     project = Project(pathlib.Path(config), replace_storage=replace_storage)
     has_cluster = os.environ.get("HAWSER_URL") or os.environ.get("HAWSER_CONTEXT")
-    backend = Backend(
-        project,
-        AsyncHawser(None if has_cluster else f"file:{project.folder / FOLDER}"),
-        ttl,
-        run_timeout,
-    )
+    hawser = AsyncHawser(None if has_cluster else f"file:{project.folder / FOLDER}")
+    backend = Backend(project, hawser, ttl, run_timeout)
     app = local.app = Starlette(
         routes=[_Route(HEALTH, functools.partial(_health, backend)), *_routes(backend)],
         exception_handlers={HTTPException: on_error, HawserError: on_error},
@@ -144,7 +147,8 @@ def create_app(
         app.add_middleware(_Prefix, project.http.mount_prefix)
     app.add_middleware(TraceHeaders)
     app.add_middleware(Guard, project, allow_unauthenticated, allow_origins)
-    app.router.default, app.state.backend = functools.partial(dispatch_other, backend), backend
+    app.router.default = functools.partial(dispatch_other, backend)
+    app.state.backend = backend
     return app
 
 
@@ -192,7 +196,10 @@ async def _lifespan(backend: Backend, local: LocalApp, worker: bool) -> AsyncIte
 
 @contextlib.asynccontextmanager
 async def _project_lifespan(backend: Backend) -> AsyncIterator[Any]:
-    """Run the lifespan of ``http.app``. Its clients act as the server, to which no handler applies."""
+    """Run the lifespan of ``http.app``.
+
+    Its clients act as the server, to which no handler applies.
+    """
     app = backend.project.app
     with acting_as(SERVER), backend.providing_store(SERVER):
         async with app.router.lifespan_context(app) if app else contextlib.nullcontext() as state:

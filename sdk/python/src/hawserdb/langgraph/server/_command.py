@@ -41,7 +41,8 @@ from ._worker.crashes import save_excuse
 
 MAX_GRACE = 86400  # seconds
 EXCUSE_TIMEOUT = 3.0  # seconds for saving that the attempts of an exiting process are no crashes
-CLEANUP = 4.0  # further seconds for requests and the project's lifespan, if no run outlasts the grace period
+# Further seconds for requests and the project's lifespan, if no run outlasts the grace period.
+CLEANUP = 4.0
 
 
 class _Server(uvicorn.Server):
@@ -71,7 +72,10 @@ class _Server(uvicorn.Server):
         return await super().on_tick(counter) or self._backend.drained.is_set()
 
     def handle_exit(self, sig: int, frame: FrameType | None) -> None:
-        """Start the grace period on a thread, because a node can block the event loop. A second Ctrl-C ends the period."""
+        """Start the grace period on a thread, because a node can block the event loop.
+
+        A second Ctrl-C ends the period.
+        """
         is_first = not self.should_exit
         self.reloader, self.has_signal = None, True
         super().handle_exit(sig, frame)
@@ -101,7 +105,10 @@ class _Server(uvicorn.Server):
         await super().shutdown(sockets)
 
     def _exit_after_grace(self) -> None:
-        """End the process as a kill would. Any other way raises an exception in the running nodes, or waits for them."""
+        """End the process as a kill would.
+
+        Any other way raises an exception in the running nodes, or waits for them.
+        """
         self._is_forced.wait(self._grace)
         if not self._backend.attempts:
             self._is_forced.wait(CLEANUP)
@@ -132,25 +139,24 @@ class _Server(uvicorn.Server):
 
 
 def _location(project: Project) -> tuple[str, dict[str, str]]:
-    """Return a description of the place of the data, and the variables that select this place for the command line."""
-    url, context, namespace = (
-        os.environ.get(f"HAWSER_{name}", "") for name in ("URL", "CONTEXT", "NAMESPACE")
-    )
+    """Describe where the data is. Also return the variables that select it for ``hawser``."""
+    url = os.environ.get("HAWSER_URL", "")
+    context = os.environ.get("HAWSER_CONTEXT", "")
+    namespace = os.environ.get("HAWSER_NAMESPACE", "")
     if context and not url:
-        place, variables = f"the context {context}", {"HAWSER_CONTEXT": context}
+        place = f"the context {context}"
+        variables = {"HAWSER_CONTEXT": context}
     elif url and not url.startswith("file:"):
-        place = re.sub(r"(?<=//)[^/,]*@", "", url)
+        place = re.sub(r"(?<=//)[^/,]*@", "", url)  # removes the credentials
         variables = {"HAWSER_URL": place}
     else:
-        place = str(
-            pathlib.Path(url.removeprefix("file:")).resolve() if url else project.folder / FOLDER
-        )
+        folder = pathlib.Path(url.removeprefix("file:")).resolve() if url else None
+        place = str(folder or project.folder / FOLDER)
         variables = {"HAWSER_URL": f"file:{place}"}
-    return (
-        (f"{place}, namespace {namespace}", {**variables, "HAWSER_NAMESPACE": namespace})
-        if namespace
-        else (place, variables)
-    )
+    if namespace:
+        place += f", namespace {namespace}"
+        variables["HAWSER_NAMESPACE"] = namespace
+    return place, variables
 
 
 def _page_link(project: Project, url: str) -> str:
@@ -161,11 +167,17 @@ def _page_link(project: Project, url: str) -> str:
     return link
 
 
+def _address(host: str) -> str:
+    """Return the host of the URL at which this machine reaches the server."""
+    if host in ("0.0.0.0", "::"):  # noqa: S104
+        return "localhost"
+    return f"[{host}]" if ":" in host else host
+
+
 def _summary(project: Project, host: str, port: int, public_page: bool) -> str:
     place, variables = _location(project)
-    address = {"0.0.0.0": "localhost", "::": "localhost"}.get(  # noqa: S104
-        host, f"[{host}]" if ":" in host else host
-    )  # noqa: RUF100, S104
+    assignments = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
+    address = _address(host)
     url = f"http://{address}:{port}{project.http.mount_prefix}"
     has_page = public_page or is_loopback(address.strip("[]"))
     page = _page_link(project, url) if has_page else "needs --public-page with this --host"
@@ -174,12 +186,15 @@ def _summary(project: Project, host: str, port: int, public_page: bool) -> str:
         f"URL:      {url}\n"
         f"Try:      {page}\n"
         f"Data:     {place}\n"
-        f"Console:  {' '.join(f'{name}={shlex.quote(value)}' for name, value in variables.items())} hawser console\n"
+        f"Console:  {assignments} hawser console\n"
     )
 
 
 def _obstacles_of_command(host: str, port: int, grace: float, options: dict[str, Any]) -> list[str]:
-    """Return the obstacles that concern the flags and the machine. Call this function after the env file is loaded."""
+    """Return the obstacles that concern the flags and the machine.
+
+    Call this function after the env file is loaded.
+    """
     obstacles = []
     if not 0 <= port < 1 << 16:
         obstacles.append(f"--port must be from 0 to 65535, not {port}")
@@ -203,7 +218,7 @@ def _obstacles_of_command(host: str, port: int, grace: float, options: dict[str,
 
 
 def _checked_app(host: str, port: int, grace: float, options: dict[str, Any]) -> Starlette:
-    """Return the application, or raise CannotStart with the obstacles of the project and of the command."""
+    """Return the application, or raise CannotStart with the project's and the flags' obstacles."""
     try:
         app = create_app(**options)
     except CannotStart as error:
@@ -216,7 +231,10 @@ def _checked_app(host: str, port: int, grace: float, options: dict[str, Any]) ->
 
 
 def listen(host: str, port: int, grace: float = GRACE, reload: bool = False, **options: Any) -> int:
-    """Serve until SIGTERM or SIGINT, and return the exit code. ``options`` are those of ``create_app``."""
+    """Serve until SIGTERM or SIGINT, and return the exit code.
+
+    ``options`` are those of ``create_app``.
+    """
     reloader = Reloader(pathlib.Path(options.get("config", LANGGRAPH_FILE))) if reload else None
     try:
         app = _checked_app(host, port, grace, options)
@@ -236,12 +254,11 @@ def listen(host: str, port: int, grace: float = GRACE, reload: bool = False, **o
         timeout_graceful_shutdown=int(grace) + 2,
     )
     server = _Server(config, backend, grace, bool(options.get("public_page")))
-    for number in (
-        signal.SIGTERM,
-        signal.SIGINT,
-    ):  # uvicorn raises the signal again after its shutdown
+    # uvicorn raises the signal again after its shutdown.
+    for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, server.handle_first_signal)
-    gc.freeze()  # otherwise each full collection scans all imported modules, and stalls every stream
+    # Otherwise each full collection scans all imported modules, and stalls every stream.
+    gc.freeze()
     if reloader:
         reloader.on_change(functools.partial(server.reload, reloader))
     try:

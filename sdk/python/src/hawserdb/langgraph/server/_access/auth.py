@@ -156,7 +156,8 @@ class Caller:
         The handler may change ``value``. Raise 403 if it denies the request.
         """
         names: Any = permission.split(".")
-        if not self.auth or not (handler := handler_of(self.auth, *names)):
+        handler = handler_of(self.auth, *names) if self.auth else None
+        if not handler:
             return None
         if not self.user:
             raise HTTPException(

@@ -44,9 +44,9 @@ def is_local(scope: Scope) -> bool:
 
 def _own_cors(project: Project) -> Json:
     """Return the options in ``http.cors``, or else those of a CORSMiddleware in ``http.app``."""
-    for kind, args, options in (
-        project.app.user_middleware if project.app and not project.cors else ()
-    ):
+    if project.cors or not project.app:
+        return project.cors
+    for kind, args, options in project.app.user_middleware:
         if kind is CORSMiddleware:
             given = inspect.signature(CORSMiddleware).bind_partial(None, *args, **options).arguments
             return {name: value for name, value in given.items() if name != "app"}
@@ -54,7 +54,10 @@ def _own_cors(project: Project) -> Json:
 
 
 def _cors_options(project: Project, allow_origins: Sequence[str]) -> Json:
-    """Return the project's CORS options, by default for local pages. Without auth, only a flag can allow unnamed sites."""
+    """Return the project's CORS options, by default for local pages.
+
+    Without auth, only a flag can allow unnamed sites.
+    """
     own = _own_cors(project)
     options = {"allow_methods": ["*"], "allow_headers": ["*"], **own}
     origins = own.get("allow_origins", ())
@@ -65,11 +68,9 @@ def _cors_options(project: Project, allow_origins: Sequence[str]) -> Json:
     ]
     options["allow_origins"] = [origin.removesuffix("/") for origin in (*named, *allow_origins)]
     options["expose_headers"] = [*own.get("expose_headers", ()), *EXPOSED]
-    return (
-        options
-        if project.auth and own
-        else {**options, "allow_origin_regex": f"https?://{LOCAL_HOST}"}
-    )
+    if not (project.auth and own):
+        options["allow_origin_regex"] = f"https?://{LOCAL_HOST}"
+    return options
 
 
 def _check_size(size: int) -> None:
@@ -90,10 +91,8 @@ class Guard:
         allow_origins: Sequence[str],
     ) -> None:
         self._cors = CORSMiddleware(app, **_cors_options(project, allow_origins))
-        self._has_auth, self._is_local = (
-            bool(project.auth),
-            not (project.auth or allow_unauthenticated),
-        )
+        self._has_auth = bool(project.auth)
+        self._is_local = not (project.auth or allow_unauthenticated)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Serve or refuse a request."""
@@ -102,7 +101,8 @@ class Guard:
         async def receive_limited() -> Message:
             nonlocal size
             message = await receive()
-            _check_size(size := size + len(message.get("body", b"")))
+            size += len(message.get("body", b""))
+            _check_size(size)
             return message
 
         try:
@@ -118,21 +118,21 @@ class Guard:
         if self._is_local and not is_local(scope):
             raise HTTPException(
                 403,
-                "without auth in langgraph.json, only localhost is served; see --allow-unauthenticated",
+                "without auth in langgraph.json, only localhost is served; "
+                "see --allow-unauthenticated",
             )
         if origin:
-            is_foreign = origin.partition("://")[2] != host and not self._cors.is_allowed_origin(
-                origin
-            )
+            is_same_site = origin.partition("://")[2] == host
+            is_foreign = not is_same_site and not self._cors.is_allowed_origin(origin)
         else:
             is_foreign = not self._has_auth and headers.get("sec-fetch-site") == "cross-site"
         if is_foreign:
             raise HTTPException(
                 403,
-                "the request comes from a page of another site; allow that site with --allow-origin",
+                "the request comes from a page of another site; "
+                "allow that site with --allow-origin",
             )
-        if (
-            scope["type"] == "http" and headers.get("upgrade", "").lower() == "websocket"
-        ):  # the ASGI server has no WebSockets
+        # The ASGI server has no WebSockets.
+        if scope["type"] == "http" and headers.get("upgrade", "").lower() == "websocket":
             raise unsupported("the transport websocket")
         _check_size(int(headers.get("content-length", 0)))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
-from collections.abc import AsyncIterator, Iterator, Mapping
+from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
 from langgraph.constants import START
@@ -15,6 +15,7 @@ from langgraph.errors import GraphBubbleUp, GraphInterrupt, ParentCommand
 
 from ...._base import tracing
 from .._common.traces import attributes_of
+from .._schema.run import RunOutcome, has_failed
 from ..compat import wrap_nodes
 
 _execution = contextvars.ContextVar[tracing.ExecutionTrace | None]("execution_trace", default=None)
@@ -36,14 +37,14 @@ def executing(graph_id: str, thread_id: str, run_id: str, stored: object) -> Ite
         _execution.reset(token)
 
 
-def record_outcome(outcome: Mapping[str, Any] | None) -> None:
+def record_outcome(outcome: RunOutcome | None) -> None:
     """Record the run's outcome on the current execution. None means that the run has not ended."""
     trace = _execution.get()
     if not trace:
         return
     if outcome is None:
         trace.span.record("stopped")
-    elif "error" in outcome:
+    elif has_failed(outcome):
         trace.span.record_failure(outcome["error"]["error"], outcome["error"]["message"])
     elif outcome["status"] == "interrupted":
         trace.span.record("cancelled")
