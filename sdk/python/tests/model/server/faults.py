@@ -42,13 +42,13 @@ class Faults:
             keys = keys[fault.get("at", 0) % len(keys) :]
             self._targets.append(keys[0])
         self.target: Key | None = None  # the world holds this call
-        self._holders: list[Server] = []
+        self._last_holder: Server | None = None  # earlier holders have lost the run
         self._aim_at_next()
 
     def hold(self, server: Server, call: Part) -> None:
         """Keep a call waiting while it is the target."""
         if key_of(call) == self.target and not server.is_draining:
-            self._holders.append(server)
+            self._last_holder = server
             self._stage.hold(lambda: key_of(call) != self.target or server.is_draining)
 
     def inject(self) -> Iterator[Part]:
@@ -83,18 +83,14 @@ class Faults:
         return all(entry["run_id"] != self.turn.run_id for entry in self._remote.record()["open"])
 
     def _holder(self, other_than: Server | None = None) -> Server | None:
-        holders = [
-            server
-            for server in self._holders
-            if server in self._deployment.ports and server is not other_than
-        ]
-        return holders[-1] if holders else None
+        server = self._last_holder
+        return server if server in self._deployment.ports and server is not other_than else None
 
     def _aim_at_next(self) -> None:
         with self._stage.lock:
             target = self._targets.pop(0) if self._targets else None
             if target != self.target:
-                self.target, self._holders = target, []
+                self.target, self._last_holder = target, None
             self._stage.lock.notify_all()
 
     def _crash(self, server: Server, kind: str) -> None:
