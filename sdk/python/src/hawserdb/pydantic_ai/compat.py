@@ -31,6 +31,8 @@ _PATCHED = {
     "capabilities.CombinedCapability.on_model_request_error": "self ctx",
     "capabilities.CombinedCapability.prepare_model_request": "self ctx request_context",
     "capabilities.CombinedCapability.wrap_model_request": "self ctx request_context handler",
+    "capabilities.Instrumentation.wrap_model_request": "self ctx request_context handler",
+    "capabilities.Instrumentation.wrap_tool_execute": "self ctx call tool_def args handler",
 }
 _READ = {  # in addition to the names that the adapter imports
     "RunContext": "_appended_messages _cancellation _compaction_requests _tool_call_order",
@@ -69,7 +71,7 @@ with RELEASE.checked(PARTS):
     from pydantic_ai._enqueue import UnitSideEffects as UnitSideEffects
     from pydantic_ai._enqueue import deliver_asap_messages, resumes_suspended_response
     from pydantic_ai._enqueue import run_queue as run_queue
-    from pydantic_ai.capabilities import AbstractCapability, CombinedCapability
+    from pydantic_ai.capabilities import AbstractCapability, CombinedCapability, Instrumentation
     from pydantic_ai.durable_exec import JSON_CODEC, BaseDurabilityCapability, DurabilityEngineSpec
     from pydantic_ai.durable_exec._capability_operation import get_durable_operation_marker
     from pydantic_ai.models import Model
@@ -323,6 +325,16 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
         resuming(kind.after_model_request),
         resuming(kind.on_model_request_error),
     )
+
+
+def wrap_instrumentation(hook: str, around: Callable[..., Awaitable[Any]]) -> None:
+    """Pass each call of a hook of ``Instrumentation`` to ``around``, with the original hook."""
+    original = getattr(Instrumentation, hook)
+
+    async def wrapped(self: Any, ctx: RunContext[Any], **arguments: Any) -> Any:
+        return await around(original, self, ctx, **arguments)
+
+    setattr(Instrumentation, hook, wrapped)
 
 
 def wrap_history(

@@ -46,7 +46,7 @@ from .._adapters.approval import Approvals, Recorded, ToolCall
 from ..durable import AsyncRun
 from ..durable._journal.failure import unpack_error
 from ..durable.run import current
-from . import compat
+from . import compat, spans
 from .changes import Changes, note, replay
 from .request import Request, record_history, request_of
 from .steps import Steps, outcome_of, raise_recorded
@@ -95,6 +95,7 @@ class HawserDurability(compat._Durability):
         with _patching:
             compat.watch_contexts(note)
             compat.surround_hooks(request_of)
+            spans.defer_instrumentation(_has_traced_steps)
 
     @property
     def in_durable_context(self) -> bool:
@@ -163,6 +164,7 @@ class HawserDurability(compat._Durability):
             return await super().wrap_model_request(
                 ctx, request_context=request_context, handler=handler
             )
+        handler = spans.instrumented(spans.MODEL_REQUEST, ctx, handler)
         return await Request(self._current(), ctx, request_context).answer(
             handler, stream=self._stream
         )
@@ -226,6 +228,7 @@ class HawserDurability(compat._Durability):
                 raise ApprovalRequired
             if not await self._allows(ctx, call):  # another capability has approved the call
                 return ToolDenied()
+        handler = spans.instrumented(spans.TOOL_CALL, ctx, handler)
         try:
             return await self._call_tool(ctx, call, lambda: handler(args))
         except ApprovalRequired:
@@ -305,6 +308,14 @@ class HawserDurability(compat._Durability):
         steps.deferred.add(call.tool_call_id)
         with contextlib.suppress(ApprovalRequired):
             await self._call_tool(ctx, call, _require_approval)
+
+
+def _has_traced_steps(capability: object) -> bool:
+    """Report whether a capability records steps in a run that has a trace."""
+    if not isinstance(capability, HawserDurability):
+        return False
+    run = capability._run or current.get()
+    return run is not None and run.sync._execution.trace is not None
 
 
 def _key_of(call: ToolCallPart) -> str:
