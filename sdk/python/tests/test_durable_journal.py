@@ -22,7 +22,7 @@ from hawserdb import Agent, Hawser, OutcomeUnknown, durable, testing
 from hawserdb.dev import binary
 from hawserdb.durable._journal import appends, claim, journal
 from hawserdb.durable._journal.appends import Document
-from hawserdb.durable._journal.records import POSITIONS, Records
+from hawserdb.durable._journal.records import POSITIONS, RecordTable
 from hawserdb.durable.run import Stopped
 
 
@@ -59,7 +59,7 @@ def stored_steps(db, run):
 @pytest.mark.parametrize("may_reorder", [True, False])
 def test_the_document_always_holds_the_records_and_their_order(may_reorder):
     rng, model, first = random.Random(1), {}, b'{"input":0}'
-    records, document, previous = Records({}, (), may_reorder=may_reorder), Document(), b""
+    records, document, previous = RecordTable({}, (), may_reorder=may_reorder), Document(), b""
     kinds = [
         {},
         {"began": "a"},
@@ -87,7 +87,7 @@ def test_the_document_always_holds_the_records_and_their_order(may_reorder):
         previous, document.unchanged = data, document.size
         state = json.loads(data)
         assert may_reorder or POSITIONS not in state
-        loaded = Records(state["steps"], state.get(POSITIONS, ()), may_reorder=may_reorder)
+        loaded = RecordTable(state["steps"], state.get(POSITIONS, ()), may_reorder=may_reorder)
         assert [*loaded.all().items()] == [*records.all().items()] == [*model.items()]
 
 

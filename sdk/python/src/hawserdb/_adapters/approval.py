@@ -25,9 +25,11 @@ from collections.abc import Container, Iterator, Sequence
 from typing import Any
 
 from .._codec.values import printable
-from .._engine.journal import Record, has_outcome, name_of_question, short_digest
+from .._engine.journal import name_of_question, short_digest
 from .._engine.labels import ANY, Branch, label_of
 from .._engine.questions import text_in_step
+from .._engine.records import StepRecord, has_outcome
+from .._engine.state import AskedEntry
 from ..durable import AsyncRun, Run
 from ..durable._concurrency.tasks import branch_of_caller
 from .old_texts import is_approval, names_call
@@ -140,7 +142,7 @@ class Approvals:
                 == YES
             )
 
-    def next_record(self, key: str) -> Record:
+    def next_record(self, key: str) -> StepRecord:
         """Return the record that the next step with a key will take, or an empty record."""
         with self._journal.changing:
             return self._scope.next_record(self._scope.prefix + key)
@@ -236,8 +238,8 @@ class Approvals:
     def _uses_of(self, key: str) -> int:
         return self._scope.seen.get(self._scope.prefix + key, (0, ""))[0]
 
-    def _entry(self, text: str) -> Record:
-        entry: Record = self._journal.about.get("asked", {}).get(name_of_question(text), {})
+    def _entry(self, text: str) -> AskedEntry:
+        entry: AskedEntry = self._journal.about.get("asked", {}).get(name_of_question(text), {})
         return entry
 
     def _is_identified(self, text: str) -> bool:

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Orders the messages and the timers of a scope by the cluster's time. After an outage, several are due together."""
+"""Orders the messages and the timers of a scope by the cluster's time.
+
+The order matters after an outage, when several of them are due at once.
+"""
 
 from __future__ import annotations
 
@@ -11,19 +14,18 @@ import math
 from collections.abc import Hashable, Iterator
 from typing import Generic, TypeVar
 
-from .journal import Journal
+from .journal import JournalView
 
 W = TypeVar("W", bound=Hashable)
 
-SIMULTANEOUS = (
-    0.1  # seconds within which two times count as equal; a worker only estimates the cluster's time
-)
+# The seconds within which two times count as equal. A worker only estimates the cluster's time.
+SIMULTANEOUS = 0.1
 
 
 class Agenda(Generic[W]):
-    """The sleeps and receives of a scope that have started, and whose outcomes the program has not received."""
+    """The sleeps and receives that have started, until the workflow receives their outcomes."""
 
-    def __init__(self, journal: Journal) -> None:
+    def __init__(self, journal: JournalView) -> None:
         self._journal = journal
         self._entries: dict[W, tuple[float, int, W]] = {}
         self._sorted: list[tuple[float, int, W]] = []
@@ -38,7 +40,7 @@ class Agenda(Generic[W]):
         return wait in self._entries
 
     def set(self, wait: W, moment: float, *, listens: bool = False) -> None:
-        """Record the time at which a wait ends. A message can end a wait that ``listens`` earlier."""
+        """Record the time at which a wait ends. With ``listens``, a message can end it earlier."""
         self.remove(wait)
         self._entries[wait] = moment, next(self._numbers), wait
         bisect.insort(self._sorted, self._entries[wait])
@@ -46,23 +48,33 @@ class Agenda(Generic[W]):
             self.listeners[wait] = None
 
     def remove(self, wait: W) -> None:
-        """Forget a wait."""
+        """Remove a wait from the agenda, if it is there."""
         if entry := self._entries.pop(wait, None):
             del self._sorted[bisect.bisect_left(self._sorted, entry[:2])]
             self.listeners.pop(wait, None)
 
     def arrival(self) -> float:
-        """Return when the oldest unread message arrived. Workers before 0.4.0 did not record that."""
+        """Return when the oldest unread message arrived, or infinity if there is no such message.
+
+        Workers before 0.4.0 did not record the time, so their messages count as the oldest.
+        """
         inbox = self._journal.about.get("inbox")
         return float(inbox[0].get("sent", 0)) if inbox else math.inf
 
+    def has_unread_message(self) -> bool:
+        """Report whether the journal contains a message that no receive has taken."""
+        return bool(self._journal.about.get("inbox"))
+
     def first(self) -> Iterator[W]:
-        """Yield the waits that may end now, because no other wait ends earlier. A message wins a tie."""
+        """Yield the waits that may end now, because no other wait ends earlier.
+
+        If a message arrived at the same time as a timer expired, the message comes first.
+        """
         limit = self._sorted[0][0] + SIMULTANEOUS if self._sorted else math.inf
         if self.listeners and self.arrival() < limit:
             yield from self.listeners
-        else:
-            yield from (
-                wait
-                for _, _, wait in itertools.takewhile(lambda entry: entry[0] <= limit, self._sorted)
-            )
+            return
+        for moment, _, wait in self._sorted:
+            if moment > limit:
+                return
+            yield wait

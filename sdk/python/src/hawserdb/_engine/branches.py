@@ -1,15 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Where the operations of a scope are in their branches.
-
-These fields of format 4 locate an operation. The field ``asked`` of the run has them for each question.
-
-    anchor  a digest of the key of the previous step, question or child in its branch
-    place   the number of waits before it, including itself; an operation that a deploy has added has its anchor's number
-    side    it was reached on another task or thread than that of the scope's function
-    branch  the label of its task or thread; see :mod:`.labels`
-"""
+"""Computes where each operation of a scope is in its task or thread; see records.Location."""
 
 from __future__ import annotations
 
@@ -18,75 +10,92 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from .calls import Calls
-from .journal import Record, Records, short_digest
+from .journal import short_digest
 from .labels import Branch
-from .operation import Program
+from .program import TaskView
+from .records import Location, Records
 from .scope import Scope
 from .waits import Waits
 
-MAX_DISTANCE = 100  # steps that a deploy may add or remove before a wait that keeps its record
+# The max number of steps that a deploy may add or remove before a wait that keeps its record.
+MAX_DISTANCE = 100
 
 
 class Point(NamedTuple):
-    """The state of a branch after an operation."""
+    """The position of a task or thread just after one of its operations."""
 
-    anchor: str = ""
-    place: int = 0
-    time: float = 0  # the age of the scope
+    anchor: str = ""  # the field "anchor" for the branch's next operation
+    place: int = 0  # the field "place" of the branch's last step, question or child
+    time: float = 0  # the seconds since the scope began
 
 
 class Branches:
-    """Follows the branches of one replay."""
+    """Tracks the position of each task and thread during one replay."""
 
     def __init__(self, scope: Scope, records: Records, calls: Calls, waits: Waits) -> None:
-        self._scope, self._calls, self._waits = scope, calls, waits
-        self._points: dict[str, Point] = {}  # by key
-        self._parents: dict[str, str] = {}  # the anchor of each anchor
-        self._questions: dict[str, list[str]] = collections.defaultdict(list)  # by anchor
+        self._scope = scope
+        self._calls = calls
+        self._waits = waits
+        self._points: dict[str, Point] = {}  # the position after each operation, by its key
+        self._parents: dict[str, str] = {}  # for each anchor, the anchor before it in its branch
+        # The names of the recorded questions, by their anchors.
+        self._questions: dict[str, list[str]] = collections.defaultdict(list)
         asked = scope.journal.about.get("asked", {}) if records else {}
         for name, entry in asked.items():
             self._questions[entry.get("anchor", "")].append(name)
         self._places = max((record.get("place", 0) for record in records.values()), default=0)
         self.last_question = max((entry.get("place", 0) for entry in asked.values()), default=0)
-        """The place of the last recorded question."""
+        """The largest value of the field "place" among the recorded questions."""
 
     def point(self, previous: str) -> Point:
-        """Return the state of the branch whose last operation has a key."""
+        """Return the position of the branch whose last operation has the key ``previous``."""
         return self._points.get(previous) or Point()
 
     def locate(
-        self, previous: str, branch: Branch, *, is_side: bool, is_wait: bool = False
-    ) -> Record:
-        """Return the fields for a new operation."""
+        self,
+        location: Location,
+        previous: str,
+        branch: Branch,
+        *,
+        is_side: bool,
+        is_wait: bool = False,
+    ) -> int:
+        """Fill in the location of an operation that is reached now, and return its field "lead"."""
         point = self.point(previous)
-        place = (point.place if self._waits.any_after(point.place) else self._places) + is_wait
+        is_inserted = self._waits.any_after(point.place)
+        place = (point.place if is_inserted else self._places) + is_wait
         self._places = max(self._places, place)
-        fields = {"anchor": point.anchor, "place": place, "side": is_side}
-        found = {
-            "lead": self._scope.lead(point.time),
-            **{name: value for name, value in fields.items() if value},
-        }
-        return found | {"branch": branch.name} if branch.name else found
+        if point.anchor:
+            location["anchor"] = point.anchor
+        if place:
+            location["place"] = place
+        if is_side:
+            location["side"] = True
+        if branch.name:
+            location["branch"] = branch.name
+        return self._scope.lead(point.time)
 
-    def advance(self, previous: str, key: str, record: Record, *, is_anchor: bool) -> None:
-        """Record that a branch has passed an operation."""
+    def advance(self, previous: str, key: str, location: Location, *, is_anchor: bool) -> None:
+        """Record that a branch has passed the operation ``key``, which follows ``previous``."""
         anchor, place, _ = self.point(previous)
         if is_anchor:
-            parent, anchor, place = anchor, short_digest(key), max(place, record.get("place", 0))
+            parent, anchor = anchor, short_digest(key)
             self._parents[anchor] = parent
+            place = max(place, location.get("place", 0))
         self._points[key] = Point(anchor, place, self._scope.elapsed())
 
-    def nearby(self, anchor: str, program: Program | None, *, includes_free: bool) -> Iterator[str]:
-        """Yield the anchors that a wait may have had before a deploy: earlier ones of its branch, and free ones after these."""
+    def nearby(self, anchor: str, tasks: TaskView | None, *, includes_free: bool) -> Iterator[str]:
+        """Yield the anchors that a wait may have had before a deploy added or removed steps.
+
+        These are the earlier steps of the wait's branch. With ``includes_free``, the recorded
+        steps and questions that follow those, and that this replay has not reached, count too.
+        """
         found = [anchor]
         while len(found) <= MAX_DISTANCE and found[-1] in self._parents:
             found.append(self._parents[found[-1]])
-        for each in found:  # the list grows
+        for each in found:  # the loop also visits the anchors that it appends
             yield each
             if includes_free and len(found) <= 2 * MAX_DISTANCE:
-                questions = (
-                    name
-                    for name in self._questions.get(each, ())
-                    if name not in self._scope.reached
-                )
-                found += map(short_digest, [*self._calls.after(each, program), *questions])
+                asked = self._questions.get(each, ())
+                questions = (name for name in asked if name not in self._scope.reached)
+                found += map(short_digest, [*self._calls.after(each, tasks), *questions])

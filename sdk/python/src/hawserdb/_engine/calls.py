@@ -1,16 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The free records of steps and children: which one belongs to a call, and which ones a new call may replace.
+"""Finds the record of a step or a child in format 4, and the records that a new call may replace.
 
-These fields of format 4 identify a call:
-
-    fn      the full name of the function or the workflow
-    call    the program gave no key, so the function and the arguments are the identity
-    state   two digests of simple values: in the closure and self, and also in arguments that are compared only by class
-    others  digests of the other decorated functions that had the same short name
-    code    the digest of the workflow's file, where a rule needs it
-    portable    the fields fn and state as all releases of Python spell them, if the name of a lambda makes that differ
+A call without a key is identified by its function, its arguments and its *state*: a digest of the
+simple values in the objects that it uses. The *owner* is the same digest for only the function's
+closure and self. See operation.Origin.
 """
 
 from __future__ import annotations
@@ -20,118 +15,132 @@ import itertools
 from collections.abc import Container, Iterator
 from typing import NamedTuple
 
-from .journal import Record, Records, has_outcome, settled, short_digest
+from .journal import short_digest
 from .labels import ANY, Owners, label_of
-from .operation import Operation, Program, Spelling
+from .operation import Operation, Spelling
+from .program import TaskView
+from .records import (
+    Records,
+    StepRecord,
+    has_open_attempt,
+    has_outcome,
+    is_keyless_call,
+    is_on_side_branch,
+    is_once,
+    is_optional,
+    is_settled,
+    settled_keys,
+    was_cancelled,
+)
 from .scope import Scope
 
-MAX_COMPARED = 100  # records that one call is compared with
-MAX_MATCHED = (
-    10  # records that are tried with older versions of the arguments' classes, which is slow
-)
+MAX_COMPARED = 100  # the max number of records that one call is compared with
+# The max number of records that are compared with older versions of the arguments' classes. Each
+# such comparison is slow.
+MAX_MATCHED = 10
 
 Index = tuple[str, ...]
+"""The name of a lookup table, such as "args", followed by the values to look up."""
 
 
 class Doubt(NamedTuple):
-    """The free records that a new call may replace."""
+    """The unused records that a new call may replace."""
 
     keys: list[str]
-    difference: str = ""  # set if the call may be the first of these records itself
+    # If the first record may be the call's own, this text describes how the two differ.
+    difference: str = ""
+
+
+class _Distance(NamedTuple):
+    """How a record differs from a call. The earlier fields count more."""
+
+    has_other_owner: bool
+    has_other_state: bool
+    has_other_branch: bool
+    has_other_anchor: bool
 
 
 class Calls:
-    """Indexes the records of steps and children that this replay has not taken."""
+    """Indexes the records of steps and children that this replay has not used."""
 
-    def __init__(self, scope: Scope, records: Records, dormant: Container[str]) -> None:
-        self._code, self._records, self._dormant = scope.shared.code, records, dormant
-        self._free: dict[Index, dict[str, None]] = collections.defaultdict(
-            dict
-        )  # each in the order of the keys' numbers
-        self._indexes: dict[str, list[Index]] = {}
-        self._numbers: dict[str, int] = {}
-        self._functions: dict[Index, dict[str, None]] = collections.defaultdict(
-            dict
-        )  # by short name, and by anchor
-        self._states: dict[Index, set[str]] = collections.defaultdict(
-            set
-        )  # by function and arguments, and also by owner
-        self._others: dict[str, set[str]] = collections.defaultdict(
-            set
-        )  # the field "others", by function
-        self._by_anchor: dict[tuple[object, ...], list[str]] = collections.defaultdict(
-            list
-        )  # also those that are taken
+    def __init__(self, scope: Scope, records: Records, stale_handlers: Container[str]) -> None:
+        self._program = scope.shared.program
+        self._records = records
+        self._stale_handlers = stale_handlers
+        # The keys of the unused records under each index, in the order of the keys' numbers.
+        self._free: dict[Index, dict[str, None]] = collections.defaultdict(dict)
+        self._indexes: dict[str, list[Index]] = {}  # the indexes that list each unused record
+        self._numbers: dict[str, int] = {}  # the number in each record's key
+        # The full names of the recorded functions, by short name and by anchor.
+        self._functions: dict[Index, dict[str, None]] = collections.defaultdict(dict)
+        # The recorded state digests by function and arguments, and by those two and the owner.
+        self._states: dict[Index, set[str]] = collections.defaultdict(set)
+        # For each function, the digests of the functions that had its short name at the same time.
+        self._others: dict[str, set[str]] = collections.defaultdict(set)
+        # The keys of all records, used or not, by anchor, function, arguments and field "side".
+        self._by_anchor: dict[tuple[str, str, str, bool], list[str]] = collections.defaultdict(list)
         self._side_anchors = {
-            short_digest(key) for key, record in records.items() if "side" in record
+            short_digest(key) for key, record in records.items() if is_on_side_branch(record)
         }
-        self._presented: set[str] = set()  # the states of the calls that this replay has reached
-        self._reordered: set[str] = (
-            set()
-        )  # the functions whose calls this replay has left to queued tasks
+        self._reached_states: set[str] = set()  # the state digests of this replay's calls so far
+        # The functions whose similar records this replay reserves for tasks that are still queued.
+        self._reserved_functions: set[str] = set()
         self._called: set[str] = set()  # the functions that this replay has reached
         self._owners = Owners()
         self._recorded_branches = {label_of(record) for record in scope.records.values()}
-        self._active_branches: set[str] = (
-            set()
-        )  # the branches that have reached an operation in this replay
-        self._portable: dict[str, str] = {}  # the portable name of each function
+        # The labels of the branches that have reached an operation in this replay.
+        self._active_branches: set[str] = set()
+        self._portable: dict[str, str] = {}  # each function's name as all Python versions spell it
         self._spellings = {_spelling_of(record) for record in records.values()}
         self._by_portable: dict[Spelling, Spelling] = {}
+        # The records that a new call must not replace without a person's consent.
         self._binding = {
-            key for key in settled(scope.records) if key in records and _is_binding(records[key])
+            key
+            for key in settled_keys(scope.records)
+            if key in records and _is_binding(records[key])
         }
         for number, name, key in sorted((*scope.parse_key(key), key) for key in records):
-            self._numbers[key], self._indexes[key] = (
-                number,
-                [*self._indexes_of(name, record := records[key])],
-            )
-            self._by_anchor[
-                record.get("anchor", ""), record["fn"], record["args"], "side" in record
-            ].append(key)
-            for index in self._indexes[key]:
-                self._free[index][key] = None
-            self._owners.add(identity_of_call(record), label_of(record))
-            portable = Spelling(*record.get("portable", _spelling_of(record)))
-            self._by_portable.setdefault(portable, _spelling_of(record))
-            self._portable[record["fn"]] = portable.function
+            self._numbers[key] = number
+            self._add(key, name, records[key])
 
-    def _indexes_of(self, name: str, record: Record) -> Iterator[Index]:
-        function, anchor, digests = (
-            record.get("fn", ""),
-            record.get("anchor", ""),
-            record["args"].split(" "),
-        )
-        self._functions["name", name][function] = self._functions["anchor", anchor][function] = None
-        self._others[function].update(record.get("others", ()))
+    def _add(self, key: str, name: str, record: StepRecord) -> None:
+        """Enter a record, whose key contains the short name ``name``, into all lookup tables."""
+        function = record["fn"]
+        anchor = record.get("anchor", "")
+        args = record["args"].partition(" ")[0]
         owner, state = _state_of(record)
-        self._states[function, digests[0]].add(state)
-        self._states[function, digests[0], owner].add(state)
-        yield from [("name", name, function), ("anchor", anchor), ("anchor", anchor, function)]
-        for digest in digests:
-            call, label = (name, function, digest), label_of(record)
-            yield from [("args", function, digest), ("call", *call), ("state", *call, state)]
-            yield from [("branch", label, *call), ("branch", label, *call, state)]
-        yield from [("once",)] if "once" in record else []
-        if not (has_outcome(record) or record.keys() & {"once", "unkept", "child", "cancelled"}):
-            yield ("began",) if "began" in record else ("ready", anchor)
+        self._functions["name", name][function] = None
+        self._functions["anchor", anchor][function] = None
+        self._others[function].update(record.get("others", ()))
+        self._states[function, args].add(state)
+        self._states[function, args, owner].add(state)
+        self._by_anchor[anchor, function, record["args"], is_on_side_branch(record)].append(key)
+        self._indexes[key] = _indexes_of(name, record)
+        for index in self._indexes[key]:
+            self._free[index][key] = None
+        self._owners.add(identity_of_call(record), label_of(record))
+        spelling = _spelling_of(record)
+        portable = Spelling(*record.get("portable", spelling))
+        self._by_portable.setdefault(portable, spelling)
+        self._portable[function] = portable.function
 
     def note_reached(self, op: Operation) -> None:
-        """Record that the program has reached an operation. A call adopts the spelling that another Python has recorded."""
+        """Record that the workflow has reached an operation.
+
+        If another Python version has recorded the call, ``op`` gets the recorded names and digests.
+        """
         spelling = op.spelling
         portable = op.portable or spelling
         if spelling not in self._spellings and portable in self._by_portable:
-            function, owner, state = self._by_portable[portable]
-            op.function, op.origin, op.portable = (
-                function,
-                op.origin._replace(owner=owner, state=state),
-                portable,
-            )
+            recorded = self._by_portable[portable]
+            op.function = recorded.function
+            op.origin = op.origin._replace(owner=recorded.owner, state=recorded.state)
+            op.portable = portable
         self._called.add(op.function)
         self._active_branches.add(op.branch.label)
 
     def take(self, key: str) -> None:
-        """Record that a record is no longer free."""
+        """Mark a record as used, so that no other call gets it."""
         for index in self._indexes.pop(key, ()):
             self._free[index].pop(key, None)
 
@@ -140,160 +149,152 @@ class Calls:
         self._binding.discard(key)
 
     def binding(self) -> list[str]:
-        """Return the free records that the program was expected to reach."""
-        return sorted(
-            key for key in self._indexes if key in self._binding and key not in self._dormant
-        )
+        """Return the keys of the unused records that the workflow was expected to reach."""
+        unused = (key for key in self._indexes if key in self._binding)
+        return sorted(key for key in unused if key not in self._stale_handlers)
 
-    def after(self, anchor: str, program: Program | None) -> Iterator[str]:
-        """Yield the free records with an anchor, except those that the queued tasks of an idle ``program`` may own."""
+    def after(self, anchor: str, tasks: TaskView | None) -> Iterator[str]:
+        """Yield the keys of the unused records with an anchor that no queued task may need."""
         for key in self._find("anchor", anchor):
             record = self._records[key]
-            is_in_use = "side" in record and (
-                self._has_same_code(key) or record["fn"] in self._called
-            )
-            if not (is_in_use and program and program.has_queued_tasks):
+            is_still_called = self._has_same_code(key) or record["fn"] in self._called
+            may_be_queued = is_on_side_branch(record) and is_still_called
+            if not (may_be_queued and tasks and tasks.has_queued_tasks):
                 yield key
 
     def pop_unfinished(self, anchor: str) -> list[str]:
-        """Return, once, the free steps that may be repeated, and that were running, or were due for an attempt after an anchor."""
+        """Return the keys of the unreached, repeatable steps that a new call may have replaced.
+
+        These steps were running, or had ``anchor`` and awaited a retry. Each is returned only once.
+        """
         return [*self._free.pop(("began",), ()), *self._free.pop(("ready", anchor), ())]
 
     def _find(self, *index: str) -> Iterator[str]:
         return itertools.islice(self._free.get(index, ()), MAX_COMPARED)
 
     def own(self, op: Operation, anchor: str) -> str:
-        """Return the record that belongs to a call without a key, or an empty string if that is not certain yet.
+        """Return the key of a keyless call's own record, or an empty string if that is uncertain.
 
-        A replay skips the changes that steps made to an object, so the state identifies only the object's first call.
+        A replay does not run recorded steps, so it skips their changes to objects. The state
+        digest therefore identifies only the first call on an object.
         """
-        key, successor = (
-            self._first_equal(op, self._names_of(op), op.origin.state),
-            self._successor(op, anchor),
-        )
-        is_first = op.origin.state not in self._presented
-        self._presented.add(op.origin.state)
-        if (
-            successor
-            and not (key and is_first)
-            and _state_of(self._records[successor])[1] not in self._presented
-        ):
-            return successor
-        key = key or self.similar(op, anchor, None)
+        equal = self._first_equal(op, self._names_of(op), op.origin.state)
+        successor = self._successor(op, anchor)
+        is_first_call_on_object = op.origin.state not in self._reached_states
+        self._reached_states.add(op.origin.state)
+        if successor and not (equal and is_first_call_on_object):
+            _, successor_state = _state_of(self._records[successor])
+            if successor_state not in self._reached_states:
+                return successor
+        key = equal or self.similar(op, anchor, None)
         if not key or self._is_foreign(op, key):
             return ""
         owner, state = _state_of(self._records[key])
-        return (
-            key
-            if state == op.origin.state
-            or (owner == op.origin.owner and not self._has_twins(op, key))
-            else ""
-        )
+        if state == op.origin.state:
+            return key
+        is_only_candidate = owner == op.origin.owner and not self._has_twins(op, key)
+        return key if is_only_candidate else ""
 
     def _is_foreign(self, op: Operation, key: str) -> bool:
-        """Report whether another branch has recorded a call."""
+        """Report whether a branch other than the caller's has written a record."""
         return label_of(self._records[key]) not in (op.branch.label, ANY)
 
     def _is_reserved(self, op: Operation, key: str, *, is_idle: bool) -> bool:
-        """Report whether a call must leave a record to the branch that has recorded it.
+        """Report whether a call must leave a record to the branch that has written it.
 
-        A branch without any record also leaves it to a branch that has not begun yet, as behind a semaphore.
+        A branch without any record also leaves it to a branch that has not begun yet, such as a
+        task behind a semaphore.
         """
         record = self._records[key]
         if self._owners.is_reserved(identity_of_call(record), label_of(record), op.branch):
             return True
-        return (
-            is_idle
-            and op.branch.label not in self._recorded_branches
-            and self._awaits_its_branch(op, key)
-        )
+        is_new_branch = op.branch.label not in self._recorded_branches
+        return is_idle and is_new_branch and self._awaits_its_branch(op, key)
 
     def _awaits_its_branch(self, op: Operation, key: str) -> bool:
-        """Report whether unchanged code has started the branch of a record, and that branch has not reached any operation."""
+        """Report whether the code is unchanged, and a record's branch has only just started."""
         record = self._records[key]
         label = label_of(record)
         return (
-            "side" in record
+            is_on_side_branch(record)
             and label in op.branch.running
             and label not in self._active_branches
             and self._has_same_code(key)
         )
 
     def _successor(self, op: Operation, anchor: str) -> str:
-        """Return the only equal call that unchanged code has recorded after an anchor of the caller's own branch."""
+        """Return the only equal call that unchanged code has recorded after ``anchor``."""
         keys = self._by_anchor.get((anchor, op.function, op.args, op.is_side), [])
-        if (
-            len(keys) != 1
-            or keys[0] not in self._indexes
-            or not self._has_same_code(keys[0])
-            or self._is_foreign(op, keys[0])
-        ):
+        if len(keys) != 1:
             return ""
-        return (
-            keys[0]
-            if "call" in self._records[keys[0]] and (anchor in self._side_anchors or not op.is_side)
-            else ""
-        )
+        key = keys[0]
+        is_free = key in self._indexes
+        if not (is_free and self._has_same_code(key)) or self._is_foreign(op, key):
+            return ""
+        is_anchor_in_branch = anchor in self._side_anchors or not op.is_side
+        return key if is_keyless_call(self._records[key]) and is_anchor_in_branch else ""
 
-    def similar(self, op: Operation, anchor: str, program: Program | None) -> str:
-        """Return a record that differs from a call only in its branch, or in its objects' state, which may hold a counter.
+    def similar(self, op: Operation, anchor: str, tasks: TaskView | None) -> str:
+        """Return the key of a record that differs from a call only in its branch or object state.
 
-        Another state means another call if the workflow's file has changed too, or if queued tasks may own such records.
+        An object may hold a counter, so another state can still mean the same call. It does not if
+        the workflow's file has changed too, or if tasks that are still queued may need the record.
         """
-
-        def rank(key: str) -> tuple[bool, ...]:
-            owner, state = _state_of(self._records[key])
-            has_other_anchor = self._records[key].get("anchor", "") != anchor
-            return (
-                owner != op.origin.owner,
-                state != op.origin.state,
-                self._is_foreign(op, key),
-                has_other_anchor,
-            )
-
-        keys = [
+        distances = {
+            key: self._distance(op, anchor, key) for key in self._equal(op, self._names_of(op))
+        }
+        candidates = [
             key
-            for key in self._equal(op, self._names_of(op))
-            if not rank(key)[0] or self._has_same_code(key)
+            for key, distance in distances.items()
+            if not distance.has_other_owner or self._has_same_code(key)
         ]
-        key = min(
-            (key for key in keys if not self._is_reserved(op, key, is_idle=bool(program))),
-            key=rank,
-            default="",
+        available = (
+            key for key in candidates if not self._is_reserved(op, key, is_idle=bool(tasks))
         )
-        if key and rank(key)[1] and "side" in self._records[key] and self._has_twins(op, key):
-            if program and program.has_queued_tasks:
-                self._reordered.add(op.function)
-            if op.function in self._reordered:
+        key = min(available, key=distances.__getitem__, default="")
+        if not key or not distances[key].has_other_state:
+            return key
+        if is_on_side_branch(self._records[key]) and self._has_twins(op, key):
+            if tasks and tasks.has_queued_tasks:
+                self._reserved_functions.add(op.function)
+            if op.function in self._reserved_functions:
                 return ""
         return key
 
-    def _has_twins(self, op: Operation, key: str) -> bool:
-        """Report whether only the state of their objects distinguishes a record from another one that may be a call's.
+    def _distance(self, op: Operation, anchor: str, key: str) -> _Distance:
+        record = self._records[key]
+        owner, state = _state_of(record)
+        return _Distance(
+            has_other_owner=owner != op.origin.owner,
+            has_other_state=state != op.origin.state,
+            has_other_branch=self._is_foreign(op, key),
+            has_other_anchor=record.get("anchor", "") != anchor,
+        )
 
-        If the record has the call's owner, the records of other owners are not the call's.
+    def _has_twins(self, op: Operation, key: str) -> bool:
+        """Report whether another record differs from this one only in the state of its objects.
+
+        If the record has the same closure and self as the call, only records with these count.
         """
         record = self._records[key]
-        index, owner = (
-            (record.get("fn", ""), record["args"].partition(" ")[0]),
-            _state_of(record)[0],
-        )
+        index = record["fn"], record["args"].partition(" ")[0]
+        owner, _ = _state_of(record)
         return len(self._states[(*index, owner) if owner == op.origin.owner else index]) > 1
 
     def _has_same_code(self, key: str) -> bool:
-        return self._records[key].get("code") == self._code.digest
+        return self._records[key].get("code") == self._program.digest
 
     def _vanished(self, op: Operation, *index: str) -> list[str]:
-        """Return the recorded functions that the code no longer has."""
+        """Return the full names of the recorded functions that the code no longer contains."""
+        exists = self._program.has_function
         names = (name for name in self._functions.get(index, ()) if name != op.function)
-        return [
-            name
-            for name in names
-            if not (self._code.has_function(name) or self._code.has_function(self._portable[name]))
-        ]
+        return [name for name in names if not (exists(name) or exists(self._portable[name]))]
 
     def _former_names(self, op: Operation) -> list[str]:
-        """Return the vanished functions that a call's function may be. It is none that it has existed beside."""
+        """Return the full names that a call's function may have had before a deploy moved it.
+
+        A function that existed at the same time as the call's function is a different function.
+        """
         return [
             name
             for name in self._vanished(op, "name", op.name)
@@ -301,19 +302,17 @@ class Calls:
         ]
 
     def _names_of(self, op: Operation) -> list[str]:
-        """Return the full name of a call's function, and its name before a move, unless other moves are possible too."""
+        """Return the full name of a call's function, and its former name if it has surely moved."""
         former = self._former_names(op)
         rivals = (name for name in op.origin.namesakes if name != op.function)
         is_moved = len(former) == 1 and all(
             short_digest(name) in self._others[former[0]] for name in rivals
         )
-        return [op.function, *(former if is_moved else ())]
+        return [op.function, *former] if is_moved else [op.function]
 
     def _first_equal(self, op: Operation, functions: list[str], state: str) -> str:
-        """Return the first equal call that the caller's branch has recorded, or else that any branch may take."""
-        calls = [
-            (op.name, function, digest) for function in functions for digest in op.args.split(" ")
-        ]
+        """Return the first unused, equal call of the caller's branch, or else of no branch."""
+        calls = _calls_of(op, functions)
         for label in (op.branch.label, ANY):
             found = (self._find("branch", label, *call, state) for call in calls)
             firsts = (
@@ -325,89 +324,116 @@ class Calls:
         return ""
 
     def _equal(self, op: Operation, functions: list[str]) -> list[str]:
-        """Return the free records of some functions with a call's short name and arguments."""
+        """Return the unused records of ``functions`` with a call's short name and arguments."""
         found: set[str] = set()
-        for call in (
-            (op.name, name, digest) for name in functions for digest in op.args.split(" ")
-        ):
-            found.update(
-                self._find("call", *call)
-            )  # among very many records, this may miss the likeliest ones
-            found.update(
-                self._find("state", *call, op.origin.state),
-                self._find("branch", op.branch.label, *call),
-            )
+        for call in _calls_of(op, functions):
+            found.update(self._find("call", *call))
+            # Each lookup is bounded, so look for the likeliest records separately.
+            found.update(self._find("state", *call, op.origin.state))
+            found.update(self._find("branch", op.branch.label, *call))
         if equal := [key for key in found if _shares_digest(op, self._records[key])]:
             return sorted(equal, key=self._numbers.__getitem__)
-        others = itertools.islice(
-            (key for name in functions for key in self._find("name", op.name, name)), MAX_MATCHED
-        )
-        return [key for key in others if op.has_args_of(self._records[key])]
+        others = itertools.islice(self._with_name(op, functions), MAX_MATCHED)
+        return [key for key in others if op.has_args_of(self._records[key], self._program)]
+
+    def _with_name(self, op: Operation, functions: list[str]) -> Iterator[str]:
+        """Yield the keys of the unused records of ``functions`` that have a call's short name."""
+        for function in functions:
+            yield from self._find("name", op.name, function)
 
     def doubt(self, op: Operation, anchor: str) -> Doubt | None:
         """Return the records that a new call may replace, if there are any."""
         if not (op.function and self._indexes):
             return None
-
-        def may_replace(key: str) -> bool:
-            if key not in self._binding:
-                return False
-            return key not in self._dormant or set(self._records[key]["handles"]).issubset(
-                op.handles
-            )
-
-        if not op.has_key:
-            functions = [op.function, *self._former_names(op)]
-            if keys := [*filter(may_replace, self._equal(op, functions))]:
-                is_twin = identity_of_call(self._records[keys[0]]) == (
-                    op.function,
-                    op.args.partition(" ")[0],
-                    op.origin.state,
-                )
-                return Doubt(keys[:1], "another branch" if is_twin else "another object or module")
-            key = next(
-                filter(
-                    may_replace,
-                    (key for name in functions for key in self._find("name", op.name, name)),
-                ),
-                "",
-            )
-            if key:
-                return Doubt([key], "other arguments")
+        if not op.has_key and (doubt := self._changed_call(op)):
+            return doubt
         indexes: list[Index] = [("args", op.function, digest) for digest in op.args.split(" ")]
-        indexes += [
-            ("anchor", anchor, name) for name in self._vanished(op, "anchor", anchor) if name
-        ]
+        vanished = self._vanished(op, "anchor", anchor)
+        indexes += [("anchor", anchor, name) for name in vanished if name]
         indexes += [("once",)] if op.once else []
-        keys = sorted(
-            {key for index in indexes for key in self._free.get(index, ()) if may_replace(key)}
-        )
+        found = {key for index in indexes for key in self._free.get(index, ())}
+        keys = sorted(key for key in found if self._may_replace(op, key))
         return Doubt(keys) if keys else None
 
+    def _changed_call(self, op: Operation) -> Doubt | None:
+        """Return a record of the same function that may belong to a new call without a key."""
+        functions = [op.function, *self._former_names(op)]
+        identity = op.function, op.args.partition(" ")[0], op.origin.state
+        for key in self._equal(op, functions):
+            if self._may_replace(op, key):
+                is_identical = identity_of_call(self._records[key]) == identity
+                difference = "another branch" if is_identical else "another object or module"
+                return Doubt([key], difference)
+        for key in self._with_name(op, functions):
+            if self._may_replace(op, key):
+                return Doubt([key], "other arguments")
+        return None
 
-def _state_of(record: Record) -> tuple[str, str]:
+    def _may_replace(self, op: Operation, key: str) -> bool:
+        if key not in self._binding:
+            return False
+        if key in self._stale_handlers:  # only a call in the same error handler can replace it
+            return set(self._records[key]["handles"]).issubset(op.handles)
+        return True
+
+
+def _indexes_of(name: str, record: StepRecord) -> list[Index]:
+    """Return the indexes under which a call can look up a record."""
+    function = record["fn"]
+    anchor = record.get("anchor", "")
+    label = label_of(record)
+    _, state = _state_of(record)
+    indexes: list[Index] = [
+        ("name", name, function),
+        ("anchor", anchor),
+        ("anchor", anchor, function),
+    ]
+    for digest in record["args"].split(" "):
+        call = name, function, digest
+        indexes += [
+            ("args", function, digest),
+            ("call", *call),
+            ("state", *call, state),
+            ("branch", label, *call),
+            ("branch", label, *call, state),
+        ]
+    if is_once(record):
+        indexes.append(("once",))
+    if not is_settled(record):
+        indexes.append(("began",) if has_open_attempt(record) else ("ready", anchor))
+    return indexes
+
+
+def _calls_of(op: Operation, functions: list[str]) -> list[Index]:
+    """Return each short name, full name and argument digest with which a call may be recorded."""
+    return [(op.name, function, digest) for function in functions for digest in op.args.split(" ")]
+
+
+def _state_of(record: StepRecord) -> tuple[str, str]:
+    """Return the digests Origin.owner and Origin.state of a recorded call."""
     owner, state = record.get("state", ("", ""))
     return owner, state
 
 
-def identity_of_call(record: Record) -> Index:
-    """Return the function, the arguments and the state of the objects of a call without a key."""
-    return record["fn"], record["args"].partition(" ")[0], _state_of(record)[1]
+def identity_of_call(record: StepRecord) -> Index:
+    """Return the function, the argument digest and the state digest of a recorded call."""
+    _, state = _state_of(record)
+    return record["fn"], record["args"].partition(" ")[0], state
 
 
-def _spelling_of(record: Record) -> Spelling:
+def _spelling_of(record: StepRecord) -> Spelling:
     return Spelling(record["fn"], *_state_of(record))
 
 
-def _shares_digest(op: Operation, record: Record) -> bool:
-    """Report whether the arguments are equal, apart from fields with defaults that one side lacks."""
-    ours, theirs = op.args.split(" "), record["args"].split(" ")
+def _shares_digest(op: Operation, record: StepRecord) -> bool:
+    """Report whether the arguments are equal, ignoring new dataclass fields with defaults."""
+    ours = op.args.split(" ")
+    theirs = record["args"].split(" ")
     return ours[0] in theirs or theirs[0] in ours
 
 
-def _is_binding(record: Record) -> bool:
-    """Report whether a settled record may have had an effect that a new call must not repeat."""
-    was_stopped = "cancelled" in record and not (
-        has_outcome(record) or {"once", "began"} <= record.keys()
-    )
-    return not (was_stopped or "optional" in record)
+def _is_binding(record: StepRecord) -> bool:
+    """Report whether a recorded call may have had an effect that a new call must not repeat."""
+    may_have_happened = has_outcome(record) or (is_once(record) and has_open_attempt(record))
+    was_stopped = was_cancelled(record) and not may_have_happened
+    return not (was_stopped or is_optional(record))

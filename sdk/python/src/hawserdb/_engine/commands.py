@@ -1,14 +1,14 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The commands of the engine. Each names the event with which the driver reports its end."""
+"""The commands of the engine. Each docstring names the event with which the driver replies."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from .journal import Record
+from .records import StepRecord
 
 
 class Command:
@@ -21,40 +21,48 @@ class Command:
 class Ask(Command):
     """Get a person's decision, or end the execution until there is one. Reply: Answer."""
 
-    kind: str  # one of those in kinds.py
+    kind: str  # a constant from kinds.py
     question: str
     choices: Sequence[str] = ()
-    refusal: str = ""  # an error for the caller of the run
-    missing: Sequence[str] = ()  # the recorded steps that the question is about
+    refusal: str = ""  # if set, the caller of the run gets an error with this text
+    missing: Sequence[str] = ()  # the keys of the recorded steps that the question is about
 
 
 @dataclass(slots=True)
 class Start(Command):
-    """The operation has no outcome. Execute its further commands even if its caller is cancelled. Reply: Done."""
+    """The operation has no recorded outcome, so its real work begins. Reply: Done.
+
+    The driver must execute the operation's further commands even if its caller is cancelled.
+    """
 
 
 @dataclass(slots=True)
 class Save(Command):
     """Store the journal. Reply: Done."""
 
-    record: Record  # the operation's new record
-    attempt: str = (
-        ""  # set if the record ends this attempt, and is worth storing even after the run is lost
-    )
+    record: StepRecord  # the operation's new record, which is already in the journal
+    # The id of the attempt that the record ends, if any. The driver tries to store such a record
+    # even after the process has lost the run.
+    attempt: str = ""
 
 
 @dataclass(slots=True)
 class Begin(Command):
-    """Put the record of an attempt into the journal, if that is safe without a save. Reply: Done."""
+    """Decide whether an attempt may begin before its record is saved. Reply: SaveWaived or Done.
 
-    record: Record
+    The journal must not change between the decision and the reply.
+    """
 
 
 @dataclass(slots=True)
 class Call(Command):
-    """Call the step's function once. Reply: Ended, AttemptFailed, or Done if a cancellation has stopped the call."""
+    """Call the step's function once.
 
-    began: Record
+    Reply: Ended, AttemptFailed, or Done if a cancellation has stopped the call.
+    """
+
+    attempt: str  # the id of the attempt
+    began: StepRecord  # the step's record during the attempt
 
 
 @dataclass(slots=True)
@@ -66,13 +74,16 @@ class ReadClock(Command):
 class SetTimer(Command):
     """Wait until a time of the cluster, or until the caller is cancelled. Reply: Done."""
 
-    due: float | None  # None means the backoff for the failures
-    failures: int = 0  # of the earlier attempts; the timer of a retry also waits for the run's rate
+    due: float | None  # if None, the retry policy computes the pause from ``failures``
+    failures: int = 0  # the number of failed attempts; a retry also waits for the run's rate limit
 
 
 @dataclass(slots=True)
 class Listen(Command):
-    """Wait for a message, a time or a cancellation. After that time, read the inbox once more. Reply: Time or Ended."""
+    """Wait for a message, the time ``due`` or a cancellation. Reply: Time, or Ended after an error.
+
+    If ``due`` has passed, the driver reads the inbox once more before it replies.
+    """
 
     due: float
 
@@ -84,9 +95,9 @@ class ReadInbox(Command):
 
 @dataclass(slots=True)
 class NameChild(Command):
-    """Choose the id of the child, unless the record has one that is still good. Reply: ChildNamed or Ended."""
+    """Choose the child run's id, or reuse the recorded id. Reply: ChildNamed or Ended."""
 
-    record: Record
+    record: StepRecord
 
 
 @dataclass(slots=True)
@@ -96,31 +107,37 @@ class StartChild(Command):
 
 @dataclass(slots=True)
 class AwaitChild(Command):
-    """Wait for a notice from the child or a cancellation. Reply: Ended if the child has ended, or else Done."""
+    """Wait until the child run reports its end, or until the caller is cancelled.
+
+    Reply: Ended if the child has ended, or else Done.
+    """
 
 
 @dataclass(slots=True)
 class CancelChild(Command):
-    """Cancel the child, if its record is marked as abandoned. Reply: Done."""
+    """Cancel the child run, if the operation's record has the flag "abandoned". Reply: Done."""
 
 
 @dataclass(slots=True)
 class AdvanceTimers(Command):
-    """Fire the recorded asyncio timers up to a time of the run's clock. Reply: Done, or none to a command for a scope."""
+    """Fire the recorded asyncio timers that are due by ``moment`` on the run's own clock.
+
+    Reply: Done if the command is for a step. A command for a scope needs no reply.
+    """
 
     moment: float
 
 
 @dataclass(slots=True)
 class ExpectCancel(Command):
-    """The caller was cancelled at this point before, so stop deferring its cancellation. Reply: Done."""
+    """Stop deferring the caller's cancellation, because the record expects it. Reply: Done."""
 
 
 @dataclass(slots=True)
 class Deliver(Command):
-    """Give the program the outcome in the operation's record. This is the last command. Reply: Left."""
+    """Give the workflow the outcome in the operation's record. No command follows. Reply: Left."""
 
 
 @dataclass(slots=True)
 class Unwind(Command):
-    """End the replay of a cancelled run. This is the last command. Reply: Left."""
+    """End the replay of a cancelled run. No command follows. Reply: Left."""

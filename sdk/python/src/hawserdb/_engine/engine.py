@@ -5,95 +5,120 @@
 
 from __future__ import annotations
 
+from . import events
 from . import step as steps
 from .commands import Command
-from .events import Asked, Cancelled, Event, Idle, Left, Reached, Seen
-from .journal import Journal, Records
+from .events import Event
+from .journal import JournalView, add_fields, drop_fields
 from .legacy import LegacyScope
 from .matcher import Matcher
-from .operation import Code, Settings
-from .scope import Scope, Shared, Step
+from .operation import Settings
+from .program import Program
+from .records import Records, is_running
+from .scope import Scope, Shared, StepState
 
 
 class Engine:
-    """One execution of a run. It is not safe for concurrent use. Equal journals and events give equal commands."""
+    """The decisions of one execution of a run. It is not safe for concurrent use.
+
+    The commands depend on these inputs, and on nothing else:
+
+    - the journal, whose messages, children and questions the driver changes between events
+    - the events, and the monotonic time that comes with each
+    - the answers about the live workflow, which :mod:`.program` declares: the ``program``, and the
+      TaskView in an event or an operation
+    - the sets of running and ended labels in each Branch, which the driver keeps up to date
+
+    Only this package creates or changes step records. During an execution, it does so in `apply`.
+    Outside of one, the driver calls `retry.reopen`, `step.return_unseen_messages` and
+    `step.record_late_outcome`. The driver's journal decides only how records are stored: it keeps
+    undelivered outcomes last, and carries a record's timers over to the record that replaces it.
+
+    The driver also reads scopes and steps, and calls a scope's methods that number questions.
+    """
 
     def __init__(
-        self, journal: Journal, code: Code, settings: Settings, nonce: str, now: float
+        self, journal: JournalView, program: Program, settings: Settings, nonce: str, now: float
     ) -> None:
         records = journal.steps()
-        interrupted = {
-            key
-            for key, record in records.items()
-            if "began" in record and "cancelled" not in record
-        }
-        self.shared = Shared(journal, code, settings, nonce, now, interrupted)
+        interrupted = {key for key, record in records.items() if is_running(record)}
+        self.shared = Shared(journal, program, settings, nonce, now, interrupted)
         self.root = self._scope(records, "")
         """The scope of the workflow's function."""
 
     def open_scope(self, outer: str, now: float) -> Scope:
-        """Return the scope for a new attempt of a step."""
+        """Return the scope for a new attempt of the step with the key ``outer``."""
         self.shared.now = now
         return self._scope(self.shared.journal.steps_inside(outer), outer)
 
     def _scope(self, records: Records, outer: str) -> Scope:
-        return (Matcher if self.shared.journal.format >= 4 else LegacyScope)(
-            self.shared, records, outer
-        )
+        rules = Matcher if self.shared.journal.format >= 4 else LegacyScope
+        return rules(self.shared, records, outer)
 
     def apply(
-        self, subject: Step | Scope, event: Event, now: float
-    ) -> list[tuple[Step | Scope, Command]]:
-        """Apply an event of a step or a scope at a monotonic time, and return commands, each with its subject.
+        self, subject: StepState | Scope, event: Event, now: float
+    ) -> list[tuple[StepState | Scope, Command]]:
+        """Apply an event at a monotonic time, and return commands, each with its step or scope.
 
-        A step has at most one command in progress. A step that gets none is held, until a later event continues it.
+        A step has at most one command in progress. A step that gets no command waits until a later
+        event, perhaps of another step, continues it.
         """
-        self.shared.now, woken = now, self.shared.woken
-        command = (
-            _of_step(subject, event) if isinstance(subject, Step) else _of_scope(subject, event)
-        )
+        self.shared.now = now
+        if isinstance(subject, StepState):
+            command = _apply_to_step(subject, event)
+        else:
+            command = _apply_to_scope(subject, event)
         commands = [(subject, command)] if command else []
-        while woken:
-            if command := _continue(step := woken.popleft(), None):
+        while self.shared.woken:
+            step = self.shared.woken.popleft()
+            if command := _continue(step, None):
                 commands.append((step, command))
         return commands
 
 
-def _of_step(step: Step, event: Event) -> Command | None:
+def _apply_to_step(step: StepState, event: Event) -> Command | None:
     match event:
-        case Reached():
+        case events.Reply():
+            return _continue(step, event)
+        case events.Reached():
             steps.reach(step)
             return _continue(step, None)
-        case Left():
-            scope, step.flow = step.scope, None
-            scope.held.pop(step, None)
-            scope.attempting.discard(step)
-            scope.agenda.remove(step)
-            scope.shared.running.discard(step.key)
-            scope.release(step)
-        case Seen():
+        case events.Left():
+            steps.leave(step)
+        case events.Seen():
             steps.see(step, event)
-        case Cancelled():
+        case events.Cancelled():
             steps.cancel(step, event)
+        case events.ResultTooLarge():
+            steps.discard_result(step)
         case _:
-            return _continue(step, event)
+            raise TypeError(f"{event!r} is not an event of a step")
     return None
 
 
-def _of_scope(scope: Scope, event: Event) -> Command | None:
+def _apply_to_scope(scope: Scope, event: Event) -> Command | None:
     match event:
-        case Asked():
+        case events.Asked():
             scope.shared.asked[event.question] = event
             scope.on_question(event)
-            return None
-        case Idle():
+        case events.Idle():
             scope.count_quiet()
             if not scope.has_unmatched():
                 for step in scope.agenda.first():
                     scope.wake(step)
-            return scope.on_idle(event.program)
-    raise TypeError(f"{event!r} is not an event of a scope")
+            return scope.on_idle(event.tasks)
+        case events.ScopeFailed():
+            for key in scope.last_cancelled:
+                drop_fields(scope.journal, key, "cancelled")
+        case events.Excused():
+            for key in event.keys:
+                add_fields(scope.journal, key, {"optional": True})
+        case events.ChildCancelled():
+            drop_fields(scope.journal, event.key, "abandoned")
+        case _:
+            raise TypeError(f"{event!r} is not an event of a scope")
+    return None
 
 
-def _continue(step: Step, reply: Event | None) -> Command | None:
+def _continue(step: StepState, reply: events.Reply | None) -> Command | None:
     return step.flow.send(reply) if step.flow else None

@@ -5,23 +5,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import Generator, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from .commands import Command
-from .journal import Record
 from .labels import Branch
-from .operation import Program
+from .program import TaskView
+from .records import StepRecord
 
 T = TypeVar("T")
 
 Flow = Generator[Command | None, Any, T]
-"""A part of a step's state machine. It yields commands and gets their replies. It yields None while its scope holds it."""
+"""A part of a step's state machine, as a generator that yields commands and receives their replies.
+
+It yields None to wait until its scope wakes it. The type of a reply depends on the command, so the
+code that receives a reply declares its type.
+"""
 
 
 class Event:
-    """A fact from the program, the cluster or a clock."""
+    """A fact that comes from the workflow, the cluster or a clock."""
 
     __slots__ = ()
 
@@ -31,20 +35,45 @@ class Event:
 
 @dataclass(slots=True)
 class Idle(Event):
-    """The program has reacted to all outcomes. The driver repeats this event while the scope holds a step."""
+    """The workflow has reacted to all delivered outcomes.
 
-    program: Program
+    The driver repeats this event for as long as a step of the scope waits for its turn.
+    """
+
+    tasks: TaskView
 
 
 @dataclass(slots=True)
 class Asked(Event):
-    """The program has reached a question."""
+    """The workflow has reached a question."""
 
     question: str
-    previous: str = ""
-    is_handler: bool = False
-    is_side: bool = False
+    previous: str = ""  # the key of the last operation or question in the caller's branch
+    is_handler: bool = False  # the caller is handling the error of a step
+    is_side: bool = False  # the caller is a task or thread that the workflow or a step has started
     branch: Branch = Branch()  # noqa: RUF009  # immutable
+
+
+@dataclass(slots=True)
+class ScopeFailed(Event):
+    """An error has ended the scope, and has caused the latest cancellations, as in a task group.
+
+    The engine removes those cancellations from the records, so that a retry runs their steps.
+    """
+
+
+@dataclass(slots=True)
+class Excused(Event):
+    """A person has allowed the run to continue without reaching the records with these keys."""
+
+    keys: Sequence[str]
+
+
+@dataclass(slots=True)
+class ChildCancelled(Event):
+    """The child run of the abandoned operation with this key needs no further cancellation."""
+
+    key: str
 
 
 # Events of a step.
@@ -52,23 +81,29 @@ class Asked(Event):
 
 @dataclass(slots=True)
 class Reached(Event):
-    """The program has reached the operation."""
+    """The workflow has reached the operation."""
 
 
 @dataclass(slots=True)
 class Cancelled(Event):
-    """Asyncio has cancelled the caller."""
+    """Asyncio has cancelled the caller of the operation."""
 
-    stamp: Record  # the field "at", if a timer could depend on it
-    is_recorded: bool = True  # false if the cancellation only follows from the end of the step around it, or from Ctrl-C
-    cancels_child: bool = False
+    stamp: StepRecord  # has the field "at", if an asyncio timer could depend on that time
+    # False if a replay must not expect the cancellation: Ctrl-C or the outer step's end caused it.
+    is_recorded: bool = True
+    cancels_child: bool = False  # the operation's child run must be cancelled too
 
 
 @dataclass(slots=True)
 class Seen(Event):
-    """A coroutine receives the outcome now."""
+    """The calling coroutine receives the operation's outcome now."""
 
-    stamp: Record  # as in Cancelled, and the timers that move into the record
+    stamp: StepRecord  # the fields "at" and "timers", if the record needs them
+
+
+@dataclass(slots=True)
+class ResultTooLarge(Event):
+    """The cluster has rejected the save with the step's result, because the state is too large."""
 
 
 @dataclass(slots=True)
@@ -76,46 +111,55 @@ class Left(Event):
     """The driver executes no more commands of the operation."""
 
 
-# Replies to commands.
+class Reply(Event):
+    """An event that reports the end of a step's current command."""
+
+    __slots__ = ()
 
 
 @dataclass(slots=True)
-class Done(Event):
-    """The command has ended."""
+class Done(Reply):
+    """The command has ended, and has nothing to report."""
 
 
 @dataclass(slots=True)
-class Time(Event):
+class SaveWaived(Reply):
+    """The attempt may begin although its record is not saved yet."""
+
+
+@dataclass(slots=True)
+class Time(Reply):
     """The cluster's time, in seconds since 1970."""
 
     now: float
 
 
 @dataclass(slots=True)
-class Answer(Event):
-    """A person's decision."""
+class Answer(Reply):
+    """A person's answer to the question of the command Ask."""
 
-    word: str  # empty unless the answer is a string
-    outcome: Record  # the answer as the result of the step
-
-
-@dataclass(slots=True)
-class Ended(Event):
-    """The last attempt or the child has ended, or a command has failed permanently."""
-
-    outcome: Record  # has the field result, error or unkept
+    word: str  # the answer if it is a string, such as "keep" or "again"; otherwise empty
+    outcome: StepRecord  # the fields that record the answer as the step's result
 
 
 @dataclass(slots=True)
-class AttemptFailed(Event):
-    """An attempt has failed, and the step's policy allows another one."""
+class Ended(Reply):
+    """The last attempt or the child run has ended, or a command has failed permanently."""
 
-    description: str
-    retry_at: float
+    outcome: StepRecord  # has the field "result", "error" or "unkept"
 
 
 @dataclass(slots=True)
-class ChildNamed(Event):
-    """The child has an id."""
+class AttemptFailed(Reply):
+    """An attempt has failed, and the step's retry policy allows another one."""
 
-    fields: Record
+    description: str  # the error as text
+    retry_at: float  # the cluster's time of the next attempt
+
+
+@dataclass(slots=True)
+class ChildNamed(Reply):
+    """The driver has chosen the id of the child run."""
+
+    child: str
+    is_started: bool = False  # the child was created earlier

@@ -1,66 +1,72 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The kinds of a run's questions. Code acts on the fields of a question's record, and never on its text."""
+"""The kinds of a run's questions. Code acts on a question's kind and fields, never on its text."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 from .._base.old_texts import failure_reason, question_kind
 from .._base.old_texts import names_missing as text_names_missing
+from .state import Question, Questions, has_answer
 
 PROGRAM = "program"  # the workflow has called run.ask
 FAILED = "failed"  # the workflow has raised an error, which the field "reason" describes
 CRASHED = "crashed"  # the run keeps killing its workers; it has the field "reason" too
 UNKNOWN_OUTCOME = "unknown_outcome"  # a step may have had its effect
 MISMATCH = "mismatch"  # a record may belong to another call
-CHANGED = "changed"  # the code differs from the records; the field "missing" may list steps that it has not reached
+CHANGED = "changed"  # the code differs from the records; the field "missing" may list their keys
 CONTEXT = "context"  # a repeated tool may have changed its agent's context twice
-LASTING = ("kind", "missing")  # the fields that stay with the answer, also in gateway/answer.go
 MISMATCH_ADVICE = (
     "If the code has not changed, the likely cause is a load or another read outside of a step: "
     "it returns newer data in a replay. Move that read into a step."
 )
 
 
-def kind_of(question: str, record: Mapping[str, Any]) -> str:
-    """Return the kind of a question. It may be empty if an old release has asked or answered the question."""
-    return record.get("kind") or question_kind(question, record)
+def kind_of(text: str, question: Question) -> str:
+    """Return the kind of a question. It may be empty if an old release asked or answered it."""
+    return question.get("kind") or question_kind(text, question)
 
 
-def is_failure(question: str, record: Mapping[str, Any]) -> bool:
+def answered(question: Question, answer: Question) -> Question:
+    """Return the record that replaces an open question when it gets the fields of an answer.
+
+    gateway/answer.go keeps the same fields of the question.
+    """
+    kept: Question = {}
+    if "kind" in question:
+        kept["kind"] = question["kind"]
+    if "missing" in question:
+        kept["missing"] = question["missing"]
+    return kept | answer
+
+
+def is_failure(text: str, question: Question) -> bool:
     """Report whether a question asks whether to retry the run."""
-    return kind_of(question, record) in (FAILED, CRASHED)
+    return kind_of(text, question) in (FAILED, CRASHED)
 
 
-def open_failure(questions: Mapping[str, Mapping[str, Any]]) -> str:
-    """Return the open question that asks whether to retry the run, or an empty string."""
-    return next(
-        (
-            text
-            for text, record in questions.items()
-            if "answer" not in record and is_failure(text, record)
-        ),
-        "",
-    )
+def open_failure(questions: Questions) -> str:
+    """Return the text of the open question whether to retry the run, or an empty string."""
+    for text, question in questions.items():
+        if not has_answer(question) and is_failure(text, question):
+            return text
+    return ""
 
 
-def advice_for(questions: Mapping[str, Mapping[str, Any]]) -> str:
-    """Return the likely cause of the open questions, or an empty string. The text of a question is its key, and must not change."""
-    return (
-        MISMATCH_ADVICE
-        if any("answer" not in one and one.get("kind") == MISMATCH for one in questions.values())
-        else ""
-    )
+def advice_for(questions: Questions) -> str:
+    """Return the likely cause of the open questions, or an empty string.
+
+    The advice cannot be part of a question's text, because that text is a stored key.
+    """
+    open_kinds = {each.get("kind") for each in questions.values() if not has_answer(each)}
+    return MISMATCH_ADVICE if MISMATCH in open_kinds else ""
 
 
-def reason_of(question: str, record: Mapping[str, Any]) -> str:
-    """Return why a run has failed, given its open question."""
-    return str(record["reason"]) if "kind" in record else failure_reason(question)
+def reason_of(text: str, question: Question) -> str:
+    """Return why a run has failed, given the open question whether to retry it."""
+    return str(question["reason"]) if "kind" in question else failure_reason(text)
 
 
-def names_missing(question: str, record: Mapping[str, Any], keys: list[str]) -> bool:
-    """Report whether a question asks whether a new step may run in place of the steps with these keys."""
-    return record.get("missing") == keys if "kind" in record else text_names_missing(question, keys)
+def names_missing(text: str, question: Question, keys: list[str]) -> bool:
+    """Report whether a question asks whether a new step may replace the steps with these keys."""
+    return question.get("missing") == keys if "kind" in question else text_names_missing(text, keys)

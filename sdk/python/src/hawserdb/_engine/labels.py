@@ -1,64 +1,66 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The labels of branches, which distinguish equal operations of parallel tasks and threads.
+"""The labels of branches, which distinguish the equal operations of parallel tasks and threads.
 
-The driver derives a label from the place where the program has started the branch, such as a position in the input of
-``gather``. The field ``branch`` of a record or a question has the label, unless that is MAIN.
+The driver derives a label from the place where the workflow has started the branch, such as its
+position in the input of ``gather``. Records and questions store the label in the field "branch".
 """
 
 from __future__ import annotations
 
 import collections
-from collections.abc import Container, Hashable, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Container, Hashable
+from typing import NamedTuple
 
-from .journal import Record
+from .records import Location, is_on_side_branch
 
-MAIN = ""  # the task or thread of the scope's function
-UNNUMBERED = (
-    "?"  # begins the label of a branch without a position; the rest is valid in only one execution
-)
-ANY = "*"  # stands for the label in a record of 0.4.0, which any branch may take
+MAIN = ""  # the label of the task or thread that executes the workflow's or the step's function
+# The label of all branches that have no reproducible position, such as plain threads. Their names
+# begin with this character, and the rest of a name is valid in only one execution.
+UNNUMBERED = "?"
+ANY = "*"  # the label of a record that any branch may take; 0.4.0 recorded no labels
 
 
 class Branch(NamedTuple):
-    """The branch that has reached an operation or a question."""
+    """The task or thread that has reached an operation or a question."""
 
-    name: str = MAIN  # as in the field "branch"
-    running: Container[str] = (
-        MAIN,
-    )  # the labels of the scope's branches that have been started and have not ended
-    ended: Container[str] = ()  # the labels of those that have ended
+    name: str = MAIN  # the value for the field "branch" of a record
+    running: Container[str] = (MAIN,)  # the labels of the scope's branches that are running now
+    ended: Container[str] = ()  # the labels of the scope's branches that have ended
 
     @property
     def label(self) -> str:
-        """The label, which is the same for all unnumbered branches."""
+        """The branch's name, or UNNUMBERED if a replay cannot reproduce that name."""
         return UNNUMBERED if self.name.startswith(UNNUMBERED) else self.name
 
-    def claim(self, record: Mapping[str, Any]) -> Record:
-        """Return the field that makes a record of another branch a record of this branch, or no field."""
-        return {} if self.label in (UNNUMBERED, label_of(record)) else {"branch": self.name}
+    def must_relabel(self, location: Location) -> bool:
+        """Report whether a record that this branch has taken needs this branch's label."""
+        return self.label not in (UNNUMBERED, label_of(location))
 
 
-def label_of(record: Mapping[str, Any]) -> str:
+def label_of(location: Location) -> str:
     """Return the label of the branch that has recorded an operation or a question."""
-    return Branch(record.get("branch", ANY if "side" in record else MAIN)).label
+    default = ANY if is_on_side_branch(location) else MAIN
+    return Branch(location.get("branch", default)).label
 
 
 class Owners:
-    """The branches that have recorded each identity."""
+    """For each group of equal operations, the labels of the branches that have recorded one."""
 
     def __init__(self) -> None:
         self._labels: dict[Hashable, set[str]] = collections.defaultdict(set)
 
     def add(self, identity: Hashable, label: str) -> None:
-        """Note that a branch has a record with an identity."""
+        """Note that the branch ``label`` has recorded an operation with ``identity``."""
         if label != ANY:
             self._labels[identity].add(label)
 
     def is_reserved(self, identity: Hashable, label: str, caller: Branch) -> bool:
-        """Report whether a record must stay with its branch, because that branch runs and only labels tell its records apart."""
+        """Report whether ``caller`` must leave a record to the branch ``label``, which wrote it.
+
+        That is so if that branch is running, and several branches have recorded equal operations.
+        """
         return (
             label != caller.label
             and len(self._labels.get(identity, ())) > 1

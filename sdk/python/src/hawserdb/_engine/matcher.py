@@ -1,62 +1,97 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Decides when each operation of a run in format 4 continues: rules 4 to 7 of docs/reference/replay.md."""
+"""Decides when each operation of a run in format 4 continues.
+
+These are rules 4 to 7 of docs/reference/replay.md.
+"""
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from . import kinds
 from .commands import AdvanceTimers, Ask, Command
-from .events import Asked, Flow
+from .events import Answer, Asked, Flow
 from .exchanges import Exchanges, exchange_question
 from .identities import Identities
 from .journal import (
     KEEP_OR_AGAIN,
-    Record,
-    Records,
     add_fields,
-    has_outcome,
     in_doubt,
     is_answered,
-    is_dormant,
     name_of_question,
-    only,
     recorded_with,
-    without,
 )
 from .keys import Loan
 from .labels import ANY, UNNUMBERED, Branch
-from .operation import Program
 from .order import Order
+from .program import TaskView
 from .questions import Repeats
-from .scope import Scope, Shared, Step
+from .records import (
+    Location,
+    Records,
+    StepRecord,
+    has_outcome,
+    is_bypassed,
+    is_keyless_call,
+    is_keyless_wait,
+    is_on_side_branch,
+    is_once,
+    is_optional,
+    is_stale_handler,
+    only,
+    was_cancelled,
+    without,
+)
+from .scope import Scope, Shared, StepState, ask_to_continue, ask_to_keep
+from .state import AskedEntry
+
+
+class Awaited(NamedTuple):
+    """A recorded operation or question that the replay expects the workflow to reach next."""
+
+    lead: int  # the seconds that the first execution needed to reach it
+    is_side: bool  # it belongs to an extra task or thread, not to the scope's own
+    at: float | None = None  # the time up to which recorded asyncio timers may lead to it
+    name: str = ""  # its key or name, if another record names it in the field "after"
+
+    @classmethod
+    def of(cls, record: StepRecord, at: float | None = None) -> Awaited:
+        """Return the expectation of a record."""
+        return cls(record.get("lead", 0), is_on_side_branch(record), at)
 
 
 class Matcher(Scope):
-    """Gives recorded outcomes their turns, one at a time, and then starts the other operations."""
+    """Delivers the recorded outcomes one at a time, and then starts the other operations."""
 
     def __init__(self, shared: Shared, records: Records, outer: str) -> None:
         super().__init__(shared, records, outer)
         own = {key: record for key, record in records.items() if record.get("in", "") == outer}
-        dormant = {key for key, record in own.items() if is_dormant(record, records)}
-        self._unexpected = dormant | {key for key, record in own.items() if "optional" in record}
-        self._identities, self._order = Identities(self, own, dormant), Order(own, self._unexpected)
+        stale_handlers = {key for key, record in own.items() if is_stale_handler(record, records)}
+        optional = {key for key, record in own.items() if is_optional(record)}
+        self._unexpected = stale_handlers | optional  # the records that the replay may skip
+        self._identities = Identities(self, own, stale_handlers)
+        self._order = Order(own, self._unexpected)
         self._exchanges = Exchanges(own)
-        self._main: Step | None = None  # the last operation of the scope's own task or thread
-        self._turn: Step | None = None
-        self._program: Program | None = None  # of the last Idle event
-        self._lends_at_once = False  # the grace period for similar records is over
-        self._given_up: set[str] = (
-            set()
-        )  # operations named in "after" that the program has not reached
-        self._repeats: dict[str, Repeats] = {}  # by the text of a question
-        # Held steps:
-        self._unmatched: dict[Step, None] = {}  # they may take a similar record
-        self._new: dict[Step, None] = {}  # they have no outcome, and wait for the recorded ones
-        self._doubtful: dict[Step, None] = {}  # they may replace a free record
-        self._doomed: dict[Step, None] = {}  # they wait for a recorded cancellation
+        self._main: StepState | None = None  # the last operation of the scope's own task or thread
+        self._turn: StepState | None = None  # the recorded step that the others are waiting for
+        self._tasks: TaskView | None = None  # the view that came with the last Idle event
+        # Whether steps take similar records without first waiting for those records' own callers.
+        self._borrows_at_once = False
+        # The operations that a field "after" names, and for which the replay has stopped waiting.
+        self._given_up: set[str] = set()
+        self._repeats: dict[str, Repeats] = {}  # the numbering of repeated questions, by text
+        # The steps that have no record of their own, and may get a similar record.
+        self._unmatched: dict[StepState, None] = {}
+        # The steps that have no outcome. They start after the recorded outcomes are delivered.
+        self._new: dict[StepState, None] = {}
+        # The new steps that may replace a recorded step. They wait before they ask a person.
+        self._doubtful: dict[StepState, None] = {}
+        # The steps that wait for asyncio to repeat their recorded cancellation.
+        self._awaiting_cancel: dict[StepState, None] = {}
 
-    def identify(self, step: Step) -> None:
+    def identify(self, step: StepState) -> None:
         if not self._identities.identify(step):
             self.take(step, f"{self.prefix}{step.op.name} (unmatched {self.shared.count})")
             self._unmatched[step] = None
@@ -64,11 +99,9 @@ class Matcher(Scope):
             self._main = step
 
     def doubt_about_question(self, text: str, branch: Branch) -> str:
-        return (
-            self._repeats_of(text).doubt()
-            if branch.label == UNNUMBERED and not self.is_unwinding
-            else ""
-        )
+        if branch.label != UNNUMBERED or self.is_unwinding:
+            return ""
+        return self._repeats_of(text).doubt()
 
     def number_question(self, text: str, branch: Branch) -> str:
         return self._repeats_of(text).next_text(branch)
@@ -79,245 +112,284 @@ class Matcher(Scope):
         return self._repeats[text]
 
     def on_question(self, asked: Asked) -> None:
-        name, branches = name_of_question(asked.question), self._identities.branches
-        fields = branches.locate(asked.previous, asked.branch, is_side=asked.is_side)
-        if name not in self.journal.about.get("asked", ()):
-            self.journal.note_asked(
-                name, without(fields, "lead") | ({"step": self.outer} if self.outer else {})
-            )
-        elif claim := asked.branch.claim(self.journal.about["asked"][name]):
-            self.journal.note_asked(name, claim)
-        self.reach(name, fields["lead"], is_handler=asked.is_handler)
+        name = name_of_question(asked.question)
+        branches = self._identities.branches
+        entry: AskedEntry = {}
+        lead = branches.locate(entry, asked.previous, asked.branch, is_side=asked.is_side)
+        recorded = self.journal.about.get("asked", {}).get(name)
+        if recorded is None:
+            if self.outer:
+                entry["step"] = self.outer
+            self.journal.note_asked(name, entry)
+        elif asked.branch.must_relabel(recorded):
+            self.journal.note_asked(name, {"branch": asked.branch.name})
+        self.reach(name, lead, is_handler=asked.is_handler)
         branches.advance(asked.previous, name, self.journal.about["asked"][name], is_anchor=True)
-        self._advance(None)
+        self._advance()
 
-    def on_cancel(self, step: Step) -> None:
+    def on_cancel(self, step: StepState) -> None:
         super().on_cancel(step)
         if step in self._unmatched:
             key = self._identities.similar(step, None)
-            self._match(step, key if key and "cancelled" in self.records[key] else "")
+            self._match(step, key if key and was_cancelled(self.records[key]) else "")
 
     def has_unmatched(self) -> bool:
         return bool(self._unmatched)
 
     def unreached(self) -> list[str]:
-        return [
-            key for key in self._identities.calls.binding() if "cancelled" not in self.records[key]
-        ]
+        expected = self._identities.calls.binding()
+        return [key for key in expected if not was_cancelled(self.records[key])]
 
-    def await_turn(self, step: Step) -> Flow[None]:
+    def await_turn(self, step: StepState) -> Flow[None]:
         if step.op.blocks and step in self._unmatched:
             self._match(step, self._identities.similar(step, step.op.blocks))
         if self.records and not step.op.blocks:
             if step not in self._unmatched:
                 self._enqueue(step)
             self.held[step] = None
-            self._advance(None)
+            self._advance()
             yield None
 
-    def _match(self, step: Step, key: str) -> None:
+    def _match(self, step: StepState, key: str) -> None:
         del self._unmatched[step]
-        self._identities.lend(step, key)
+        self._identities.borrow(step, key)
 
-    def _enqueue(self, step: Step) -> None:
+    def _enqueue(self, step: StepState) -> None:
         if not self._order.add(step):
             self._new[step] = None
 
-    def release(self, step: Step) -> None:
+    def release(self, step: StepState) -> None:
         if not step.flow:
             self._identities.branches.advance(
                 step.op.previous, step.key, step.base, is_anchor=not step.op.is_wait
             )
-        if self.records:
-            for held in (self._unmatched, self._new, self._doubtful, self._doomed):
-                held.pop(step, None)
-            if (
-                step.key in self.records or not self._doubtful
-            ):  # a branch that polls must not postpone a question forever
-                self.count_quiet()
-                self.quiet = 0
-            self._end_turn(step)
-            self._advance(None)
+        if not self.records:
+            return
+        for waiting in (self._unmatched, self._new, self._doubtful, self._awaiting_cancel):
+            waiting.pop(step, None)
+        # New steps do not restart the timeout of a step that is about to ask a person. Otherwise a
+        # branch that polls would postpone that question forever.
+        if step.key in self.records or not self._doubtful:
+            self.count_quiet()
+            self.quiet = 0
+        self._end_turn(step)
+        self._advance()
 
-    def _end_turn(self, step: Step) -> None:
+    def _end_turn(self, step: StepState) -> None:
         self._order.remove(step.key)
         if self._turn is step:
             self._turn = None
 
-    def on_idle(self, program: Program) -> Command | None:
-        self._program, turn = program, self._turn
-        if turn and turn in self._doomed and (program.is_blocked or self._is_cancel_overdue(turn)):
-            self._end_turn(turn)  # an added step may precede the cancellation
-        awaited = self._advance(program)
-        if awaited is None and not (self._turn or self.shared.woken):
-            for step in [
-                *self._doubtful,
-                *(() if self.attempting else filter(self._is_cancel_overdue, self._doomed)),
-            ]:
-                self.wake(step)
-        is_timed = (
-            awaited and "at" in awaited and "cancelled" not in awaited
-        )  # a recorded timer may lead to that record
-        return AdvanceTimers(awaited["at"]) if awaited and is_timed else None
+    def on_idle(self, tasks: TaskView) -> Command | None:
+        self._tasks = tasks
+        turn = self._turn
+        awaits_cancel = turn in self._awaiting_cancel
+        if turn and awaits_cancel and (tasks.is_blocked or self._is_cancel_overdue(turn)):
+            self._end_turn(turn)  # a step that a deploy has added may come before the cancellation
+        awaited = self._advance_when_idle(tasks)
+        if awaited:
+            return None if awaited.at is None else AdvanceTimers(awaited.at)
+        if not (self._turn or self.shared.woken):
+            self._wake_to_ask()
+        return None
 
-    def _advance(self, program: Program | None) -> Record | None:
-        """Continue the next steps, or return the record that holds them up. Only an idle ``program`` leaves the recorded order."""
+    def _wake_to_ask(self) -> None:
+        """Wake the steps that may have to ask a person, because no other step can continue."""
+        steps = [*self._doubtful]
+        if not self.attempting:
+            steps += filter(self._is_cancel_overdue, self._awaiting_cancel)
+        for step in steps:
+            self.wake(step)
+
+    def _advance(self) -> None:
+        """Wake the next steps, if that keeps the recorded order of outcomes."""
+        if self._turn:
+            return
+        position, step = self._order.earliest()
+        if not (step or self._new) or self._awaited(position, step):
+            return
+        # Out of the recorded order, an earlier step may still come until the workflow is idle.
+        needs_idle = self._order.is_skipped(position) if step else self._unmatched
+        if not needs_idle:
+            self._give_turn(step)
+
+    def _advance_when_idle(self, tasks: TaskView) -> Awaited | None:
+        """Wake the next steps, and skip the records that the workflow no longer reaches.
+
+        If the steps must still wait, return the record that they wait for.
+        """
         if self._turn:
             return None
-        if program and (awaited := self._lend(program)):
-            return awaited
+        if contested := self._match_similar(tasks):
+            return contested
         position, step = self._order.earliest()
         if not (step or self._new):
             return None
         if awaited := self._awaited(position, step):
-            is_unreachable = bool(program and self._is_unreachable(awaited, program))
-            if not (program and (is_unreachable or self._is_overdue(awaited))):
+            is_unreachable = self._is_unreachable(awaited, tasks)
+            if not (is_unreachable or self._is_overdue(awaited.lead)):
                 return awaited
-            self._given_up.add(awaited.get("name", ""))
-            self._order.skip_to(
-                position, permanently=not is_unreachable or program.has_queued_tasks
-            )
-        elif not program and (self._order.is_skipped(position) if step else self._unmatched):
-            return None
+            self._given_up.add(awaited.name)
+            self._order.skip_to(position, permanently=not is_unreachable or tasks.has_queued_tasks)
+        self._give_turn(step)
+        return None
+
+    def _give_turn(self, step: StepState | None) -> None:
+        """Wake a step that has a recorded outcome, or with None all steps that have no outcome."""
         self._turn = step
         for each in [step] if step else [*self._new]:
             self._new.pop(each, None)
             self.wake(each)
-        return None
 
-    def _lend(self, program: Program) -> Record | None:
-        """Give the unmatched steps their similar records. Return a record that its own operation may still reach."""
+    def _match_similar(self, tasks: TaskView) -> Awaited | None:
+        """Give each step without a record of its own a similar record, or else a new key.
+
+        Stop at a similar record that its own operation may still reach, and return that record.
+        """
         for step in [*self._unmatched]:
-            key = self._identities.similar(step, program)
-            is_contested = key and not (self._lends_at_once or self._identities.is_certain(step))
-            if is_contested and not self._is_unreachable(self.records[key], program):
-                if not self._is_overdue(self.records[key]):
-                    return without(self.records[key], "at")
-                self._lends_at_once = True
+            key = self._identities.similar(step, tasks)
+            is_contested = key and not (self._borrows_at_once or self._identities.is_certain(step))
+            if is_contested:
+                awaited = Awaited.of(self.records[key])
+                if not self._is_unreachable(awaited, tasks):
+                    if not self._is_overdue(awaited.lead):
+                        return awaited
+                    self._borrows_at_once = True
             self._match(step, key)
             self._enqueue(step)
         return None
 
-    def _awaited(self, position: float, step: Step | None) -> Record | None:
-        """Return the record of an operation that the first execution had reached before a position, and that this one has not."""
+    def _awaited(self, position: float, step: StepState | None) -> Awaited | None:
+        """Return an operation that the first execution, but not this one, had reached by now.
+
+        ``step`` is the next step to get its outcome, and ``position`` is its place in the order.
+        """
         if key := self._order.awaited_before(position):
-            return self.records[key]
+            earlier = self.records[key]
+            return Awaited.of(earlier, None if was_cancelled(earlier) else earlier.get("at"))
         record = step.record if step else {}
         name, lead = record.get("after", ("", 0))
-        if (
-            not name
-            or name in self.reached
-            or name in self._given_up
-            or self._order.is_skipped(position)
-        ):
+        is_pending = name and name not in self.reached and name not in self._given_up
+        if not is_pending or self._order.is_skipped(position):
             return None
-        other = self.records.get(name) or self.journal.about.get("asked", {}).get(
-            name, {"side": True}
-        )
-        return {"name": name, "lead": lead} | only(other, "side") | only(record, "at")
+        questions = self.journal.about.get("asked", {})
+        location: Location | None = self.records.get(name) or questions.get(name)
+        is_side = location is None or is_on_side_branch(location)
+        return Awaited(lead, is_side, record.get("at"), name)
 
-    def _is_unreachable(self, record: Record, program: Program) -> bool:
-        """Report whether the program certainly cannot reach a record until some other operation has ended."""
-        return ("side" not in record and self._main in self.held) or program.is_blocked
+    def _is_unreachable(self, awaited: Awaited, tasks: TaskView) -> bool:
+        """Report whether the workflow cannot reach a record until another operation has ended."""
+        is_own_branch_waiting = not awaited.is_side and self._main in self.held
+        return is_own_branch_waiting or tasks.is_blocked
 
-    def _is_overdue(self, record: Record) -> bool:
-        return bool(self.quiet >= self.shared.settings.grace + record.get("lead", 0))
+    def _is_overdue(self, lead: int) -> bool:
+        """Report whether the replay has waited too long for an event that took ``lead`` seconds."""
+        return self.quiet >= self.shared.settings.grace + lead
 
-    def _is_cancel_overdue(self, step: Step) -> bool:
-        return self._is_overdue(
-            {"lead": step.record["cancelled"]}
-        )  # no timer of the scope can be older than the scope
+    def _is_cancel_overdue(self, step: StepState) -> bool:
+        # The timeout that cancelled the step cannot have been longer than the scope's age then.
+        return self._is_overdue(step.record["cancelled"])
 
-    def await_cancel(self, step: Step, question: str) -> Flow[None]:
+    def await_cancel(self, step: StepState, question: str) -> Flow[None]:
         if not is_answered(self.journal, question):
-            self._doomed[step] = None
+            self._awaiting_cancel[step] = None
             yield from self.hold(step)
 
-    def reconcile(self, step: Step) -> Flow[None]:
+    def reconcile(self, step: StepState) -> Flow[None]:
         if not self.records:
             return
-        if step.key in self._unexpected:  # the next replay expects it here
-            self.journal.put(
-                step.key,
-                without(step.record, "optional", "handles") | only(step.base, "handles"),
-                last=True,
-            )
-        if step.op.branch.label == UNNUMBERED and step.key in self.records:
+        op = step.op
+        if step.key in self._unexpected:  # the workflow has reached it, so later replays expect it
+            record = without(step.record, "optional", "handles") | only(step.base, "handles")
+            self.journal.put(step.key, record, last=True)
+        if op.branch.label == UNNUMBERED and step.key in self.records:
             yield from self._allow_exchange(step)
-        if step.plain_key and (
-            loan := self._identities.keys.pop_loan(step.plain_key, step.op.branch)
-        ):
+        loan = step.plain_key and self._identities.keys.pop_loan(step.plain_key, op.branch)
+        if loan:
             yield from self._allow_loan(step.plain_key, loan)
-        if "wait" in step.record:
-            yield from self._identities.adjust(step)
-        elif not step.op.is_wait and (not step.record or "bypassed" in step.record):
-            yield from self._clear(step)
-            self._bypass_unfinished(step)
-        elif step.op.is_wait and not step.record:
-            yield from self._clear_wait(step)
-        elif (
-            "call" in step.record and step.record["fn"] != step.op.function
-        ):  # the function has moved
-            self.journal.put(
-                step.key, without(step.record, "portable") | only(step.base, "fn", "portable")
-            )
-        if not step.op.has_key and step.record and (fields := step.op.branch.claim(step.record)):
-            add_fields(
-                self.journal, step.key, **fields
-            )  # the later records of the branch must not overtake this one
+        yield from self._reconcile_record(step)
+        # With the caller's label, a replay keeps this record before the branch's later records.
+        if not op.has_key and step.record and op.branch.must_relabel(step.record):
+            add_fields(self.journal, step.key, {"branch": op.branch.name})
 
-    def _clear(self, step: Step) -> Flow[None]:
-        """Return when a new call may run, or has taken a record by a person's decision."""
+    def _reconcile_record(self, step: StepState) -> Flow[None]:
+        """Adapt a step's record to changed code, or check whether a new step replaces a record."""
+        op, record = step.op, step.record
+        if is_keyless_wait(record):
+            yield from self._identities.adjust(step)
+        elif not op.is_wait and (not record or is_bypassed(record)):
+            yield from self._clear_call(step)
+            self._bypass_unfinished(step)
+        elif op.is_wait and not record:
+            yield from self._clear_wait(step)
+        elif is_keyless_call(record) and record["fn"] != op.function:  # the function has moved
+            moved = without(record, "portable") | only(step.base, "fn", "portable")
+            self.journal.put(step.key, moved)
+
+    def _clear_call(self, step: StepState) -> Flow[None]:
+        """Return when a new call may run, or when a person has assigned it an existing record."""
         has_waited = False
         while doubt := self._identities.calls.doubt(step.op, step.base.get("anchor", "")):
-            key, record = doubt.keys[0], self.records[doubt.keys[0]]
+            key = doubt.keys[0]
+            record = self.records[key]
             if doubt.difference:
                 ask = Ask(kinds.MISMATCH, recorded_with(key, doubt.difference), KEEP_OR_AGAIN)
             else:
                 ask = self.replacement_question(step, doubt.keys)
-            if not self._is_time_to_ask(step, ask, record, has_waited=has_waited):
+            if not self._is_time_to_ask(step, ask.question, record, has_waited=has_waited):
                 yield from self._hold_in_doubt(step)
                 has_waited = True
                 continue
-            is_in_doubt = "once" in record and not has_outcome(record)  # its own question follows
-            if (doubt.difference and is_in_doubt) or (yield ask).word == "keep":
+            if doubt.difference and is_once(record) and not has_outcome(record):
+                is_kept = True  # the question about the record's unknown outcome follows anyway
+            else:
+                answer: Answer = yield ask
+                is_kept = answer.word == "keep"
+            if is_kept:
                 self._identities.bind(step, key)
                 self.journal.put(key, without(step.record, "state", "portable") | step.base)
             else:
                 self._excuse(doubt.keys)
             return
 
-    def _clear_wait(self, step: Step) -> Flow[None]:
-        """Return when a new wait may begin, or has taken a record by a person's decision."""
+    def _clear_wait(self, step: StepState) -> Flow[None]:
+        """Return when a new wait may begin, or when a person has assigned it an existing record."""
         has_waited = False
         while keys := self._identities.replaced_by(step):
-            question = f"Wait {keys[0]!r} was recorded at another place, or with another duration. Keep its end, or wait again?"
-            ask = Ask(kinds.MISMATCH, question, KEEP_OR_AGAIN)
-            if not self._is_time_to_ask(step, ask, self.records[keys[0]], has_waited=has_waited):
+            key = keys[0]
+            question = (
+                f"Wait {key!r} was recorded at another place, or with another duration. "
+                "Keep its end, or wait again?"
+            )
+            if not self._is_time_to_ask(step, question, self.records[key], has_waited=has_waited):
                 yield from self._hold_in_doubt(step)
                 has_waited = True
                 continue
-            if (yield ask).word == "keep":
-                self._order.remove(keys[0])
-                yield from self._identities.move_wait(keys[0], step)
+            if (yield from ask_to_keep(question)):
+                self._order.remove(key)
+                yield from self._identities.move_wait(key, step)
             else:
                 self._excuse(keys)
             return
 
-    def _is_time_to_ask(self, step: Step, ask: Ask, record: Record, *, has_waited: bool) -> bool:
-        """Report whether the other branches have had their time to reach a record that a new operation may replace."""
-        if step.op.blocks or (has_waited and is_answered(self.journal, ask.question)):
+    def _is_time_to_ask(
+        self, step: StepState, question: str, record: StepRecord, *, has_waited: bool
+    ) -> bool:
+        """Report whether other branches have had time to reach a record that a step may replace."""
+        if step.op.blocks:
             return True
-        if not (has_waited and self._is_overdue(record)):
+        if not has_waited:
             return False
-        return not (
-            "side" in record
-            and self.attempting
-            and self._program
-            and self._program.has_queued_tasks
-        )
+        if is_answered(self.journal, question):
+            return True
+        if not self._is_overdue(record.get("lead", 0)):
+            return False
+        if is_on_side_branch(record) and self.attempting and self._tasks:
+            # The record's task may wait for a semaphore that a running step holds.
+            return not self._tasks.has_queued_tasks
+        return True
 
-    def _hold_in_doubt(self, step: Step) -> Flow[None]:
+    def _hold_in_doubt(self, step: StepState) -> Flow[None]:
         self._doubtful[step] = None
         yield from self.hold(step)
 
@@ -326,27 +398,30 @@ class Matcher(Scope):
             self._identities.excuse(key)
             self._unexpected.add(key)
 
-    def _allow_exchange(self, step: Step) -> Flow[None]:
-        """Ask a person before unnumbered branches get the outcomes of equal operations in the order of their arrival."""
+    def _allow_exchange(self, step: StepState) -> Flow[None]:
+        """Ask a person before indistinguishable branches may get each other's results."""
         question = exchange_question(self.prefix + step.op.name)
-        if keys := self._exchanges.pop_ambiguous(
-            step.key, is_settled=is_answered(self.journal, question)
-        ):
-            yield Ask(kinds.CHANGED, question, ["continue"])
+        is_allowed = is_answered(self.journal, question)
+        if keys := self._exchanges.pop_ambiguous(step.key, is_allowed=is_allowed):
+            yield ask_to_continue(question)
             for key in keys:
-                add_fields(self.journal, key, branch=ANY)
+                add_fields(self.journal, key, {"branch": ANY})
 
     def _allow_loan(self, key: str, loan: Loan) -> Flow[None]:
-        """Ask a person before a branch uses a key, because its outcome for that key has gone to another branch."""
-        question = f"Parallel branches use the key {key!r}, and one has got the result of another. Continue?"
-        yield Ask(kinds.CHANGED, question, ["continue"])
-        add_fields(self.journal, loan.name, branch=loan.borrower.name)
+        """Ask a person before a branch uses a key whose recorded outcome another branch has got."""
+        yield ask_to_continue(
+            f"Parallel branches use the key {key!r}, "
+            "and one has got the result of another. Continue?"
+        )
+        add_fields(self.journal, loan.name, {"branch": loan.borrower.name})
 
-    def _bypass_unfinished(self, step: Step) -> None:
-        """Mark the unfinished steps that a new call may have replaced. They count as new if the program returns to them."""
+    def _bypass_unfinished(self, step: StepState) -> None:
+        """Mark the unfinished steps that a new call may have replaced.
+
+        If the workflow reaches such a step later, the step is treated as a new call.
+        """
         for key in self._identities.calls.pop_unfinished(step.base.get("anchor", "")):
             if in_doubt(key) not in self.journal.questions:
-                self.journal.put(
-                    key, without(self.journal.step(key) or {}, "began") | {"bypassed": True}
-                )
+                record = without(self.journal.step(key) or {}, "began")
+                self.journal.put(key, record | {"bypassed": True})
                 self.shared.interrupted.discard(key)

@@ -1,17 +1,18 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""An operation as the program asks for it, and the facts about the program that the engine can query."""
+"""A step, a child run or a wait, as the workflow requests it."""
 
 from __future__ import annotations
 
 import enum
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
-from .journal import Record
 from .labels import Branch
+from .program import Program, TaskView
+from .records import StepRecord
 
 
 class Kind(enum.Enum):
@@ -35,95 +36,72 @@ class Deadline(NamedTuple):
 
 
 class Origin(NamedTuple):
-    """Distinguishes decorated calls that have the same name, and arguments that compare as equal."""
+    """Distinguishes calls of decorated steps that have the same name and equal arguments."""
 
-    module: str = ""  # a digest of the function's module, or empty if no function of another module has its name
-    state: str = ""  # a digest of the simple values in its closure and in the arguments that are compared only by class
-    owner: str = ""  # the same for only the closure and self
+    # A digest of the function's module, or empty if no other module has a step with this name.
+    module: str = ""
+    # A digest of the simple values, such as strings and numbers, in the function's closure, in
+    # self, and in the attributes of arguments that are otherwise compared only by class.
+    state: str = ""
+    owner: str = ""  # a digest of the simple values in only the closure and self
     namesakes: Collection[str] = ()  # the full names of all decorated functions with this name
 
 
 class Spelling(NamedTuple):
-    """The parts of a call's identity that may contain the name of a lambda. The last two are those of an Origin."""
+    """The parts of a call's identity that can differ between Python versions, due to lambdas."""
 
-    function: str
-    owner: str = ""
-    state: str = ""
+    function: str  # the function's full name
+    owner: str = ""  # the digest Origin.owner
+    state: str = ""  # the digest Origin.state
 
 
 @dataclass(slots=True)
 class Operation:
-    """A step, a child or a wait."""
+    """A step, a child run or a wait that the workflow has reached."""
 
     kind: Kind
-    name: str  # the key, or the short name of a function or workflow
+    name: str  # the key, or else the short name of the function or workflow
     has_key: bool
-    args: str  # as in a record
-    had_args: Callable[
-        [str], bool
-    ]  # reports whether the arguments had a digest before their classes gained fields
-    function: str = ""  # the full name
+    args: str  # the digests of the arguments, as in StepRecord.args
+    function: str = ""  # the full name of the function or workflow
     origin: Origin = Origin()  # noqa: RUF009  # immutable
-    portable: Spelling | None = (
-        None  # the spelling that is the same in all releases of Python; by default the fields above
-    )
+    # The identity in a form that is equal in all Python versions, if it differs from `spelling`.
+    portable: Spelling | None = None
     once: bool = False
     is_timed: bool = False
-    is_exclusive: bool = (
-        False  # an adapter has chosen the key, which parallel branches must not share
-    )
+    is_exclusive: bool = False  # an adapter chose the key, and parallel branches must not share it
     deadline: Deadline | None = None
-    default: Record | None = None  # the outcome of a receive after its deadline
-    child: str = ""  # the id of a child that an earlier operation has started
+    default: StepRecord | None = None  # the outcome of a receive that times out
+    child: str = ""  # the id of the awaited child run, if an earlier operation has started it
     line: str = ""  # a digest of the source line of a wait
     previous: str = ""  # the key of the last operation or question in the caller's branch
     handles: Sequence[str] = ()  # the steps whose errors the caller is handling
-    is_side: bool = False  # the caller is not the scope's own task or thread
+    is_side: bool = False  # the caller is a task or thread that the workflow or a step has started
     branch: Branch = Branch()  # noqa: RUF009  # immutable
-    is_async: bool = False  # asyncio can cancel the caller
-    blocks: Program | None = (
-        None  # set if the caller blocks the other tasks of the program, and so cannot wait for them
-    )
-    caller: Any = None  # for the driver
+    is_async: bool = False  # the caller is a coroutine, which asyncio can cancel
+    # Set if the caller blocks an event loop with other tasks, so it must not wait for those tasks.
+    blocks: TaskView | None = None
+    caller: Any = None  # the driver's object for this operation; opaque to the engine
 
-    def has_args_of(self, record: Record) -> bool:
-        """Report whether a record has the arguments of this operation."""
+    def has_args_of(self, record: StepRecord, program: Program) -> bool:
+        """Report whether a record has the same arguments as this operation."""
         recorded = record["args"].split(" ")
-        return self.args.partition(" ")[0] in recorded or self.had_args(recorded[0])
+        current = self.args.partition(" ")[0]
+        return current in recorded or program.had_args(self.caller, recorded[0])
 
     @property
     def spelling(self) -> Spelling:
-        """The identity of a call as this release of Python spells it."""
+        """The identity of the call, in the form that the running Python version gives it."""
         return Spelling(self.function, self.origin.owner, self.origin.state)
 
     @property
     def is_wait(self) -> bool:
-        """Whether this is a sleep or a receive."""
+        """Whether the operation is a sleep or a receive."""
         return self.kind is Kind.SLEEP or self.kind is Kind.RECEIVE
 
 
-class Program(Protocol):
-    """The tasks of a scope at one moment. The answers can be costly, so the engine asks only when it needs them."""
-
-    @property
-    def is_blocked(self) -> bool:
-        """Whether it is certain that no task can continue until an operation ends."""
-
-    @property
-    def has_queued_tasks(self) -> bool:
-        """Whether some task has yet to get to its operations, as behind a semaphore."""
-
-
-class Code(NamedTuple):
-    """The code that executes the run."""
-
-    digest: str  # of the workflow's file
-    has_function: Callable[[str], bool]  # by its full name
-    has_line: Callable[[str], bool]  # by its digest, in the file of the current caller
-
-
 class Settings(NamedTuple):
-    """How long a replay waits for the program, in seconds."""
+    """How long a replay waits for the workflow to reach a recorded operation."""
 
-    grace: float  # by which a replay may reach an operation later than the first execution did
-    max_lead: int  # the longest lead that is recorded
+    grace: float  # the seconds by which a replay may be slower than the first execution
+    max_lead: int  # the max value of StepRecord.lead, in seconds

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Keeps the questions of different steps and branches apart, and withdraws those that the program no longer asks."""
+"""Gives equal questions distinct texts, and withdraws questions that are no longer asked."""
 
 from __future__ import annotations
 
@@ -9,42 +9,59 @@ import collections
 import itertools
 
 from .exchanges import exchange_question, is_ambiguous
-from .journal import Journal, Record, is_answered, name_of_question, only
+from .journal import JournalView, is_answered, name_of_question
 from .labels import ANY, UNNUMBERED, Branch, Owners, label_of
-from .scope import Shared
+from .records import is_on_side_branch
+from .scope import Shared, numbered
+from .state import AskedEntry, has_answer
 
 
 class Repeats:
-    """Numbers the questions of one scope that have one text. A branch gets the numbers that it has had before."""
+    """Numbers the questions of one scope that have the same text.
 
-    def __init__(self, journal: Journal, text: str, outer: str) -> None:
-        self._journal, self._text, self._owners = journal, text, Owners()
-        self._unnumbered: dict[
-            str, Record
-        ] = {}  # the branch and the answer of each question of such branches, by name
-        self._free: dict[
-            int, str
-        ] = {}  # the label of each recorded number that this replay has not used
+    In a replay, each task or thread gets the numbers, and so the answers, that it had before.
+    """
+
+    def __init__(self, journal: JournalView, text: str, outer: str) -> None:
+        self._journal = journal
+        self._text = text
+        self._owners = Owners()
+        # For the questions of branches without a reproducible label, by the questions' names: the
+        # branch's name, and a list that contains the answer if there is one.
+        self._unnumbered: dict[str, tuple[str, list[object]]] = {}
+        # The branch label of each recorded number that this replay has not used.
+        self._free: dict[int, str] = {}
         self._by_label: dict[str, collections.deque[int]] = collections.defaultdict(
             collections.deque
         )
-        asked, number = journal.about.get("asked", {}), 1
-        while (entry := asked.get(name_of_question(self._numbered(number)))) is not None:
-            self._free[number] = label = label_of(entry) if entry.get("step", "") == outer else ANY
-            self._by_label[label].append(number)
-            self._owners.add(text, label)
-            if label == UNNUMBERED:
-                answer = only(journal.questions.get(self._numbered(number), {}), "answer")
-                self._unnumbered[name_of_question(self._numbered(number))] = (
-                    only(entry, "branch") | answer
-                )
-            number += 1
+        asked = journal.about.get("asked", {})
+        for number in itertools.count(1):
+            entry = asked.get(name_of_question(numbered(text, number)))
+            if entry is None:
+                break
+            self._add(number, entry, outer)
         self._new_numbers = itertools.count(number)
 
+    def _add(self, number: int, entry: AskedEntry, outer: str) -> None:
+        label = label_of(entry) if entry.get("step", "") == outer else ANY
+        self._free[number] = label
+        self._by_label[label].append(number)
+        self._owners.add(self._text, label)
+        if label == UNNUMBERED:
+            text = numbered(self._text, number)
+            question = self._journal.questions.get(text, {})
+            answer = [question["answer"]] if has_answer(question) else []
+            self._unnumbered[name_of_question(text)] = entry["branch"], answer
+
     def doubt(self) -> str:
-        """Return the question whether unnumbered branches may get their answers by arrival, unless that is harmless or allowed."""
+        """Return the question whether indistinguishable branches may get each other's answers.
+
+        Return an empty string if the answers are all equal, or if a person has allowed it.
+        """
         question = exchange_question(self._text)
-        if is_ambiguous([*self._unnumbered.values()]):
+        branches = [branch for branch, _ in self._unnumbered.values()]
+        answers = [answer for _, answer in self._unnumbered.values()]
+        if is_ambiguous(branches, answers):
             if not is_answered(self._journal, question):
                 return question
             self._journal.forget(question)
@@ -54,7 +71,7 @@ class Repeats:
         return ""
 
     def next_text(self, branch: Branch) -> str:
-        """Return the text of the next such question in a branch."""
+        """Return the numbered text for the next time that a branch asks this question."""
         own = self._by_label[branch.label]
         while own and own[0] not in self._free:
             own.popleft()
@@ -65,38 +82,39 @@ class Repeats:
         )
         number = own[0] if own else next(others, 0) or next(self._new_numbers)
         self._free.pop(number, None)
-        return self._numbered(number)
-
-    def _numbered(self, number: int) -> str:
-        return f"{self._text} #{number}" if number > 1 else self._text
+        return numbered(self._text, number)
 
 
-def text_in_step(journal: Journal, text: str, outer: str) -> str:
-    """Return the text of a question. It names its step if another step has asked the same, so that they share no answer."""
-    entry = journal.about.get("asked", {}).get(
-        name_of_question(text)
-    )  # formats before 4 have no entries
+def text_in_step(journal: JournalView, text: str, outer: str) -> str:
+    """Return the text under which a question that the step ``outer`` asks is stored.
+
+    If another step has asked the same question, the text names ``outer``, so that each step gets
+    its own answer. Formats before 4 do not record which step has asked.
+    """
+    entry = journal.about.get("asked", {}).get(name_of_question(text))
     if entry is None or entry.get("step", "") == outer:
         return text
     return f"{text} (in step {outer!r})" if outer else f"{text} (in the workflow)"
 
 
 def withdraw_unreached(shared: Shared) -> None:
-    """Withdraw the program's questions that an execution has not reached, although it got as far as it could.
+    """Withdraw the workflow's open questions that a finished or suspended execution did not ask.
 
-    A question stops all branches, so a run that asks may not have reached the open questions of its other branches. These
-    stay. A withdrawn question keeps its deadline, in case the program reaches it later.
+    An open question stops all branches, so the execution may not have reached the questions of
+    its other branches. Those questions stay. A withdrawn question keeps its deadline, in case the
+    workflow asks it later.
     """
     journal = shared.journal
     still_open = [text for text in journal.questions if not is_answered(journal, text)]
     stops = [shared.asked[text] for text in still_open if text in shared.asked]
     has_main_stopped = any(not asked.is_side for asked in stops)
     for text in still_open:
-        entry = journal.about.get("asked", {}).get(name := name_of_question(text))
-        if (
-            entry is not None
-            and text not in shared.asked
-            and (not stops or (has_main_stopped and "side" not in entry))
-        ):
-            journal.note_asked(name, only(journal.questions[text], "until"))
+        name = name_of_question(text)
+        entry = journal.about.get("asked", {}).get(name)
+        if entry is None or text in shared.asked:
+            continue
+        has_branch_gone_elsewhere = has_main_stopped and not is_on_side_branch(entry)
+        if not stops or has_branch_gone_elsewhere:
+            question = journal.questions[text]
+            journal.note_asked(name, {"until": question["until"]} if "until" in question else {})
             journal.forget(text)

@@ -6,56 +6,59 @@
 from __future__ import annotations
 
 from . import kinds
-from .journal import STREAMED, Journal, drop_fields, is_answered, name_of_question, only
+from .journal import STREAMED, JournalView, drop_fields, is_answered, name_of_question
+from .records import Field, StepRecord, has_child, has_failed, is_once, only
+from .state import has_streamed
 
-IDENTITY = (
-    "args",
-    "lead",
-    "in",
-    "origin",
-    "fn",
-    "call",
-    "repeat",
-    "state",
-    "portable",
-    "others",
-    "code",
-)
-LOCATION = ("anchor", "place", "side", "branch", "wait", "line")
+# The fields that the record of a failed operation keeps when the run is retried.
+KEPT_FOR_RETRY: tuple[Field, ...] = (
+    "args", "lead", "in", "origin", "fn", "call", "repeat", "state", "portable", "others", "code",
+    "anchor", "place", "side", "branch", "wait", "line", "child", "started",
+)  # fmt: skip
 
 
-def reopen(journal: Journal, *, retry: bool) -> None:
-    """Forget the failure of a run. With ``retry``, or after an answer, also forget the errors that ended the run."""
+def reopen(journal: JournalView, *, retry: bool) -> None:
+    """Remove the question about a run's failure, and the open questions about changed code.
+
+    With ``retry``, or if a person has answered the first question, also remove the errors of the
+    steps that failed the run. Only a person's answer removes the error of a step with ``once``.
+    """
     failures = [
         text
-        for text, record in journal.questions.items()
-        if kinds.kind_of(text, record) == kinds.FAILED
+        for text, question in journal.questions.items()
+        if kinds.kind_of(text, question) == kinds.FAILED
     ]
+    about_code = [text for text in journal.questions if _is_about_code(journal, text)]
     is_allowed = any(is_answered(journal, text) for text in failures)
-    for text in [*failures, *(text for text in journal.questions if _is_about_code(journal, text))]:
+    for text in failures + about_code:
         journal.forget(text)
     keys = journal.about.pop("failed", [])
     while keys and (is_allowed or retry):
-        drop_fields(journal, key := keys.pop(), "cancelled")
+        key = keys.pop()
+        drop_fields(journal, key, "cancelled")
         record = journal.step(key) or {}
-        if "error" in record and (is_allowed or "once" not in record):
-            journal.put(
-                key,
-                only(record, *IDENTITY, *LOCATION, "child", "started")
-                | ({"again": True} if "child" in record else {}),
-            )
+        if has_failed(record) and (is_allowed or not is_once(record)):
+            _remove_error(journal, key, record)
             keys += record.get("inner", ())
-            if (
-                STREAMED in journal.about
-            ):  # the workflow may stream other values after the step than it did after the error
-                journal.about[STREAMED] = min(journal.about[STREAMED], record.get(STREAMED, 0))
 
 
-def _is_about_code(journal: Journal, question: str) -> bool:
-    """Report whether an open question is about code that differs from the records. The next code may match them again."""
-    if is_answered(journal, question) or name_of_question(question) in journal.about.get(
-        "asked", ()
-    ):
+def _remove_error(journal: JournalView, key: str, record: StepRecord) -> None:
+    kept = only(record, *KEPT_FOR_RETRY)
+    if has_child(record):
+        kept["again"] = True
+    journal.put(key, kept)
+    # After a successful retry, the workflow may stream other values than it did after the error.
+    if has_streamed(journal.about):
+        journal.about[STREAMED] = min(journal.about[STREAMED], record.get(STREAMED, 0))
+
+
+def _is_about_code(journal: JournalView, question: str) -> bool:
+    """Report whether an open question is about code that differs from the records.
+
+    The next execution may have code that matches the records again.
+    """
+    is_workflows_own = name_of_question(question) in journal.about.get("asked", ())
+    if is_answered(journal, question) or is_workflows_own:
         return False
     kind = kinds.kind_of(question, journal.questions[question])
     return kind == kinds.CHANGED or (kind == kinds.MISMATCH and journal.format >= 4)

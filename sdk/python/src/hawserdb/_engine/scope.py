@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The operations of one scope: a call of the workflow, or one attempt of a step that has operations of its own."""
+"""The operations of one scope: a call of the workflow, or an attempt of a step with inner steps."""
 
 from __future__ import annotations
 
@@ -15,12 +15,16 @@ from .._base.errors import Invalid
 from . import kinds
 from .agenda import Agenda
 from .commands import Ask, Command
-from .events import Asked, Flow
-from .journal import MAX_SHOWN, Journal, Record, Records, name_of_question
+from .events import Answer, Asked, Flow
+from .journal import KEEP_OR_AGAIN, MAX_SHOWN, JournalView, name_of_question
 from .labels import Branch
-from .operation import Code, Operation, Program, Settings
+from .operation import Operation, Settings
+from .program import Program, TaskView
+from .records import Records, StepRecord
 
-MAX_GAP = 0.5  # seconds between two events that count as waiting; a longer gap means that the process was suspended
+# The max seconds between two events that count as waiting. After a longer gap, the process was
+# probably paused.
+MAX_GAP = 0.5
 SLEEP, RECEIVE = "(sleep)", "(receive)"  # the names of waits without a key
 
 
@@ -28,129 +32,160 @@ SLEEP, RECEIVE = "(sleep)", "(receive)"  # the names of waits without a key
 class Shared:
     """The state that all scopes of one execution share."""
 
-    journal: Journal
-    code: Code
+    journal: JournalView
+    program: Program
     settings: Settings
-    nonce: str  # distinguishes the attempts of this execution from all others
+    nonce: str  # begins the ids of this execution's attempts, so that they are unique
     now: float  # the monotonic time of the last event
-    interrupted: set[str]  # the steps that were running when the last process ended
-    running: set[str] = field(
-        default_factory=set
-    )  # the operations that the program has reached and not left
-    cancelled: set[str] = field(
-        default_factory=set
-    )  # the operations whose callers asyncio has cancelled
-    asked: dict[str, Asked] = field(
-        default_factory=dict
-    )  # the questions that the program has reached
-    woken: collections.deque[Step] = field(
-        default_factory=collections.deque
-    )  # steps that are no longer held
-    count: int = 0  # of the operations that the program has reached
-    attempts: int = 0
+    interrupted: set[str]  # the keys of the steps that were running when the last process ended
+    # The keys of the operations that the workflow has reached and not left.
+    running: set[str] = field(default_factory=set)
+    # The keys of the operations whose callers asyncio has cancelled.
+    cancelled: set[str] = field(default_factory=set)
+    # The questions that the workflow has reached, by their texts.
+    asked: dict[str, Asked] = field(default_factory=dict)
+    # The steps that have stopped waiting. The engine continues them after the current event.
+    woken: collections.deque[StepState] = field(default_factory=collections.deque)
+    count: int = 0  # the number of operations that the workflow has reached
+    attempts: int = 0  # the number of attempts that have begun
     has_progressed: bool = False  # the run has passed the place where its last process died
 
     def note_end(self, key: str) -> None:
-        """Record that a step has ended. Once all interrupted steps have ended, earlier crashes no longer count against the run."""
+        """Record that a step has ended.
+
+        Once all steps that the last crash interrupted have ended, the run's crash count is reset.
+        """
         self.interrupted.discard(key)
         if not self.interrupted:
-            self.journal.about["starts"], self.has_progressed = 1, True
+            self.journal.about["starts"] = 1
+            self.has_progressed = True
 
 
-class Step:
-    """The state of one operation in one execution."""
+class StepState:
+    """The state of one step, child run or wait in one execution."""
 
     def __init__(self, scope: Scope, op: Operation) -> None:
-        self.scope, self.op, self.key = scope, op, ""
-        self.plain_key = ""  # of an operation with a key: the key without the number of a repeat
-        self.base: Record = {}
-        """The fields that every record of the operation has."""
+        self.scope = scope
+        self.op = op
+        self.key = ""
+        """The key of the operation's record."""
+        self.plain_key = ""
+        """The key without the " #n" of a repeated use, or empty if the workflow gave no key."""
+        self.base: StepRecord = {}
+        """The fields that each new record of the operation begins with."""
         self.flow: Flow[None] | None = None
+        """The state machine, until the driver leaves the operation."""
         self.is_cancelled = False
-        self.is_passed = (
-            False  # a sleep that the run has passed, which needs neither a turn nor a record
-        )
-        self.is_undelivered = (
-            False  # this execution has recorded the outcome, and the program has not received it
-        )
-        self.moves_to_end = True  # the outcome goes to the end of the journal, unless it replaces an earlier outcome
+        self.is_passed = False
+        """Whether this is a new sleep at a point that the run has already passed. It is skipped."""
+        self.is_undelivered = False
+        """Whether this execution has recorded an outcome that the workflow has not received."""
+        self.moves_to_end = True
+        """Whether the outcome becomes the last record. A repeated step keeps its position."""
 
     @property
-    def record(self) -> Record:
-        """The record, which is empty for a new operation."""
+    def record(self) -> StepRecord:
+        """The operation's current record, which is empty for a new operation."""
         return self.scope.journal.step(self.key) or {}
 
 
+def ask_to_keep(question: str) -> Flow[bool]:
+    """Ask a person whether an operation keeps a record that differs from it, and report that."""
+    answer: Answer = yield Ask(kinds.MISMATCH, question, KEEP_OR_AGAIN)
+    return answer.word == "keep"
+
+
+def ask_to_continue(question: str) -> Ask:
+    """Return the command that asks a person whether a run may continue with changed code."""
+    return Ask(kinds.CHANGED, question, ["continue"])
+
+
 class Scope(abc.ABC):
-    """Holds steps until it is their turn. A subclass has the rules that match operations with records."""
+    """Makes the operations of a workflow, or those inside of a step, wait for their turns.
+
+    A subclass has the rules that match operations with records.
+    """
 
     def __init__(self, shared: Shared, records: Records, outer: str) -> None:
-        self.shared, self.journal, self.records, self.outer = shared, shared.journal, records, outer
+        self.shared = shared
+        self.journal = shared.journal
+        self.records = records
+        """The records as they were when the scope began."""
+        self.outer = outer
+        """The key of the step around the operations, or empty for the workflow's own function."""
         self.prefix = f"{outer} / " if outer else ""
-        self.agenda: Agenda[Step] = Agenda(self.journal)
-        self.held: dict[Step, None] = {}
-        self.attempting: set[Step] = set()  # the steps whose functions are being called
+        self.agenda: Agenda[StepState] = Agenda(self.journal)
+        self.held: dict[StepState, None] = {}
+        """The steps that wait for a call of `wake`, as an ordered set."""
+        self.attempting: set[StepState] = set()
+        """The steps whose functions are being called."""
         self.seen: dict[str, tuple[int, str]] = {}
-        """How often the program has used each key, and the digest of its arguments."""
+        """For each key, how often the workflow has used it, and the digest of its arguments."""
         self.last_reached: tuple[str, int] | None = None
-        """The last operation or question that the program has reached outside of an error handler, and its lead."""
+        """The last operation or question outside of an error handler, as in StepRecord.after."""
         self.last_cancelled: list[str] = []
-        """The steps that asyncio has cancelled since ``last_reached``."""
+        """The keys of the steps that asyncio has cancelled since ``last_reached`` was set."""
         self.reached: set[str] = set()
-        self.quiet = (
-            0.0  # seconds since the last turn, without those in which the process was suspended
-        )
+        """The keys of the operations, and the names of the questions, that were reached."""
+        self.quiet = 0.0
+        """The seconds since a step last continued, not counting pauses of the process."""
         self._questions: collections.Counter[str] = collections.Counter()
         self._numbers: collections.Counter[str] = collections.Counter()
         self._began = self._counted = shared.now
 
     @abc.abstractmethod
-    def identify(self, step: Step) -> None:
-        """Give a step that the program has just reached its key, and complete its base."""
+    def identify(self, step: StepState) -> None:
+        """Set the key of a step that the workflow has just reached, and complete ``step.base``."""
 
     @abc.abstractmethod
-    def await_turn(self, step: Step) -> Flow[None]:
-        """Wait until a step may end as it is recorded, or may start."""
+    def await_turn(self, step: StepState) -> Flow[None]:
+        """Wait until a step may deliver its recorded outcome, or may start."""
 
     @abc.abstractmethod
-    def await_cancel(self, step: Step, question: str) -> Flow[None]:
-        """Wait for a recorded cancellation until it is overdue, or until the question about it has an answer."""
+    def await_cancel(self, step: StepState, question: str) -> Flow[None]:
+        """Wait for asyncio to repeat a step's recorded cancellation.
+
+        Return when the cancellation is overdue, or if a person has answered ``question``.
+        """
 
     @abc.abstractmethod
-    def reconcile(self, step: Step) -> Flow[None]:
-        """Settle, if necessary with a person, whether the step's record is its own, or whether a new step may run."""
+    def reconcile(self, step: StepState) -> Flow[None]:
+        """Decide, if needed with a person, whether a step may use its record or run as new."""
 
     @abc.abstractmethod
-    def release(self, step: Step) -> None:
-        """Record that a step no longer needs its turn."""
+    def release(self, step: StepState) -> None:
+        """Record that a step has started or ended, so that the next step can have its turn."""
 
     @abc.abstractmethod
-    def on_idle(self, program: Program) -> Command | None:
-        """Wake the steps that may continue. Return a command if the program needs one to continue."""
+    def on_idle(self, tasks: TaskView) -> Command | None:
+        """Wake the steps that may continue. Return a command if the workflow needs one."""
 
     @abc.abstractmethod
     def unreached(self) -> list[str]:
-        """Return the recorded steps that this replay has not reached."""
+        """Return the keys of the recorded steps that this replay has not reached."""
 
-    def on_cancel(self, step: Step) -> None:
-        """Prepare a step for the record of its cancellation."""
+    def on_cancel(self, step: StepState) -> None:
+        """Update the scope just before the cancellation of a step is recorded."""
         self.agenda.remove(step)
 
     def on_question(self, asked: Asked) -> None:
-        """Record that the program has reached a question."""
+        """Record that the workflow has reached a question."""
         self.reach(name_of_question(asked.question), self.lead(), is_handler=asked.is_handler)
 
     def is_in_old_part(self) -> bool:
-        """Report whether steps that 0.1.0 recorded are still to come. Until then a repeated key means the first step."""
+        """Report whether the replay has yet to pass steps that release 0.1.0 recorded.
+
+        Until it has, a repeated key refers to the first step with that key, as it did in 0.1.0.
+        """
         return False
 
     def has_unmatched(self) -> bool:
-        """Report whether the program has reached an operation whose record is not known yet."""
+        """Report whether the workflow has reached an operation whose record is not chosen yet."""
         return False
 
     @property
     def is_unwinding(self) -> bool:
-        """Whether the scope is only replayed, to find the cleanup steps of a cancelled run."""
+        """Whether the scope is replayed only to find the cleanup steps of a cancelled run."""
         return not self.outer and self.journal.needs_cleanup
 
     def elapsed(self) -> float:
@@ -158,108 +193,99 @@ class Scope(abc.ABC):
         return self.shared.now - self._began
 
     def lead(self, since: float = 0) -> int:
-        """Return the lead of an operation that the program reaches now."""
+        """Return the seconds from the scope's age ``since`` until now, for the field "lead"."""
         return min(math.ceil(self.elapsed() - since), self.shared.settings.max_lead)
 
     def count_quiet(self) -> None:
-        """Add the time since the last call to ``quiet``."""
+        """Add the time since the last call of this method to ``self.quiet``."""
         self.quiet += min(self.shared.now - self._counted, MAX_GAP)
         self._counted = self.shared.now
 
     def reach(self, name: str, lead: int, *, is_handler: bool) -> None:
-        """Record that the program has reached an operation or a question."""
+        """Record that the workflow has reached an operation or a question."""
         self.reached.add(name)
         if not is_handler:
-            self.last_reached, self.last_cancelled = (name, lead), []
+            self.last_reached = name, lead
+            self.last_cancelled = []
 
-    def hold(self, step: Step) -> Flow[None]:
-        """Pause a step's state machine until :meth:`wake`."""
+    def hold(self, step: StepState) -> Flow[None]:
+        """Pause a step's state machine until :meth:`wake` is called for the step."""
         self.held[step] = None
         yield None
 
-    def wake(self, step: Step) -> None:
-        """Continue a step's state machine, if it is held."""
+    def wake(self, step: StepState) -> None:
+        """Continue a step's state machine, if :meth:`hold` has paused it."""
         if step in self.held:
             del self.held[step]
             self.shared.woken.append(step)
 
-    def take(self, step: Step, key: str) -> None:
-        """Give a step a key."""
+    def take(self, step: StepState, key: str) -> None:
+        """Assign a record's key to a step, and mark that key as in use."""
         self.shared.running.discard(step.key)
         self.shared.running.add(key)
         self.seen.setdefault(key, (1, "" if step.op.has_key else step.op.args))
         step.key = key
 
-    def number_key(self, key: str, op: Operation, *, means_first: bool = False) -> str:
-        """Return the key of a record before format 4. A key that is used again with the same arguments gets a number."""
-        running = self.shared.running
-        count, first = self.seen.get(key, (0, op.args))
-        last = f"{key} #{count}" if count > 1 else key
-        if count and means_first and first == op.args and last not in running:
-            return last
-        name = f"{key} #{count + 1}" if count else key
-        overlaps = name in running or (last in running and last not in self.shared.cancelled)
-        if first != op.args or overlaps or (count and (name in self.seen or op.once)):
-            raise self.key_conflict(key)
-        self.seen[key] = count + 1, op.args
-        return name
-
     def key_conflict(self, key: str) -> Invalid:
-        """Return the error for a key that the program must not use again."""
+        """Return the error for a key that the workflow uses for two different steps."""
         return Invalid(
-            f"run {self.journal.id!r} has two steps with the key {key!r}; give each step a unique key"
+            f"run {self.journal.id!r} has two steps with the key {key!r}; "
+            "give each step a unique key"
         )
 
-    def next_record(self, key: str) -> Record:
-        """Return the record that an adapter's next step with a key will take, or an empty record."""
-        count = self.seen.get(key, (0, ""))[0]
-        return self.journal.step(f"{key} #{count + 1}" if count else key) or {}
+    def next_record(self, key: str) -> StepRecord:
+        """Return the record that an adapter's next step with a key will get, or an empty record."""
+        count, _ = self.seen.get(key, (0, ""))
+        return self.journal.step(numbered(key, count + 1)) or {}
 
     def new_key(self, name: str) -> str:
-        """Return an unused key for an operation without one. Its number orders equal operations, and identifies nothing."""
+        """Return an unused key for an operation to which the workflow gave no key.
+
+        The number in the key orders equal operations. A replay does not match records by it.
+        """
         while True:
             self._numbers[name] += 1
             number = self._numbers[name]
-            key = self.prefix + (
-                f"(sleep {number})"
-                if name == SLEEP
-                else f"{name} #{number}"
-                if number > 1
-                else name
-            )
+            key = self.prefix + (f"(sleep {number})" if name == SLEEP else numbered(name, number))
             if key not in self.seen and not self.journal.step(key):
                 return key
 
     def parse_key(self, key: str, *, is_sleep: bool = False) -> tuple[int, str]:
-        """Return the number and the name in a key from :meth:`new_key`."""
+        """Return the number and the name in a key that :meth:`new_key` has made."""
         name = key.removeprefix(self.prefix)
         if is_sleep:
             return int(name.removeprefix("(sleep ").removesuffix(")")), SLEEP
         family, mark, number = name.rpartition(" #")
-        return (
-            (int(number), family)
-            if mark and number.isascii() and number.isdigit() and len(number) < 10
-            else (1, name)
-        )
+        is_number = number.isascii() and number.isdigit() and len(number) < 10
+        return (int(number), family) if mark and is_number else (1, name)
 
     def doubt_about_question(self, text: str, branch: Branch) -> str:
-        """Return a question that a person must answer before a branch gets the next question with a text, or an empty string."""
+        """Return a question that must be answered before a branch asks ``text``, if any."""
         return ""
 
     def number_question(self, text: str, branch: Branch) -> str:
-        """Return the text of a question that the program has reached, with its number if it is a repeat."""
-        if not (self._questions[text] and self.is_in_old_part()):
+        """Return the text of a question that the workflow asks, with " #n" if it is a repeat."""
+        refers_to_first = self._questions[text] and self.is_in_old_part()
+        if not refers_to_first:
             self._questions[text] += 1
-        return f"{text} #{count}" if (count := self._questions[text]) > 1 else text
+        return numbered(text, self._questions[text])
 
-    def replacement_question(self, step: Step, missing: Sequence[str]) -> Ask:
-        """Return the question whether a new step may run, although the program has not reached some recorded steps."""
+    def replacement_question(self, step: StepState, missing: Sequence[str]) -> Ask:
+        """Return the question whether a new step may run, although recorded steps are missing."""
         keys = [*missing[:MAX_SHOWN]]
-        new = f"The program has changed: it runs step {step.key!r}, and has not come to {', '.join(map(repr, keys))}. Continue?"
+        new = (
+            f"The program has changed: it runs step {step.key!r}, "
+            f"and has not come to {', '.join(map(repr, keys))}. Continue?"
+        )
         # Several parallel new steps share one question.
         asked = (
             text
-            for text, record in self.journal.questions.items()
-            if kinds.names_missing(text, record, keys)
+            for text, question in self.journal.questions.items()
+            if kinds.names_missing(text, question, keys)
         )
         return Ask(kinds.CHANGED, next(asked, new), ["continue"], missing=keys)
+
+
+def numbered(name: str, number: int) -> str:
+    """Return the name of the n-th use of a key or a question: "name", "name #2", and so on."""
+    return f"{name} #{number}" if number > 1 else name

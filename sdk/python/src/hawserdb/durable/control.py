@@ -19,7 +19,16 @@ from .._client.client import Hawser, client_of
 from .._codec import state as _state
 from .._codec.values import printable
 from .._engine import kinds
-from .._engine.journal import only
+from .._engine.records import has_child, has_failed, has_open_attempt
+from .._engine.state import (
+    Question,
+    Questions,
+    StoredRun,
+    has_answer,
+    has_ended,
+    is_cancelled,
+    is_done,
+)
 from .._leases.hold import TTL, Hold
 from .._store.agent import Agent, Owned
 from . import inspection
@@ -36,37 +45,39 @@ from ._journal.journal import (
     TYPED,
     Journal,
     agent_of,
+    answer_of,
     check_is_run,
     children_of,
+    find_run,
     format_of,
     is_retried,
     labels_of,
+    load_run,
     values_of,
 )
 from ._journal.pages import steps_in
 from ._journal.records import encode
 from .limit import limit_labels
 
-ABOVE_OWNERS = (
-    2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
-)
-SAVE_TIMEOUT = 10  # seconds after which the caller gets the error of an outage
-CACHED_PARENTS = 64  # runs are listed by id, so the children of a parent are close together
-
-Questions = Mapping[str, Mapping[str, Any]]
+# The priority of the claim with which a run is cancelled. It must exceed 1, the priority with which
+# an owner reclaims a run that it has lost.
+ABOVE_OWNERS = 2
+SAVE_TIMEOUT = 10  # the seconds for which a save waits for an unavailable cluster before it fails
+# The number of parent runs that retry_all caches. Runs are listed by id, so siblings are adjacent.
+CACHED_PARENTS = 64
 
 
 def answer(id: str, value: Any, *, question: str = "", hawser: Hawser | None = None) -> None:  # noqa: A002
     """Answer one question of a run, so that a worker continues the run.
 
-    The answer applies only to a question that is open at the moment of the call. If steps of the run are
-    still running, the call waits for them.
+    The answer applies only to a question that is open at the moment of the call. If steps of the
+    run are still running, the call waits for them.
 
     Args:
         id: The id of the run.
         value: The answer.
-        question: The text of the question, or its first words. It is needed if several questions are open.
-            With the whole text, a repeated call cannot answer a later question.
+        question: The text of the question, or its first words. It is needed if several questions
+            are open. With the whole text, a repeated call cannot answer a later question.
         hawser: The client; by default one for ``$HAWSER_URL``.
 
     Raises:
@@ -77,21 +88,19 @@ def answer(id: str, value: Any, *, question: str = "", hawser: Hawser | None = N
 
 
 def _choose(run_id: str, questions: Questions, beginning: str) -> str:
-    """Return the open question that starts with ``beginning``. Raise Invalid unless exactly one matches."""
-    open_questions = [text for text, record in questions.items() if "answer" not in record]
+    """Return the only open question that starts with ``beginning``, or raise Invalid."""
+    open_questions = [text for text, record in questions.items() if not has_answer(record)]
     if not open_questions:
         raise Invalid(f"run {run_id!r} has no open questions")
-    if beginning and beginning in questions and beginning not in open_questions:
+    if beginning in open_questions:
+        return beginning
+    asked = " | ".join(open_questions)
+    if beginning and beginning in questions:
         raise Invalid(
-            f"question {beginning!r} of run {run_id!r} is already answered; open questions: {' | '.join(open_questions)}"
+            f"question {beginning!r} of run {run_id!r} is already answered; open questions: {asked}"
         )
-    found = (
-        [beginning]
-        if beginning in open_questions
-        else [text for text in open_questions if text.startswith(beginning)]
-    )
+    found = [text for text in open_questions if text.startswith(beginning)]
     if len(found) != 1:
-        asked = " | ".join(open_questions)
         which = f"begin with {beginning!r}" if beginning else "are open"
         raise Invalid(f"{len(found)} questions of run {run_id!r} {which}; specify one of: {asked}")
     return found[0]
@@ -100,59 +109,61 @@ def _choose(run_id: str, questions: Questions, beginning: str) -> str:
 def _answer(
     run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Questions], str]
 ) -> None:
-    """Choose one of a run's open questions, and answer it. If the run has an owner or changes, wait for the claim first."""
+    """Answer the question that ``choose`` selects. If the run has an owner, wait for its claim."""
     agent = agent_of(run_id, hawser)
-    if (state := agent.load(default=None)) is None:
+    decoded = agent.load(default=None)
+    if decoded is None:
         raise NotFound(f"run {run_id!r} not found")
-    check_is_run(agent.name, state)
+    state = check_is_run(agent.name, decoded)
     question = choose(state["questions"])
-    if not state.keys() & {"cancelled", "result"}:
-        questions = {
-            **state["questions"],
-            question: _pack_answer(value, question, state["questions"], format_of(state)),
-        }
-        labels = labels_of(state["workflow"], OPEN) | limit_labels(
-            state, is_retried=is_retried(questions)
-        )
-        if save_if_unowned(agent, encode({**state, "questions": questions}), labels):
-            return
-    if any("began" in record for record in steps_in(state["steps"]).values()) and (
-        owner := agent.show().owner
-    ):
+    if not has_ended(state) and _answer_if_unowned(agent, state, question, value):
+        return
+    has_running_step = any(map(has_open_attempt, steps_in(state["steps"]).values()))
+    owner = agent.show().owner if has_running_step else ""
+    if owner:
         log.info("waiting for %s to finish the steps of run %r before answering", owner, run_id)
-    with agent.claim() as own, contextlib.closing((journal := Journal(own)).claim):
-        if question not in journal.open_questions() or journal.questions[question].get(
-            "id"
-        ) != state["questions"][question].get("id"):
-            raise Invalid(
-                f"run {run_id!r} no longer asks {question!r}; the question was answered or withdrawn"
-            )
-        journal.note(question, _pack_answer(value, question, journal.questions, journal.format))
-        journal.claim.linger = SAVE_TIMEOUT
-        journal.save()
+    with agent.claim() as own:
+        journal = Journal(own)
+        with contextlib.closing(journal.claim):
+            is_open = question in journal.open_questions()
+            chosen_id = state["questions"][question].get("id")
+            if not is_open or journal.questions[question].get("id") != chosen_id:
+                raise Invalid(
+                    f"run {run_id!r} no longer asks {question!r}; "
+                    "the question was answered or withdrawn"
+                )
+            journal.note(question, _pack_answer(value, question, journal.questions, journal.format))
+            journal.claim.linger = SAVE_TIMEOUT
+            journal.save()
 
 
-def _pack_answer(
-    value: Any, question: str, questions: Questions, run_format: int
-) -> dict[str, Any]:
-    """Return the record of an answered question. Raise Invalid if the value is not among the choices."""
-    kept, choices = (
-        values_of(run_format).pack("answer", value, "the answer"),
-        questions[question].get("choices"),
-    )
-    if choices and kept["answer"] not in choices:
+def _answer_if_unowned(agent: Agent, state: StoredRun, question: str, value: Any) -> bool:
+    """Save an answer without claiming the run, and report whether that was possible."""
+    answered = _pack_answer(value, question, state["questions"], format_of(state))
+    questions = state["questions"] | {question: answered}
+    labels = labels_of(state["workflow"], OPEN)
+    labels |= limit_labels(state, is_retried=is_retried(questions))
+    return save_if_unowned(agent, encode({**state, "questions": questions}), labels)
+
+
+def _pack_answer(value: Any, question: str, questions: Questions, run_format: int) -> Question:
+    """Return the record of a question with its answer. Raise Invalid if that is not a choice."""
+    packed = answer_of(values_of(run_format).pack("answer", value, "the answer"))
+    choices = questions[question].get("choices")
+    if choices and packed["answer"] not in choices:
         raise Invalid(
-            f"{value!r} is not a valid answer to {question!r}; choose one of: {', '.join(map(str, choices))}"
+            f"{value!r} is not a valid answer to {question!r}; "
+            f"choose one of: {', '.join(map(str, choices))}"
         )
-    return only(questions[question], *kinds.LASTING) | kept
+    return kinds.answered(questions[question], packed)
 
 
 def save_if_unowned(
     agent: Agent, state: bytes, labels: Mapping[str, str], tagging: Tagging | None = None
 ) -> bool:
-    """Save the next version of a run without claiming the run, and report whether that was possible.
+    """Save the next version of a run without claiming it, and report whether that was possible.
 
-    It is impossible if the run has an owner or has changed, and if the nodes are older than 0.3.0.
+    It is impossible if the run has an owner or has changed, or if the nodes are older than 0.3.0.
     """
     agent._claim_headers = {"Hawser-If-Unowned": "true"}
     try:
@@ -167,7 +178,9 @@ def save_if_unowned(
 
 
 def send(id: str, value: Any, *, hawser: Hawser | None = None) -> None:  # noqa: A002
-    """Send a message to a run, which reads it with :meth:`durable.Run.receive`. The call does not wait for the run.
+    """Send a message to a run, which reads it with :meth:`durable.Run.receive`.
+
+    The call does not wait for the run.
 
     Args:
         id: The id of the run.
@@ -192,9 +205,8 @@ def send(id: str, value: Any, *, hawser: Hawser | None = None) -> None:  # noqa:
     try:
         agent.send(payload.encode(errors="backslashreplace"), labels={TYPED: "true"})
     finally:
-        if (
-            hawser is None
-        ):  # the cluster limits the sessions of senders, and this client will not use its session again
+        # The cluster limits the number of sender sessions, so end that of a temporary client.
+        if hawser is None:
             with contextlib.suppress(HawserError):
                 agent._db.call("DELETE", "sessions/" + agent._db._sender._session, timeout=1)
 
@@ -208,7 +220,8 @@ def retry(id: str, *, hawser: Hawser | None = None) -> None:  # noqa: A002
 
     Raises:
         NotFound: There is no such run.
-        Invalid: The run has not failed. A step whose outcome is unknown needs :func:`durable.answer`.
+        Invalid: The run has not failed. A step whose outcome is unknown needs
+            :func:`durable.answer`.
     """
 
     def choose(questions: Questions) -> str:
@@ -220,10 +233,11 @@ def retry(id: str, *, hawser: Hawser | None = None) -> None:  # noqa: A002
 
 
 def cancel(id: str, *, reason: str = "", hawser: Hawser | None = None) -> None:  # noqa: A002
-    """End a run permanently. When this call returns, no further step begins, except those of :meth:`durable.Run.on_cancel`.
+    """End a run permanently.
 
-    Running steps are cancelled if they are coroutines without ``once``. The others finish, and are recorded.
-    The run's children are cancelled too, and so are their children.
+    When this call returns, no further step begins, except those of :meth:`durable.Run.on_cancel`.
+    Running steps are cancelled if they are coroutines without ``once``. The others finish, and are
+    recorded. The run's children are cancelled too, and so are their children.
 
     Args:
         id: The id of the run. Cancelling it twice is harmless.
@@ -238,35 +252,33 @@ def cancel(id: str, *, reason: str = "", hawser: Hawser | None = None) -> None: 
     children = _cancel_one(agent, reason, cancel_children)
     if inspection.newest(agent)[0].labels[STATUS] == DONE:
         raise Invalid(f"run {id!r} is done and cannot be cancelled")
-    cancel_trees(
-        client_of(agent._db), children, _inherited(id, reason)
-    )  # an earlier call may have died halfway
+    # An earlier call may have cancelled the run, and died before it cancelled all children.
+    cancel_trees(client_of(agent._db), children, _inherited(id, reason))
 
 
 def _cancel_one(
     agent: Agent, reason: str, while_owned: Callable[[Journal], None] = lambda _: None
 ) -> list[str]:
     """Cancel a run unless it has ended, and return its children that may still be active."""
-    while (labels := inspection.newest(agent)[0].labels)[STATUS] not in (
-        DONE,
-        CANCELLED,
-    ) and CANCELLING not in labels:
-        with (
-            contextlib.suppress(OwnershipLost),
-            _claimed(agent) as own,
-            contextlib.closing((journal := Journal(own)).claim),
-        ):
-            if "result" not in journal.about:
-                journal.claim.linger = SAVE_TIMEOUT
-                _mark_cancelled(journal, reason)
-                while_owned(journal)
-                return journal.children_to_cancel
-    state = {} if CLEANED in labels else agent.load()
-    return children_of(agent.name.removeprefix(PREFIX), state)
+    while True:
+        labels = inspection.newest(agent)[0].labels
+        if labels[STATUS] in (DONE, CANCELLED) or CANCELLING in labels:
+            break
+        with contextlib.suppress(OwnershipLost), _claimed(agent) as own:
+            journal = Journal(own)
+            with contextlib.closing(journal.claim):
+                if not is_done(journal.about):
+                    journal.claim.linger = SAVE_TIMEOUT
+                    _mark_cancelled(journal, reason)
+                    while_owned(journal)
+                    return journal.children_to_cancel
+    if CLEANED in labels:
+        return []
+    return children_of(agent.name.removeprefix(PREFIX), load_run(agent))
 
 
 def _mark_cancelled(journal: Journal, reason: str) -> None:
-    if "cancelled" not in journal.about:
+    if not is_cancelled(journal.about):
         for question in journal.open_questions():
             journal.forget(question)
     journal.about.setdefault("cancelled", printable(reason))
@@ -278,7 +290,7 @@ def _inherited(parent: str, reason: str) -> str:
 
 
 def cancel_trees(hawser: Hawser, run_ids: Iterable[str], reason: str) -> None:
-    """Cancel some runs and all their descendants, parents first. Runs that are done or do not exist are skipped."""
+    """Cancel runs and all their descendants, parents first. Skip finished and missing runs."""
     pending = [*run_ids]
     seen = set(pending)
     while pending:
@@ -303,32 +315,29 @@ def cancel_children(journal: Journal) -> None:
 
 
 def propagate_cancellation(journal: Journal) -> None:
-    """Cancel a run that this process owns if its parent is cancelled, and then the run's descendants.
+    """Cancel a run that this process owns if its parent is cancelled, and then its descendants.
 
-    A parent records a child before it starts the child. So either the canceller finds the child, or the child finds
-    the cancellation here, before its first step.
+    A parent records a child before it starts the child. So either the process that cancels the
+    parent finds the child, or the child finds the cancellation here, before its first step.
     """
-    if (
-        (parent := journal.parent)
-        and "started_at" in parent
-        and not journal.about.keys() & {"result", "cancelled"}
-    ):
+    parent = journal.parent
+    if parent and "started_at" in parent and not has_ended(journal.about):
         agent = agent_of(parent["id"], journal.claim.hawser)
         with contextlib.suppress(NotFound, Invalid):
             labels = inspection.newest(agent)[0].labels
-            state = agent.load() if labels[STATUS] == CANCELLED or CANCELLING in labels else {}
-            if (
-                "cancelled" in state and state.get("started_at", 0) == parent["started_at"]
-            ):  # the id may have been reused
+            may_be_cancelled = labels[STATUS] == CANCELLED or CANCELLING in labels
+            state: StoredRun = load_run(agent) if may_be_cancelled else {}
+            is_same_run = state.get("started_at", 0) == parent["started_at"]  # ids can be reused
+            if is_cancelled(state) and is_same_run:
                 _mark_cancelled(journal, _inherited(parent["id"], state["cancelled"]))
     cancel_children(journal)
 
 
 def retry_all(prefix: str, *, hawser: Hawser | None = None) -> list[str]:
-    """Continue all failed runs below a prefix. Runs that wait for any other answer stay as they are.
+    """Continue all failed runs below a prefix. Runs that wait for another answer are unchanged.
 
-    A child is skipped if its parent has received its failure, or was deleted. If that failure has ended the
-    parent, the parent's retry continues the child.
+    A child is skipped if its parent has received its failure, or was deleted. If that failure has
+    ended the parent, the parent's retry continues the child.
 
     Args:
         prefix: The first segments of their ids. An empty prefix means all runs.
@@ -363,13 +372,14 @@ def retry_each(prefix: str, hawser: Hawser) -> Iterator[str]:
     read_parent = functools.lru_cache(CACHED_PARENTS)(functools.partial(_read_parent, hawser))
 
     def is_needed(run_id: str) -> bool:
-        parent = agent_of(run_id, hawser).load(default={}).get("parent")
+        parent = (find_run(agent_of(run_id, hawser)) or {}).get("parent")
         if not parent or parent["child"] != run_id:  # a fork of a child has no parent
             return True
         started_at, received = read_parent(parent["id"])
         if started_at is None or parent.get("started_at", started_at) != started_at:
             log.warning(
-                "skipping run %r: its parent is gone, and may have handled the failure; retry the run by its id",
+                "skipping run %r: its parent is gone, and may have handled the failure; "
+                "retry the run by its id",
                 run_id,
             )
             return False
@@ -380,22 +390,21 @@ def retry_each(prefix: str, hawser: Hawser) -> Iterator[str]:
 
 
 def _read_parent(hawser: Hawser, run_id: str) -> tuple[float | None, set[str]]:
-    """Return when a run started, or None if it is gone, and the children whose failures it has received."""
-    state = agent_of(run_id, hawser).load(default=None)
-    if not isinstance(state, dict) or "steps" not in state:
+    """Return when a run started (None if it is gone), and the children whose errors it has got."""
+    state = find_run(agent_of(run_id, hawser))
+    if state is None or "steps" not in state:
         return None, set()
-    return state.get("started_at", 0), {
-        step["child"]
-        for step in steps_in(state["steps"]).values()
-        if step.keys() >= {"child", "error"}
-    }
+    records = steps_in(state["steps"]).values()
+    failed = {record["child"] for record in records if has_child(record) and has_failed(record)}
+    return state.get("started_at", 0), failed
 
 
 def cancel_each(prefix: str, reason: str, hawser: Hawser) -> Iterator[str]:
     """Cancel the runs below a prefix, and yield the id of each."""
     if not prefix or not prefix.strip("/"):
         raise Invalid(
-            "an empty prefix would cancel every run; specify at least the first segment of the run ids"
+            "an empty prefix would cancel every run; "
+            "specify at least the first segment of the run ids"
         )
     active = (run.id for run in inspection.list(prefix, hawser=hawser) if run.state != CANCELLING)
     return _change_each(active, lambda run_id: cancel(run_id, reason=reason, hawser=hawser))
@@ -415,9 +424,12 @@ def _change_each(run_ids: Iterable[str], change: Callable[[str], None]) -> Itera
 def _claimed(agent: Agent) -> Iterator[Owned]:
     """Own a run for the duration of a block, after taking it from its owner."""
     hold = Hold(agent._db, "claims", agent.name, TTL, {"priority": ABOVE_OWNERS})
-    hold._instance = f"cancel-{secrets.token_hex(8)}"  # the owner may be this process
+    hold._instance = (
+        f"cancel-{secrets.token_hex(8)}"  # must differ from the owner's, even in one process
+    )
     try:
-        seconds = MIN_PAUSE  # a handover needs a queued recipient, and only a call that waits joins the queue
+        # A handover needs a recipient in the claim's queue. A short first wait joins that queue.
+        seconds = MIN_PAUSE
         while not hold.fence:
             try:
                 hold._wait(now() + seconds)
@@ -430,12 +442,8 @@ def _claimed(agent: Agent) -> Iterator[Owned]:
                         body=b'{"to":"%s","reason":"cancelled"}' % hold._instance.encode(),
                     )
                 except HawserError as error:
-                    if error.code not in (
-                        "fenced",
-                        "not_found",
-                        "refused",
-                        "outcome_unknown",
-                    ):  # the owner has changed meanwhile
+                    # These errors mean that the owner may have changed, so wait and try again.
+                    if error.code not in ("fenced", "not_found", "refused", "outcome_unknown"):
                         raise
         yield Owned(agent._db, hold)
     finally:

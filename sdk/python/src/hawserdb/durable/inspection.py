@@ -20,7 +20,17 @@ from .._base.version import Version
 from .._client.client import Hawser, client_of
 from .._codec.values import Values
 from .._engine import kinds
-from .._engine.journal import has_outcome
+from .._engine.records import (
+    StepRecord,
+    has_child,
+    has_due_time,
+    has_lost_result,
+    has_open_attempt,
+    has_outcome,
+    is_receive,
+    was_cancelled,
+)
+from .._engine.state import RunState, StoredRun, awaits_sources, has_answer, is_cancelled
 from .._leases.hold import LOG_WAIT_AFTER
 from .._store.agent import Agent
 from .._tasks.waits import block
@@ -38,7 +48,9 @@ from ._journal.journal import (
     WAITING,
     WORKFLOW,
     agent_of,
+    as_stored_run,
     display_name,
+    load_run,
     wake_of,
 )
 from ._journal.pages import steps_in
@@ -60,11 +72,10 @@ class RunCancelled(HawserError):
     code = "run_cancelled"
 
     @classmethod
-    def of(cls, id: str, state: Mapping[str, Any]) -> RunCancelled:  # noqa: A002
+    def of(cls, id: str, state: RunState) -> RunCancelled:  # noqa: A002
         """Return the error for the state of a cancelled run."""
-        return cls(
-            f"run {id!r} was cancelled{': ' if state['cancelled'] else ''}{state['cancelled']}"
-        )
+        reason = state["cancelled"]
+        return cls(f"run {id!r} was cancelled{': ' if reason else ''}{reason}")
 
 
 @dataclass(frozen=True)
@@ -74,23 +85,24 @@ class RunStatus:
     id: str
     workflow: str
     state: str
-    """``"open"``, ``"sleeping"`` until a time, a message or the end of a child, ``"waiting"`` for a person, ``"failed"``,
-    ``"done"`` or ``"cancelled"``. A cancelled run whose cleanup steps have not ended is ``"cancelling"``."""
+    """``"open"``, ``"sleeping"`` until a time, a message or the end of a child, ``"waiting"`` for a
+    person, ``"failed"``, ``"done"`` or ``"cancelled"``. A cancelled run whose cleanup steps have
+    not ended is ``"cancelling"``."""
     owner: str
-    """The process that executes it, empty for none."""
+    """The process that executes the run, or an empty string."""
     updated_at: datetime.datetime
     wakes_at: datetime.datetime | None
-    """When it continues by itself, if it sleeps or its question has a timeout."""
+    """When the run continues by itself, if it sleeps or its question has a timeout."""
     reason: str
-    """Why it has failed or was cancelled."""
+    """Why the run has failed or was cancelled."""
     questions: Mapping[str, Sequence[Any]]
-    """Its open questions, each with its choices."""
+    """The run's open questions, each with its choices."""
     steps: Mapping[str, str]
-    """The steps that it has reached and not ended, each with a description of its state."""
+    """The steps that the run has reached and not ended, each with a description of its state."""
     unread: int = 0
-    """The number of messages that it has never received, if it is done or cancelled."""
+    """The number of messages that the run has never received, if it is done or cancelled."""
     tags: tuple[str, ...] = ()
-    """Its tags, sorted."""
+    """The run's tags, sorted."""
     advice: str = ""
     """The likely cause and its remedy, if a replay differs from the records."""
 
@@ -100,12 +112,10 @@ class RunStatus:
             head += f", in {self.owner}" if self.owner else ", and no worker is executing it"
         head += f" until {self.wakes_at:%Y-%m-%d %H:%M:%S} UTC" if self.wakes_at else ""
         head += f": {self.reason}" if self.reason and self.state in (CANCELLED, CANCELLING) else ""
-        head += (
-            f", with {self.unread} unread message{'s' * (self.unread > 1)}" if self.unread else ""
-        )
-        return "\n    ".join(
-            [head, *(f"step {key!r} {how}" for key, how in self.steps.items()), *self._asked()]
-        )
+        if self.unread:
+            head += f", with {self.unread} unread message{'s' * (self.unread > 1)}"
+        steps = [f"step {key!r} {how}" for key, how in self.steps.items()]
+        return "\n    ".join([head, *steps, *self._asked()])
 
     def _asked(self) -> Iterator[str]:
         for text, choices in self.questions.items():
@@ -143,7 +153,8 @@ def list(  # noqa: A001
     Args:
         prefix: The first segments of their ids: ``shop`` finds ``shop/17``, but not ``shop-17``.
         ended: Also list the runs that are done or cancelled.
-        tags: One to four tags that the runs must all have; see :meth:`durable.WorkflowFunction.with_tags`.
+        tags: One to four tags that the runs must all have; see
+            :meth:`durable.WorkflowFunction.with_tags`.
         hawser: The client; by default one for ``$HAWSER_URL``.
 
     Yields:
@@ -151,7 +162,8 @@ def list(  # noqa: A001
     """
     if not isinstance(prefix, str):
         raise TypeError(
-            f"the prefix must be a string with the first segments of the run ids, such as 'shop', not {prefix!r}"
+            f"the prefix must be a string with the first segments of the run ids, "
+            f"such as 'shop', not {prefix!r}"
         )
     hawser = client_of(hawser)
     for found in hawser.agents((PREFIX + prefix).rstrip("/"), tags=tags):
@@ -182,20 +194,22 @@ def result(id: str, *, timeout: float | None = None, hawser: Hawser | None = Non
 
 
 async def await_result(
-    id: str,
+    id: str,  # noqa: A002
     timeout: float | None,
     hawser: Hawser | None,
     *,
-    waits_for_again: bool,  # noqa: A002
-) -> Any:  # noqa: A002, RUF100
-    """Do what :func:`result` does. With ``waits_for_again`` a failure is logged, and the wait continues."""
+    waits_for_again: bool,
+) -> Any:
+    """Wait until a run is done, and return its result, like :func:`result`.
+
+    With ``waits_for_again``, a failure of the run is only logged, and the wait continues.
+    """
     if timeout is not None and not (isinstance(timeout, (int, float)) and timeout >= 0):
         raise Invalid(f"timeout must be a non-negative number of seconds, not {timeout!r}")
     agent, end = agent_of(id, hawser), now() + (math.inf if timeout is None else timeout)
-    logged = 0  # the last version that was logged
-    quiet = (
-        now() + LOG_WAIT_AFTER if timeout is None else math.inf
-    )  # until when the wait logs nothing
+    logged = 0  # the number of the last version whose status was logged
+    # The monotonic time at which the wait logs the run's status, unless it has done so already.
+    quiet = now() + LOG_WAIT_AFTER if timeout is None else math.inf
 
     def remaining(version: Version, owner: str) -> float:
         nonlocal logged, quiet
@@ -211,110 +225,102 @@ async def await_result(
             )
             quiet = math.inf
         if now() >= quiet:
-            quiet, is_left = math.inf, version.labels.get(STATUS) == OPEN and not owner
-            log.log(
-                logging.WARNING if is_left else logging.INFO,
-                "result() is waiting: %s",
-                _status(agent, version, owner),
-            )
-        if (left := end - now()) <= 0:
+            quiet = math.inf
+            lacks_worker = version.labels.get(STATUS) == OPEN and not owner
+            level = logging.WARNING if lacks_worker else logging.INFO
+            log.log(level, "result() is waiting: %s", _status(agent, version, owner))
+        left = end - now()
+        if left <= 0:
             raise TimeoutError(f"no result after {timeout:g} s: {_status(agent, version, owner)}")
         return min(left, max(quiet - now(), 0.001))
 
     sent = await wait_for(agent, remaining, while_open=max(min(end, quiet) - now(), 0))
-    state = json.loads(sent) if sent else agent.load()
-    if "cancelled" in state:
+    state = as_stored_run(json.loads(sent)) if sent else load_run(agent)
+    if is_cancelled(state):
         raise RunCancelled.of(id, state)
     return Values().unpack("result", state, strict=False)
 
 
 def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
-    state, wake = version.labels[STATUS], wake_of(version.labels)
-    found = {} if state == DONE else agent.load()
-    if (
-        state == SLEEPING and "waits" in found
-    ):  # the label may hold the time at which the run polls its children
+    state = version.labels[STATUS]
+    found: StoredRun = {} if state == DONE else load_run(agent)
+    wake = wake_of(version.labels)
+    if state == SLEEPING and awaits_sources(found):
+        # The label may hold the time of the next poll of the children, which users need not know.
         wake = found["waits"].get("until", math.inf)
-    questions = {
-        text: asked.get("choices", [])
-        for text, asked in found.get("questions", {}).items()
-        if "answer" not in asked
-    }
-    steps = {
-        key: step
-        for key, step in steps_in(found.get("steps", {})).items()
-        if "began" in step or state != CANCELLED
-    }
-    failure = kinds.open_failure(found.get("questions", {})) if state == WAITING else ""
-    shown = {
-        key: _describe(record, agent._db._clock())
-        for key, record in steps.items()
-        if _is_in_progress(record)
-    }
-    if shown and state == CANCELLED and not has_running_steps(agent):
-        shown = dict.fromkeys(shown, "was interrupted, and has no recorded outcome")
+    questions = found.get("questions", {})
+    failure = kinds.open_failure(questions) if state == WAITING else ""
+    if failure:
+        shown_state, reason = "failed", kinds.reason_of(failure, questions[failure])
+    else:
+        is_cancelling = CANCELLING in version.labels and state != WAITING
+        shown_state, reason = CANCELLING if is_cancelling else state, found.get("cancelled", "")
+    steps = _steps_in_progress(agent, found, was_run_cancelled=state == CANCELLED)
     buffered = int(version.labels.get(UNREAD, len(found.get("inbox", ()))))
     return RunStatus(
         id=agent.name.removeprefix(PREFIX),
         workflow=display_name(version.labels[WORKFLOW]),
-        state="failed"
-        if failure
-        else CANCELLING
-        if CANCELLING in version.labels and state != WAITING
-        else state,
+        state=shown_state,
         owner=owner,
         updated_at=version.created_at,
         wakes_at=_moment(wake) if 0 < wake < math.inf else None,
-        reason=kinds.reason_of(failure, found["questions"][failure])
-        if failure
-        else found.get("cancelled", ""),
-        questions=questions,
-        steps=shown,
+        reason=reason,
+        questions={
+            text: each.get("choices", [])
+            for text, each in questions.items()
+            if not has_answer(each)
+        },
+        steps=steps,
         tags=version.tags,
         unread=buffered + _count_inbox(agent) if state in (DONE, CANCELLED) else 0,
-        advice=kinds.advice_for(found.get("questions", {})),
+        advice=kinds.advice_for(questions),
     )
+
+
+def _steps_in_progress(agent: Agent, run: StoredRun, *, was_run_cancelled: bool) -> dict[str, str]:
+    """Return a description of each operation that a run has begun and not ended, by key."""
+    shown = {
+        key: _describe(record, agent._db._clock())
+        for key, record in steps_in(run.get("steps", {})).items()
+        if _is_in_progress(record) and (has_open_attempt(record) or not was_run_cancelled)
+    }
+    if shown and was_run_cancelled and not has_running_steps(agent):
+        return dict.fromkeys(shown, "was interrupted, and has no recorded outcome")
+    return shown
 
 
 def _count_inbox(agent: Agent) -> int:
-    """Return the number of the program's messages in the inbox of a finished run. Some may have arrived after its last save."""
+    """Return the number of messages for a finished run that are still in the cluster's inbox."""
     count = after = 0
-    while page := agent._db.call("GET", "messages/" + agent.name, query={"after": after}).json()[
-        "messages"
-    ]:
-        count, after = (
-            count + sum(NOTICE not in message["labels"] for message in page),
-            page[-1]["number"],
-        )
-    return count
+    while True:
+        response = agent._db.call("GET", "messages/" + agent.name, query={"after": after})
+        page = response.json()["messages"]
+        if not page:
+            return count
+        count += sum(NOTICE not in message["labels"] for message in page)
+        after = page[-1]["number"]
 
 
-def _is_in_progress(record: Mapping[str, Any]) -> bool:
-    return (
-        not has_outcome(record)
-        and bool(record.keys() & {"began", "next", "unkept", "child", "receives"})
-        and "cancelled" not in record
-    )
+def _is_in_progress(record: StepRecord) -> bool:
+    is_attempting = has_open_attempt(record) or has_lost_result(record)
+    is_waiting = has_due_time(record) or has_child(record) or is_receive(record)
+    has_ended = has_outcome(record) or was_cancelled(record)
+    return (is_attempting or is_waiting) and not has_ended
 
 
-def _describe(record: Mapping[str, Any], moment: float) -> str:
-    """Return the state of a step without an outcome."""
-    if "began" in record:
+def _describe(record: StepRecord, moment: float) -> str:
+    """Return a description of an unfinished operation at the cluster's time ``moment``."""
+    if has_open_attempt(record):
         return f"has begun attempt {record.get('failures', 0) + 1}"
-    if "child" in record:
+    if has_child(record):
         return f"waits for run {record['child']!r}"
-    if "receives" in record:
+    if is_receive(record):
         return "waits for a message"
-    waits = (
-        f"waits until {_moment(record['next']):%Y-%m-%d %H:%M:%S} UTC"
-        if record.get("next", 0) > moment
-        else "is due"
-    )
-    return (
-        f"{waits}; attempt {record['failures']} has failed: {record['last']}"
-        if "last" in record
-        else waits
-    )
+    due = record.get("next", 0)
+    waits = f"waits until {_moment(due):%Y-%m-%d %H:%M:%S} UTC" if due > moment else "is due"
+    if "last" in record:
+        return f"{waits}; attempt {record['failures']} has failed: {record['last']}"
+    return waits
 
 
 def _moment(seconds: float) -> datetime.datetime:

@@ -11,21 +11,22 @@ import inspect
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
-from typing import Any
+from typing import Any, Final
 
 from .._base.errors import Invalid
 from .._base.signatures import signature_of
 from .._codec import state as _state
 from .._codec.values import printable
+from .._engine.state import RunState, awaits_sources, is_cancelled
 from .._workers.queue import CONCURRENCY, DEFINITION, LIMIT, RATE
 
 MAX_COUNT = 1_000_000
 MAX_PERIOD = 366 * 86400
 MAX_KEY = 200  # bytes; a longer key is shortened with its digest
 # The journal field with the digest of the Limit from which the run's field "limit" was computed.
-DEFINED = "limit_definition"
+DEFINED: Final = "limit_definition"
 # The journal field with the time until which the retry of a step is waiting for the rate limit.
-RATE_WAIT = "rate_wait"
+RATE_WAIT: Final = "rate_wait"
 QUEUED = -1  # the value of RATE_WAIT once the run has waited for the rate in the cluster's queue
 
 
@@ -123,7 +124,7 @@ class Limit:
 
 
 def limit_labels(
-    state: Mapping[str, Any], *, is_retried: bool = False, wake: float = math.inf
+    state: RunState, *, is_retried: bool = False, wake: float = math.inf
 ) -> dict[str, str]:
     """Return the labels of a run's limit.
 
@@ -141,8 +142,10 @@ def limit_labels(
     if DEFINED in state:
         labels[DEFINITION] = state[DEFINED]
     rate_wait = state.get(RATE_WAIT, QUEUED)
-    sleeps_for_rate = "waits" not in state and math.isclose(wake, rate_wait, rel_tol=0, abs_tol=0.1)
-    if "cancelled" in state:
+    sleeps_for_rate = not awaits_sources(state) and math.isclose(
+        wake, rate_wait, rel_tol=0, abs_tol=0.1
+    )
+    if is_cancelled(state):
         labels.pop(RATE, None)
     elif RATE in labels and sleeps_for_rate:
         labels["wake"] = "0"

@@ -34,6 +34,7 @@ from ._driver.execution import Execution, previous
 from ._driver.policy import PAUSE, Policy
 from ._driver.steps import Step, StepCall, flatten
 from ._journal.claim import log
+from ._journal.journal import result_of
 from .stopped import Stopped, Unwound
 
 if TYPE_CHECKING:
@@ -312,7 +313,7 @@ class Run:
         return self._perform(self._receive(timeout, default, key))
 
     def _receive(self, timeout: When | None, default: Any, key: str) -> StepCall:
-        fallback = self._execution.values.pack("result", default, "the default")
+        fallback = result_of(self._execution.values.pack("result", default, "the default"))
         # Journals before format 4 number their receives, and know no keys.
         has_key = key and self._execution.journal.format >= 4
         name = f"(receive {key})" if has_key else RECEIVE

@@ -30,6 +30,7 @@ from .._client.aio import _call, _poll
 from .._client.client import Hawser, client_of
 from .._codec import state as _state
 from .._codec.values import Values
+from .._engine.state import Parent, RunState
 from .._leases.hold import TTL
 from .._store.agent import Agent, Owned
 from .._tasks.calls import in_thread
@@ -65,6 +66,7 @@ from ._journal.journal import (
     TAGS,
     Journal,
     agent_of,
+    as_stored_run,
     display_name,
     format_of,
     is_old,
@@ -219,7 +221,7 @@ class WorkflowFunction(Callee[P, R]):
         bound = signature_of(self._function).bind(None, *args, **kwargs)
         return bound.args[1:], dict(sorted(bound.kwargs.items()))
 
-    def _limit_of(self, state: Mapping[str, Any], *, strict: bool = True) -> dict[str, Any]:
+    def _limit_of(self, state: RunState, *, strict: bool = True) -> RunState:
         """Return the fields that put a run under this workflow's limit, given the run's input.
 
         If the limit's key function fails, raise its error. Without ``strict``, use the empty key.
@@ -247,45 +249,48 @@ class WorkflowFunction(Callee[P, R]):
         args: Sequence[Any],
         kwargs: Mapping[str, Any],
         trace: TraceContext | None,
-        parent: Mapping[str, Any] | None = None,
+        parent: Parent | None = None,
         inherited: Sequence[str] = (),
     ) -> Any:
         """Save the first version of a run. If the agent has a state, return that instead."""
-        state: dict[str, Any] = {
+        state: RunState = {
             "format": LAYOUT,
             "workflow": self._tagged_name,
             "started_at": agent._db._clock(),
-            **({"trace": trace} if trace else {}),
-            **({"parent": parent} if parent else {}),
         }
+        if trace:
+            state["trace"] = trace
+        if parent:
+            state["parent"] = parent
         state |= _pack_input(values_of(FORMAT), args, kwargs)
         if not _refusal(self._function, args, kwargs, follow_wrapped=True):
             # The arguments fit the innermost function, so no decorator adds any. Workers may
             # therefore check them against that function's signature.
             state["binds"] = True
-        state |= {"questions": {}, "steps": {}}
         labels = labels_of(self._tagged_name, OPEN)
         try:
             self._check_call(f"run {agent.name.removeprefix(PREFIX)!r}", args, kwargs)
-            state |= self._limit_of(state)
-            labels |= limit_labels(state)
+            limit = self._limit_of(state)
+            labels |= limit_labels(limit)
         except Exception:
             # Starting a run that already exists must succeed, even if these checks fail today.
             found = agent.load(default=None)
             if found is None:
                 raise
             return found
-        return _save_new_run(agent, state, labels, (*inherited, *self._run_tags) or None)
+        stored = {**state, "questions": {}, "steps": {}, **limit}
+        return _save_new_run(agent, stored, labels, (*inherited, *self._run_tags) or None)
 
     def _check_is_same(
-        self, agent: Agent, found: Any, args: Sequence[Any], kwargs: Mapping[str, Any]
+        self, agent: Agent, decoded: object, args: Sequence[Any], kwargs: Mapping[str, Any]
     ) -> None:
         """Raise Invalid unless a stored run is a run of this workflow with these arguments."""
-        if not isinstance(found, dict) or "input" not in found:
+        if not isinstance(decoded, dict) or "input" not in decoded:
             raise Invalid(f"agent {agent.name!r} is not a durable run; choose another id")
+        found = as_stored_run(decoded)
         values = values_of(format_of(found))
         given = _pack_input(values, args, kwargs)
-        recorded = [found]
+        recorded: list[RunState] = [found]
         # Also compare with the input as today's classes encode it, since one may have a new field.
         with contextlib.suppress(Invalid):
             recorded.append(_pack_input(values, *_unpack_input(found)))
@@ -506,7 +511,7 @@ class WorkflowFunction(Callee[P, R]):
                 f"workflow {self.name!r} does not accept the arguments of {caller}: {reason}"
             )
 
-    def _refusal_of(self, state: Mapping[str, Any]) -> str:
+    def _refusal_of(self, state: RunState) -> str:
         """Return why the function cannot take the arguments of a stored run, or an empty string."""
         args, kwargs = state["input"], state.get("keywords", {})
         return _refusal(self._function, args, kwargs, follow_wrapped="binds" in state)
@@ -691,14 +696,20 @@ def _refusal(
     return ""
 
 
-def _pack_input(values: Values, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
+def _pack_input(values: Values, args: Sequence[Any], kwargs: Mapping[str, Any]) -> RunState:
     packed = values.pack("input", args, "the input")
+    state: RunState = {"input": packed["input"]}
+    if "input_types" in packed:
+        state["input_types"] = packed["input_types"]
     if kwargs:
-        packed |= values.pack("keywords", kwargs, "the input")
-    return packed
+        packed = values.pack("keywords", kwargs, "the input")
+        state["keywords"] = packed["keywords"]
+        if "keywords_types" in packed:
+            state["keywords_types"] = packed["keywords_types"]
+    return state
 
 
-def _unpack_input(state: Mapping[str, Any]) -> tuple[Sequence[Any], Mapping[str, Any]]:
+def _unpack_input(state: RunState) -> tuple[Sequence[Any], Mapping[str, Any]]:
     args = Values().unpack("input", state)
     kwargs = Values().unpack("keywords", state) if "keywords" in state else {}
     return args, kwargs

@@ -9,9 +9,9 @@ import contextlib
 from collections.abc import Callable
 
 from .._engine import commands, events
-from .._engine.journal import has_outcome
 from .._engine.operation import Kind
-from .._engine.scope import Scope, Step
+from .._engine.records import has_outcome
+from .._engine.scope import Scope, StepState
 from ..durable._driver.execution import CLEANUP, Execution
 from ..durable._driver.replay import Commands
 from ..durable.stopped import Stopped
@@ -39,16 +39,16 @@ class ForcedReplay:
         self.reached: Reached = {"": []}
         self.is_forced = False
         self._scopes: dict[str, Scope] = {}
-        self._started: dict[str, Step] = {}
+        self._started: dict[str, StepState] = {}
         execution.replay.intercept = self._intercept
         execution.closed.add_done_callback(self._compare_end)
 
-    def _intercept(self, step: Step | Scope, event: events.Event, found: Commands) -> Commands:
+    def _intercept(self, step: StepState | Scope, event: events.Event, found: Commands) -> Commands:
         execution = self._execution
         self._started |= {
             one.key: one
             for one, command in found
-            if isinstance(one, Step) and isinstance(command, commands.Start)
+            if isinstance(one, StepState) and isinstance(command, commands.Start)
         }
         if isinstance(step, Scope) or execution.closed.done():
             return found
@@ -64,17 +64,17 @@ class ForcedReplay:
                     execution.stop()
         return found
 
-    def _may_stop_after(self, step: Step) -> bool:
+    def _may_stop_after(self, step: StepState) -> bool:
         """Report whether a step has an outcome, and stopping now would harm no running step."""
 
-        def is_safe_to_stop(other: Step) -> bool:
+        def is_safe_to_stop(other: StepState) -> bool:
             encloses_step = step.key.startswith(f"{other.key} / ")
             return other.op.kind is Kind.RECEIVE or (encloses_step and not other.op.once)
 
         running = map(self._started.get, self._execution.running)
         return has_outcome(step.record) and all(one and is_safe_to_stop(one) for one in running)
 
-    def _compare(self, step: Step) -> None:
+    def _compare(self, step: StepState) -> None:
         outer, op = step.scope.outer, step.op
         is_retry_of_outer_step = self._scopes.setdefault(outer, step.scope) is not step.scope
         if is_retry_of_outer_step:

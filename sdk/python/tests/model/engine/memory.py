@@ -22,10 +22,10 @@ from hawserdb._engine.engine import Engine
 from hawserdb._engine.journal import name_of_question
 from hawserdb._engine.kinds import FAILED
 from hawserdb._engine.labels import MAIN, Branch
-from hawserdb._engine.operation import Code, Deadline, Kind, Operation, Origin, Settings
+from hawserdb._engine.operation import Deadline, Kind, Operation, Origin, Settings
 from hawserdb._engine.questions import withdraw_unreached
 from hawserdb._engine.retry import reopen
-from hawserdb._engine.scope import RECEIVE, SLEEP, Step
+from hawserdb._engine.scope import RECEIVE, SLEEP, StepState
 from model.invariants import Invariant
 from model.runs import programs
 from model.runs.reference import Call, Execution, Reference, Run
@@ -65,6 +65,22 @@ class Journal:
 
     def note_asked(self, name, fields):
         self.about.setdefault("asked", {}).setdefault(name, {}).update(fields)
+
+
+@dataclass
+class Program:
+    digest: str
+    functions: set
+    lines: set
+
+    def has_function(self, name):
+        return name in self.functions
+
+    def has_line(self, digest):
+        return digest in self.lines
+
+    def had_args(self, caller, digest):
+        return False
 
 
 @dataclass(eq=False)
@@ -153,8 +169,8 @@ class Process:
         functions |= {function_of(op) for op in self.ops.values() if op.get("is_key")}
         self.decorated = {function_of(op) for op in defined if op.get("style")}
         lines = {line_of(op) for op in self.ops.values() if op["kind"] in programs.WAITS}
-        code = Code(f"v{version}", functions.__contains__, lines.__contains__)
-        self.engine = Engine(self.journal, code, Settings(3, 60), f"{self.execution.id}.", 0)
+        program = Program(f"v{version}", functions, lines)
+        self.engine = Engine(self.journal, program, Settings(3, 60), f"{self.execution.id}.", 0)
         # Of the running tasks; the tasks that continue in a random order.
         self.labels, self.racing = set(), []
         self.ended = set()  # the labels of the other tasks
@@ -393,7 +409,7 @@ class Process:
                 "default": {"result": None},
                 "line": line_of(op),
             }
-            return Operation(kind, name, "key" in op, "none", lambda _: False, **fields)
+            return Operation(kind, name, "key" in op, "none", **fields)
         function, has_key = function_of(source), kind is Kind.STEP and not op.get("style")
         has_new_argument = op.get("edit") == "argument" and "old_id" in op
         name = (
@@ -416,7 +432,6 @@ class Process:
             name,
             has_key,
             args,
-            lambda _: False,
             function,
             once=bool(op.get("once")),
             **fields,
@@ -425,7 +440,7 @@ class Process:
     # The driver.
 
     def perform(self, task, op):
-        step = Step(self.engine.root, self.operation(task, op))
+        step = StepState(self.engine.root, self.operation(task, op))
         self.feed(step, events.Reached())
         driver = self.drive(step, op)
         for is_ready in driver:
@@ -473,7 +488,7 @@ class Process:
             case commands.Save():
                 world.stored = self.journal.encode()
             case commands.Begin() if not step.record and world.stored == self.journal.encode():
-                self.journal.put(step.key, command.record)
+                return events.SaveWaived()
             case commands.ReadClock():
                 return events.Time(world.now)
             case commands.SetTimer() | commands.Listen():
@@ -489,7 +504,7 @@ class Process:
                 return (yield from self.call(op))
             case commands.NameChild():
                 return events.ChildNamed(
-                    {"child": command.record.get("child") or f"{op['id']} {next(world.numbers)}"}
+                    command.record.get("child") or f"{op['id']} {next(world.numbers)}"
                 )
             case commands.StartChild():
                 self.reference.begin(f"run/{op['id']}", step.base["child"], Execution("", 0, 0))

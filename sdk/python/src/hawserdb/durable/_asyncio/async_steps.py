@@ -29,6 +29,7 @@ from typing import Any, TypeVar
 from ..._client.aio import _call
 from ..._engine import commands, events
 from ..._engine.operation import Kind
+from ..._engine.records import StepRecord, was_cancelled
 from ..._engine.scope import Scope
 from ..._engine.step import is_seen
 from ..._tasks.calls import in_thread
@@ -37,7 +38,7 @@ from .._driver.clock import TICK
 from .._driver.execution import Execution, inside, setting
 from .._driver.idle import SETTLE_ITERATIONS, IdleReporter
 from .._driver.mailbox import MESSAGES, Wait
-from .._driver.steps import Ended, Step, StepCall
+from .._driver.steps import CallResult, Step, StepCall
 from ..stopped import Unwound
 from .shared_loop import TIMERS_FORMAT, current_tenant
 
@@ -136,7 +137,7 @@ class AsyncStep(Step):
         self._parent = inside.get() if self._outer else None
         # The future that the workflow's task awaits while another task executes the step.
         self.waiter: asyncio.Future[None] | None = None
-        self._call_task: asyncio.Task[Ended] | None = None
+        self._call_task: asyncio.Task[CallResult] | None = None
         self._is_on_thread = False
         # While this is true, a cancellation of the caller is stored in _deferred and not raised.
         self._defers = False
@@ -164,7 +165,7 @@ class AsyncStep(Step):
             raise
         except asyncio.CancelledError as error:
             self.cancel()
-            if "cancelled" in self._state.record:
+            if was_cancelled(self._state.record):
                 self._execution.errors.note(self.key, error)
             raise
         finally:
@@ -189,7 +190,7 @@ class AsyncStep(Step):
         self._scheduler.report_idle(self._scope)
 
     async def _admit_in_order(self) -> bool:
-        self._defers = "cancelled" in self._state.record or is_seen(self._state)
+        self._defers = was_cancelled(self._state.record) or is_seen(self._state)
         if not self._defers and self._has_deferred_cancellation():
             raise asyncio.CancelledError
         is_to_call = await self.admit()
@@ -291,7 +292,7 @@ class AsyncStep(Step):
                 del self._scheduler.undelivered[self.key]
                 self._journal.keep_last(self._scheduler.undelivered)
 
-    def _stamp(self) -> dict[str, float]:
+    def _stamp(self) -> StepRecord:
         return {} if self._outer else self._execution.timers.stamp()
 
     async def _save(self, command: commands.Save) -> None:
@@ -329,8 +330,8 @@ class AsyncStep(Step):
         """
         return not (self.policy.once or self._is_on_thread)
 
-    async def _invoke(self) -> Ended | Future[Ended] | None:
-        late: Future[Ended] = Future()
+    async def _invoke(self) -> CallResult | Future[CallResult] | None:
+        late: Future[CallResult] = Future()
         task = self._call_task = asyncio.ensure_future(self._await_call(late))
         try:
             await asyncio.wait([task], timeout=self._timeout)
@@ -343,7 +344,7 @@ class AsyncStep(Step):
         )
         return None if was_stopped and not self.policy.once else task.result()
 
-    async def _await_call(self, late: Future[Ended]) -> Ended:
+    async def _await_call(self, late: Future[CallResult]) -> CallResult:
         """Call the step's function, and await its result if that is awaitable.
 
         If the function runs on a thread with a timeout, ``late`` receives its outcome too.
@@ -363,12 +364,12 @@ class AsyncStep(Step):
         except BaseException as error:
             return None, error
 
-    async def _call_on_thread(self, late: Future[Ended]) -> Ended:
+    async def _call_on_thread(self, late: Future[CallResult]) -> CallResult:
         self._is_on_thread = True
         try:
             if self._timeout is None:
                 return await asyncio.to_thread(self._plain_call)
-            thread: Future[Ended] = in_thread(self._plain_call)
+            thread: Future[CallResult] = in_thread(self._plain_call)
             thread.add_done_callback(lambda done: late.set_result(done.result()))
             await self._wait(thread, None)
             return thread.result()

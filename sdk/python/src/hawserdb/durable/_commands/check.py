@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The deploy check, which predicts what a worker with this process's code does with each unfinished run."""
+"""The deploy check: predicts what a worker with this process's code does with unfinished runs."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ from ..._client.client import Hawser
 from ..._engine import kinds
 from ..._engine.journal import name_of_question
 from ..._engine.retry import reopen
+from ..._engine.state import has_ended
 from ..._tasks.calls import in_thread
 from .._asyncio.loops import run_on_default_loop, run_on_new_loop
 from .._driver.execution import Execution
@@ -54,14 +55,15 @@ CONTINUES, ADDED, ASKS, FAILS, UNCHECKED = VERDICTS = (
     "fails",
     "not checked",
 )
-THREADS = 32  # runs in progress in one process
-MAX_PROCESSES, BATCH = 4, 250  # each process imports the module, and takes BATCH runs at a time
-TIMEOUT = 120.0  # seconds in which some replay must end; a replay waits for a slow branch for about a minute
-MAX_IDS, MAX_GROUPS, MAX_DIFFERENCE = (
-    3,
-    20,
-    500,
-)  # in a report: ids per group, groups per verdict, characters
+THREADS = 32  # the max number of runs that one process checks at the same time
+MAX_PROCESSES = 4  # the max number of processes; each of them imports the checked module
+BATCH = 250  # the number of runs that a process takes at a time
+# The check fails if no replay ends for this many seconds. A healthy replay may wait for a slow task
+# for about a minute.
+TIMEOUT = 120.0
+MAX_IDS = 3  # the max number of run ids that a report shows for each group of similar runs
+MAX_GROUPS = 20  # the max number of groups that a report shows for each verdict
+MAX_DIFFERENCE = 500  # the max number of characters of a difference in a report
 
 
 class Finding(NamedTuple):
@@ -90,7 +92,7 @@ def unfinished(hawser: Hawser) -> dict[str, Mapping[str, str]]:
 def check_module(
     module: str, runs: Mapping[str, Mapping[str, str]], *, loop_per_run: bool = False
 ) -> Iterator[Finding]:
-    """Yield a finding for each run. Replays need mostly CPU time, so several processes share a large number of runs."""
+    """Yield a finding for each run. Replays are CPU-bound, so many runs use several processes."""
     items = [*runs.items()]
     if len(items) <= 2 * BATCH:
         yield from _checker_of(module, loop_per_run).check(runs)
@@ -105,7 +107,7 @@ def check_module(
 
 
 def _tune_process() -> None:
-    """Trade latency for throughput: let a replay end before its thread is preempted, or its objects are scanned."""
+    """Favor throughput over latency: switch threads less often, and collect garbage less often."""
     sys.setswitchinterval(0.05)
     gc.set_threshold(100_000)
 
@@ -140,7 +142,7 @@ class Checker:
         self._earlier_threads = set(threading.enumerate())
 
     def check(self, runs: Mapping[str, Mapping[str, str]]) -> Iterator[Finding]:
-        """Yield a finding for each run of :func:`unfinished`. Raise TimeoutError if the replays hang."""
+        """Yield a finding for each of ``runs``. Raise TimeoutError if the replays hang."""
         waiting, unchecked = collections.deque(runs), dict(runs)
         ended = queue.SimpleQueue[tuple[str, Future[tuple[str, str]]]]()
 
@@ -148,19 +150,13 @@ class Checker:
             with contextlib.suppress(IndexError):
                 while True:
                     run = waiting.popleft()
-                    ended.put(
-                        (
-                            run,
-                            contextvars.copy_context().run(
-                                in_thread, self._check_run, run, runs[run], is_here=True
-                            ),
-                        )
-                    )
+                    context = contextvars.copy_context()
+                    verdict = context.run(in_thread, self._check_run, run, runs[run], is_here=True)
+                    ended.put((run, verdict))
 
+        # The threads of an executor would keep the process alive after a replay hangs.
         for _ in range(min(THREADS, len(runs))):
-            in_thread(
-                work
-            )  # the threads of an executor would keep the process alive after a replay hangs
+            in_thread(work)
         try:
             while unchecked:
                 run, future = ended.get(timeout=TIMEOUT)
@@ -170,7 +166,8 @@ class Checker:
         except queue.Empty:
             run = next(iter(unchecked))
             raise TimeoutError(
-                f"the replay of run {run!r} has not ended after {TIMEOUT:g} s; move slow code into a step"
+                f"the replay of run {run!r} has not ended after {TIMEOUT:g} s; "
+                "move slow code into a step"
             ) from None
         finally:
             waiting.clear()
@@ -183,7 +180,8 @@ class Checker:
 
     def _check_run(self, run: str, labels: Mapping[str, str]) -> tuple[str, str]:
         name = labels.get(WORKFLOW, "")
-        if not (workflow := self._workflows.get(name)):
+        workflow = self._workflows.get(name)
+        if not workflow:
             is_removed = untagged(name).startswith(f"{self._module}:")
             return (
                 FAILS if is_removed else UNCHECKED,
@@ -196,68 +194,71 @@ class Checker:
             return UNCHECKED, "the run was deleted during the check"
         except Invalid as error:
             return FAILS, str(error)
-        if journal.about.keys() & {"result", "cancelled"} and not journal.needs_cleanup:
+        if has_ended(journal.about) and not journal.needs_cleanup:
             return UNCHECKED, "the run has ended"
         if refusal := workflow._refusal_of(journal.about):
             return FAILS, f"the workflow does not accept the run's arguments: {refusal}"
-        was_sleeping = labels[STATUS] == SLEEPING and not journal.about.get(
-            "starts"
-        )  # it may have woken since the listing
+        # A worker may have continued the run since its labels were listed.
+        was_sleeping = labels[STATUS] == SLEEPING and not journal.about.get("starts")
         return self._replay(workflow, journal, was_sleeping=was_sleeping)
 
     def _replay(
         self, workflow: AnyWorkflow, journal: Journal, *, was_sleeping: bool
     ) -> tuple[str, str]:
-        if failure := kinds.open_failure(
-            journal.questions
-        ):  # a failed run meets the new code when it is retried
+        # A failed run executes the new code only after a retry, so check that retry.
+        if failure := kinds.open_failure(journal.questions):
             journal.questions[failure]["answer"] = "again"
         reopen(journal, retry=False)
-        journal.code, earlier = workflow._code[:8], dict(journal.questions)
+        journal.code = workflow._code[:8]
+        earlier = [*journal.questions]
         execution = Execution(journal)
         dry_run = DryRun(execution, self._has_threads)
         runner = (
             run_on_new_loop if self._loop_per_run or workflow._loop_per_run else run_on_default_loop
         )
         try:
-            execution.values.pack(
-                "result", invoke(workflow._function, execution, runner), "the result of the run"
-            )
+            result = invoke(workflow._function, execution, runner)
+            execution.values.pack("result", result, "the result of the run")
         except BaseException as error:
             if execution.ending.error or not execution.ending.is_stopped:
                 return FAILS, describe(execution.ending.error or error)
-        asked = execution.replay.shared.asked
-        opened = [text for text in journal.open_questions() if text not in earlier]
-        if unplanned := dry_run.questions or [text for text in opened if text not in asked]:
-            return ASKS, unplanned[0]
-        missing = dry_run.unreached() + [
-            text for text in earlier if text not in asked and _is_workflows(journal, text)
-        ]
-        if any(
-            asked[text].is_side
-            for text in journal.open_questions()
-            if text in asked and text in earlier
-        ):
-            missing = []  # that question has stopped the other branches, as it did before
-        if (new := dry_run.new + opened) and (missing or was_sleeping):
-            return ADDED, f"{new[0]!r} is new" + (
-                f", and precedes or replaces {missing[0]!r}" if missing else ""
-            )
-        if hidden := dry_run.hidden():
-            return (
-                UNCHECKED,
-                f"step {hidden[0]!r} is unfinished, and the check cannot replay the records inside it",
-            )
-        return CONTINUES, f"the code has not reached {missing[0]!r}" if missing else ""
+        return _verdict(execution, dry_run, earlier, was_sleeping=was_sleeping)
+
+
+def _verdict(
+    execution: Execution, dry_run: DryRun, earlier: Sequence[str], *, was_sleeping: bool
+) -> tuple[str, str]:
+    """Return the verdict and the first difference for a replay that has not failed.
+
+    ``earlier`` has the texts of the questions that the run had before the replay.
+    """
+    journal, asked = execution.journal, execution.replay.shared.asked
+    opened = [text for text in journal.open_questions() if text not in earlier]
+    unplanned = dry_run.questions or [text for text in opened if text not in asked]
+    if unplanned:
+        return ASKS, unplanned[0]
+    skipped = [text for text in earlier if text not in asked and _is_workflows(journal, text)]
+    missing = dry_run.unreached() + skipped
+    asked_again = [text for text in journal.open_questions() if text in asked and text in earlier]
+    if any(asked[text].is_side for text in asked_again):
+        missing = []  # a question in one parallel task has stopped the others, as it did before
+    new = dry_run.new + opened
+    if new and missing:
+        return ADDED, f"{new[0]!r} is new, and precedes or replaces {missing[0]!r}"
+    if new and was_sleeping:
+        return ADDED, f"{new[0]!r} is new"
+    if hidden := dry_run.hidden():
+        reason = "is unfinished, and the check cannot replay the records inside it"
+        return UNCHECKED, f"step {hidden[0]!r} {reason}"
+    return CONTINUES, f"the code has not reached {missing[0]!r}" if missing else ""
 
 
 def _is_workflows(journal: Journal, question: str) -> bool:
     """Report whether the workflow itself has asked a question, outside of its steps."""
     if journal.about.get("asked", {}).get(name_of_question(question), {}).get("step"):
         return False
-    return question in journal.questions and kinds.kind_of(
-        question, journal.questions[question]
-    ) in (kinds.PROGRAM, "")
+    record = journal.questions.get(question)
+    return record is not None and kinds.kind_of(question, record) in (kinds.PROGRAM, "")
 
 
 def summary(findings: Iterable[Finding]) -> Iterator[str]:
@@ -273,8 +274,7 @@ def summary(findings: Iterable[Finding]) -> Iterator[str]:
         )
         for (workflow, difference), ids in largest[:MAX_GROUPS]:
             yield f"    {workflow}: {' '.join(difference[:MAX_DIFFERENCE].split())}"
-            yield f"        {', '.join(ids[:MAX_IDS])}" + (
-                f" and {len(ids) - MAX_IDS} more" if ids[MAX_IDS:] else ""
-            )
+            more = f" and {len(ids) - MAX_IDS} more" if len(ids) > MAX_IDS else ""
+            yield f"        {', '.join(ids[:MAX_IDS])}{more}"
         if rest := largest[MAX_GROUPS:]:
             yield f"    other differences: {len(rest)}"

@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Replays a run without owning it.
+"""Replays a run without owning it, and without executing any new step.
 
-The engine and the driver are those of a worker. Every call, wait and child follows the command Start, so a dry run
-withholds that command. To the workflow, each operation without an outcome then takes forever.
+The engine and the driver are those of a worker. The engine sends the command Start before every
+call, wait and child run, so a dry run withholds that command. To the workflow, each operation
+without a recorded outcome then takes forever.
 """
 
 from __future__ import annotations
@@ -15,14 +16,15 @@ import contextvars
 import math
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Any, cast
+from typing import cast
 
 from ..._base.monotonic import now
 from ..._client.client import client_of
 from ..._engine import commands, events, kinds
-from ..._engine.journal import is_answered, is_dormant
+from ..._engine.journal import is_answered
 from ..._engine.operation import Kind
-from ..._engine.scope import Scope, Step
+from ..._engine.records import StepRecord, is_bypassed, is_optional, is_stale_handler, was_cancelled
+from ..._engine.scope import Scope, StepState
 from ..._store.agent import Agent, Owned
 from .._driver.clock import TICK
 from .._driver.execution import Execution
@@ -37,12 +39,10 @@ class _NoClaim(Claim):
     """The parts of a claim that a replay reads. It has no lease, so it cannot save."""
 
     def __init__(self, agent: Agent) -> None:
-        self.own, self.hawser, self.over, self.linger = (
-            cast("Owned", agent),
-            client_of(agent._db),
-            Future(),
-            0,
-        )
+        self.own = cast("Owned", agent)
+        self.hawser = client_of(agent._db)
+        self.over = Future()
+        self.linger = 0
 
     def confirm(self) -> None:
         """Do nothing, because there is no claim to lose."""
@@ -53,7 +53,7 @@ class JournalCopy(Journal):
 
     is_copy = True
 
-    def __init__(self, agent: Agent, state: Any) -> None:
+    def __init__(self, agent: Agent, state: object) -> None:
         claim = _NoClaim(agent)
         super().__init__(claim.own, lambda: state, claim)
 
@@ -73,52 +73,53 @@ class DryRun:
         """The keys of the operations without a record that a worker would start."""
         self.questions: list[str] = []
         """The questions that the engine asks because the code differs from the records."""
-        self._reached: list[Step] = []
+        self._reached: list[StepState] = []
         self._unfinished: list[str] = []
-        self._replaying: set[Step] = set()
-        self._withheld: set[Step] = set()
+        self._replaying: set[StepState] = set()
+        self._withheld: set[StepState] = set()
         self._loops: set[asyncio.AbstractEventLoop] = set()
         self._watched: set[asyncio.AbstractEventLoop] = set()
         self._changed_at = now()
         execution.replay.intercept = self._intercept
 
     def unreached(self) -> list[str]:
-        """Return the keys of the workflow's records that no operation has taken."""
-        records, taken = self._execution.replay.root.records, {step.key for step in self._reached}
-        return [
-            key
-            for key, record in records.items()
-            if not (
-                key in taken
-                or record.keys() & {"in", "optional", "bypassed"}
-                or is_dormant(record, records)
-            )
-        ]
+        """Return the keys of the top-level records that the workflow has failed to reach."""
+        records = self._execution.replay.root.records
+        taken = {step.key for step in self._reached}
+
+        def is_expected(record: StepRecord) -> bool:
+            is_nested = "in" in record
+            is_excused = is_optional(record) or is_bypassed(record)
+            return not (is_nested or is_excused or is_stale_handler(record, records))
+
+        return [key for key, record in records.items() if key not in taken and is_expected(record)]
 
     def hidden(self) -> list[str]:
-        """Return the keys of the withheld steps that contain recorded steps or questions. A worker replays those records too."""
+        """Return the keys of the unfinished steps that contain recorded steps or questions.
+
+        A worker would replay those nested records, but a dry run does not call the outer step.
+        """
         journal = self._execution.journal
         outer = {record.get("in") for record in journal.steps().values()}
         outer |= {entry.get("step") for entry in journal.about.get("asked", {}).values()}
         return [key for key in self._unfinished if key in outer]
 
-    def _intercept(self, subject: Step | Scope, event: events.Event, found: Commands) -> Commands:
-        if isinstance(subject, Step):
+    def _intercept(
+        self, subject: StepState | Scope, event: events.Event, found: Commands
+    ) -> Commands:
+        if isinstance(subject, StepState):
             self._track(subject, event)
         elif isinstance(event, events.Idle) and not found:
-            is_blocked = (
-                event.program.is_blocked or not asyncio._get_running_loop()
-            ) and not self._has_threads()
-            if (
-                is_blocked
-            ):  # no branch can reach a record during the grace period, so skip that period
+            are_tasks_blocked = event.tasks.is_blocked or not asyncio._get_running_loop()
+            is_blocked = are_tasks_blocked and not self._has_threads()
+            if is_blocked:  # no task or thread can reach a record, so skip the engine's timeout
                 subject.quiet += subject.shared.settings.grace + subject.shared.settings.max_lead
             self._stop_if_settled(is_blocked=is_blocked)
         return [
             (target, command) for target, command in found if not self._withhold(target, command)
         ]
 
-    def _track(self, step: Step, event: events.Event) -> None:
+    def _track(self, step: StepState, event: events.Event) -> None:
         self._changed_at = now()
         if isinstance(event, events.Left):
             self._replaying.discard(step)
@@ -129,14 +130,12 @@ class DryRun:
             if step.op.is_async:
                 self._loops.add(asyncio.get_running_loop())
 
-    def _withhold(self, step: Step | Scope, command: commands.Command) -> bool:
-        """Report whether a command is kept from the driver."""
-        if isinstance(command, commands.Ask) and not is_answered(
-            self._execution.journal, command.question
-        ):
-            if (
-                command.kind == kinds.UNKNOWN_OUTCOME
-            ):  # a worker is running the step or has died in it, whatever the code is
+    def _withhold(self, step: StepState | Scope, command: commands.Command) -> bool:
+        """Note what a command would do, and report whether the driver must not execute it."""
+        journal = self._execution.journal
+        if isinstance(command, commands.Ask) and not is_answered(journal, command.question):
+            if command.kind == kinds.UNKNOWN_OUTCOME:
+                # A worker is running the step or has died in it. The new code is not the cause.
                 self._execution.replay.feed(step, events.Answer("again", {}))
                 return True
             if not self._execution.closed.done():
@@ -161,7 +160,10 @@ class DryRun:
                 loop.call_soon_threadsafe(self._watch, context=contextvars.Context())
 
     def _watch(self, iterations: int = SETTLE_ITERATIONS, scheduled: int = -1) -> None:
-        """Check the tasks of a loop regularly. The driver sends no Idle events for a step that the engine has released."""
+        """Check regularly whether the tasks of the running loop are all blocked.
+
+        The driver sends no Idle events for a step whose command Start was withheld.
+        """
         execution, loop = self._execution, asyncio.get_running_loop()
         if iterations:
             loop.call_soon(self._watch, iterations - 1, execution.tasks.scheduled)
@@ -184,10 +186,11 @@ class DryRun:
     def _is_settled(self, *, is_blocked: bool) -> bool:
         if any(step.op.blocks for step in self._withheld):
             return True
-        # The engine waits for a recorded cancellation for as long as another step runs.
-        if not self._withheld or not all(
-            "cancelled" in step.record and step.scope.attempting for step in self._replaying
-        ):
+        # A step that awaits its recorded cancellation is stuck for as long as another step runs.
+        are_others_stuck = all(
+            was_cancelled(step.record) and step.scope.attempting for step in self._replaying
+        )
+        if not (self._withheld and are_others_stuck):
             return False
         grace = self._execution.replay.shared.settings.grace
         return is_blocked or now() - self._changed_at > (grace if self.unreached() else TICK)

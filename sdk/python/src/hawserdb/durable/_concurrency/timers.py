@@ -25,11 +25,12 @@ import collections
 import contextlib
 import contextvars
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from typing import Any
 
 from ..._engine.journal import short_digest
+from ..._engine.records import StepRecord
+from ..._engine.state import RunState
 
 # The most timers that are recorded after one step. Without a bound, a task that polls with
 # asyncio.sleep would fill the journal.
@@ -69,7 +70,7 @@ _enclosing: contextvars.ContextVar[tuple[_Timer, ...]] = contextvars.ContextVar(
 """The timeouts around the caller: the timers of its task, and those inherited from its parent."""
 
 
-def end_suspension(about: dict[str, Any], arrival: float) -> None:
+def end_suspension(about: RunState, arrival: float) -> None:
     """Stop the clock of a suspended run at the time when a message that it awaits has arrived.
 
     From then on the run only waits for a worker, which must not use up its timeouts.
@@ -84,8 +85,8 @@ class Timers:
 
     def __init__(
         self,
-        about: dict[str, Any],
-        records: Iterable[Mapping[str, Any]],
+        about: RunState,
+        records: Iterable[StepRecord],
         clock: Callable[[], float],
     ) -> None:
         self._about, self._clock = about, clock
@@ -132,10 +133,12 @@ class Timers:
         )
         timer.is_kept = self._counts[follows] <= self._spent.get(follows, 0) + MAX_RECORDED
         timer.handle = call_at(when, lambda: self._expire(timer))
-        entry = self._about.get("timers", {}).get(name)
-        due, recorded_delay = entry or self._past.get(name, (None, 0))
+        entry = self._about.get("timers", {}).get(name) or self._past.get(name)
+        due, recorded_delay = entry or (0, None)
         # A clearly different delay means that the record belongs to another timer.
-        if due is not None and math.isclose(delay, recorded_delay, rel_tol=0.2, abs_tol=0.25):
+        if recorded_delay is not None and math.isclose(
+            delay, recorded_delay, rel_tol=0.2, abs_tol=0.25
+        ):
             timer.due = due
             timer.is_recorded = timer.is_kept = True
             self._arm(timer)
@@ -156,7 +159,7 @@ class Timers:
         if follows in self._counts:
             self._spent[follows] = self._counts[follows]
 
-    def stamp(self) -> dict[str, float]:
+    def stamp(self) -> StepRecord:
         """Return the field ``at`` of a step's record: when the workflow gets the step's outcome.
 
         The result is empty if the workflow has set no timer, because no replay needs the time then.
@@ -167,7 +170,7 @@ class Timers:
         """Record that the workflow gets an outcome now."""
         self._last_delivery = self.now()
 
-    def take_past(self) -> dict[str, Any]:
+    def take_past(self) -> StepRecord:
         """Move expired timers out of the run's state, if that has more than MAX_RECENT timers.
 
         Return them as the field ``timers``, which the caller adds to a step's record.

@@ -3,8 +3,8 @@
 
 """Announces the questions of a workflow, and their answers, in the run's output stream.
 
-Each announcement is a step of the stream, so the node resets an announcement that a crash repeats. The field "announced"
-of the journal maps the id of each question to the last announcement that the node has confirmed.
+Each announcement has a step key of its own in the stream, so the node discards the first copy if a
+crash repeats it. RunState.announced records the last announcement that the node has confirmed.
 """
 
 from __future__ import annotations
@@ -20,11 +20,14 @@ from .execution import Execution
 from .stream import stream_of
 
 UNCONFIRMED, QUESTION, ANSWER = "unconfirmed", "question", "answer"
-MAX_TEXT = 4000  # characters of a question in an incomplete announcement
+MAX_TEXT = 4000  # the max number of characters of a question whose full announcement is rejected
 
 
 def reached(execution: Execution, question: str, data: Any, choices: list[Any]) -> None:
-    """Note a question that the workflow has reached. If it has an answer, announce that before the next step's output."""
+    """Prepare the announcement of a question that the workflow has reached.
+
+    If the question has an answer, announce both now, before the output of the next step.
+    """
     journal, question_id = execution.journal, _id_of(question)
     with journal.changing:
         if _progress(execution, question_id) == UNCONFIRMED:
@@ -36,30 +39,30 @@ def reached(execution: Execution, question: str, data: Any, choices: list[Any]) 
 
 
 def settle(execution: Execution) -> None:
-    """Queue the remaining announcements of an execution that has ended, and reset those of withdrawn questions."""
+    """Queue the remaining announcements at the end of an execution, and retract obsolete ones."""
     journal = execution.journal
     if not (execution.output.unannounced or ANNOUNCED in journal.about):
         return
     questions = {_id_of(question): question for question in journal.questions}
-    withdrawn = {
-        question_id
-        for question_id in journal.about.get(ANNOUNCED, {})
-        if question_id
-        not in questions  # or a crash may have left its chunk, and the new code does not reach it
-        or (
-            _progress(execution, question_id) == UNCONFIRMED
-            and is_answered(journal, questions[question_id])
-        )
-    }
+
+    def is_withdrawn(question_id: str) -> bool:
+        if question_id not in questions:
+            return True
+        # A crash may have left the announcement of a question that the new code does not reach.
+        is_unconfirmed = _progress(execution, question_id) == UNCONFIRMED
+        return is_unconfirmed and is_answered(journal, questions[question_id])
+
+    withdrawn = set(filter(is_withdrawn, journal.about.get(ANNOUNCED, {})))
     if changed := sorted(withdrawn | execution.output.unannounced.keys()):
         for question_id in changed:
             journal.note_announced(question_id, UNCONFIRMED)
-        journal.save()  # a reader may answer as soon as it sees a question
+        journal.save()  # store the questions first, because a reader may answer one at once
     stream = stream_of(journal)
     with journal.changing:
         for question_id in withdrawn:
             Output(stream.writer, f"({ANSWER} {question_id})").reset()
-            (output := Output(stream.writer, f"({QUESTION} {question_id})")).reset()
+            output = Output(stream.writer, f"({QUESTION} {question_id})")
+            output.reset()
             stream.announcing.append((output, question_id, ""))
         for question in questions.values():
             _announce(execution, question)
@@ -70,15 +73,12 @@ def _id_of(question: str) -> str:
 
 
 def _progress(execution: Execution, question_id: str) -> str:
-    """Return the last announcement of a question that is stored or queued."""
-    queued = [
-        kind for _, other, kind in stream_of(execution.journal).announcing if other == question_id
-    ]
-    return (
-        queued[-1]
-        if queued
-        else str(execution.journal.about.get(ANNOUNCED, {}).get(question_id, UNCONFIRMED))
-    )
+    """Return the type of the last stored or queued announcement of a question."""
+    journal = execution.journal
+    queued = [kind for _, other, kind in stream_of(journal).announcing if other == question_id]
+    if queued:
+        return queued[-1]
+    return journal.about.get(ANNOUNCED, {}).get(question_id, UNCONFIRMED)
 
 
 def _announce(execution: Execution, question: str) -> None:
@@ -86,20 +86,22 @@ def _announce(execution: Execution, question: str) -> None:
     journal, question_id, stream = execution.journal, _id_of(question), stream_of(execution.journal)
 
     def queue(kind: str, chunk: bytes) -> None:
-        (output := Output(stream.writer, f"({kind} {question_id})")).add(chunk)
+        output = Output(stream.writer, f"({kind} {question_id})")
+        output.add(chunk)
         stream.announcing.append((output, question_id, kind))
 
     if chunk := execution.output.unannounced.pop(question_id, None):
         queue(QUESTION, chunk)
     if is_answered(journal, question) and _progress(execution, question_id) == QUESTION:
-        queue(
-            ANSWER,
-            _encode(execution, ANSWER, question, answer=journal.questions[question]["answer"]),
-        )
+        answer = journal.questions[question]["answer"]
+        queue(ANSWER, _encode(execution, ANSWER, question, answer=answer))
 
 
 def _encode(execution: Execution, kind: str, question: str, **fields: Any) -> bytes:
-    """Return a chunk. A model or a person supplies its fields, so a field that cannot be streamed must not fail the run."""
+    """Return the chunk of an announcement, without ``fields`` if they cannot be streamed.
+
+    A model or a person supplies those fields, so a bad value must not fail the run.
+    """
     head = {"type": kind, "id": _id_of(question), "question": question}
     try:
         return encode_chunk(head | fields)

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Generic, ParamSpec, TypeVar
 
 from ..._base.tracing import TraceContext
+from ..._engine.state import Parent
 from ..._store.agent import Agent
 
 P = ParamSpec("P")
@@ -37,6 +38,6 @@ class Callee(Generic[P, R]):
         args: Sequence[Any],
         kwargs: Mapping[str, Any],
         trace: TraceContext | None,
-        parent: Mapping[str, Any] | None,
+        parent: Parent | None,
         inherited: Sequence[str],
     ) -> Any: ...

@@ -1,15 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Child runs: the steps that start them and wait for them.
+"""Starts child runs, and waits for their results.
 
-A step saves the random id of its child before it starts the child, so every replay starts the same run.
-These keys of the step's record belong to it:
-
-    child       the id of the child
-    started     the child has existed, so it was deleted if it is missing
-    again       the step is retried: a failed child continues, and a cancelled or deleted child is replaced
-    abandoned   asyncio has cancelled the caller, and the child is yet to be cancelled
+An operation saves the random id of its child before it starts the child, so every replay starts the
+same run. Its record uses the fields "child", "started", "again" and "abandoned" of StepRecord.
 """
 
 from __future__ import annotations
@@ -23,17 +18,24 @@ from typing import Any
 
 from ..._base.errors import Invalid, NotFound
 from ..._base.tracing import TraceContext
-from ..._engine import kinds
-from ..._engine.journal import drop_fields
+from ..._engine import events, kinds
+from ..._engine.records import (
+    StepRecord,
+    has_child,
+    is_abandoned,
+    is_child_retried,
+    is_child_started,
+)
+from ..._engine.state import Parent, StoredRun, is_cancelled, is_done
 from .. import control
-from .._journal.journal import agent_of, child_prefix, children_of
+from .._journal.journal import agent_of, child_prefix, children_of, find_run, result_of
 from ..inspection import RunCancelled, RunFailed
 from . import spans
 from .callee import Callee
 from .execution import Execution
-from .mailbox import UNSEEN, Wait, failure_of, result_of
+from .mailbox import UNSEEN, Wait, failure_of
 
-MAX_NAME = 40  # characters of the workflow's name in the id of a child
+MAX_NAME = 40  # the max number of characters of the workflow's name in the id of a child run
 
 
 @dataclass(frozen=True)
@@ -46,23 +48,29 @@ class ChildCall:
 
 
 class ChildWait(Wait):
-    """Starts a child and waits for its result. With ``started`` it waits for a child that an earlier step has started."""
+    """Starts a child run, and waits for its result.
+
+    If ``started`` is the id of a child that an earlier operation has started, it only waits.
+    """
 
     def __init__(self, execution: Execution, call: ChildCall, started: str = "") -> None:
         super().__init__(execution.mailbox, started)
-        self._execution, self._call, self._db = execution, call, execution.journal.claim.hawser
-        self._is_started, self.cancels_child = bool(started), not started
-        self._state: (
-            Mapping[str, Any] | None
-        ) = {}  # the child's state at the last poll; None if the child was deleted
+        self._execution = execution
+        self._call = call
+        self._db = execution.journal.claim.hawser
+        self._is_started = bool(started)
+        self.cancels_child = not started
+        # The child's state at the last poll, or None if the child was deleted.
+        self._state: StoredRun | None = {}
 
-    def prepare(self, record: Mapping[str, Any]) -> dict[str, Any]:
-        """Choose the id of the child, and return the fields of the record."""
-        if "child" in record:
-            self.source, self._is_started = record["child"], "started" in record
-        if "again" in record and self.source:
+    def prepare(self, record: StepRecord) -> events.ChildNamed:
+        """Choose the child's id. For a retry, continue the failed child, or choose a new id."""
+        if has_child(record):
+            self.source = record["child"]
+            self._is_started = is_child_started(record)
+        if is_child_retried(record) and self.source:
             state = self._load()
-            if state is None or "cancelled" in state:
+            if state is None or is_cancelled(state):
                 self.source, self._is_started = "", False
             elif failure_of(state):
                 with contextlib.suppress(Invalid):  # a person has retried the child meanwhile
@@ -72,16 +80,15 @@ class ChildWait(Wait):
             self.source = f"{child_prefix(self._execution.id)}{name}-{secrets.token_hex(6)}"
         if not self._is_started:
             self.mailbox.add_child(self.source)
-        return {"child": self.source, **({"started": True} if self._is_started else {})}
+        return events.ChildNamed(self.source, self._is_started)
 
     def begin(self) -> None:
         """Start the child, unless it has been started."""
         execution, call = self._execution, self._call
         if not self._is_started:
-            parent: dict[str, Any] = {"id": execution.id, "child": self.source}
-            if (
-                not execution.journal.needs_cleanup
-            ):  # a child of a cleanup step outlives the cancellation
+            parent: Parent = {"id": execution.id, "child": self.source}
+            # Without this field, a child that a cleanup step starts survives the cancelled parent.
+            if not execution.journal.needs_cleanup:
                 parent["started_at"] = execution.journal.about.get("started_at", 0)
             agent, tags = agent_of(self.source, self._db), execution.journal.claim.tags
 
@@ -92,7 +99,8 @@ class ChildWait(Wait):
         if execution.host.run_child and not self.mailbox.has_stopped(self.source):
             execution.host.run_child(call.workflow, self.source)
         elif execution.host.run_child:
-            self.seen = UNSEEN  # the notice may never come, and no worker polls for it
+            # The child has already stopped and may send no message, so load its state at once.
+            self.seen = UNSEEN
 
     def poll(self) -> None:
         """Load the child's state."""
@@ -100,54 +108,57 @@ class ChildWait(Wait):
         self._state = self._load()
         self.seen = count
 
-    def _load(self) -> Mapping[str, Any] | None:
-        state = agent_of(self.source, self._db).load(default=None)
-        return (
-            state
-            if isinstance(state, dict) and state.get("parent", {}).get("child") == self.source
-            else None
-        )
+    def _load(self) -> StoredRun | None:
+        """Return the child's state, or None if no child run with its id exists."""
+        state = find_run(agent_of(self.source, self._db))
+        is_child = state is not None and state.get("parent", {}).get("child") == self.source
+        return state if is_child else None
 
-    def take(self) -> Mapping[str, Any] | None:
-        """Return the child's result, or raise the reason why it has none."""
+    def take(self) -> StepRecord | None:
+        """Return the child's result, or None while it runs. Raise an error if it will have none."""
         state, child = self._state, self.source
         if state is None:
             raise NotFound(f"child run {child!r} was deleted before its parent got its result")
-        if "cancelled" in state:
+        if is_cancelled(state):
             raise RunCancelled.of(child, state)
-        if "result" in state:
+        if is_done(state):
             if not children_of(child, state):
                 self.mailbox.remove_child(child)
             return result_of(state)
-        if state and (failure := failure_of(state)):
-            raise RunFailed(
-                f"run {child!r} has failed: {kinds.reason_of(failure, state['questions'][failure])}"
-            )
+        failure = failure_of(state) if state else ""
+        if failure:
+            reason = kinds.reason_of(failure, state["questions"][failure])
+            raise RunFailed(f"run {child!r} has failed: {reason}")
         return None
 
 
 class ChildStart(ChildWait):
-    """Starts a child, and has the child's id as its result."""
+    """Starts a child run without waiting for it. The operation's result is the child's id."""
 
     def is_ready(self) -> bool:
         """Report that the step need not wait."""
         return True
 
     def poll(self) -> None:
-        """Do nothing, because the id is known."""
+        """Do nothing, because the result does not depend on the child's state."""
 
-    def take(self) -> Mapping[str, Any]:
-        """Return the id."""
+    def take(self) -> StepRecord:
+        """Return the child's id as the operation's result."""
         return {"result": self.source}
 
 
 def cancel_abandoned(execution: Execution, keys: Sequence[str] | None = None) -> None:
-    """Cancel the children whose callers asyncio has cancelled, of some steps or of all."""
-    journal = execution.journal
+    """Cancel the child runs whose callers asyncio has cancelled.
+
+    Only the operations with these ``keys`` are checked, or with None all operations.
+    """
+    journal, replay = execution.journal, execution.replay
     for key in journal.steps() if keys is None else keys:
-        if "abandoned" in (record := journal.step(key) or {}):
-            if record.get("child") in children_of(execution.id, journal.about):
-                reason = f"run {execution.id!r} no longer waits for it"
-                control.cancel_trees(journal.claim.hawser, [record["child"]], reason)
-                execution.mailbox.remove_child(record["child"])
-            drop_fields(journal, key, "abandoned")
+        record = journal.step(key) or {}
+        if not is_abandoned(record):
+            continue
+        if record.get("child") in journal.own_children:
+            reason = f"run {execution.id!r} no longer waits for it"
+            control.cancel_trees(journal.claim.hawser, [record["child"]], reason)
+            execution.mailbox.remove_child(record["child"])
+        replay.feed(replay.root, events.ChildCancelled(key))

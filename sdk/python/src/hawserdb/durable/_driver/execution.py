@@ -16,7 +16,7 @@ import functools
 import math
 import os
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
@@ -25,11 +25,12 @@ from ..._base.errors import HawserError, Invalid, OwnershipLost
 from ..._base.monotonic import now
 from ..._base.tracing import ExecutionTrace
 from ..._codec.values import printable
-from ..._engine import kinds
-from ..._engine.journal import drop_fields, name_of_question
+from ..._engine import events, kinds
+from ..._engine.journal import name_of_question
 from ..._engine.labels import MAIN, Branch
 from ..._engine.operation import Deadline
 from ..._engine.scope import Scope
+from ..._engine.state import has_answer
 from ..._store.stream_writer import Halves, Output, encode_chunk
 from .._concurrency.futures import fire
 from .._concurrency.parking import WorkerSlot
@@ -37,7 +38,15 @@ from .._concurrency.tasks import Tasks
 from .._concurrency.timers import Timers
 from .._journal.claim import MAX_PAUSE, log
 from .._journal.failure import members_of
-from .._journal.journal import AT_ONCE, OPEN, WAITING, Journal, failure_question, values_of
+from .._journal.journal import (
+    AT_ONCE,
+    OPEN,
+    WAITING,
+    Journal,
+    answer_of,
+    failure_question,
+    values_of,
+)
 from ..handle import handle_as_none
 from ..stopped import Stopped
 from .branch_labels import BranchLabels
@@ -238,8 +247,7 @@ class Execution:
             or self.errors.culprits(error) - self.cancelled
         )
         if has_caused_cancellations:
-            for key in (scope or self.replay.root).last_cancelled:
-                drop_fields(self.journal, key, "cancelled")
+            self.replay.feed(scope or self.replay.root, events.ScopeFailed())
 
     def stop(self, error: Exception | None = None) -> NoReturn:
         """End the execution by raising Stopped. No more steps begin, even in ``finally`` blocks."""
@@ -308,30 +316,32 @@ class Execution:
         *,
         deadline: Deadline | None = None,
         default: Any = None,
-        **fields: Any,
+        reason: str | None = None,
+        missing: Sequence[str] = (),
     ) -> Any:
         """Return the answer to a question, or stop the execution until there is an answer.
 
         After the deadline that the question got when it was first asked, the answer is ``default``.
-        The record of a new question stores ``kind`` and ``fields``.
+        The record of a new question stores ``kind``, ``reason`` and ``missing``.
         """
         question = printable(question)
-        offered = [self.values.pack("answer", choice, "a choice") for choice in choices]
-        fallback = self.values.pack("answer", default, "the default")
-        found = self.journal.ask(kind, question, [choice["answer"] for choice in offered], **fields)
+        offered = [answer_of(self.values.pack("answer", choice, "a choice")) for choice in choices]
+        fallback = answer_of(self.values.pack("answer", default, "the default"))
+        answers = [choice["answer"] for choice in offered]
+        found = self.journal.ask(kind, question, answers, reason=reason, missing=missing)
         due = math.inf
-        if "answer" not in found and deadline:
+        if not has_answer(found) and deadline:
             # A question that was withdrawn and is asked again keeps its first deadline.
             earlier = self.journal.about.get("asked", {}).get(name_of_question(question), {})
-            known = earlier | found
-            due = known["until"] if "until" in known else deadline(self.clock.read())
+            until = found.get("until", earlier.get("until"))
+            due = deadline(self.clock.read()) if until is None else until
             is_late = self.clock.skips or self.clock() >= due
             found = self.journal.note(
                 question, {"kind": kind, **fallback} if is_late else {**found, "until": due}
             )
             if self.clock.skips:
                 self.clock.skip_to(due)
-        if "answer" not in found:
+        if not has_answer(found):
             with self.lock:
                 self.ending.is_waiting = True
                 self.ending.wake = min(self.ending.wake, due)
@@ -346,14 +356,16 @@ class Execution:
         question: str,
         choices: Sequence[str] = (),
         error: Exception | None = None,
-        **fields: Any,
+        *,
+        reason: str | None = None,
+        missing: Sequence[str] = (),
     ) -> Any:
         """Return a person's answer and delete it, so that the question can be asked again."""
-        decision = self.ask(kind, question, choices, error, **fields)
+        decision = self.ask(kind, question, choices, error, reason=reason, missing=missing)
         self.journal.forget(question)
         return decision
 
-    def restore(self, name: str, kept: dict[str, Any]) -> Any:
+    def restore(self, name: str, kept: Mapping[str, object]) -> Any:
         """Decode a recorded value. If that is impossible, fail the run as ``fail`` does."""
         try:
             return self.values.unpack(name, kept)

@@ -7,43 +7,41 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable
 
 from ..._base.errors import Busy, HawserError, OwnershipLost
 from ..._base.monotonic import now
-from ..._engine.journal import in_doubt
+from ..._engine.records import Records, StepRecord
+from ..._engine.state import RunState, has_begun_cleanup, is_cancelled, is_done
+from ..._engine.step import record_late_outcome
 from .._journal.claim import MAX_PAUSE, Claim, log
-from .._journal.journal import OPEN, Journal
+from .._journal.journal import OPEN, Journal, load_run
 from .._journal.pages import steps_in
 from .stream import reset_step
 
-MAX_WAIT = 3600.0  # seconds for which a process tries to change a run that it has lost
-CLEANUP_WAIT = 10.0  # seconds after which the cleanup of a cancelled run assumes that a silent former owner is dead
+MAX_WAIT = 3600.0  # the max seconds for which a process tries to change a run that it has lost
+# The cleanup of a cancelled run waits this many seconds for a sign of life from the former owner.
+CLEANUP_WAIT = 10.0
 
 
 def record_outcome(
-    lost: Journal, key: str, attempt: str, record: dict[str, Any], *, is_cut_off: bool
+    lost: Journal, key: str, attempt: str, record: StepRecord, *, is_cut_off: bool
 ) -> None:
-    """Record the outcome of an attempt, unless the step has ended or was attempted again since.
+    """Record an attempt's outcome in a lost run, unless the step has ended or was attempted again.
 
-    If the attempt ``is_cut_off`` from the run's stream, readers must discard the chunks that it has streamed before.
+    ``is_cut_off`` means that the attempt could not stream all its output. Readers of the run's
+    stream must then discard the part that they have received.
     """
 
-    def is_open(state: Mapping[str, Any]) -> bool:
-        steps = steps_in(state["steps"])
-        if (
-            key not in steps
-        ):  # the attempt began without a save, and only a cancelled run will not repeat it
-            return "cancelled" in state and state.get("started_at") == lost.about.get("started_at")
-        return "result" not in state and steps[key].get("began") == attempt
+    def is_open(state: RunState, steps: Records) -> bool:
+        if key in steps:
+            return not is_done(state) and steps[key].get("began") == attempt
+        # The attempt began without a save. Only a cancelled run will not simply repeat the step.
+        return is_cancelled(state) and state.get("started_at") == lost.about.get("started_at")
 
     def change(journal: Journal) -> None:
-        journal.put(key, record, last=True)
-        journal.forget(in_doubt(key))
-        if (
-            is_cut_off and "cancelled" not in journal.about
-        ):  # the stream of a cancelled run has ended, with that reason
+        record_late_outcome(journal, key, record)
+        if is_cut_off and not is_cancelled(journal.about):  # a cancelled run's stream has ended
             reset_step(journal, key)
 
     if _amend(lost.claim, is_open, change) is None:
@@ -51,35 +49,35 @@ def record_outcome(
 
 
 def postpone_cleanup(lost: Claim, seconds: float) -> bool:
-    """Set when the cleanup of a cancelled run may begin. Report whether the run was waiting for that."""
+    """Let a cancelled run's cleanup begin in ``seconds``. Report whether it had yet to begin."""
+
+    def awaits_cleanup(state: RunState, _: Records) -> bool:
+        return is_cancelled(state) and "cleanup" in state and not has_begun_cleanup(state)
 
     def change(journal: Journal) -> None:
         journal.about["cleanup_at"] = journal.clock() + seconds
 
-    return bool(
-        _amend(
-            lost,
-            lambda state: "cancelled" in state and "cleanup" in state and "cleaning" not in state,
-            change,
-        )
-    )
+    return bool(_amend(lost, awaits_cleanup, change))
 
 
 def _amend(
-    lost: Claim, applies: Callable[[Mapping[str, Any]], bool], change: Callable[[Journal], None]
+    lost: Claim, applies: Callable[[RunState, Records], bool], change: Callable[[Journal], None]
 ) -> bool | None:
-    """Claim a run and change it, if its state meets a condition. Report whether it did, or return None after an error."""
+    """Claim a lost run and change it, if ``applies`` is true for its state and its records.
+
+    Report whether the run was changed. Return None if the cluster's errors have prevented that.
+    """
     agent, since = lost.own._db.agent(lost.own.name), now()
     while now() < since + min(MAX_WAIT, lost.linger):
         try:
-            if not applies(
-                agent.load()
-            ):  # check without a claim first, to avoid disturbing the owner
+            # Check without a claim first, to avoid disturbing the run's new owner.
+            state = load_run(agent)
+            if not applies(state, steps_in(state.get("steps", {}))):
                 return False
             with agent.claim(ttl=lost.own.hold.ttl, timeout=1, priority=1) as own:
                 journal = Journal(own)
                 with contextlib.closing(journal.claim):
-                    if not applies({**journal.about, "steps": journal.steps()}):
+                    if not applies(journal.about, journal.steps()):
                         return False
                     change(journal)
                     journal.save(OPEN)

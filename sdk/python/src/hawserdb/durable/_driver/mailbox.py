@@ -1,16 +1,13 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The inbox of a run, and the steps that wait for it.
+"""The inbox of a run, and the operations that wait for it.
 
-An inbox holds the program's messages and the notices of children. Any unread message makes a listening run due, so
-the run moves all messages into its state, with the save that consumes them. These keys of the state belong to it:
+The inbox receives the messages for the workflow, and *notices*: the messages by which child runs
+report that they have ended or failed. Any message in the cluster's inbox wakes a suspended run, so
+the run moves all messages into its state, in the save that consumes them.
 
-    inbox       the messages that the workflow has not received yet, as recorded values with their times of arrival
-    children    the number of notices from each child that may still be active
-    called_at   when the newest child was started
-    polled_at   when the run last polled its children; a deleted child sends no notice
-    waits       what a suspended run waits for: its sources with their counts, and the time of its first timer
+This module uses the fields "inbox", "children", "called_at", "polled_at" and "waits" of RunState.
 """
 
 from __future__ import annotations
@@ -21,11 +18,12 @@ import math
 import threading
 from collections.abc import Collection, Iterator, Mapping
 from concurrent.futures import Future
-from typing import Any
 
 from ..._base.errors import HawserError, NotFound
 from ..._base.monotonic import now
 from ..._engine import kinds
+from ..._engine.records import StepRecord
+from ..._engine.state import StoredRun, Suspension, awaits_sources
 from ..._store.message import Message
 from ..._transport.http import Interrupt
 from .._concurrency.futures import fire
@@ -43,36 +41,34 @@ from .._journal.journal import (
     WAITING,
     Journal,
     agent_of,
+    load_run,
+    result_of,
     values_of,
 )
 
-MESSAGES = ""  # the source of the program's messages; other sources are the ids of children
-FORGOTTEN, UNSEEN = -1, -2  # differ from every count of notices
-MAX_CONSUMED = 100  # messages that one save can consume
-MIN_POLL, MAX_POLL = (
-    10.0,
-    900.0,
-)  # seconds between two polls of the children; a quarter of the newest child's age
+# A source is what an operation waits for: a child run, given by its id, or the run's messages.
+MESSAGES = ""
+FORGOTTEN = -1  # Mailbox.count returns this for a child that is no longer active
+UNSEEN = -2  # a value of Wait.seen that differs from every count, so that the wait is ready
+MAX_CONSUMED = 100  # the max number of messages that one save can remove from the inbox
+# The bounds of the seconds between two polls of the children. Within the bounds, the interval is a
+# quarter of the newest child's age.
+MIN_POLL, MAX_POLL = 10.0, 900.0
 POLL_PER_CHILD = 0.1  # min seconds between two polls, for each awaited child
 LISTEN_TIMEOUT = 5.0  # seconds for which one request waits for messages
 SKEW = 1.0  # seconds by which the cluster may wake a run early
 
 
 class Wait:
-    """A step's wait for a source."""
+    """An operation's wait for a message, or for the end of a child run."""
 
     def __init__(self, mailbox: Mailbox, source: str) -> None:
         self.mailbox, self.source = mailbox, source
-        self.seen = 0  # the source's count at the last poll
+        self.seen = 0  # the value of Mailbox.count when the operation last checked its source
 
     def is_ready(self) -> bool:
-        """Report whether the source may have the step's outcome."""
+        """Report whether a message or a child's notice has arrived since the last check."""
         return self.mailbox.count(self.source) != self.seen
-
-
-def result_of(kept: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the fields that hold a recorded result."""
-    return {name: kept[name] for name in ("result", "result_types") if name in kept}
 
 
 class Mailbox:
@@ -80,14 +76,14 @@ class Mailbox:
 
     def __init__(self, journal: Journal) -> None:
         self._journal, self._about = journal, journal.about
-        self._watchers: dict[str, set[Future[None]]] = {}  # by source
+        self._watchers: dict[str, set[Future[None]]] = {}  # the waiters for each source
         self._listener: threading.Thread | None = None
         self._interrupt = Interrupt(now)
         self.has_read = False
         """Whether this execution has read the inbox, or has found that it cannot."""
 
     def count(self, source: str) -> int:
-        """Return the number of buffered messages, or of a child's notices. It is FORGOTTEN for a child that has ended."""
+        """Return the number of unread messages, or how often a child has reported an end."""
         if source == MESSAGES:
             return len(self._about.get("inbox", ()))
         return int(self._about.get("children", {}).get(source, FORGOTTEN))
@@ -107,7 +103,7 @@ class Mailbox:
 
     @contextlib.contextmanager
     def watching(self, wait: Wait, changed: Future[None]) -> Iterator[None]:
-        """Complete a future if a wait may have become ready, for the duration of a block."""
+        """During the block, complete the future ``changed`` as soon as a wait may be ready."""
         with self._journal.changing:
             self._watchers.setdefault(wait.source, set()).add(changed)
             if wait.is_ready():
@@ -126,7 +122,7 @@ class Mailbox:
                     del self._watchers[wait.source]
 
     def close(self) -> None:
-        """Stop listening. No message moves after this call, and the rest stays in the inbox."""
+        """Stop listening. Messages that have not moved into the journal stay in the inbox."""
         with self._journal.changing:
             self._interrupt.fire()
         if self._listener:
@@ -162,11 +158,8 @@ class Mailbox:
         ).json()["messages"]
         with journal.changing:
             for message in map(Message.of, page):
-                if (
-                    len(journal.consumed) >= MAX_CONSUMED
-                    or journal.is_buffer_full
-                    or (interrupt and interrupt.fired.is_set())
-                ):
+                is_full = len(journal.consumed) >= MAX_CONSUMED or journal.is_buffer_full
+                if is_full or (interrupt and interrupt.fired.is_set()):
                     break
                 if message.number > journal.last_message:
                     journal.last_message = message.number
@@ -176,19 +169,21 @@ class Mailbox:
         return bool(page) and not journal.is_buffer_full
 
     def fetch_message(self) -> None:
-        """Read the inbox until a message of the program is in the journal, or the inbox is empty."""
+        """Read the inbox until it is empty, or the journal has a message for the workflow."""
         while not self.count(MESSAGES) and self.fetch():
             pass
 
     def _accept(self, message: Message) -> None:
-        if message.labels.get(NOTICE, MESSAGES) in self._about.get("waits", {}).get("for", ()):
-            end_suspension(self._about, message.sent_at.timestamp())
+        """Move a message for the workflow, or a child's notice, into the journal."""
+        source = message.labels.get(NOTICE, MESSAGES)
+        sent = message.sent_at.timestamp()
+        suspension = self._about.get("waits")
+        if suspension and source in suspension["for"]:
+            end_suspension(self._about, sent)
         if NOTICE in message.labels:
-            self._note_end(message.labels[NOTICE])
+            self._note_end(source)
         else:
-            self._about.setdefault("inbox", []).append(
-                {**_value_of(message), "sent": message.sent_at.timestamp()}
-            )
+            self._about.setdefault("inbox", []).append({**_value_of(message), "sent": sent})
             self.wake(MESSAGES)
 
     def _note_end(self, child: str) -> None:
@@ -203,7 +198,10 @@ class Mailbox:
             fire(changed)
 
     def _next_poll(self, sources: Collection[str]) -> float:
-        """Return when to poll the children among some sources. Notices do not get past a full buffer."""
+        """Return the time at which to check the status of the children among ``sources``.
+
+        While the journal is full of unread messages, no notices arrive, so the polls are frequent.
+        """
         if all(source == MESSAGES for source in sources):
             return math.inf
         polled = float(self._about.get("polled_at", 0))
@@ -224,59 +222,65 @@ class Mailbox:
         try:
             version = agent.show().version
             status = version.labels.get(STATUS) if version else None
-            return status in (None, DONE, CANCELLED) or (
-                status == WAITING and bool(failure_of(agent.load()))
-            )
+            has_failed = status == WAITING and bool(failure_of(load_run(agent)))
+            return has_failed or status in (None, DONE, CANCELLED)
         except NotFound:
             return True
 
     def suspend(self, sources: Mapping[str, int], until: float) -> None:
-        """Save the run as sleeping until one of some sources changes its count, or until a time."""
-        if any(self.count(source) != seen for source, seen in sources.items()):
+        """Save the run as sleeping until a time, or until one of ``sources`` has another count."""
+        if self._has_news(sources):
             return self._journal.save(OPEN)
-        self._about["waits"] = {
-            "for": dict(sources),
-            **({"until": until} if until < math.inf else {}),
-        }
+        suspension: Suspension = {"for": dict(sources)}
+        if until < math.inf:
+            suspension["until"] = until
+        self._about["waits"] = suspension
         return self._journal.save(SLEEPING, min(until, self._next_poll(sources)))
 
+    def _has_news(self, sources: Mapping[str, int]) -> bool:
+        return any(self.count(source) != seen for source, seen in sources.items())
+
     def stop_waiting(self) -> None:
-        """Read the inbox of a suspended run that is replayed in any case."""
-        if "waits" in self._about:
+        """End the suspension of a run and read its inbox, whether or not anything has arrived."""
+        if awaits_sources(self._about):
             self.fetch()
             del self._about["waits"]
 
     def keeps_waiting(self, moment: float) -> bool:
-        """Read the inbox of a suspended run. If nothing has happened that the run waits for, suspend it again without a replay."""
+        """Read the inbox of a suspended run, and report whether the run was suspended again.
+
+        If nothing that the run waits for has happened by the time ``moment``, it needs no replay.
+        """
         waits = self._about.get("waits")
         if waits is None:
             return False
         sources, until = waits["for"], waits.get("until", math.inf)
         self.fetch()
         self._poll_children(sources)
-        if until <= moment + SKEW or any(
-            self.count(source) != seen for source, seen in sources.items()
-        ):
+        if until <= moment + SKEW or self._has_news(sources):
             del self._about["waits"]
             return False
         self.suspend(sources, until)
         return True
 
 
-def failure_of(state: Mapping[str, Any]) -> str:
+def failure_of(state: StoredRun) -> str:
     """Return the open question that asks whether to retry a failed run, or an empty string."""
     return kinds.open_failure(state["questions"])
 
 
-def _value_of(message: Message) -> dict[str, Any]:
-    """Return the recorded form of a message. A payload from another client is JSON, or else text, or else bytes."""
+def _value_of(message: Message) -> StepRecord:
+    """Return a message's value in stored form.
+
+    A payload that did not come from ``durable.send`` is read as JSON, or else as text or bytes.
+    """
     values = values_of(FORMAT)
     with contextlib.suppress(ValueError, RecursionError):
         value = json.loads(message.payload)
         if TYPED in message.labels and isinstance(value, dict) and "result" in value:
             return result_of(value)
-        return values.pack("result", value, "the message")
+        return result_of(values.pack("result", value, "the message"))
     try:
         return {"result": message.payload.decode()}
     except UnicodeDecodeError:
-        return values.pack("result", message.payload, "the message")
+        return result_of(values.pack("result", message.payload, "the message"))

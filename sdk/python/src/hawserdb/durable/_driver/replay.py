@@ -1,56 +1,77 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Feeds the engine of one execution under the journal's lock, and passes each command to the caller of its step."""
+"""Passes events to the engine under the journal's lock, and its commands to the waiting steps."""
 
 from __future__ import annotations
 
 import secrets
 from collections.abc import Callable
+from typing import Any
 
 from ..._engine.commands import Command
 from ..._engine.engine import Engine
 from ..._engine.events import Event
-from ..._engine.operation import Code, Settings
-from ..._engine.scope import Scope, Step
+from ..._engine.operation import Settings
+from ..._engine.scope import Scope, StepState
 from .._journal import functions
 from .._journal.journal import Journal
 
-GRACE = (
-    3.0  # seconds by which a replay may reach a recorded step later than the first execution did
-)
-MAX_LEAD = 60  # the longest lead that is recorded, so that a changed program asks soon
+GRACE = 3.0  # the seconds by which a replay may reach a step later than the first execution did
+# A replay waits at most this many seconds, plus GRACE, for the workflow to reach a recorded step.
+MAX_LEAD = 60
 
-Commands = list[tuple[Step | Scope, Command]]
+Commands = list[tuple[StepState | Scope, Command]]
+
+
+class LiveProgram:
+    """Implements the engine's protocol Program for the code that this process has imported."""
+
+    def __init__(self, digest: str) -> None:
+        self.digest = digest
+        self._finder = functions.Finder()
+
+    def has_function(self, name: str) -> bool:
+        """Report whether the imported code contains a function with this full name."""
+        return self._finder.exists(name)
+
+    def has_line(self, digest: str) -> bool:
+        """Report whether the source file of the current caller contains a line with this digest."""
+        return functions.caller_has_line(digest)
+
+    def had_args(self, caller: Any, digest: str) -> bool:
+        """Report whether the arguments of ``caller``, a Step, had this digest in older code."""
+        return bool(caller.had_args(digest))
 
 
 class Replay:
-    """The only caller of the engine. Any thread may use it."""
+    """The driver's only way to pass events to the engine of an execution. It is thread-safe."""
 
     def __init__(self, journal: Journal, clock: Callable[[], float]) -> None:
-        self._lock, self._clock = journal.changing, clock
-        code = Code(journal.code, functions.Finder().exists, functions.caller_has_line)
-        self._engine = Engine(
-            journal, code, Settings(GRACE, MAX_LEAD), secrets.token_hex(7), clock()
-        )
-        self.root, self.shared = self._engine.root, self._engine.shared
-        self.intercept: Callable[[Step | Scope, Event, Commands], Commands] | None = None
-        """Gets each applied event under the lock, and returns the commands to execute. For the deploy check and for tests."""
+        self._lock = journal.changing
+        self._clock = clock
+        settings = Settings(GRACE, MAX_LEAD)
+        nonce = secrets.token_hex(7)
+        self._engine = Engine(journal, LiveProgram(journal.code), settings, nonce, clock())
+        self.root = self._engine.root
+        self.shared = self._engine.shared
+        self.intercept: Callable[[StepState | Scope, Event, Commands], Commands] | None = None
+        """Lets the deploy check and the test kit filter the commands that follow each event."""
 
     def open_scope(self, outer: str) -> Scope:
         """Return the scope for a new attempt of a step."""
         with self._lock:
             return self._engine.open_scope(outer, self._clock())
 
-    def feed(self, subject: Step | Scope, event: Event) -> Command | None:
-        """Apply an event, and return the command for its scope, if there is one."""
+    def feed(self, subject: StepState | Scope, event: Event) -> Command | None:
+        """Apply an event, and post the commands to their steps. Return a command for a scope."""
         found = None
         with self._lock:
             commands = self._engine.apply(subject, event, self._clock())
-            for target, command in (
-                self.intercept(subject, event, commands) if self.intercept else commands
-            ):
-                if isinstance(target, Step):
+            if self.intercept:
+                commands = self.intercept(subject, event, commands)
+            for target, command in commands:
+                if isinstance(target, StepState):
                     target.op.caller.post(command)
                 else:
                     found = command

@@ -3,8 +3,8 @@
 
 """Executes the engine's commands for one step, on the thread or in the task of the step's caller.
 
-The code is written once, as coroutines. Step waits by blocking, so its coroutines never suspend. AsyncStep waits on the
-event loop.
+The code is written once, as coroutines. Step waits by blocking, so its coroutines never suspend.
+Its subclass AsyncStep waits on the event loop.
 """
 
 from __future__ import annotations
@@ -25,10 +25,11 @@ from ..._base.errors import HawserError, Invalid, TooLarge
 from ..._base.tracing import ExecutionTrace
 from ..._codec.values import printable
 from ..._engine import commands, events, kinds
-from ..._engine import scope as scopes
-from ..._engine.journal import STREAMED, Record, in_doubt
+from ..._engine.journal import in_doubt
 from ..._engine.labels import UNNUMBERED
 from ..._engine.operation import Deadline, Kind, Operation, Origin, Spelling
+from ..._engine.records import StepRecord, has_due_time, has_result
+from ..._engine.scope import StepState
 from ..._engine.step import ended as record_of
 from ..._tasks.calls import in_thread
 from .._concurrency.futures import fire
@@ -37,6 +38,7 @@ from .._concurrency.tasks import branch_of_caller
 from .._journal import functions
 from .._journal.claim import log
 from .._journal.failure import describe, message_of, pack_error, unpack_error
+from .._journal.journal import result_of
 from ..stopped import Stopped, Unwound
 from . import stream
 from .children import ChildWait, cancel_abandoned
@@ -52,10 +54,10 @@ from .suspension import intervals_of
 T = TypeVar("T")
 
 DONE = events.Done()
+SAVE_WAIVED = events.SaveWaived()
 
-Ended = tuple[
-    Any, BaseException | None
-]  # the value that a call returned, or the error that it raised
+CallResult = tuple[Any, BaseException | None]
+"""The value that a step's function has returned, and the error if it has raised one instead."""
 
 
 @dataclass(frozen=True)
@@ -67,25 +69,23 @@ class StepCall:
     args: Sequence[Any]
     policy: Policy
     kwargs: Mapping[str, Any] = field(default_factory=dict)
-    is_keyless: bool = (
-        False  # the key is only the function's name, and the arguments identify the step
-    )
-    is_exclusive: bool = False  # as in Operation
-    compared: Sequence[Any] | None = (
-        None  # the values that a replay compares, if they are not the arguments as given
-    )
+    is_keyless: bool = False  # `key` is only the function's name; the arguments identify the step
+    is_exclusive: bool = False  # an adapter chose the key, and parallel branches must not share it
+    # The values that a replay compares with the record, if they differ from the given arguments.
+    compared: Sequence[Any] | None = None
     origin: Origin = Origin()  # noqa: RUF009  # immutable
-    full_name: str = ""  # by default that of the function
-    portable: Spelling | None = None  # likewise
+    full_name: str = ""  # the name under which the function is recorded; computed if empty
+    portable: Spelling | None = None  # the call's identity in a form for all Python versions
     kind: Kind = Kind.STEP
-    deadline: Deadline | None = None  # of a sleep or a receive
-    default: Record | None = None  # the recorded form of a receive's result after its deadline
+    deadline: Deadline | None = None  # the end of a sleep, or the timeout of a receive
+    default: StepRecord | None = None  # the outcome of a receive that times out
     child: ChildWait | None = None
 
     def __post_init__(self) -> None:
         if not callable(self.function):
             raise TypeError(
-                f"step {self.key!r} requires a function: write step(key, pay, order), not step(key, pay(order))"
+                f"step {self.key!r} requires a function: "
+                "write step(key, pay, order), not step(key, pay(order))"
             )
 
     def arguments(self) -> Sequence[Any]:
@@ -94,33 +94,36 @@ class StepCall:
 
 
 def flatten(args: Sequence[Any], kwargs: Mapping[str, Any]) -> list[Any]:
-    """Return arguments as one list, so that a keyword argument that cannot be recorded does not hide the others."""
+    """Return positional and keyword arguments as one list.
+
+    Each argument is a separate item, so one that cannot be recorded does not hide the others.
+    """
     return [*args, *(part for name in sorted(kwargs) for part in (f"{name}=", kwargs[name]))]
 
 
 def _identity_of(op: Operation) -> Hashable:
-    """Return a value that is equal for operations that only their branches distinguish."""
+    """Return a value that is equal for operations which differ only in their task or thread."""
     if op.has_key:
-        return ("key", op.name)
-    return (
-        (op.previous, op.deadline)
-        if op.kind is Kind.RECEIVE
-        else (op.function, op.args, op.origin.state)
-    )
+        return "key", op.name
+    if op.kind is Kind.RECEIVE:
+        return op.previous, op.deadline
+    return op.function, op.args, op.origin.state
 
 
 class Step:
-    """One step of one execution. Call admit, then work if admit returns True, then leave and outcome."""
+    """Drives one step, child run or wait through the engine.
+
+    Call ``admit``, then ``work`` if ``admit`` returns True, then ``leave`` and ``outcome``.
+    """
 
     _is_async = False
 
     def __init__(self, execution: Execution, call: StepCall) -> None:
-        self._execution, self._journal, self._call, self.policy = (
-            execution,
-            execution.journal,
-            call,
-            call.policy,
-        )
+        self._execution = execution
+        self._journal = execution.journal
+        self._call = call
+        self._arguments = call.arguments()
+        self.policy = call.policy
         timeout = call.policy.timeout
         self._timeout = timeout if timeout and timeout < threading.TIMEOUT_MAX else None
         self._scope = execution.scope()
@@ -134,30 +137,25 @@ class Step:
             execution.labels_of_caller().check_unnumbered_call(
                 op.name, _identity_of(op), op.branch.name
             )
-        self._state = scopes.Step(self._scope, op)
+        self._state = StepState(self._scope, op)
         self._feed(events.Reached())
 
     def _operation(self) -> Operation:
-        call, execution, run_format = self._call, self._execution, self._journal.format
-        arguments, values = call.arguments(), execution.values
-        is_side, function, portable = (
-            execution.is_side(branch_of_caller()),
-            call.full_name,
-            call.portable,
-        )
+        """Describe the step and its caller for the engine."""
+        call, execution = self._call, self._execution
+        values = execution.values
+        digest_of = values.fingerprint if self._journal.format >= 3 else values.digest
+        is_side = execution.is_side(branch_of_caller())
+        function, portable = call.full_name, call.portable
         if not function and call.kind is Kind.STEP:
-            function = functions.name_of(call.function)
-            portable = (
-                Spelling(functions.name_of(call.function, is_portable=True))
-                if functions.LAMBDA in function
-                else None
-            )
+            function, portable = functions.name_of(call.function), None
+            if functions.LAMBDA in function:
+                portable = Spelling(functions.name_of(call.function, is_portable=True))
         return Operation(
             kind=call.kind,
             name=printable(str(call.key)),
             has_key=not call.is_keyless,
-            args=values.fingerprint(arguments) if run_format >= 3 else values.digest(arguments),
-            had_args=functools.partial(values.matches, arguments),
+            args=digest_of(self._arguments),
             function=function,
             portable=portable,
             origin=call.origin,
@@ -177,6 +175,10 @@ class Step:
             caller=self,
         )
 
+    def had_args(self, digest: str) -> bool:
+        """Report whether the arguments had this digest before their classes gained fields."""
+        return self._execution.values.matches(self._arguments, digest)
+
     @property
     def key(self) -> str:
         """The key of the step's record."""
@@ -187,12 +189,12 @@ class Step:
         return self._state.is_cancelled
 
     def post(self, command: commands.Command) -> None:
-        """Take the step's next command, from any thread."""
+        """Hand the step its next command. Any thread may call this method."""
         self._command = command
         self.interrupt()
 
     def interrupt(self) -> None:
-        """End the step's current wait, so that it checks the execution."""
+        """End the step's current wait, so that the step checks whether the execution has ended."""
         if woken := self._woken:
             fire(woken)
 
@@ -202,25 +204,25 @@ class Step:
     def leave(self) -> None:
         """Record that the step no longer runs."""
         self._feed(events.Left())
-        self._state.op.caller = (
-            None  # ends the reference cycle, which would keep the arguments alive
-        )
+        self._state.op.caller = None  # the reference cycle would keep the arguments alive
         self._execution.note_left()
 
     async def admit(self) -> bool:
-        """Execute commands until the engine has decided about the step, and report whether the step needs a new outcome."""
+        """Wait for the step's turn, and report whether it must run because it has no outcome."""
         if not self._state.is_passed:
             await self._check()
         return isinstance(await self._drive(), commands.Start)
 
     async def work(self) -> None:
         """Execute commands until the step has an outcome or is cancelled."""
-        if self._call.kind is Kind.STEP and "next" not in (record := self._state.record):
+        record = self._state.record
+        if self._call.kind is Kind.STEP and not has_due_time(record):
             stream.reset_earlier_attempt(self._journal, self.key, record)
         self._feed(DONE)
         await self._drive()
 
     async def _drive(self) -> commands.Command:
+        """Execute commands until the engine sends Start or Deliver, and return that command."""
         while True:
             while self._command is None:
                 self._woken = woken = Future[None]()
@@ -230,10 +232,17 @@ class Step:
             command, self._command = self._command, None
             if isinstance(command, (commands.Start, commands.Deliver)):
                 return command
-            self._feed(await self._execute(command) or DONE)
+            if isinstance(command, commands.Begin):
+                with self._journal.changing:
+                    self._feed(SAVE_WAIVED if self._journal.waive_save(self.key) else DONE)
+            else:
+                self._feed(await self._execute(command) or DONE)
 
     async def _await_command(self, woken: Future[None]) -> None:
-        """Wait briefly while the engine holds the step. Nothing shows whether other threads are idle, so a timer reports that."""
+        """Wait briefly for the step's next command, and tell the engine that the workflow is idle.
+
+        No API shows whether other threads are idle, so a short wait takes the place of that check.
+        """
         is_side = self._state.op.is_side
         if is_side and self._command is None:
             await self._wait(woken, TICK / 5)
@@ -249,23 +258,10 @@ class Step:
         match command:
             case commands.Save():
                 await self._save(command)
-            case commands.Begin():
-                self._journal.begin_without_save(self.key, command.record)
             case commands.Call():
-                return await self._call_once(command.began)
+                return await self._call_once(command)
             case commands.Ask():
-                refusal = Invalid(command.refusal) if command.refusal else None
-                fields = {"missing": command.missing} if command.missing else {}
-                answer = execution.decide(
-                    command.kind, command.question, command.choices, refusal, **fields
-                )
-                if command.kind == kinds.UNKNOWN_OUTCOME and not (refusal or self._journal.is_copy):
-                    stream.reset_earlier_attempt(
-                        self._journal, self.key, self._state.record
-                    )  # its chunks may be incomplete
-                return events.Answer(
-                    answer if isinstance(answer, str) else "", self._outcome_of(answer, None)
-                )
+                return self._ask_person(command)
             case commands.ReadClock():
                 return events.Time(await self._read_clock())
             case commands.SetTimer():
@@ -275,9 +271,8 @@ class Step:
             case commands.CancelChild():
                 await self._ask_cluster(lambda: cancel_abandoned(execution, [self.key]))
             case commands.ReadInbox():
-                with contextlib.suppress(
-                    HawserError
-                ):  # the receives report that the inbox cannot be read
+                # If the inbox cannot be read, the waiting receives report that error themselves.
+                with contextlib.suppress(HawserError):
                     await self._ask_cluster(execution.mailbox.fetch_message)
             case _:
                 try:
@@ -287,48 +282,64 @@ class Step:
                     return events.Ended(self._outcome_of(None, error))
         return None
 
+    def _ask_person(self, ask: commands.Ask) -> events.Answer:
+        """Return the answer to the engine's question, or stop the execution until it has one."""
+        refusal = Invalid(ask.refusal) if ask.refusal else None
+        answer = self._execution.decide(
+            ask.kind, ask.question, ask.choices, refusal, missing=ask.missing
+        )
+        if ask.kind == kinds.UNKNOWN_OUTCOME and not (refusal or self._journal.is_copy):
+            # The interrupted attempt may have streamed only a part of its output.
+            stream.reset_earlier_attempt(self._journal, self.key, self._state.record)
+        word = answer if isinstance(answer, str) else ""
+        return events.Answer(word, self._outcome_of(answer, None))
+
     async def _use_source(self, command: commands.Command) -> events.Event | None:
         """Execute a command for the inbox or a child. An error becomes the step's outcome."""
         mailbox, child = self._execution.mailbox, cast("ChildWait", self._call.child)
         match command:
             case commands.Listen():
                 await self._pause(command.due, Wait(mailbox, MESSAGES))
-                if (now := self._execution.clock()) >= command.due:
+                now = self._execution.clock()
+                if now >= command.due:
                     await self._ask_cluster(mailbox.fetch_message)
                 return events.Time(now)
             case commands.NameChild():
-                return events.ChildNamed(
-                    await self._ask_cluster(functools.partial(child.prepare, command.record))
-                )
+                return await self._ask_cluster(functools.partial(child.prepare, command.record))
             case commands.StartChild():
                 await self._ask_cluster(child.begin)
             case commands.AwaitChild():
                 await self._pause(math.inf, child)
                 await self._ask_cluster(child.poll)
-                if not self._is_cancelled and (result := child.take()):
-                    return events.Ended(dict(result))
+                result = None if self._is_cancelled else child.take()
+                if result:
+                    return events.Ended(result)
         return None
 
     def _blocks_other_branches(self) -> bool:
-        """Report whether this step blocks an event loop on which the run has other tasks, so that it cannot wait for them."""
+        """Report whether this synchronous step blocks an event loop that has other tasks."""
         if asyncio._get_running_loop() is None:
             return False
         return sum(not task.done() for task in self._execution.tasks.all or asyncio.all_tasks()) > 1
 
     async def _check(self, *, is_interrupted: bool = False) -> None:
-        """Stop if this step must not continue. During a shutdown, the steps inside of a running step continue."""
+        """Raise Stopped if this step must not continue.
+
+        During a shutdown, the steps inside of a running step continue, unless ``is_interrupted``.
+        """
         execution = self._execution
         if execution.draining.done() and (is_interrupted or not self._outer):
             # Stopping unwinds the workflow, which may close clients that running steps still use.
-            while execution.attempts and not (
-                self._outer or self._journal.claim.over.done() or self._blocks_other_branches()
-            ):
+            while execution.attempts and self._can_await_other_steps():
                 await self._wait(Future(), TICK / 5)
             execution.stop()
         execution.check()
 
+    def _can_await_other_steps(self) -> bool:
+        return not (self._outer or self._journal.claim.over.done() or self._blocks_other_branches())
+
     async def _read_clock(self) -> float:
-        """Return the time from which a deadline counts. It includes every jump of a test clock."""
+        """Return the cluster's time for a new deadline. A test clock is read from the node."""
         clock = self._execution.clock
         return await self._block(clock.read) if clock.cluster.is_test else clock()
 
@@ -336,17 +347,18 @@ class Step:
         return await self._block(lambda: self._execution.persist(call))
 
     async def _await_timer(self, due: float | None, failures: int) -> None:
+        """Wait until a time. Before a retry, also wait until the run's rate limit allows it."""
         execution = self._execution
         if self._attempt and self.policy.replays:
             execution.ending.is_to_replay = True
             execution.stop()
-        await self._pause(
-            execution.clock() + self.policy.pause_after(failures) if due is None else due
-        )
-        while (
-            failures and not self._is_cancelled and (take_start := self._journal.claim.take_start)
-        ):
-            if (again_at := await self._ask_cluster(take_start)) is None:
+        if due is None:
+            due = execution.clock() + self.policy.pause_after(failures)
+        await self._pause(due)
+        take_start = self._journal.claim.take_start
+        while failures and take_start and not self._is_cancelled:
+            again_at = await self._ask_cluster(take_start)
+            if again_at is None:
                 await self._check()
                 break
             await self._pause(again_at)
@@ -354,19 +366,15 @@ class Step:
     async def _pause(self, due: float, wait: Wait | None = None) -> None:
         if self._is_cancelled:
             return
-        pause = Pause(
-            self.key,
-            due,
-            wait,
-            (asyncio.get_running_loop(), self._scope) if self._is_async else None,
-        )
-        parking = (
-            parked() if wait and self._outer else contextlib.nullcontext()
-        )  # the step around this one keeps its thread
+        group = (asyncio.get_running_loop(), self._scope) if self._is_async else None
+        pause = Pause(self.key, due, wait, group)
+        # A run cannot be suspended inside of a step, so tell the worker that this thread is idle.
+        parking = parked() if wait and self._outer else contextlib.nullcontext()
         with parking, contextlib.closing(intervals_of(self._execution, pause)) as waits:
             for seconds in waits:
                 self._woken = pause.woken
-                with wait.mailbox.watching(wait, pause.woken) if wait else contextlib.nullcontext():
+                watching = wait.mailbox.watching(wait, pause.woken) if wait else None
+                with watching or contextlib.nullcontext():
                     await self._idle(seconds, pause.woken)
                 if self._is_cancelled:
                     return
@@ -375,13 +383,14 @@ class Step:
     async def _idle(self, seconds: float | None, until: Future[None]) -> None:
         await self._wait(until, seconds)
 
-    async def _call_once(self, began: Record) -> events.Event | None:
-        """Make an attempt, and classify its end by the step's policy."""
-        execution, failures = self._execution, began["failures"] + 1
+    async def _call_once(self, call: commands.Call) -> events.Event | None:
+        """Make one attempt. After an error, the retry policy decides whether the step has ended."""
+        execution = self._execution
+        failures = call.began["failures"] + 1
         if execution.trace:
-            ended = await self._make_traced_attempt(execution.trace, began)
+            ended = await self._make_traced_attempt(execution.trace, call)
         else:
-            ended = await self._make_attempt(began)
+            ended = await self._make_attempt(call)
         if ended is None:
             return None
         value, error = ended
@@ -408,7 +417,10 @@ class Step:
         return events.Ended(self._attachment() | self._outcome_of(value, error))
 
     async def _stop_if_interrupted(self, error: BaseException, *, is_last: bool) -> None:
-        """Stop without an outcome if a shutdown may have caused an error. The next owner treats the attempt as after a crash."""
+        """Stop without an outcome if a shutdown of the process may have caused the attempt's error.
+
+        The run's next owner then treats the attempt as if the process had crashed.
+        """
         execution = self._execution
         if is_final(error):
             return
@@ -423,19 +435,21 @@ class Step:
             )
             await self._check(is_interrupted=True)
 
-    async def _make_traced_attempt(self, trace: ExecutionTrace, began: Record) -> Ended | None:
-        """Do what ``_make_attempt`` does, as one span."""
-        name, number = self._state.op.name, began["failures"] + 1
+    async def _make_traced_attempt(
+        self, trace: ExecutionTrace, call: commands.Call
+    ) -> CallResult | None:
+        """Call the step's function once, inside of an OpenTelemetry span."""
+        name, number = self._state.op.name, call.began["failures"] + 1
         with trace.step(name, self.key, number, self._outer or "") as span:
-            ended = await self._make_attempt(began)
+            ended = await self._make_attempt(call)
             if ended is None:
                 span.record("cancelled")
             else:
                 span.record_error(ended[1])
             return ended
 
-    async def _make_attempt(self, began: dict[str, Any]) -> Ended | None:
-        """Call the function once. Return None if the call was stopped because the step is cancelled."""
+    async def _make_attempt(self, call: commands.Call) -> CallResult | None:
+        """Call the step's function once. Return None if a cancellation has stopped the call."""
         execution = self._execution
         with execution.attempt(self.key, self.policy.timeout or LIMIT) as self._attempt:
             ended = await self._invoke()
@@ -449,95 +463,85 @@ class Step:
             attempt.is_over = True
             if self.policy.once:
                 ended.add_done_callback(
-                    lambda late: in_thread(self._record_late, began, late.result())
+                    lambda late: in_thread(self._record_late, call, late.result())
                 )
                 execution.decide(kinds.UNKNOWN_OUTCOME, in_doubt(self.key))
             return None, TimeoutError(f"step {self.key!r} timed out after {self._timeout:g} s")
-        if ended[1] is not None and not isinstance(ended[1], FAILURES):
-            raise ended[1]
-        if attempt.is_over and not self._is_cancelled:  # the function has swallowed Stopped
+        if error is not None and not isinstance(error, FAILURES):
+            raise error
+        if attempt.is_over and not self._is_cancelled:  # the function has caught our Stopped
             execution.stop()
-        if attempt.output and ended[1] is None:
+        if attempt.output and error is None:
             await self._block(stream.stream_of(self._journal).flush)
             if failure := stream.error_of(attempt):
                 return None, failure
-            if (
-                attempt.output.error
-            ):  # the step keeps its result, and readers must not take a part of its chunks for all
+            if attempt.output.error:
+                # The step keeps its result, but readers must discard its incomplete output.
                 attempt.output.reset()
         return ended
 
-    def _attachment(self) -> Record:
+    def _attachment(self) -> StepRecord:
         attached = self.policy.attach() if self.policy.attach else None
         return {} if attached is None else {"attached": attached}
 
-    def _outcome_of(self, value: Any, error: BaseException | None) -> Record:
-        """Return the recorded form of a value or an error."""
+    def _outcome_of(self, value: Any, error: BaseException | None) -> StepRecord:
+        """Return the fields of a record that store an error, or else a value."""
         execution = self._execution
-        if error is not None:
-            extras = {
-                "inner": sorted(execution.errors.culprits(error)),
-                STREAMED: execution.output.count,
-            }
-            packed = pack_error(error, keep_subclasses=self._journal.format >= 3)
-            return {"error": packed, **{name: extra for name, extra in extras.items() if extra}}
-        try:
-            return execution.values.pack("result", value, f"the result of step {self.key!r}")
-        except Invalid as refusal:
-            return {"unkept": printable(refusal.detail)}
+        if error is None:
+            try:
+                what = f"the result of step {self.key!r}"
+                return result_of(execution.values.pack("result", value, what))
+            except Invalid as refusal:
+                return {"unkept": printable(refusal.detail)}
+        outcome: StepRecord = {
+            "error": pack_error(error, keep_subclasses=self._journal.format >= 3)
+        }
+        if inner := execution.errors.culprits(error):
+            outcome["inner"] = sorted(inner)
+        if execution.output.count:
+            outcome["streamed"] = execution.output.count
+        return outcome
 
     async def _save(self, command: commands.Save) -> None:
-        """Save the journal. Stop unless this process still owns the run afterwards."""
+        """Save the journal. Raise Stopped unless this process still owns the run afterwards."""
         if self._scope.shared.has_progressed:
             fire(self._execution.progressed)
         try:
-            await self._block(
-                functools.partial(self._commit, has_result="result" in command.record)
-            )
+            await self._block(functools.partial(self._commit, command.record))
         except Stopped:
-            if command.attempt:
-                is_cut_off = bool(
-                    self._attempt and self._attempt.output and self._attempt.output.error
+            if (
+                command.attempt
+            ):  # try to keep the outcome, so that the next owner need not repeat it
+                output = self._attempt.output if self._attempt else None
+                late = functools.partial(record_outcome, is_cut_off=bool(output and output.error))
+                recording = in_thread(
+                    late, self._journal, self.key, command.attempt, command.record
                 )
-                late = functools.partial(record_outcome, is_cut_off=is_cut_off)
-                await self._wait(
-                    in_thread(late, self._journal, self.key, command.attempt, command.record), None
-                )
+                await self._wait(recording, None)
             raise
 
-    def _commit(self, *, has_result: bool) -> None:
+    def _commit(self, record: StepRecord) -> None:
         with self._execution.saving():
             try:
                 self._journal.save()
             except TooLarge:
-                if not has_result:
+                if not has_result(record):
                     raise
-                self._journal.put(
-                    self.key,
-                    {
-                        **self._state.base,
-                        "unkept": f"the result of step {self.key!r} is too large for the run",
-                    },
-                )
+                self._feed(events.ResultTooLarge())
                 self._journal.save()
             self._journal.claim.confirm()
 
-    def _record_late(self, began: dict[str, Any], ended: Ended) -> None:
-        """Record how a call has ended after its timeout."""
+    def _record_late(self, call: commands.Call, ended: CallResult) -> None:
+        """Record the outcome of an attempt that has continued after its timeout."""
         value, error = ended
         if error is not None and self._execution.may_be_shutdown(error):
             return
-        if isinstance(error, Exception) or (error is None and not inspect.isawaitable(value)):
-            record = record_of(
-                self._state, self._attachment() | self._outcome_of(value, error), began
-            )
-            record_outcome(
-                self._journal,
-                self.key,
-                began["began"],
-                record,
-                is_cut_off=bool(self._attempt and self._attempt.output),
-            )
+        has_value = error is None and not inspect.isawaitable(value)
+        if has_value or isinstance(error, Exception):
+            outcome = self._attachment() | self._outcome_of(value, error)
+            record = record_of(self._state, outcome, call.began)
+            has_streamed = bool(self._attempt and self._attempt.output)
+            record_outcome(self._journal, self.key, call.attempt, record, is_cut_off=has_streamed)
 
     def outcome(self) -> Any:
         """Return the recorded value, or raise the recorded error."""
@@ -548,40 +552,36 @@ class Step:
             previous.set(self.key)
         if self.policy.restore and "attached" in record:
             self.policy.restore(record["attached"])
-        if "result" in record:
+        if has_result(record):
             return execution.restore("result", record)
-        error = self._error
-        if error is None or message_of(error) != execution.values.unpack(
-            "message", record["error"]
-        ):
-            error = unpack_error(
-                record["error"]
-            )  # the program gets the same message now as in every replay
+        error, recorded = self._error, record["error"]
+        # The workflow must see the same message now as in every replay, so without secrets.
+        if error is None or message_of(error) != execution.values.unpack("message", recorded):
+            error = unpack_error(recorded)
             if self._error:
                 error.__traceback__ = self._error.__traceback__
                 vars(error).update(vars(self._error))
         execution.errors.note(self.key, error)
-        self._scope.last_cancelled = []  # this error did not cause those cancellations
+        self._scope.last_cancelled = []  # this error cannot have caused earlier cancellations
         raise error
 
     def _note_branch(self) -> None:
         if attempt := inside.get():
             attempt.branch = branch_of_caller()
 
-    def _plain_call(self) -> Ended:
+    def _plain_call(self) -> CallResult:
         self._note_branch()
         try:
             return self._call.function(*self._call.args, **self._call.kwargs), None
         except BaseException as error:
             return None, error
 
-    async def _invoke(self) -> Ended | Future[Ended] | None:
+    async def _invoke(self) -> CallResult | Future[CallResult] | None:
         """Return the outcome of the call or, after a timeout, a future for that outcome."""
         if self._timeout is None:
-            return (
-                self._plain_call()
-            )  # on the caller's thread, to which connections and transactions may be bound
-        future: Future[Ended] = in_thread(self._plain_call)
+            # Use the caller's thread, because connections and transactions may be bound to it.
+            return self._plain_call()
+        future: Future[CallResult] = in_thread(self._plain_call)
         await self._wait(future, self._timeout)
         return future.result() if future.done() else future
 

@@ -9,6 +9,8 @@ from typing import Any
 
 from ..._base.errors import Invalid, OwnershipLost
 from ..._engine.journal import STREAMED
+from ..._engine.records import StepRecord, has_open_attempt, is_bypassed, is_once
+from ..._engine.state import has_streamed
 from ..._store.agent import Agent
 from ..._store.stream_writer import Output, StreamWriter, encode_chunk
 from ..._tasks.scheduler import blocking
@@ -19,17 +21,19 @@ from .execution import Attempt, Execution, inside, previous
 
 
 class RunStream:
-    """The output stream of a run that this process owns. A run gets one when it first streams."""
+    """The output stream of a run that this process owns. It is created on first use."""
 
     def __init__(self, journal: Journal) -> None:
         self._journal = journal
         self.writer = StreamWriter(self._owner, journal.claim.linger)
-        self._count: int = journal.about.get(
-            STREAMED, 0
-        )  # the values outside of steps that were stored or are queued
-        self._unchecked: list[Output] = []  # those that are queued
+        # The number of values, stored or queued, that the workflow has streamed outside of steps.
+        self._count = journal.about.get(STREAMED, 0)
+        self._unchecked: list[Output] = []  # the queued values whose errors flush has not checked
         self.announcing: list[tuple[Output, str, str]] = []
-        """The queued announcements, each with the id of its question and its kind. The journal's lock guards the list."""
+        """The queued events about questions, each with the question's id and the event's type.
+
+        The journal's lock guards the list.
+        """
 
     def _owner(self) -> Agent:
         with blocking():
@@ -37,11 +41,13 @@ class RunStream:
         return self._journal.claim.own
 
     def add_outside_steps(self, number: int, data: bytes) -> None:
-        """Queue the n-th value that the workflow streams outside of its steps, unless an earlier execution has streamed it."""
+        """Queue the n-th value that is streamed outside of steps, unless this is a replay of it."""
         with self._journal.changing:
             if number > self._count and not self._journal.is_copy:
-                self._unchecked.append(output := Output(self.writer, f"#{number}"))
-                output.has_chunks = True  # each value is a step, so it must not skip the pause as a step's first chunk does
+                output = Output(self.writer, f"#{number}")
+                self._unchecked.append(output)
+                # An Output sends its first chunk at once, but these values must be batched.
+                output.has_chunks = True
                 output.add(data)
                 self._count = number
                 self._journal.about.setdefault(STREAMED, 0)
@@ -50,26 +56,23 @@ class RunStream:
         """Wait until all queued values are stored, and record their number for the next save."""
         journal = self._journal
         with journal.changing:
-            count, outputs, self._unchecked = self._count, self._unchecked, []
+            count = self._count
+            outputs, self._unchecked = self._unchecked, []
             announcing = [*self.announcing]
         with blocking():
             block(self.writer.flush())
         with journal.changing:
-            if STREAMED in journal.about:
+            if has_streamed(journal.about):
                 journal.about[STREAMED] = max(journal.about[STREAMED], count)
-            for output, question_id, kind in announcing:
-                if (
-                    output,
-                    question_id,
-                    kind,
-                ) in self.announcing:  # a concurrent flush may have recorded it
-                    self.announcing.remove((output, question_id, kind))
+            for announcement in announcing:
+                if announcement in self.announcing:  # otherwise a concurrent flush has recorded it
+                    self.announcing.remove(announcement)
+                    output, question_id, kind = announcement
                     outputs.append(output)
                     if not output.error:
                         journal.note_announced(question_id, kind)
-        if (
-            error := next((output.error for output in outputs if output.error), None)
-        ) and not isinstance(error, OwnershipLost):
+        error = next((output.error for output in outputs if output.error), None)
+        if error and not isinstance(error, OwnershipLost):
             log.warning(
                 "run %r cannot store the values that it has streamed outside of its steps: %s",
                 journal.id,
@@ -86,13 +89,14 @@ def stream_of(journal: Journal) -> RunStream:
 
 
 def add(execution: Execution, value: Any) -> StreamWriter:
-    """Queue a value for the caller's step without waiting, and return the writer that sends it."""
+    """Queue a value for the caller's step, and return the writer that will send it."""
     attempt = inside.get()
     if attempt and attempt.execution is execution:
         return add_to(attempt, encode_chunk(attempt.halves.feed(value)))
     if previous.get() is None:
         raise Invalid(
-            f"run {execution.id!r} cannot stream from this thread, because the thread belongs to no step; "
+            f"run {execution.id!r} cannot stream from this thread, "
+            "because the thread belongs to no step; "
             "start its function with contextvars.copy_context().run"
         )
     data = encode_chunk(execution.output.halves.feed(value))
@@ -105,7 +109,7 @@ def add(execution: Execution, value: Any) -> StreamWriter:
 
 
 def add_to(attempt: Attempt, data: bytes) -> StreamWriter:
-    """Queue an encoded value for an attempt, unless that attempt is over, and return the writer that sends it."""
+    """Queue an encoded value for an attempt that is still running, and return the run's writer."""
     execution, journal = attempt.execution, attempt.execution.journal
     writer = stream_of(journal).writer
     if not attempt.output:
@@ -122,12 +126,13 @@ def add_to(attempt: Attempt, data: bytes) -> StreamWriter:
 
 
 def error_of(attempt: Attempt) -> Exception | None:
-    """Return the error with which an attempt must fail because its chunks were not stored. Stop if the run is lost.
+    """Return the error with which an attempt must fail, because its output was not stored.
 
-    A step that cannot be repeated continues without its chunks. So does a step of a lost run whose cleanup needs the outcome.
+    Raise Stopped if this process has lost the run. A step with ``once`` continues without its
+    output, and so does a step of a lost run whose cleanup needs the step's outcome.
     """
     journal, error = attempt.execution.journal, attempt.output and attempt.output.error
-    if not error or "once" in (journal.step(attempt.key) or {}):
+    if not error or is_once(journal.step(attempt.key) or {}):
         return None
     if not isinstance(error, OwnershipLost):
         return error
@@ -136,10 +141,14 @@ def error_of(attempt: Attempt) -> Exception | None:
     return None
 
 
-def reset_earlier_attempt(journal: Journal, key: str, record: dict[str, Any]) -> None:
-    """Discard the chunks of an earlier execution before a step runs again. A crashed process may have saved no sign of them."""
+def reset_earlier_attempt(journal: Journal, key: str, record: StepRecord) -> None:
+    """Make readers discard the output of a step's earlier attempt, before the step runs again.
+
+    A process may have streamed output and then crashed before it saved any sign of that output.
+    """
     if record:
-        may_have_chunks = "began" in record or "bypassed" in record or STREAMED in journal.about
+        was_interrupted = has_open_attempt(record) or is_bypassed(record)
+        may_have_chunks = was_interrupted or has_streamed(journal.about)
     else:  # an attempt that began without a save leaves no record if its process dies
         may_have_chunks = journal.format >= 3 and journal.about.get("starts", 0) > 1
     if may_have_chunks:
@@ -147,5 +156,5 @@ def reset_earlier_attempt(journal: Journal, key: str, record: dict[str, Any]) ->
 
 
 def reset_step(journal: Journal, key: str) -> None:
-    """Make readers discard the chunks of a step. The next save of the journal waits for that."""
+    """Make readers discard a step's output. The journal's next save waits until that is stored."""
     Output(stream_of(journal).writer, key).reset()

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Saves a growing state by sending only its end, so that the cost of a save does not depend on the size of the state."""
+"""Saves a growing state by sending only its end, so that a save's cost stays constant."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ..._store.message import Messages
 FAN_IN = 16  # the number of appends of one level that are merged into one append of the next level
 MAX_MERGED = 4 << 20  # bytes; an append of this size is not merged again
 MAX_TAIL = 7 << 20  # bytes; a node accepts 8 MiB
-FINAL = -1  # the level of a version that is never merged
+FINAL = -1  # the merge level of a version that later appends never replace
 
 
 class Document:
@@ -32,7 +32,7 @@ class Document:
         self._offsets = [0]  # the offset of each part, and then the size
         self._hashes: list[Any] = [hashlib.sha256()]  # the hash of the bytes before each offset
         self.unchanged = 0
-        """The number of leading bytes that have not changed since the caller last set this attribute."""
+        """The number of leading bytes that are unchanged since the caller set this attribute."""
 
     @property
     def size(self) -> int:
@@ -67,21 +67,22 @@ class Document:
 
 @dataclass
 class _Link:
-    """A version from which the cluster rebuilds the newest version."""
+    """A saved version in the chain of deltas from which the cluster rebuilds the newest version."""
 
     number: int
     size: int
-    digest: str  # as in the header Repr-Digest
-    level: int
-    shared: int = 0  # the number of leading bytes that the next link has in common with this one
+    digest: str  # the SHA-256 of the version's state, in the form of the header Repr-Digest
+    level: int  # 0 for a plain append, n + 1 for a merge of appends of level n, or FINAL
+    shared: int = 0  # the number of leading bytes that the next version shares with this one
 
 
 class Appender:
     """Saves the successive contents of one document as the versions of an agent.
 
-    The cluster stores at most 64 deltas after a whole state. To stay below that limit without sending the whole state,
-    every 16th append starts from an older version and repeats the 15 appends since. These merged appends are merged
-    in the same way, so each byte is sent about four times in the life of a long run.
+    The cluster stores at most 64 deltas after a whole state. To stay below that limit without
+    sending the whole state, every 16th append starts from an older version, and repeats the 15
+    appends since. These merged appends are merged in the same way, so each byte is sent about four
+    times in the life of a long run.
     """
 
     def __init__(self) -> None:
@@ -93,12 +94,8 @@ class Appender:
     ) -> None:
         """Save a document as the next version. The errors are those of :meth:`Agent.save`."""
         chain = self._chain
-        if (
-            self._is_supported
-            and chain
-            and chain[-1].number == agent.head
-            and not (messages.send or agent._lost)
-        ):
+        follows_last_save = chain and chain[-1].number == agent.head and not agent._lost
+        if self._is_supported and follows_last_save and not messages.send:
             chain[-1].shared = state.unchanged
             # If most bytes have moved, the node finds a smaller delta in the whole state.
             while (
@@ -111,9 +108,8 @@ class Appender:
                     return self._add(agent.head, state, level)
                 if base == len(chain) - 1 or not self._is_supported:
                     break
-                del chain[
-                    :-1
-                ]  # retention has removed the base, and probably the versions before it
+                # Retention has removed the base version, and probably all versions before it.
+                del chain[:-1]
                 chain[0].level = FINAL
         agent._save_encoded(state.read(), _state.JSON, labels=labels, messages=messages)
         chain.clear()
@@ -124,17 +120,20 @@ class Appender:
         state.unchanged = state.size
 
     def _choose_base(self, size: int) -> tuple[int, int, int]:
-        """Return the index of the base for a state of a size, the number of bytes to keep, and the level of the new link."""
+        """Choose the version to which the next state, of ``size`` bytes, is appended.
+
+        Return that version's index in the chain, how many of its bytes to keep, and the new level.
+        """
         chain = self._chain
         base, keep, level = len(chain) - 1, chain[-1].shared, 0
         while size - keep < MAX_MERGED:
             older, shared = base, keep
-            while chain[older].level == level:  # the first link is final
+            while chain[older].level == level:  # ends, because chain[0] has the level FINAL
                 older -= 1
                 shared = min(shared, chain[older].shared)
-            if size - shared > MAX_TAIL or (
-                base - older < FAN_IN - 1 and size - shared < MAX_MERGED
-            ):
+            merged_size = size - shared
+            is_merge_due = base - older >= FAN_IN - 1 or merged_size >= MAX_MERGED
+            if merged_size > MAX_TAIL or not is_merge_due:
                 return base, keep, level
             base, keep, level = older, shared, level + 1
         return base, keep, FINAL

@@ -25,18 +25,18 @@ from .running import RunningSteps
 
 MIN_PAUSE, MAX_PAUSE = 0.05, 0.5
 BEGIN_WINDOW = 0.1
-"""Seconds after the sending of a successful save in which a step may begin without another save.
+"""For this many seconds after a successful save was sent, a step may begin without another save.
 
-A step never begins after ``cancel`` has returned, because ``cancel`` gets the claim only when the owner has released it or
-its TTL has passed. This limit only stops an owner soon whose claim an operator has revoked.
+The limit ensures that an owner stops soon after an operator has revoked its claim. ``cancel`` does
+not depend on it: ``cancel`` gets the claim only after its release or its expiry.
 """
 log = logging.getLogger("hawserdb")
 
 
 class Claim:
-    """Saves a run. When the claim lapses, it claims the run again, and continues if no other process has saved meanwhile.
+    """Saves a run. After a claim expires, it reclaims the run, unless another process has saved.
 
-    That is safe because a process calls only steps that may be repeated until it has saved.
+    That is safe because, until its next save succeeds, a process calls only repeatable steps.
     """
 
     def __init__(self, own: Owned) -> None:
@@ -48,20 +48,22 @@ class Claim:
         self.over: Future[None] = Future()
         """Done when this process has given up the run."""
         self.linger = math.inf
-        """Seconds for which a save waits for the cluster."""
+        """The max seconds for which a save waits for an unavailable cluster."""
         self.proved_at = -math.inf
-        """When the last successful save, or the request for the claim, was sent. This process owned the run after that."""
+        """The monotonic time at which the last request that proved the ownership was sent."""
         self.can_end_lease = False
         """Whether the nodes are known to support a save that also ends the claim."""
         self.running = RunningSteps()
-        """Counts the attempts in progress, which keep the run's slot if this process loses the run."""
+        """Counts the running attempts, which use a concurrency slot even if the run is lost."""
         self.take_start: Callable[[], float | None] | None = None
-        """Set if the run has a rate. Call it before each retry of a step; it blocks for up to a second. It returns None if
-        the retry may begin, or else the cluster's time at which to call it again."""
+        """Set if the run has a rate limit. Call it before each retry; it blocks for up to a second.
+
+        It returns None if the retry may begin, or else the cluster's time for the next call.
+        """
         self.gives_way = False
-        """Whether the run has a slot that its children may need, so that it must not wait for them in its process."""
-        self._labels: Mapping[str, str] | None = None  # of the last save
-        self._lock = threading.Lock()  # one save or new claim at a time
+        """Whether the run must suspend to await children, which may need its concurrency slot."""
+        self._labels: Mapping[str, str] | None = None  # the labels of the last save
+        self._lock = threading.Lock()  # allows only one save or new claim at a time
         self._sent = ""  # the SHA-256 of the last state that was sent
         self._appender = Appender()
         self._due = math.inf
@@ -74,24 +76,25 @@ class Claim:
         *,
         is_last: bool = False,
     ) -> None:
-        """Save a state, however long the cluster is unavailable. Raise OwnershipLost if another process has taken the run.
+        """Save a state, and retry during an outage for up to ``linger`` seconds.
 
-        With ``is_last``, the same request gives up the run if the nodes support that.
+        Raise OwnershipLost if another process has taken the run. With ``is_last``, the same request
+        gives up the run, if the nodes support that.
         """
         with self._lock:
-            self._sent, sent_at, own = data.digest().hex(), now(), self.own
+            self._sent = data.digest().hex()
+            sent_at, own = now(), self.own
             ends_lease = is_last and self.can_end_lease
             own._claim_headers = {"Hawser-End-Lease": own.hold.lease} if ends_lease else {}
             self._retry(data, labels, messages)
             self.proved_at, self._labels = sent_at, labels
         if ends_lease:
-            own.hold._ended_lease = (
-                own.hold.lease
-            )  # if the run was claimed again meanwhile, close ends the new lease
+            # This marks only the old lease. If the save reclaimed the run, close ends the new one.
+            own.hold._ended_lease = own.hold.lease
             self.close()
 
     def is_fresh(self) -> bool:
-        """Report whether this process surely owns the run, and has claimed or saved it within BEGIN_WINDOW."""
+        """Report whether a claim or a save has proved the ownership within BEGIN_WINDOW."""
         return (
             not self.over.done()
             and self.own.hold.left > 0
@@ -105,7 +108,7 @@ class Claim:
                 self._retry(None, {}, NO_MESSAGES)
 
     def limit(self, due: float) -> None:
-        """Stop renewing the claim one TTL after ``due``, even if this process then hangs with the interpreter lock."""
+        """Stop renewing the claim one TTL after ``due``, even if a step then holds the GIL."""
         self._due = due
         self.own.hold.progress(None if due == math.inf else max(due - now(), 0) + self.own.hold.ttl)
 
@@ -130,9 +133,8 @@ class Claim:
             except (Fenced, OwnershipLost, Conflict):
                 is_fenced = True
             except HawserError as error:
-                if (
-                    error.retry == "never" and error.code not in ("storage_full", "busy")
-                ) or now() >= began + self.linger:
+                is_permanent = error.retry == "never" and error.code not in ("storage_full", "busy")
+                if is_permanent or now() >= began + self.linger:
                     raise
                 log.warning("cannot save run %r, retrying shortly: %s", self.own.name, error)
             wait([self.over], pause * random.uniform(0.5, 1))  # noqa: S311
@@ -140,19 +142,23 @@ class Claim:
         raise OwnershipLost(f"{self.own.name!r} is no longer owned by this process")
 
     def _write(self, data: Document, labels: Mapping[str, str], messages: Messages) -> None:
-        """Save a state, without the messages that are gone or cannot be delivered. A parent also polls its children."""
+        """Save a state. If messages prevent the save, save the state without those messages.
+
+        A parent run that gets no notice still learns of a child's end by polling.
+        """
         try:
             self._appender.save(self.own, data, labels, messages)
         except HawserError as error:
-            if (
-                error.code == "message_gone"
-                and (present := self._in_inbox(messages.consume)) != messages.consume
-            ):
-                self._write(data, labels, Messages(present, messages.send))
-            elif messages.send and (
+            present = messages.consume
+            if error.code == "message_gone":
+                present = self._in_inbox(messages.consume)
+            is_undeliverable = (
                 error.code in ("not_found", "permission_denied")
                 or error.reason_code == "inbox_full"
-            ):
+            )
+            if present != messages.consume:
+                self._write(data, labels, Messages(present, messages.send))
+            elif messages.send and is_undeliverable:
                 log.warning(
                     "%r cannot notify its parent, which will notice the end later: %s",
                     self.own.name,
@@ -170,16 +176,19 @@ class Claim:
         return [number for number in numbers if number in present]
 
     def _reclaim(self) -> None:
-        """Claim the run again if no other process has changed it. Otherwise give it up.
+        """Claim the run again if no other process has saved it. Otherwise give the run up.
 
-        Another owner is no reason to give up: it may be an earlier lease of this process, or a worker that saves nothing.
+        Another owner is no reason to give up. That owner may be an earlier lease of this process,
+        or a worker that saves nothing.
         """
         old = self.own
         hold = Hold(old._db, "claims", old.name, old.hold.ttl, {"priority": 1})
         try:
             try:
                 hold._wait(now() + MIN_PAUSE)  # unlike _acquire, this keeps the place in the queue
-            except Busy:  # the owner is usually the old lease; this process is next in the queue, so no worker gets in between
+            except Busy:
+                # The owner is usually this process's old lease. This process is next in the claim's
+                # queue, so no worker can take the run when that lease is released.
                 self._keep_slot()
                 old.hold.release()
                 if not self._is_untouched(old.show().version):
@@ -201,7 +210,7 @@ class Claim:
         self.running.mark(self.own, granted if self._labels is None else self._labels, self._due)
 
     def _is_untouched(self, newest: Version | None) -> bool:
-        """Report whether the newest version is the last one that this process saved, whether or not the save was confirmed."""
+        """Report whether the newest version is this process's last save, confirmed or not."""
         head = self.own.head
         return newest is not None and (
             newest.number == head or (newest.parent, newest.sha256) == (head, self._sent)

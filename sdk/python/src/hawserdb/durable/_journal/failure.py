@@ -19,6 +19,7 @@ from ..._base.errors import Invalid
 from ..._base.names import find_class, find_moved_classes, name_of
 from ..._base.scrub import HIDDEN, MAX_TEXT, SECRET_NAME, scrub
 from ..._codec.values import Values, printable
+from ..._engine.records import ErrorRecord
 
 log = logging.getLogger("hawserdb")
 
@@ -26,9 +27,9 @@ MAX_DEPTH = 4  # max nesting of errors that are attributes or causes of other er
 
 
 def _scrub_part(name: str, value: Any) -> Any:
-    if isinstance(value, (list, tuple)) and not hasattr(
-        value, "_fields"
-    ):  # a command line, or the name and value of a header
+    """Return a part of an error, which is stored under ``name``, without its secrets."""
+    if isinstance(value, (list, tuple)) and not hasattr(value, "_fields"):
+        # In a command line or a header pair, an item such as "--token" names the next item.
         names = [
             "",
             *(item.decode("latin-1") if isinstance(item, bytes) else item for item in value),
@@ -63,25 +64,26 @@ def describe(error: BaseException) -> str:
 
 def pack_error(
     error: BaseException, depth: int = 0, *, keep_subclasses: bool = False
-) -> dict[str, Any]:
-    """Return the classes and the message of an error, its cause, and the attributes that can be kept."""
+) -> ErrorRecord:
+    """Return the stored form of an error: its classes, message, cause and storable attributes."""
     values = Values(edit=_scrub_part, keep_subclasses=keep_subclasses)
-    kept: dict[str, Any] = {
-        "classes": [
-            name_of(kind) for kind in type(error).__mro__ if issubclass(kind, BaseException)
-        ]
-    }
-    kept |= values.pack("message", message_of(error), "")
+    classes = [name_of(kind) for kind in type(error).__mro__ if issubclass(kind, BaseException)]
+    packed = values.pack("message", message_of(error), "")
+    kept: ErrorRecord = {"classes": classes, "message": packed["message"]}
+    if "message_types" in packed:
+        kept["message_types"] = packed["message_types"]
     attributes = {}
     for name, value in _attributes(error):
         if isinstance(value, BaseException) and depth < MAX_DEPTH:
-            kept.setdefault("errors", {})[name] = pack_error(
-                value, depth + 1, keep_subclasses=keep_subclasses
-            )
+            inner = pack_error(value, depth + 1, keep_subclasses=keep_subclasses)
+            kept.setdefault("errors", {})[name] = inner
         with contextlib.suppress(Invalid):
             if len(json.dumps(values.pack("", {name: value}, "", exact=True))) <= 2 * MAX_TEXT:
                 attributes[name] = value
-    kept |= values.pack("attributes", attributes, "", exact=True)
+    packed = values.pack("attributes", attributes, "", exact=True)
+    kept["attributes"] = packed["attributes"]
+    if "attributes_types" in packed:
+        kept["attributes_types"] = packed["attributes_types"]
     with contextlib.suppress(Exception):
         kept["status"] = int(error.response.status_code)  # type: ignore[attr-defined]
     if members := members_of(error):
@@ -97,7 +99,7 @@ def _attributes(error: BaseException) -> Iterator[tuple[str, Any]]:
         yield "__cause__", error.__cause__
     yield from vars(error).items()
     for kind in type(error).__mro__:
-        for name, slot in vars(kind).items():  # such as errno
+        for name, slot in vars(kind).items():  # built-in errors keep errno and others in slots
             if isinstance(slot, types.MemberDescriptorType) and not name.startswith("__"):
                 value = getattr(error, name, None)
                 if value is not None and (name, kind) != ("obj", AttributeError):
@@ -110,13 +112,15 @@ def members_of(error: BaseException) -> tuple[BaseException, ...]:
     return tuple(getattr(error, "exceptions", ())) if is_group else ()
 
 
-def unpack_error(kept: dict[str, Any]) -> BaseException:
-    """Return an error like the recorded one. If this process lacks its class, the error has the nearest base and the same name."""
+def unpack_error(kept: ErrorRecord) -> BaseException:
+    """Return an error like the recorded one.
+
+    If this process lacks the error's class, a class with the same name and the nearest known base
+    class takes its place.
+    """
     values = Values()
-    message, attributes = (
-        values.unpack("message", kept),
-        values.unpack("attributes", kept, strict=False),
-    )
+    message = values.unpack("message", kept)
+    attributes = values.unpack("attributes", kept, strict=False)
     attributes |= {name: unpack_error(inner) for name, inner in kept.get("errors", {}).items()}
     module, _, name = kept["classes"][0].partition(":")
     body = {"__module__": module, "__qualname__": name, "__str__": lambda _: message}
@@ -134,7 +138,10 @@ def unpack_error(kept: dict[str, Any]) -> BaseException:
 
 
 def _moved_class(name: str, following: list[str]) -> type | None:
-    """Return the only error class that has a recorded class's name, and whose bases follow it in the recorded order."""
+    """Return the error class that a deploy has moved to another module, if exactly one fits.
+
+    The class must have the recorded name, and its base classes must appear in ``following``.
+    """
     bases = [base.partition(":")[2] for base in following]
 
     def fits(cls: type) -> bool:
@@ -149,7 +156,8 @@ def _moved_class(name: str, following: list[str]) -> type | None:
     candidates = [cls for cls in find_moved_classes(name) if fits(cls)]
     if len(candidates) > 1:
         log.warning(
-            "error class %s may have moved to %s, so the error is restored as its base class; import the right class in module %s",
+            "error class %s may have moved to %s, so the error is restored as its base class; "
+            "import the right class in module %s",
             name,
             " or ".join(sorted(map(name_of, candidates))),
             name.partition(":")[0],
@@ -157,8 +165,8 @@ def _moved_class(name: str, following: list[str]) -> type | None:
     return candidates[0] if len(candidates) == 1 else None
 
 
-def _make(kind: Any, kept: dict[str, Any], attributes: dict[str, Any]) -> BaseException:
-    """Return an error of a class without calling its constructor, whose parameters are unknown."""
+def _make(kind: Any, kept: ErrorRecord, attributes: dict[str, Any]) -> BaseException:
+    """Return an error of a class without calling the constructor, whose parameters are unknown."""
     if "members" in kept:
         error = kind.__new__(
             kind,
@@ -169,9 +177,7 @@ def _make(kind: Any, kept: dict[str, Any], attributes: dict[str, Any]) -> BaseEx
         error = kind.from_exception_data("", [])
     else:
         error = next(base for base in kind.__mro__ if base.__module__ == "builtins").__new__(kind)
-    if isinstance(
-        error, urllib.error.HTTPError
-    ):  # HTTPError wraps a file, and cannot be printed without one
+    if isinstance(error, urllib.error.HTTPError):  # it cannot be printed without a file to wrap
         error.__init__("", 0, "", cast("Any", {}), io.BytesIO())  # type: ignore[misc]
         attributes = {name: value for name, value in attributes.items() if name != "fp"}
     more = (

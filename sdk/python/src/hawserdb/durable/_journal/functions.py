@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The full names under which functions are recorded, and whether the running code still has such a function."""
+"""The full names under which functions are recorded, and lookups of them in the running code."""
 
 from __future__ import annotations
 
@@ -22,13 +22,12 @@ FULL_NAME = "_hawser_step_name"  # the attribute of a decorated step with its fu
 LAMBDA = "<lambda "  # precedes the digest in the name of a lambda
 
 _OWN_PACKAGES = ("hawserdb.durable", "hawserdb._engine")  # and their subpackages
-_COMPREHENSION = re.compile(r"<(list|set|dict)comp>\.")  # in qualified names before Python 3.12
-_NESTED_NAME = re.compile(
-    r"<(lambda|genexpr|listcomp|setcomp|dictcomp)>$"
-)  # a constant before Python 3.11
-_PLACEHOLDER = re.compile(
-    r"%[sra]?"
-)  # from Python 3.11 on, the compiler splits format strings there
+# Before Python 3.12, the qualified name of a lambda includes the comprehensions around it.
+_COMPREHENSION = re.compile(r"<(list|set|dict)comp>\.")
+# Before Python 3.11, the name of a nested lambda or comprehension is among the code's constants.
+_NESTED_NAME = re.compile(r"<(lambda|genexpr|listcomp|setcomp|dictcomp)>$")
+# From Python 3.11 on, the compiler splits a format string into constants at these placeholders.
+_PLACEHOLDER = re.compile(r"%[sra]?")
 
 declared: set[str] = set()
 """The full names of the decorated steps and the workflows of this process."""
@@ -37,9 +36,11 @@ _module_of = functools.lru_cache(maxsize=1000)(module_of)
 
 
 def name_of(function: Any, *, is_portable: bool = False) -> str:
-    """Return ``module:qualified name``. The name of a lambda ends with a digest of the names and strings in its code.
+    """Return the full name of a function, as ``module:qualified name``.
 
-    That digest may differ between releases of Python, unless it ``is_portable``. Workers of 0.4.0 know only the other one.
+    The name of a lambda ends with a digest of the names and strings in its code. That digest may
+    differ between Python versions, unless ``is_portable`` is set. Workers of 0.4.0 know only the
+    digest that is not portable.
     """
     while isinstance(function, functools.partial):
         function = function.func
@@ -69,7 +70,7 @@ def _name_of_code(code: types.CodeType) -> str:
 
 @functools.lru_cache(maxsize=1000)
 def _portable_name_of_code(code: types.CodeType) -> str:
-    """Return a name that does not depend on how the compiler orders, groups and nests names and strings."""
+    """Return a name for a function's code that is equal in all supported Python versions."""
     if code.co_name != "<lambda>":
         return code.co_name
     codes = [code, *_nested(code)]
@@ -93,7 +94,10 @@ def _strings_in(constant: object) -> Iterator[str]:
 
 
 class Finder:
-    """Looks up recorded names for one execution. It imports nothing, because the names come from the store."""
+    """Looks up recorded function names for one execution, and caches the results.
+
+    It imports no module, because the names come from the store and are not trusted.
+    """
 
     def __init__(self) -> None:
         self._found: dict[str, bool] = {}
@@ -110,14 +114,15 @@ class Finder:
 def _exists(name: str) -> bool:
     module, _, qualified = name.partition(":")
     outer, is_local, inner = name.partition(".<locals>.")
-    if (found := exported(outer)) is None:
+    found = exported(outer)
+    if found is None:
         return module == "builtins" or defines(module, qualified.partition(".")[0])
     found = getattr(found, "__func__", found)  # a class method or a static method
     if not is_local:
-        return not inspect.isroutine(found) or name in _names_of(
-            found
-        )  # otherwise the module only imports a moved function
-    function = inspect.unwrap(getattr(found, "_function", found))  # type: ignore[arg-type]  # a workflow has that attribute
+        # A function with another full name has moved, and its old module only imports it.
+        return not inspect.isroutine(found) or name in _names_of(found)
+    # A workflow object keeps its function in the attribute _function.
+    function = inspect.unwrap(getattr(found, "_function", found))  # type: ignore[arg-type]
     return any(
         inner.rpartition(".")[2] in (_name_of_code(code), _portable_name_of_code(code))
         for code in _nested(function.__code__)
@@ -136,7 +141,7 @@ def _nested(code: types.CodeType) -> Iterator[types.CodeType]:
 
 
 def _caller() -> types.FrameType:
-    """Return the frame that has called into durable runs."""
+    """Return the innermost stack frame outside of the packages that implement durable runs."""
     frame = sys._getframe()
     while frame.f_back and str(frame.f_globals.get("__package__")).startswith(_OWN_PACKAGES):
         frame = frame.f_back

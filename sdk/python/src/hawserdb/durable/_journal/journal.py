@@ -11,7 +11,7 @@ import math
 import secrets
 import threading
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, Protocol
+from typing import Any, Final, Protocol, cast
 
 from ..._base.errors import HawserError, Invalid, NotFound
 from ..._base.monotonic import now
@@ -20,7 +20,19 @@ from ..._base.version import FINISHED
 from ..._client.client import Hawser, client_of
 from ..._codec.values import Values
 from ..._engine import kinds
-from ..._engine.journal import TIMED
+from ..._engine.records import StepRecord
+from ..._engine.state import (
+    AskedEntry,
+    Parent,
+    Question,
+    Questions,
+    RunState,
+    StoredRun,
+    awaits_sources,
+    has_answer,
+    has_begun_cleanup,
+    is_cancelled,
+)
 from ..._leases.takeover import follows_expired_claim
 from ..._store.agent import Agent, Owned
 from ..._store.message import Messages
@@ -29,42 +41,44 @@ from ..limit import limit_labels
 from .appends import Document
 from .claim import Claim
 from .pages import MAX_REPEATED, children_in
-from .records import POSITIONS, Records, encode
+from .records import POSITIONS, RecordTable, encode
 
 PREFIX = "runs/"
 FORMAT = 4  # the format of new runs; 0.1.0 wrote format 1, 0.2.0 format 2, and 0.3.0 format 3
-LAYOUT = 3  # the field "format" of new runs: the oldest format whose packages can still answer and cancel them
-TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs, so that workers of earlier releases skip them
+# The value of the field "format" in new runs. It is the oldest format whose packages can still
+# answer and cancel these runs.
+LAYOUT = 3
+TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs, so that older workers skip them
 TAGS = ("v3:", TAG)
-STATUS, WORKFLOW = "run", "workflow"  # labels of each version
-WAKE = "wake"  # the label with the time at which a run that sleeps or waits continues, in seconds since 1970
-AT_ONCE = 0.0  # the wake time of a waiting run with unfinished steps, so that a worker continues it if its owner is gone
-QUESTION, STEP = (
-    "question",
-    "step",
-)  # with TIMED, labels from which the nodes raise signals for questions and hung steps
-MAX_LABEL = 300  # max bytes of these labels
-QUESTION_KIND = (
-    "question_kind"  # the label with the kind of an open question; a failure takes precedence
-)
+STATUS, WORKFLOW = "run", "workflow"  # the labels with a run's status and its workflow's name
+WAKE = "wake"  # the label with the time at which a paused run continues, in seconds since 1970
+# The wake time of a run that has both an open question and unfinished steps. If its owner dies,
+# another worker continues those steps at once.
+AT_ONCE = 0.0
+# From these labels, the nodes raise signals about open questions and about steps that hang.
+QUESTION = "question"  # the label with the texts of the open questions
+STEP = "step"  # the label with the key of the newest running step that has no timeout
+TIMED = "timed"  # the label of a run whose running steps all have timeouts
+MAX_LABEL = 300  # the max number of bytes in the labels QUESTION and STEP
+# The label with the kind of an open question. A question about a failure takes precedence.
+QUESTION_KIND = "question_kind"
 OPEN, SLEEPING, WAITING, DONE, CANCELLED = "open", "sleeping", "waiting", "done", "cancelled"
-MAX_DEATHS = 5  # consecutive processes that died while a run made no progress
+MAX_DEATHS = 5  # a run asks a person after this many processes in a row died without progress
 SET_ASIDE = (
     f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it"
 )
 DIED = f"{SET_ASIDE}. Try it again?"
 CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
-CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; the cancel of 0.2.0 does not set it
-UNREAD = (
-    "unread"  # the label of a run that is done, with the number of unread messages in its state
-)
-PARENT = "hawser.parent"  # the label of a finished child; retention keeps the child until the named agent has finished
-NOTICE = "hawser.run-ended"  # the label of the message with which a child tells its parent that it has ended or failed
-TYPED = (
-    "hawser.run-value"  # the label of a message whose payload is a recorded value with its types
-)
-MAX_PARENT_ID = 300  # bytes of a parent's id in the id of its child
-ANNOUNCED = "announced"  # the field with the questions that the output stream contains
+CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; 0.2.0 never set it
+UNREAD = "unread"  # the label with the number of unread messages in the state of a finished run
+# The label of a finished child run that names its parent. Retention keeps the child until that
+# parent has finished.
+PARENT = "hawser.parent"
+# The label of a notice: the message by which a child run tells its parent that it ended or failed.
+NOTICE = "hawser.run-ended"
+TYPED = "hawser.run-value"  # the label of a message that contains a value with its Python types
+MAX_PARENT_ID = 300  # the max number of bytes of a parent's id that its child's id repeats
+ANNOUNCED: Final = "announced"  # the name of the field RunState.announced
 STABLE = (
     "format",
     "workflow",
@@ -78,11 +92,10 @@ STABLE = (
     "asked",
     ANNOUNCED,
 )
-"""The fields that are stored before the steps. Only the journal may change them."""
-SHORT_ATTEMPT = 0.1  # seconds for which the record of a running attempt may remain unsaved, apart from the monitor's tick
-MAX_BUFFERED = (
-    200  # messages that move from the inbox into the state before the workflow receives them
-)
+"""The fields of RunState that are stored before the steps. Only methods of Journal change them."""
+# The seconds after which the record of a running attempt is saved, if it began without a save.
+SHORT_ATTEMPT = 0.1
+MAX_BUFFERED = 200  # the max number of unread messages that move from the inbox into the state
 
 
 def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
@@ -93,7 +106,8 @@ def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
         )
     if not all(id.split("/")):
         raise Invalid(
-            f"invalid run id {id!r}: must not be empty, start or end with a slash, or contain consecutive slashes"
+            f"invalid run id {id!r}: must not be empty, start or end with a slash, "
+            "or contain consecutive slashes"
         )
     return client_of(hawser).agent(PREFIX + id)
 
@@ -111,10 +125,9 @@ def labels_of(workflow: str, status: str, wake: float = math.inf) -> dict[str, s
 
 
 def untagged(workflow: str) -> str:
-    """Return the stored name of a workflow without the tag of its format."""
-    return (
-        workflow[len(TAG) :] if workflow.startswith(TAGS) and workflow.count(":") > 1 else workflow
-    )
+    """Return the stored name of a workflow without the prefix for its format, such as "v4:"."""
+    is_tagged = workflow.startswith(TAGS) and workflow.count(":") > 1
+    return workflow[len(TAG) :] if is_tagged else workflow
 
 
 def display_name(workflow: str) -> str:
@@ -123,37 +136,34 @@ def display_name(workflow: str) -> str:
 
 
 def line_of(text: str) -> str:
-    """Return the beginning of a text as the value of a label."""
-    line = " ".join(
-        "".join(c if c.isprintable() else " " for c in text[: 2 * MAX_LABEL]).split()
-    ).encode()
-    return (
-        line.decode()
-        if len(line) <= MAX_LABEL
-        else line[: MAX_LABEL - 3].decode(errors="ignore") + "..."
-    )
+    """Return the beginning of a text as one printable line that fits into a label."""
+    printable = "".join(c if c.isprintable() else " " for c in text[: 2 * MAX_LABEL])
+    line = " ".join(printable.split()).encode()
+    if len(line) <= MAX_LABEL:
+        return line.decode()
+    return line[: MAX_LABEL - 3].decode(errors="ignore") + "..."
 
 
 def wake_of(labels: Mapping[str, str]) -> float:
-    """Return when a run is due: 0 for now, infinity for never. The WAKE label is stale after a node has stored an answer."""
+    """Return the time at which a worker must continue a run: 0 for now, infinity for never."""
     status = labels.get(STATUS)
-    if status == CANCELLED and labels.get(WORKFLOW, "").startswith(TAGS) and CLEANED not in labels:
+    if status == CANCELLED:
+        may_need_cleanup = labels.get(WORKFLOW, "").startswith(TAGS) and CLEANED not in labels
+        return 0 if may_need_cleanup else math.inf
+    if status == OPEN:  # a node that stores an answer reopens the run, but keeps its WAKE label
         return 0
-    return (
-        0
-        if status == OPEN
-        else float(labels.get(WAKE, "inf"))
-        if status in (SLEEPING, WAITING)
-        else math.inf
-    )
+    return float(labels.get(WAKE, "inf")) if status in (SLEEPING, WAITING) else math.inf
 
 
 def is_old(workflow: str) -> bool:
-    """Report whether 0.1.0 started a run. That release identifies workflows by bare names, and takes no other runs."""
+    """Report whether release 0.1.0 started a run, given the run's stored workflow name.
+
+    That release stores workflow names without their modules, and takes only runs with such names.
+    """
     return ":" not in workflow
 
 
-def format_of(state: Mapping[str, Any]) -> int:
+def format_of(state: RunState) -> int:
     """Return the stored format of a run."""
     stored = int(state.get("format", 1 if is_old(state["workflow"]) else 2))
     return FORMAT if stored == LAYOUT and state["workflow"].startswith(TAG) else stored
@@ -162,25 +172,54 @@ def format_of(state: Mapping[str, Any]) -> int:
 def values_of(
     run_format: int, edit_for_old_workers: Callable[[str, Any], Any] = lambda _, value: value
 ) -> Values:
-    """Return the codec for the values of a run."""
-    return (
-        Values(keep_subclasses=True)
-        if run_format >= 3
-        else Values(as_json=run_format == 1, edit=edit_for_old_workers)
-    )
+    """Return the codec for the values of a run in a storage format."""
+    if run_format >= 3:
+        return Values(keep_subclasses=True)
+    return Values(as_json=run_format == 1, edit=edit_for_old_workers)
 
 
-def check_is_run(name: str, state: Any) -> None:
-    """Raise Invalid unless a state is that of a run in a format that this package knows."""
-    if (
-        not isinstance(state, dict)
-        or not {"workflow", "input", "steps", "questions"} <= state.keys()
-    ):
+def result_of(packed: Mapping[str, object]) -> StepRecord:
+    """Return the fields that hold a value which the codec has packed under the name "result"."""
+    if "result_types" in packed:
+        return {"result": packed["result"], "result_types": packed["result_types"]}
+    return {"result": packed["result"]}
+
+
+def answer_of(packed: Mapping[str, object]) -> Question:
+    """Return the fields that hold a value which the codec has packed under the name "answer"."""
+    if "answer_types" in packed:
+        return {"answer": packed["answer"], "answer_types": packed["answer_types"]}
+    return {"answer": packed["answer"]}
+
+
+def as_stored_run(decoded: object) -> StoredRun:
+    """Give the decoded JSON of a run its type. This is the only place that does so."""
+    return cast("StoredRun", decoded)
+
+
+def load_run(agent: Agent) -> StoredRun:
+    """Return the newest state of a run. Raise NotFound if there is none."""
+    return as_stored_run(agent.load())
+
+
+def find_run(agent: Agent) -> StoredRun | None:
+    """Return the newest state of a run, or None if the agent has no JSON object as its state."""
+    decoded = agent.load(default=None)
+    return as_stored_run(decoded) if isinstance(decoded, dict) else None
+
+
+def check_is_run(name: str, decoded: object) -> StoredRun:
+    """Return the state of an agent as that of a run. Raise Invalid if it is no supported run."""
+    required = {"workflow", "input", "steps", "questions"}
+    if not (isinstance(decoded, dict) and required <= decoded.keys()):
         raise Invalid(f"agent {name!r} is not a durable run")
+    state = as_stored_run(decoded)
     if format_of(state) > FORMAT:
         raise Invalid(
-            f"run {name!r} has format {format_of(state)}, but this package supports formats up to {FORMAT}; upgrade hawserdb"
+            f"run {name!r} has format {format_of(state)}, "
+            f"but this package supports formats up to {FORMAT}; upgrade hawserdb"
         )
+    return state
 
 
 def failure_question(reason: str) -> str:
@@ -189,23 +228,33 @@ def failure_question(reason: str) -> str:
 
 
 def child_prefix(parent: str) -> str:
-    """Return how the ids of a run's children begin. A long id is shortened, so that children can nest to any depth."""
+    """Return the prefix of the ids of a run's children.
+
+    A long parent id is shortened with its digest, so that children can nest to any depth.
+    """
     name = parent.encode(errors="replace")
-    if len(name) > MAX_PARENT_ID:
-        return f"{name[: MAX_PARENT_ID - 17].decode(errors='ignore')}-{hashlib.sha256(name).hexdigest()[:16]}/"
-    return parent + "/"
+    if len(name) <= MAX_PARENT_ID:
+        return parent + "/"
+    start = name[: MAX_PARENT_ID - 17].decode(errors="ignore")
+    return f"{start}-{hashlib.sha256(name).hexdigest()[:16]}/"
 
 
-def children_of(run_id: str, state: Mapping[str, Any]) -> list[str]:
-    """Return the runs that are cancelled together with a run. Those that a fork has inherited, or a cleanup started, are not."""
-    children = () if "cleaning" in state else children_in(state)
-    return [child for child in children if child.rpartition("/")[0] + "/" == child_prefix(run_id)]
+def children_of(run_id: str, state: StoredRun) -> list[str]:
+    """Return the ids of the active children that are cancelled together with a run."""
+    return _own_children(run_id, state, children_in(state))
 
 
-def is_retried(questions: Mapping[str, Mapping[str, Any]]) -> bool:
-    """Report whether a failed run has been answered, so that its next execution is a retry."""
+def _own_children(run_id: str, state: RunState, active: Collection[str]) -> list[str]:
+    """Return the ``active`` children, except those of a fork's source and those of a cleanup."""
+    if has_begun_cleanup(state):
+        return []
+    return [child for child in active if child.rpartition("/")[0] + "/" == child_prefix(run_id)]
+
+
+def is_retried(questions: Questions) -> bool:
+    """Report whether a person has told a failed run to retry."""
     return any(
-        "answer" in asked and kinds.is_failure(text, asked) for text, asked in questions.items()
+        has_answer(each) and kinds.is_failure(text, each) for text, each in questions.items()
     )
 
 
@@ -217,118 +266,123 @@ class Flushable(Protocol):
 
 
 class Journal:
-    """The state of a run that this process owns, for all threads.
+    """The state of a run that this process owns. All threads of the run share it.
 
-    It is one JSON object, laid out as :mod:`.records` describes.
-
-    Changes are kept by the next save; saves that come while another one
-    is in flight are combined. Nodes and older clients answer questions in it, so ``questions`` keeps its form.
+    The state is one JSON object, with the layout that :mod:`.records` describes. The next save
+    stores all changes. Saves that are requested while another one is in flight are combined.
+    Only the engine calls ``put``.
     """
 
     is_copy = False  # the journal of a dry run, which must not write to the run's stream
 
     def __init__(
-        self, own: Owned, load: Callable[[], Any] | None = None, claim: Claim | None = None
+        self, own: Owned, load: Callable[[], object] | None = None, claim: Claim | None = None
     ) -> None:
-        self.claim, self.clock = claim or Claim(own), own._db._clock
-        found = (load or own.load)()
-        check_is_run(own.name, found)
-        if children := children_in(found):
+        self.claim = claim or Claim(own)
+        self.clock = own._db._clock
+        found = check_is_run(own.name, (load or own.load)())
+        children = children_in(found)
+        if children:
             found["children"] = children
         else:
             found.pop("children", None)
-        self._changed_children: dict[str, int | None] = dict(children)  # since the last page
+        # The entries of about["children"] that no page contains yet; None marks an ended child.
+        self._changed_children: dict[str, int | None] = dict(children)
         self._paged_children: set[str] = set()
-        self._records = Records(
-            found.pop("steps"), found.pop(POSITIONS, ()), may_reorder=format_of(found) >= 3
-        )
-        self.questions: dict[str, dict[str, Any]] = found.pop("questions")
-        self.about: dict[str, Any] = found
-        """The workflow's name, its input, how its executions ended, and at the end its result."""
-        self.is_old = is_old(found["workflow"])
         self.format = format_of(found)
-        """The stored format, which a run keeps for life."""
+        """The storage format, which a run keeps until it ends."""
+        self._records = RecordTable(
+            found.pop("steps"), found.pop(POSITIONS, ()), may_reorder=self.format >= 3
+        )
+        self.questions = found.pop("questions")
+        self.about: RunState = found
+        """The run's fields other than its records and questions, such as its input."""
+        self.is_old = is_old(found["workflow"])
         self.workflow_name = display_name(found["workflow"])
         self.id = own.name.removeprefix(PREFIX)
         self.code = ""
-        """The digest of the file of the workflow that executes the run."""
+        """The digest of the source file of the workflow that executes the run."""
         self.streams_questions = False
-        """Whether that workflow announces its questions in the output stream."""
+        """Whether the workflow announces its questions in the run's output stream."""
         self.changing = threading.RLock()
-        """Held during changes that a save must contain either all or none of."""
+        """Held during a group of changes that a save must contain completely or not at all."""
         self.consumed: list[int] = []
-        """The messages that have moved from the inbox into the state. The next save consumes them."""
-        self.last_message = 0  # the number of the last message that has moved
+        """The numbers of the messages that the next save removes from the cluster's inbox."""
+        self.last_message = 0  # the number of the last message that was copied into the state
         self.stream: Flushable | None = None
         """The run's output stream, once this process has used it. Each save flushes it first."""
         self._saving = threading.Lock()
-        self._has_notified = False
-        self._changes = self._saved = 0
+        self._has_notified = False  # whether a save has told the parent run that this run has ended
+        self._changes = 0  # the number of calls of save
+        self._saved = 0  # how many of those calls a completed save has covered
         self._status = OPEN, math.inf
-        self._document = Document()  # the state as of the last save
-        self._is_first_stale = (
-            True  # whether the document lacks a change of the questions or the STABLE fields
-        )
-        self._last = b""  # the document's fields after the steps
+        self._document = Document()  # the bytes of the state as of the last save
+        # Whether the questions or the STABLE fields have changed since the document was updated.
+        self._is_first_stale = True
+        self._last = b""  # the JSON of the document's fields after the steps
         self._has_changed = False  # whether a record has changed since the last save
-        self._may_skip_count = False  # see adopt
-        self._has_expired: bool | None = (
-            None  # whether an earlier claim has expired before any save; None if unknown
-        )
+        self._may_skip_count = False  # whether the next call of count_start may omit its save
+        # Whether the previous owner's claim expired before that owner saved; None if unknown.
+        self._has_expired: bool | None = None
         self._last_keys: Collection[str] = ()
-        self._unsaved_attempt = (
-            "",
-            math.inf,
-        )  # the key of an attempt that began without a save, and when it began
+        # The key of an attempt that began without a save, and the monotonic time when it began.
+        self._unsaved_attempt = "", math.inf
 
     @property
     def needs_cleanup(self) -> bool:
         """Whether the run was cancelled, and its cleanup steps have not all ended."""
-        return "cancelled" in self.about and bool(self.about.get("cleanup"))
+        return is_cancelled(self.about) and bool(self.about.get("cleanup"))
+
+    @property
+    def own_children(self) -> list[str]:
+        """The ids of the active children that are cancelled together with this run."""
+        return _own_children(self.id, self.about, [*self.about.get("children", ())])
 
     @property
     def children_to_cancel(self) -> list[str]:
         """The children of a cancelled run that may not have been cancelled yet."""
-        return children_of(self.id, self.about) if "cancelled" in self.about else []
+        return self.own_children if is_cancelled(self.about) else []
 
     @property
-    def parent(self) -> Mapping[str, Any] | None:
-        """The record of the run that started this run as its child. A fork of a child has no parent."""
+    def parent(self) -> Parent | None:
+        """The link to the run that started this run as its child. A fork of a child has none."""
         parent = self.about.get("parent")
         return parent if parent and parent["child"] == self.id else None
 
     @property
     def is_buffer_full(self) -> bool:
-        """Whether further messages have to stay in the inbox."""
+        """Whether the state holds the max number of unread messages, so no more are fetched."""
         return len(self.about.get("inbox", ())) >= MAX_BUFFERED
 
-    def step(self, key: str) -> dict[str, Any] | None:
+    def step(self, key: str) -> StepRecord | None:
         """Return the record of a step. Do not change it."""
         return self._records.get(key)
 
-    def steps(self) -> dict[str, dict[str, Any]]:
+    def steps(self) -> dict[str, StepRecord]:
         """Return all records, in the order in which the steps ended."""
         with self.changing:
             self.apply_order()
             return self._records.all()
 
-    def steps_inside(self, outer: str) -> dict[str, dict[str, Any]]:
-        """Return the records that a replay of the steps inside of a step needs, in order."""
+    def steps_inside(self, outer: str) -> dict[str, StepRecord]:
+        """Return, in order, the records that are needed to replay the inside of step ``outer``."""
         with self.changing:
             self.apply_order()
             return self._records.inside(outer)
 
     def put(
-        self, key: str, step: dict[str, Any], *, last: bool = False, is_minor: bool = False
+        self, key: str, step: StepRecord, *, last: bool = False, is_minor: bool = False
     ) -> None:
-        """Replace the record of a step. With ``last`` it moves to the end. The next step does not wait to save a minor change."""
+        """Add or replace a record. With ``last``, the record moves to the end of the order.
+
+        The next step may begin before a change that ``is_minor`` is saved.
+        """
         with self.changing:
             if old := self._records.get(key):
-                replaced = old.get("attached")
-                if replaced is not None and replaced != step.get(
-                    "attached"
-                ):  # the attachments of other steps may refer to it
-                    self.about["detached"] = [*self.about.get("detached", ()), replaced]
+                attached = old.get("attached")
+                if attached is not None and attached != step.get("attached"):
+                    # Keep the old attachment, because those of other steps may refer to it.
+                    self.about["detached"] = [*self.about.get("detached", ()), attached]
                     self._is_first_stale = True
                 if "timers" in old:  # these timers belong to the run, not to the step
                     step = {**step, "timers": old["timers"] | step.get("timers", {})}
@@ -336,7 +390,7 @@ class Journal:
             self._has_changed |= not is_minor
 
     def set_child(self, child: str, notices: int | None) -> None:
-        """Record the number of a child's notices, or with None that the child is no longer active."""
+        """Record how often a child has reported an end, or with None that it is not active."""
         with self.changing:
             self._changed_children[child] = notices
             if notices is not None:
@@ -353,25 +407,30 @@ class Journal:
                 self.set_child(child, None)
 
     def keep_last(self, keys: Collection[str]) -> None:
-        """Move the records of some steps to the end, when the order is next needed. The collection may change until then."""
+        """Move the records with these keys to the end, as soon as the order is next needed.
+
+        The caller may change the collection until then.
+        """
         with self.changing:
             if keys is not self._last_keys:
                 self.apply_order()
             self._last_keys = keys
 
     def apply_order(self) -> None:
-        """Move the records that were passed to :meth:`keep_last`."""
+        """Move the records whose keys were passed to :meth:`keep_last` to the end now."""
         with self.changing:
             keys, self._last_keys = [*self._last_keys], ()
             self._records.move_to_end(keys)
 
     def adopt(self, grant: Grant) -> None:
-        """Let a claim from a queue do the work of the saves that would begin and end an execution. Call it before any change."""
+        """Use a claim from a queue to omit the saves that would begin and end an execution.
+
+        Call this before any change of the journal.
+        """
         self.claim.can_end_lease = True
         is_open = grant.version.labels.get(STATUS) == OPEN
-        if (
-            grant.reason == "expired" or not grant.failures
-        ):  # otherwise a worker that declined the run has cleared the reason
+        # After a worker has declined the run, the grant no longer shows an earlier expiry.
+        if grant.reason == "expired" or not grant.failures:
             self._has_expired = is_open and grant.reason == "expired"
         if is_open and not grant.failures:
             self._update_document()
@@ -379,7 +438,10 @@ class Journal:
             self._may_skip_count = True
 
     def deaths(self) -> int:
-        """Return the number of consecutive executions that died without progress. The last may have died before any save."""
+        """Return the number of consecutive executions whose processes died without progress.
+
+        If the last process died before its first save, only its expired claim shows that.
+        """
         if starts := int(self.about.get("starts", 0)):
             return starts
         if self._has_expired is None:
@@ -389,66 +451,75 @@ class Journal:
     def count_start(self, starts: int) -> bool:
         """Record the number of executions without progress, and report whether that needed a save.
 
-        The first execution under an adopted claim needs none. If its process dies, the next owner finds the expired claim.
+        The first execution under a claim from a queue needs no save. If its process dies, the next
+        owner learns that from the expired claim.
         """
         with self.changing:
             is_skipped = self._may_skip_count and starts == 1 and self._last == self._encode_last()
-            self.about["starts"], self._may_skip_count, self._has_expired = starts, False, False
+            self.about["starts"] = starts
+            self._may_skip_count = self._has_expired = False
             if is_skipped:
                 self._last = self._encode_last()
                 return False
         self.save()
         return True
 
-    def begin_without_save(self, key: str, step: dict[str, Any]) -> bool:
-        """Put the record of a new step's first attempt, if the last save can take the place of a save of that record.
+    def waive_save(self, key: str) -> bool:
+        """Report whether the first attempt of a new step may begin before its record is saved.
 
-        That is so if the save has just proved the ownership and contains all changes. The record must also be needed neither
-        by the cleanup of a cancelled run nor to find the step at which processes die. Report whether the record was put.
+        The last save must have just proved the ownership, and must contain all changes. The caller
+        holds ``changing`` until the engine has put the attempt's record.
         """
-        with self.changing:
-            if (
-                self.format < 3
-                or self._has_changed
-                or self._saving.locked()
-                or self._records.get(key)
-                or self.about.get("cleanup")
-                or self.about.get("starts", 0) > 1
-                or not self.claim.is_fresh()
-                or self._is_first_stale
-                or self._last != self._encode_last()
-            ):
-                return False
-            self.put(key, step)
-            self._unsaved_attempt = key, now()
-            return True
+        if self.format < 3 or self._records.get(key):
+            return False
+        # A cleanup must know each step that began, and a crash loop must show its fatal step.
+        needs_record = self.about.get("cleanup") or self.about.get("starts", 0) > 1
+        has_unsaved_changes = self._has_changed or self._is_first_stale or self._saving.locked()
+        if needs_record or has_unsaved_changes or not self.claim.is_fresh():
+            return False
+        if self._last != self._encode_last():
+            return False
+        self._unsaved_attempt = key, now()
+        return True
 
     def save_slow_attempt(self) -> None:
-        """Save the record of an attempt that began without a save and is still running, so that the status shows it."""
+        """Save the record of a long attempt that began without a save, so that status shows it."""
         key, began = self._unsaved_attempt
         if now() > began + SHORT_ATTEMPT and key in self._records.running:
             self.save()
 
     def ask(
-        self, kind: str, question: str, choices: Sequence[Any], **fields: Any
-    ) -> dict[str, Any]:
-        """Return the record of a question, and add it if it is new. Its id distinguishes it from earlier ones with its text."""
+        self,
+        kind: str,
+        question: str,
+        choices: Sequence[object],
+        *,
+        reason: str | None = None,
+        missing: Sequence[str] = (),
+    ) -> Question:
+        """Return the record of the question with a text. Add the question if it is new."""
         with self.changing:
             if question not in self.questions:
-                fields |= {"choices": list(choices)} if choices else {}
-                self.questions[question] = {"id": secrets.token_hex(4), "kind": kind, **fields}
+                new: Question = {"id": secrets.token_hex(4), "kind": kind}
+                if reason is not None:
+                    new["reason"] = reason
+                if missing:
+                    new["missing"] = missing
+                if choices:
+                    new["choices"] = list(choices)
+                self.questions[question] = new
                 self._is_first_stale = True
             return self.questions[question]
 
-    def note(self, question: str, known: dict[str, Any]) -> dict[str, Any]:
+    def note(self, question: str, known: Question) -> Question:
         """Replace the record of a question, and return the new record."""
         with self.changing:
             self._is_first_stale |= self.questions.get(question) != known
             self.questions[question] = known
             return known
 
-    def note_asked(self, name: str, fields: dict[str, Any]) -> None:
-        """Add fields to the entry of a question in ``about["asked"]``, which outlasts the question's answer."""
+    def note_asked(self, name: str, fields: AskedEntry) -> None:
+        """Add fields to the entry of a question in ``about["asked"]``."""
         with self.changing:
             self.about.setdefault("asked", {}).setdefault(name, {}).update(fields)
             self._is_first_stale = True
@@ -460,7 +531,7 @@ class Journal:
             self._is_first_stale = True
 
     def note_announced(self, question_id: str, kind: str) -> None:
-        """Record the last announcement of a question. An empty kind removes the entry."""
+        """Record the last event about a question in the output stream, or remove it with ""."""
         with self.changing:
             self.about.setdefault(ANNOUNCED, {})[question_id] = kind
             if not kind:
@@ -477,23 +548,30 @@ class Journal:
         return {
             text: asked.get("choices", ())
             for text, asked in self.questions.items()
-            if "answer" not in asked
+            if not has_answer(asked)
         }
 
     def save(self, status: str = "", wake: float = math.inf, *, is_last: bool = False) -> None:
-        """Save all changes so far, and a new status. Claim.save describes the wait for the cluster, and ``is_last``."""
-        if "cancelled" in self.about and not self.needs_cleanup:  # also after a late outcome
-            status = CANCELLED
+        """Save all changes so far, and optionally a new status with its wake time.
+
+        The call waits through an outage. With ``is_last``, the save also gives up the run.
+        """
+        if is_cancelled(self.about) and not self.needs_cleanup:
+            status = CANCELLED  # recording a late outcome must not reopen a cancelled run
         if self.stream:
             self.stream.flush()
         with self.changing:
             self._changes += 1
-            change, self._status = self._changes, (status, wake) if status else self._status
+            change = self._changes
+            if status:
+                self._status = status, wake
         with self._saving:
-            if self._saved >= change:
+            if self._saved >= change:  # another thread's save has included these changes
                 return
             with self.changing:
-                change, labels, consumed = self._changes, self._labels(), [*self.consumed]
+                change = self._changes
+                labels = self._labels()
+                consumed = [*self.consumed]
                 has_failed = labels[STATUS] == WAITING and kinds.open_failure(self.questions)
                 self._update_document()
             try:
@@ -506,44 +584,50 @@ class Journal:
                 raise
             with self.changing:
                 del self.consumed[: len(consumed)]
-            self._saved, self._has_notified = change, self._has_notified or bool(notices)
+            self._saved = change
+            self._has_notified |= bool(notices)
 
     def _update_document(self) -> None:
-        if (
-            self.format >= 4
-            and max(self._records.count_in_progress(), len(self._changed_children)) > MAX_REPEATED
-        ):
+        """Write all changes into the bytes that the next save sends."""
+        repeated = max(self._records.count_in_progress(), len(self._changed_children))
+        if self.format >= 4 and repeated > MAX_REPEATED:
             self._records.add_page(self._changed_children)
             self._paged_children.update(self._changed_children)
             self._changed_children = {}
-        first, last = None, self._encode_last()
-        if self._is_first_stale:
-            first = encode(
-                {
-                    **{name: self.about[name] for name in STABLE if name in self.about},
-                    "questions": self.questions,
-                }
-            )
+        last = self._encode_last()
+        first = self._encode_first() if self._is_first_stale else None
         self.apply_order()
         self._records.write(self._document, first, last)
-        self._is_first_stale, self._last = False, last
-        self._has_changed, self._unsaved_attempt = False, ("", math.inf)
+        self._last = last
+        self._is_first_stale = self._has_changed = False
+        self._unsaved_attempt = "", math.inf
+
+    def _encode_first(self) -> bytes:
+        """Return a JSON object with the fields that are stored before the steps."""
+        about: Mapping[str, object] = self.about
+        stable = {name: about[name] for name in STABLE if name in about}
+        return encode({**stable, "questions": self.questions})
 
     def _encode_last(self) -> bytes:
-        fields = {name: value for name, value in self.about.copy().items() if name not in STABLE}
-        if not self._changed_children:  # the usual cases, twice per step
-            if (names := [*fields]) == ["starts"]:
-                return b'{"starts":%d}' % fields["starts"]
-            if names == ["binds", "starts"] and fields["binds"] is True:
-                return b'{"binds":true,"starts":%d}' % fields["starts"]
-        return encode(
-            fields | {"children": self._changed_children}
-            if "children" in fields or self._changed_children
-            else fields
-        )
+        """Return a JSON object with the fields that are stored after the steps."""
+        about = self.about.copy()
+        fields = {name: value for name, value in about.items() if name not in STABLE}
+        if not self._changed_children:
+            # This method runs twice per step, so the two usual cases avoid the JSON encoder.
+            names = [*fields]
+            if names == ["starts"]:
+                return b'{"starts":%d}' % about["starts"]
+            if names == ["binds", "starts"] and about["binds"] is True:
+                return b'{"binds":true,"starts":%d}' % about["starts"]
+        if "children" in fields or self._changed_children:
+            fields["children"] = self._changed_children
+        return encode(fields)
 
     def _notices(self) -> list[tuple[str, bytes, Mapping[str, str]]]:
-        """Return the message that wakes the parent. A finished parent gets none, because retention keeps agents with messages."""
+        """Return the message that tells the parent run that this run has ended or failed.
+
+        A finished parent gets no message, because retention would keep an agent that has one.
+        """
         if not self.parent or self._has_notified:
             return []
         parent = agent_of(self.parent["id"], self.claim.hawser)
@@ -570,19 +654,18 @@ class Journal:
         if status == DONE and self.about.get("inbox"):
             labels[UNREAD] = str(len(self.about["inbox"]))
         if self.children_to_cancel:
-            labels.pop(
-                CLEANED, None
-            )  # the run stays due, so that a worker finishes the cancellation if its canceller dies
-        if status == SLEEPING and "waits" in self.about and not self.is_buffer_full:
+            # The run stays due, so that a worker cancels its children if this process dies first.
+            labels.pop(CLEANED, None)
+        if status == SLEEPING and awaits_sources(self.about) and not self.is_buffer_full:
             labels[LISTEN] = "true"
         elif status == WAITING:
-            labels[QUESTION] = line_of(" | ".join(asked := self.open_questions()))
+            asked = self.open_questions()
+            labels[QUESTION] = line_of(" | ".join(asked))
             first = kinds.open_failure(self.questions) or next(iter(asked), "")
             if kind := kinds.kind_of(first, self.questions.get(first, {})):
                 labels[QUESTION_KIND] = kind
-        elif status == OPEN and (running := self._records.running):
-            untimed = next(
-                (key for key, step in reversed(running.items()) if TIMED not in step), None
-            )
+        elif status == OPEN and self._records.running:
+            newest_first = reversed(self._records.running.items())
+            untimed = next((key for key, step in newest_first if "timed" not in step), None)
             labels |= {TIMED: "true"} if untimed is None else {STEP: line_of(untimed)}
         return labels

@@ -3,44 +3,45 @@
 
 """Keeps the saves of a run small while many of its steps and children are in progress.
 
-Every save repeats the records in progress and the active children. In format 4, many of them move into a page, which is
-stored once, among the ended records. A page is an entry of ``steps`` with the fields ``page`` and ``children``. A later
-page overrides an earlier one, and an entry outside of the pages overrides them all. A child that has ended is null.
+Every save repeats the records in progress and the list of active children. In format 4, if there
+are many, they move into a *page*, which is stored once, among the records that have ended. A page
+is an entry of ``steps`` with the fields ``page`` and ``children``. A later page overrides an
+earlier one, and an entry outside of the pages overrides all pages. A child that has ended is null.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
 
-from ..._engine.journal import Record
+from ..._engine.records import StepRecord, is_page
+from ..._engine.state import StoredRun
 
-MAX_REPEATED = 8  # records in progress, or changed children, that a save repeats
+MAX_REPEATED = 8  # the max number of records in progress, or of changed children, in a save
 
 
 def page_of(
-    number: int, records: Mapping[str, Record], children: Mapping[str, int | None]
-) -> tuple[str, Record]:
-    """Return the key and the entry of a page. Packages of earlier releases ignore it as an optional step."""
+    number: int, records: Mapping[str, StepRecord], children: Mapping[str, int | None]
+) -> tuple[str, StepRecord]:
+    """Return the key and the entry of a page. Earlier releases ignore it as an optional step."""
     return f"(hawser page {number})", {"optional": True, "page": records, "children": children}
 
 
-def steps_in(stored: Mapping[str, Record]) -> dict[str, Record]:
-    """Return the records in the stored field ``steps``, in order."""
-    found: dict[str, Record] = {}
+def steps_in(stored: Mapping[str, StepRecord]) -> dict[str, StepRecord]:
+    """Return the records in a run's stored field ``steps`` in order, with the pages unpacked."""
+    found: dict[str, StepRecord] = {}
     for key, entry in stored.items():
-        if "page" in entry:
-            found |= {
-                inner: record for inner, record in entry["page"].items() if inner not in stored
-            }
+        if is_page(entry):
+            paged = entry["page"].items()
+            found |= {inner: record for inner, record in paged if inner not in stored}
         else:
             found[key] = entry
     return found
 
 
-def children_in(state: Mapping[str, Any]) -> dict[str, int]:
-    """Return the children of a run that may be active, each with the number of its notices."""
+def children_in(state: StoredRun) -> dict[str, int]:
+    """Return the children of a run that may be active, each with how often it reported an end."""
     found: dict[str, int | None] = {}
-    for part in (*state.get("steps", {}).values(), state):
-        found |= part.get("children", {})
+    for entry in state.get("steps", {}).values():
+        found |= entry.get("children", {})
+    found |= state.get("children", {})
     return {child: count for child, count in found.items() if count is not None}

@@ -1,18 +1,19 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The records of a run's steps, and their place in the bytes of its state.
+"""The records of a run's steps, and their layout in the bytes of the run's state.
 
-A new step changes only the end of these bytes, so that a save can append it (see :mod:`.appends`). The state has this order:
+A new step changes only the end of these bytes, so that a save can append it (see :mod:`.appends`).
+The state has this order:
 
 1. the fields that rarely change, such as the input and the questions
 2. in ``steps``, the records of the steps that have ended
 3. in ``steps``, the records of the steps that are in progress
 4. all other fields
 
-A replay needs the order of all records. If a step in progress belongs before an ended step, the field ``positions``
-lists, for each record of group 3, how many records of group 2 precede it. Many records in progress move into group 2;
-see :mod:`.pages`.
+A replay needs the order of all records. If a step in progress belongs before an ended step, the
+field ``positions`` lists, for each record of group 3, how many records of group 2 precede it. If
+many records are in progress, they move into group 2; see :mod:`.pages`.
 """
 
 from __future__ import annotations
@@ -23,112 +24,126 @@ import json
 import math
 import operator
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Final, NamedTuple
 
-from ..._engine.journal import Record
+from ..._engine.records import (
+    Field,
+    StepRecord,
+    has_outcome,
+    is_optional,
+    is_running,
+    was_cancelled,
+)
 from .appends import Document
 from .pages import page_of, steps_in
 
-POSITIONS = "positions"
-BULKY = (
-    "result",
-    "result_types",
-    "error",
-    "attached",
-)  # the fields of a record that may be large, and rarely change
+POSITIONS: Final = "positions"
+# The fields of a record that may be large and rarely change. Their encoded form is reused.
+BULKY: tuple[Field, ...] = ("result", "result_types", "error", "attached")
+_ABSENT = object()
 
 _to_json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 
-def encode(value: Mapping[str, Any] | Sequence[Any] | str) -> bytes:
+def encode(value: Mapping[str, object] | Sequence[object] | str) -> bytes:
     """Return compact JSON."""
     return _to_json(value).encode(errors="backslashreplace")
 
 
 class _Entry(NamedTuple):
-    place: int  # orders the records
-    record: Record
-    start: bytes  # a comma, the key and the bulky fields
-    rest: bytes  # the other fields and the closing brace
+    """A record and its JSON, in two parts."""
+
+    place: int  # the records are ordered by this number
+    record: StepRecord
+    start: bytes  # a comma, the record's key, and the fields in BULKY
+    rest: bytes  # the record's other fields, and the closing brace
 
 
-class Records:
-    """The records of a run's steps, in order. The caller holds the journal's lock, except for ``get``."""
+class RecordTable:
+    """The records of a run's steps, in order, each with its encoded form.
+
+    The caller must hold the journal's lock, except for ``get``.
+    """
 
     def __init__(
-        self, stored: Mapping[str, Record], positions: Sequence[int], *, may_reorder: bool
+        self, stored: Mapping[str, StepRecord], positions: Sequence[int], *, may_reorder: bool
     ) -> None:
-        """Load the records. Without ``may_reorder`` they are stored in their order, as workers of earlier releases expect."""
+        """Load the stored fields ``steps`` and ``positions``.
+
+        With ``may_reorder``, records in progress are stored last. Workers of 0.2.0 and earlier
+        releases cannot restore the order from that layout.
+        """
         self._may_reorder = may_reorder
         self._entries: dict[str, _Entry] = {}
-        self._order: dict[
-            str, None
-        ] = {}  # separate from _entries, so that get finds a record while it moves
+        # The keys in order. This is separate from _entries, so that get finds a record that moves.
+        self._order: dict[str, None] = {}
         self._places = itertools.count()
-        self._in_progress: set[str] = set()
-        self._paged: set[str] = set()  # the records in progress whose newest form is in a page
-        self._pages: set[str] = set()
-        self._inner: dict[str, set[str]] = {}  # the keys of the steps inside of each step
-        self.running: dict[str, Record] = {}
+        self._in_progress: set[str] = set()  # the keys of the records that every save repeats
+        self._paged: set[str] = set()  # the keys of the unfinished records that a page contains
+        self._pages: set[str] = set()  # the keys of the pages themselves
+        self._inner: dict[str, set[str]] = {}  # for each step, the keys of the steps inside of it
+        self.running: dict[str, StepRecord] = {}
         """The records of the attempts that have begun and are not cancelled."""
-        self._written: list[int] = []  # the places of the ended records in the document
-        self._stale = math.inf  # the document is outdated from this place on
+        self._written: list[int] = []  # the places of the ended records that the document contains
+        self._stale = math.inf  # the records from this place on have changed since the last write
         keys = [*stored]
         ended = max(len(keys) - len(positions), 0)
         for position, key in zip(reversed(positions), reversed(keys[ended:]), strict=False):
-            keys.insert(
-                min(position, ended), key
-            )  # no record is lost, even if a person has edited the state
+            # The bound keeps all records, even if a person has edited the state.
+            keys.insert(min(position, ended), key)
         for key, record in steps_in({key: stored[key] for key in keys[: len(stored)]}).items():
             self.put(key, record)
 
-    def get(self, key: str) -> Record | None:
+    def get(self, key: str) -> StepRecord | None:
         """Return the record of a step."""
         entry = self._entries.get(key)
         return entry.record if entry else None
 
-    def all(self) -> dict[str, Record]:
+    def all(self) -> dict[str, StepRecord]:
         """Return all records, in order."""
         return {key: self._entries[key].record for key in self._order if key not in self._pages}
 
-    def inside(self, outer: str) -> dict[str, Record]:
-        """Return in order the records of the steps inside of a step, at any depth, and those of the errors that they handled."""
-        found, pending = set[str](), [outer]
+    def inside(self, outer: str) -> dict[str, StepRecord]:
+        """Return, in order, the records of the steps nested at any depth in the step ``outer``.
+
+        The result also contains the failed steps whose errors these nested steps were handling.
+        """
+        found: set[str] = set()
+        pending = [outer]
         while pending:
             inner = self._inner.get(pending.pop(), set()) - found
             found |= inner
             pending += inner
-        found |= {
-            failed
-            for key in found
-            for failed in self._entries[key].record.get("handles", ())
-            if failed in self._entries
+        handled = {
+            failed for key in found for failed in self._entries[key].record.get("handles", ())
         }
-        return {
-            key: self._entries[key].record
-            for key in sorted(found, key=lambda key: self._entries[key].place)
-        }
+        found.update(key for key in handled if key in self._entries)
+        return self._in_order(found)
 
-    def put(self, key: str, record: Record, *, last: bool = False) -> None:
-        """Add or replace a record. With ``last`` it moves to the end."""
+    def _in_order(self, keys: Iterable[str]) -> dict[str, StepRecord]:
+        ordered = sorted(keys, key=lambda key: self._entries[key].place)
+        return {key: self._entries[key].record for key in ordered}
+
+    def put(self, key: str, record: StepRecord, *, last: bool = False) -> None:
+        """Add or replace a record. With ``last``, the record moves to the end."""
         old = self._entries.get(key)
-        bulky = {name: record[name] for name in BULKY if name in record}
-        if old and all(old.record.get(name, BULKY) is record.get(name, BULKY) for name in BULKY):
+        bulky: dict[str, object] = {name: record[name] for name in BULKY if name in record}
+        is_bulk_unchanged = old is not None and all(
+            old.record.get(name, _ABSENT) is record.get(name, _ABSENT) for name in BULKY
+        )
+        if old and is_bulk_unchanged:
             start = old.start
         else:
             start = b",\n%b:%b" % (encode(key), encode(bulky)[:-1] if bulky else b"{")
-        others = (
-            {name: value for name, value in record.items() if name not in bulky}
-            if bulky
-            else record
-        )
+        others: Mapping[str, object] = record
+        if bulky:
+            others = {name: value for name, value in record.items() if name not in bulky}
         rest = (b"," if bulky and others else b"") + encode(others)[1:]
-        self._set(
-            key, _Entry(old.place if old and not last else next(self._places), record, start, rest)
-        )
+        place = old.place if old and not last else next(self._places)
+        self._set(key, _Entry(place, record, start, rest))
         if "in" in record:
             self._inner.setdefault(record["in"], set()).add(key)
-        if "began" in record and "cancelled" not in record:
+        if is_running(record):
             self.running[key] = record
         else:
             self.running.pop(key, None)
@@ -140,16 +155,14 @@ class Records:
                 self._set(key, entry._replace(place=next(self._places)))
 
     def count_in_progress(self) -> int:
-        """Return the number of records that each save repeats."""
+        """Return the number of unfinished records, which every save has to repeat."""
         return len(self._in_progress)
 
     def add_page(self, children: Mapping[str, int | None]) -> None:
-        """Move the records in progress into a page."""
-        keys = sorted(self._in_progress, key=lambda key: self._entries[key].place)
-        name, page = page_of(
-            len(self._pages) + 1, {key: self._entries[key].record for key in keys}, children
-        )
-        self._paged.update(keys)
+        """Move the unfinished records into a page, so that later saves need not repeat them."""
+        records = self._in_order(self._in_progress)
+        name, page = page_of(len(self._pages) + 1, records, children)
+        self._paged.update(records)
         self._in_progress = set()
         self._pages.add(name)
         self.put(name, page)
@@ -162,20 +175,21 @@ class Records:
             self._stale = min(self._stale, old.place)
         if old and old.place != entry.place:
             del self._order[key]
-        self._entries[key], self._order[key] = entry, None
-        if self._may_reorder and entry.record.keys().isdisjoint(
-            ("result", "error", "cancelled", "optional")
-        ):
+        self._entries[key] = entry
+        self._order[key] = None
+        record = entry.record
+        has_ended = has_outcome(record) or was_cancelled(record) or is_optional(record)
+        if self._may_reorder and not has_ended:
             self._in_progress.add(key)
         else:
             self._in_progress.discard(key)
             self._stale = min(self._stale, entry.place)
 
     def write(self, document: Document, first: bytes | None, last: bytes) -> None:
-        """Update the document that the earlier calls have written.
+        """Update the bytes of the state in ``document``, which only this method may change.
 
-        ``first`` is a JSON object with the fields before the steps, or None if they have not changed. ``last`` is one
-        with the fields after the steps.
+        ``first`` is a JSON object with the fields before the steps, or None if they are unchanged.
+        ``last`` is a JSON object with the fields after the steps.
         """
         stale = -1 if first else self._stale
         newest = ((key, self._entries[key]) for key in reversed(self._order))
@@ -193,13 +207,15 @@ class Records:
         )
         parts = [part for entry in (*ended, *in_progress) for part in (entry.start, entry.rest)]
         if parts and not kept:
-            parts[0] = parts[0][1:]
+            parts[0] = parts[0][1:]  # the first record has no comma before it
         parts.append(b"}")
-        if in_progress and self._written and in_progress[0].place < self._written[-1]:
+        is_reordered = in_progress and self._written and in_progress[0].place < self._written[-1]
+        if is_reordered:
             positions = [bisect.bisect_left(self._written, entry.place) for entry in in_progress]
             parts.append(b',"%b":%b' % (POSITIONS.encode(), encode(positions)))
         parts.append(b"}" if last == b"{}" else b"," + last[1:])
         if first:
             document.replace(0, [first[:-1] + b',"steps":{', *parts])
         else:
+            # The document has one part for the first fields, and two parts for each record.
             document.replace(1 + 2 * kept, parts)

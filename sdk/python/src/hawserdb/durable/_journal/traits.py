@@ -1,7 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The traits of a decorated call in format 4: the simple values, functions and classes that its arguments' digest omits."""
+"""Digests that distinguish calls of a decorated step whose arguments compare as equal.
+
+The digest of the arguments covers many objects only by their class. In format 4, a call is also
+identified by its *traits*: the simple values, functions and classes that those objects and the
+function's closure contain.
+"""
 
 from __future__ import annotations
 
@@ -24,17 +29,17 @@ MAX_ITEMS = 20  # max items of a list or dict that are searched for objects
 
 
 class Digests(NamedTuple):
-    """The fields of an Origin with these names."""
+    """The digests of a call's traits, for the fields of Origin that have the same names."""
 
-    owner: str
-    state: str
+    owner: str  # covers the closure, self, and the arguments that are functions or classes
+    state: str  # also covers the attributes of the other arguments
 
 
 NO_DIGESTS = Digests("", "")
 
 
 class Trait(NamedTuple):
-    """The text of a value, and a text that is the same in all releases of Python. The two differ only for lambdas."""
+    """A value as text, and as a text for all Python versions. The two differ only for lambdas."""
 
     text: str
     portable: str
@@ -43,20 +48,19 @@ class Trait(NamedTuple):
 def digests_of(
     function: Callable[..., Any], arguments: Sequence[Any], *, is_method: bool
 ) -> tuple[Digests, Digests]:
-    """Return the digests of a call, and its portable digests. A function or a class among the arguments belongs to the owner."""
+    """Return the digests of a call, and the same digests in a form for all Python versions."""
     own = _bound_to(function)
     others: list[Trait] = []
     for position, argument in enumerate(arguments):
         for item in items_of(argument):
             if not isinstance(item, SIMPLE):
                 own += _label(item)
-                (own if is_method and not position else others).extend(_attributes(item))
+                is_self = is_method and position == 0
+                (own if is_self else others).extend(_attributes(item))
     if not (own or others):
         return NO_DIGESTS, NO_DIGESTS
-    texts, portable = (
-        [trait.text for trait in own + others],
-        [trait.portable for trait in own + others],
-    )
+    texts = [trait.text for trait in own + others]
+    portable = [trait.portable for trait in own + others]
     digests = _digests(texts, len(own))
     return digests, digests if portable == texts else _digests(portable, len(own))
 
@@ -67,14 +71,11 @@ def _digests(texts: list[str], owned: int) -> Digests:
 
 def items_of(argument: Any) -> Iterator[Any]:
     """Yield the first items of a list or a dict, or else the argument itself."""
-    items = (
-        argument.values()
-        if isinstance(argument, dict)
-        else argument
-        if isinstance(argument, (list, tuple))
-        else [argument]
-    )
-    return itertools.islice(items, MAX_ITEMS)
+    if isinstance(argument, dict):
+        return itertools.islice(argument.values(), MAX_ITEMS)
+    if isinstance(argument, (list, tuple)):
+        return itertools.islice(argument, MAX_ITEMS)
+    return iter([argument])
 
 
 def closure_of(function: Callable[..., Any]) -> list[Any]:
@@ -87,17 +88,12 @@ def closure_of(function: Callable[..., Any]) -> list[Any]:
 
 
 def _bound_to(function: Callable[..., Any]) -> list[Trait]:
-    """Return the traits of the values that a step's function gets without the caller passing them."""
+    """Return the traits of a function's closure, its ``self`` and its ``partial`` arguments."""
     if isinstance(function, functools.partial):
         traits, values = _bound_to(function.func), _bound_arguments(function)
     else:
-        traits, values = (
-            [],
-            [
-                *closure_of(function),
-                getattr(function, "__self__", None if inspect.isroutine(function) else function),
-            ],
-        )
+        instance = getattr(function, "__self__", None if inspect.isroutine(function) else function)
+        traits, values = [], [*closure_of(function), instance]
     return traits + [trait for value in values for trait in (*_label(value), *_attributes(value))]
 
 
@@ -127,25 +123,21 @@ def _name(function: Any) -> Trait:
 
 
 def _attributes(item: Any) -> list[Trait]:
-    """Return the labels of an object's attributes. A dataclass may gain fields with defaults, so those do not count."""
+    """Return the traits of an object's attributes.
+
+    A deploy may add fields to a dataclass, so fields that have their default values are left out.
+    """
     item = item.__self__ if inspect.ismethod(item) else item
-    if (
-        item is None
-        or isinstance(item, (*SIMPLE, type))
-        or inspect.ismodule(item)
-        or inspect.isroutine(item)
-    ):
+    if item is None or isinstance(item, (*SIMPLE, type)):
         return []
-    values = {
-        slot: getattr(item, slot, None) for slot in getattr(type(item), "__slots__", ())
-    } | dict(getattr(item, "__dict__", {}))
+    if inspect.ismodule(item) or inspect.isroutine(item):
+        return []
+    values = {slot: getattr(item, slot, None) for slot in getattr(type(item), "__slots__", ())}
+    values |= dict(getattr(item, "__dict__", {}))
     defaults = {}
     for field in dataclasses.fields(item) if dataclasses.is_dataclass(item) else ():
-        values[field.name] = (
-            getattr(item, field.name, None)
-            if field.default_factory is dataclasses.MISSING
-            else None
-        )
+        has_factory = field.default_factory is not dataclasses.MISSING
+        values[field.name] = None if has_factory else getattr(item, field.name, None)
         defaults[field.name] = _label(field.default)
     labels = ((name, _label(values[name])) for name in sorted(values))
     return [trait for name, label in labels if label != defaults.get(name) for trait in label]

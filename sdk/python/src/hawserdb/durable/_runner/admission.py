@@ -11,10 +11,10 @@ from __future__ import annotations
 
 import concurrent.futures
 import threading
-from collections.abc import Mapping
-from typing import Any
+from typing import Final
 
 from ..._base.errors import Fenced, HawserError, OwnershipLost
+from ..._engine.state import RunState
 from ..._workers import queue as _queue
 from ..._workers.queue import ADMITTED, CONCURRENCY, DEFINITION, LIMIT, OUTDATED, RATE, Grant
 from .._journal.claim import MAX_PAUSE
@@ -22,13 +22,13 @@ from .._journal.journal import OPEN, PREFIX, Journal, is_retried
 from ..limit import DEFINED, QUEUED, RATE_WAIT, limit_labels
 
 # The journal field that marks a run which a worker has queued again under the worker's own limit.
-BY_WORKER = "limit_by_worker"
+BY_WORKER: Final = "limit_by_worker"
 # The seconds by which a retry asks early for its turn under a rate limit. The cluster reserves a
 # turn up to one second ahead.
 RESERVE = 0.5
 
 
-def admit(grant: Grant, journal: Journal, fields: Mapping[str, Any]) -> bool:
+def admit(grant: Grant, journal: Journal, fields: RunState) -> bool:
     """Give a claimed run the limit in ``fields``, and report whether the run may execute now.
 
     If it may not, the caller must release the run, which then waits in the queue. The run's stored

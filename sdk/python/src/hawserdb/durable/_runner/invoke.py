@@ -13,8 +13,8 @@ import math
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ..._engine import kinds
-from ..._engine.journal import MAX_SHOWN, add_fields
+from ..._engine import events, kinds
+from ..._engine.journal import MAX_SHOWN
 from .._asyncio.branching import active_run
 from .._asyncio.loops import LoopRunner
 from .._concurrency.futures import fire
@@ -60,7 +60,7 @@ def _call(function: Callable[..., Any], run: Run, args: list[Any]) -> Any:
 
 
 async def _await(function: Callable[..., Any], run: AsyncRun, args: list[Any]) -> Any:
-    """Await the workflow. It is cancelled when the run is lost."""
+    """Await an async workflow. Its task is cancelled if this process loses the run."""
     loop, task, execution = asyncio.get_running_loop(), asyncio.current_task(), run.sync._execution
     awaited = [task] if task else []
     current.set(run)
@@ -84,7 +84,7 @@ async def _await(function: Callable[..., Any], run: AsyncRun, args: list[Any]) -
 
 
 def _unless_cancelled(run: Run, result: Any) -> Any:
-    """Return the result of a workflow. A cancelled run has none, even if all its steps have ended."""
+    """Return the result of a workflow, or raise Stopped if the run was cancelled meanwhile."""
     if run._execution.journal.needs_cleanup:
         raise Stopped
     return result
@@ -92,7 +92,7 @@ def _unless_cancelled(run: Run, result: Any) -> Any:
 
 @contextlib.contextmanager
 def _unwinding(execution: Execution) -> Iterator[None]:
-    """Suppress whatever ends the replay of a cancelled run, so that the cleanup follows."""
+    """Suppress the exception that ends the replay of a cancelled run, so that its cleanup runs."""
     try:
         yield
     except BaseException as error:
@@ -107,24 +107,25 @@ def _unwinding(execution: Execution) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _cleanup_of(run: Run) -> Iterator[list[StepCall]]:
-    """Yield the cleanup steps of a run, the last one first. They run in a separate scope."""
-    if unreached := run._execution.replay.root.unreached():
+    """Yield a run's cleanup steps in reverse order, and give the block a scope of its own."""
+    execution = run._execution
+    replay = execution.replay
+    if unreached := replay.root.unreached():
         keys = ", ".join(map(repr, unreached[:MAX_SHOWN]))
-        run._execution.decide(
-            kinds.CHANGED,
-            f"The program has changed: it has not come to {keys}, so the cleanup may be incomplete. Continue?",
-            ["continue"],
+        question = (
+            f"The program has changed: it has not come to {keys}, "
+            "so the cleanup may be incomplete. Continue?"
         )
-        for key in unreached:
-            add_fields(run._execution.journal, key, optional=True)
-    scope = Attempt(run._execution, CLEANUP, 0, math.inf, branch_of_caller())
+        execution.decide(kinds.CHANGED, question, ["continue"])
+        replay.feed(replay.root, events.Excused(unreached))
+    scope = Attempt(execution, CLEANUP, 0, math.inf, branch_of_caller())
     with setting(inside, scope), setting(previous, ""):
         yield list(reversed(run._cleanup.values()))
 
 
 @contextlib.contextmanager
 def _ending(execution: Execution) -> Iterator[None]:
-    """Close an execution when the workflow ends. A workflow that has swallowed Stopped has not ended."""
+    """Close an execution after the block. If the workflow has caught Stopped, raise it again."""
     execution.branch = branch_of_caller()
     try:
         yield

@@ -19,7 +19,9 @@ from typing import Any
 from ..._base.errors import HawserError, OwnershipLost, TooLarge
 from ..._engine import kinds
 from ..._engine.questions import withdraw_unreached
+from ..._engine.records import has_open_attempt
 from ..._engine.retry import reopen
+from ..._engine.state import has_begun_cleanup
 from ..._engine.step import return_unseen_messages
 from ..._workers.crashes import SUSPECT, CrashRule, Isolation
 from .._asyncio.loops import LoopRunner
@@ -207,9 +209,9 @@ def _await_former_owner(journal: Journal) -> None:
 
     The cleanup has to undo that step too, so it must not begin before the step has ended.
     """
-    if "cleaning" in journal.about:
+    if has_begun_cleanup(journal.about):
         return
-    has_running_step = any("began" in record for record in journal.steps().values())
+    has_running_step = any(map(has_open_attempt, journal.steps().values()))
     if has_running_step:
         due = journal.about.setdefault("cleanup_at", journal.clock() + CLEANUP_WAIT)
         if due > journal.clock():
@@ -295,11 +297,15 @@ def _succeed(execution: Execution, result: Any) -> None:
     withdraw_unreached(execution.replay.shared)
     return_unseen_messages(journal)
     announce.settle(execution)
-    journal.about |= kept
+    journal.about["result"] = kept["result"]
+    if "result_types" in kept:
+        journal.about["result_types"] = kept["result_types"]
     try:
         journal.save(DONE, is_last=True)
     except TooLarge:
-        journal.about = {name: part for name, part in journal.about.items() if name not in kept}
+        journal.about = journal.about.copy()
+        del journal.about["result"]
+        journal.about.pop("result_types", None)
         raise
 
 
