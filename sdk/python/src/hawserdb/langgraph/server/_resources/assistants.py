@@ -127,17 +127,9 @@ def _with_version(
     if changed["graph_id"] not in call.backend.project.graphs:
         raise HTTPException(404, f"graph {changed['graph_id']!r} is not in langgraph.json")
     allowed.check_write(changed)
-    version: AssistantVersion = {
-        "assistant_id": changed["assistant_id"],
-        "version": changed["version"],
-        "graph_id": changed["graph_id"],
-        "name": changed["name"],
-        "description": changed["description"],
-        "config": changed["config"],
-        "context": changed["context"],
-        "metadata": changed["metadata"],
-        "created_at": call.records.timestamp(),
-    }
+    # An authorization handler may have removed a setting.
+    version = cast("AssistantVersion", pick(changed, ("assistant_id", "version", *UPDATE)))
+    version["created_at"] = call.records.timestamp()
     changed["versions"] = [*history, version]
     return changed
 
