@@ -15,7 +15,7 @@ from runs import advance, idle_in
 from wait import until
 
 from hawserdb import Invalid, OutcomeUnknown, durable
-from hawserdb.durable._asyncio.async_steps import AsyncStep, Scheduler
+from hawserdb.durable._asyncio.async_steps import AsyncStep, StepScheduler
 from hawserdb.durable._driver import suspension
 from hawserdb.durable._driver.mailbox import Mailbox
 from hawserdb.durable._journal.appends import Appender
@@ -123,7 +123,7 @@ def test_a_lost_response_neither_repeats_nor_loses_a_message(db, monkeypatch):
 
 
 def test_a_message_whose_receiver_is_cancelled_goes_to_the_next_receiver(db, monkeypatch):
-    deliver, victims = Scheduler.await_delivery, []
+    deliver, victims = StepScheduler.await_delivery, []
 
     async def cancel_before_delivery(self, wait):
         if victims:
@@ -137,7 +137,7 @@ def test_a_message_whose_receiver_is_cancelled_goes_to_the_next_receiver(db, mon
         await asyncio.wait([task])
         return [task.cancelled(), await run.receive(), await run.receive(timeout=0)]
 
-    monkeypatch.setattr(Scheduler, "await_delivery", cancel_before_delivery)
+    monkeypatch.setattr(StepScheduler, "await_delivery", cancel_before_delivery)
     chat.start("a").send("hello")
     assert chat.run("a") == [True, "hello", None]
 

@@ -25,7 +25,7 @@ from .._engine.labels import UNNUMBERED
 from .._engine.operation import Deadline, Kind
 from .._engine.questions import text_in_step
 from .._engine.scope import RECEIVE, SLEEP
-from ._asyncio.async_steps import AsyncStep, Scheduler
+from ._asyncio.async_steps import AsyncStep, StepScheduler
 from ._concurrency.tasks import branch_of_caller
 from ._driver import announce, stream
 from ._driver.callee import Callee
@@ -67,7 +67,7 @@ class Run:
         """The id with which the run was started."""
         self._own_execution = execution
         self._cleanup: dict[object, StepCall] = {}
-        self._schedulers: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, Scheduler] = (
+        self._schedulers: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, StepScheduler] = (
             weakref.WeakKeyDictionary()
         )
 
@@ -166,10 +166,10 @@ class Run:
     async def _perform_async(self, call: StepCall) -> Any:
         return await AsyncStep(self._scheduler(), call).perform()
 
-    def _scheduler(self) -> Scheduler:
+    def _scheduler(self) -> StepScheduler:
         loop = asyncio.get_running_loop()
         if loop not in self._schedulers:
-            self._schedulers[loop] = Scheduler(self._execution)
+            self._schedulers[loop] = StepScheduler(self._execution)
         return self._schedulers[loop]
 
     def stream(self, value: Any) -> None:

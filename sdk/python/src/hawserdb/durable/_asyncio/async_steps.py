@@ -37,7 +37,7 @@ from .._concurrency.futures import fire, wait_for_future
 from .._driver.clock import TICK
 from .._driver.execution import Execution, inside, setting
 from .._driver.idle import SETTLE_ITERATIONS, IdleReporter
-from .._driver.mailbox import MESSAGES, Wait
+from .._driver.mailbox import MESSAGES, SourceWait
 from .._driver.steps import CallResult, Step, StepCall
 from ..stopped import Unwound
 from .shared_loop import TIMERS_FORMAT, current_tenant
@@ -45,7 +45,7 @@ from .shared_loop import TIMERS_FORMAT, current_tenant
 T = TypeVar("T")
 
 
-class Scheduler:
+class StepScheduler:
     """The steps that one execution runs on one event loop."""
 
     def __init__(self, execution: Execution) -> None:
@@ -131,7 +131,7 @@ class AsyncStep(Step):
 
     _is_async = True
 
-    def __init__(self, scheduler: Scheduler, call: StepCall) -> None:
+    def __init__(self, scheduler: StepScheduler, call: StepCall) -> None:
         self._scheduler = scheduler
         super().__init__(scheduler.execution, call)
         self._parent = inside.get() if self._outer else None
@@ -230,7 +230,7 @@ class AsyncStep(Step):
         for _ in range(SETTLE_ITERATIONS // 2):  # each wait takes two loop iterations
             await self._wait(Future(), 0)
 
-    async def _pause(self, due: float, wait: Wait | None = None) -> None:
+    async def _pause(self, due: float, wait: SourceWait | None = None) -> None:
         if not self._outer:
             # Let tasks that race with this wait set their timers, which must survive a suspension.
             await self._settle()

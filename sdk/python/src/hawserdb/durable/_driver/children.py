@@ -33,7 +33,7 @@ from ..inspection import RunCancelled, RunFailed
 from . import spans
 from .callee import Callee
 from .execution import Execution
-from .mailbox import UNSEEN, Wait, failure_of
+from .mailbox import UNSEEN, SourceWait, failure_of
 
 MAX_NAME = 40  # the max number of characters of the workflow's name in the id of a child run
 
@@ -47,7 +47,7 @@ class ChildCall:
     kwargs: Mapping[str, Any]
 
 
-class ChildWait(Wait):
+class ChildWait(SourceWait):
     """Starts a child run, and waits for its result.
 
     If ``started`` is the id of a child that an earlier operation has started, it only waits.

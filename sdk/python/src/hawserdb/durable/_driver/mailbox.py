@@ -49,7 +49,7 @@ from .._journal.journal import (
 # A source is what an operation waits for: a child run, given by its id, or the run's messages.
 MESSAGES = ""
 FORGOTTEN = -1  # Mailbox.count returns this for a child that is no longer active
-UNSEEN = -2  # a value of Wait.seen that differs from every count, so that the wait is ready
+UNSEEN = -2  # a value of SourceWait.seen that differs from every count, so that the wait is ready
 MAX_CONSUMED = 100  # the max number of messages that one save can remove from the inbox
 # The bounds of the seconds between two polls of the children. Within the bounds, the interval is a
 # quarter of the newest child's age.
@@ -59,7 +59,7 @@ LISTEN_TIMEOUT = 5.0  # seconds for which one request waits for messages
 SKEW = 1.0  # seconds by which the cluster may wake a run early
 
 
-class Wait:
+class SourceWait:
     """An operation's wait for a message, or for the end of a child run."""
 
     def __init__(self, mailbox: Mailbox, source: str) -> None:
@@ -102,7 +102,7 @@ class Mailbox:
             self.wake(child)
 
     @contextlib.contextmanager
-    def watching(self, wait: Wait, changed: Future[None]) -> Iterator[None]:
+    def watching(self, wait: SourceWait, changed: Future[None]) -> Iterator[None]:
         """During the block, complete the future ``changed`` as soon as a wait may be ready."""
         with self._journal.changing:
             self._watchers.setdefault(wait.source, set()).add(changed)

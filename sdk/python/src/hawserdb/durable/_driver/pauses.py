@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 
 from ..._base.monotonic import now
 from .._concurrency.futures import fire
-from .mailbox import Wait
+from .mailbox import SourceWait
 
 
 @dataclass(eq=False)
@@ -24,7 +24,7 @@ class Pause:
 
     key: str  # the key of the step's record
     due: float  # the cluster's time at which the pause ends at the latest
-    wait: Wait | None  # the message or child that ends the pause earlier
+    wait: SourceWait | None  # the message or child that ends the pause earlier
     group: object  # equal for pauses that share one poller; None for a pause that blocks a thread
     woken: Future[None] = field(default_factory=Future)  # done when the step is to check again
 

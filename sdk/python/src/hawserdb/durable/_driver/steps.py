@@ -46,7 +46,7 @@ from .clock import TICK
 from .execution import LIMIT, Attempt, Execution, inside, previous
 from .idle import ProgramView
 from .late import record_outcome
-from .mailbox import MESSAGES, Wait
+from .mailbox import MESSAGES, SourceWait
 from .pauses import Pause
 from .policy import FAILURES, Policy, is_final
 from .suspension import intervals_of
@@ -299,7 +299,7 @@ class Step:
         mailbox, child = self._execution.mailbox, cast("ChildWait", self._call.child)
         match command:
             case commands.Listen():
-                await self._pause(command.due, Wait(mailbox, MESSAGES))
+                await self._pause(command.due, SourceWait(mailbox, MESSAGES))
                 now = self._execution.clock()
                 if now >= command.due:
                     await self._ask_cluster(mailbox.fetch_message)
@@ -363,7 +363,7 @@ class Step:
                 break
             await self._pause(again_at)
 
-    async def _pause(self, due: float, wait: Wait | None = None) -> None:
+    async def _pause(self, due: float, wait: SourceWait | None = None) -> None:
         if self._is_cancelled:
             return
         group = (asyncio.get_running_loop(), self._scope) if self._is_async else None

@@ -18,7 +18,7 @@ from concurrent.futures import Future
 from .._concurrency.tasks import Awaits
 from .._journal.claim import log
 from .execution import Execution
-from .mailbox import MESSAGES, Wait
+from .mailbox import MESSAGES, SourceWait
 from .pauses import Pause
 
 SHORT = 1.0  # seconds; a run is never suspended for a pause of at most this length
@@ -101,7 +101,7 @@ def _suspend(execution: Execution, wake: float) -> None:
         execution.stop()
 
 
-def _delays_suspension(execution: Execution, waits: list[Wait]) -> bool:
+def _delays_suspension(execution: Execution, waits: list[SourceWait]) -> bool:
     """Report whether to keep an idle run in this process, for a live task or to avoid replays."""
     idle_seconds, has_children = execution.pauses.idle_seconds(), _has_children(waits)
     loop = execution.host.loop
@@ -135,7 +135,7 @@ def _delay_for_replay(execution: Execution, *, has_children: bool) -> float:
     return min(PER_OPERATION * operations, MAX_FOR_CHILDREN if has_children else MAX_FOR_MESSAGES)
 
 
-def _has_children(waits: list[Wait]) -> bool:
+def _has_children(waits: list[SourceWait]) -> bool:
     return any(wait.source != MESSAGES for wait in waits)
 
 
