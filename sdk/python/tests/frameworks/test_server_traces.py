@@ -9,7 +9,7 @@ import secrets
 
 import pytest
 from server_processes import Deployment
-from span_files import FILE, PRIVATE, SECRET, Spans
+from span_files import FILE, PRIVATE, Spans
 from wait import until
 
 from hawserdb.langgraph.server._storage.records import due_order
@@ -129,15 +129,15 @@ def test_each_attempt_of_a_node_is_one_span(deployment, traced):
     assert found == [(1, "error"), (2, "ok")]
     assert attempts[0].raw["status"] == {
         "status_code": "ERROR",
-        "description": "ConnectionError: the key [hidden] is unknown",
+        "description": "ConnectionError",
     }
 
 
-def test_a_failed_run_has_its_error_without_the_secret(traced):
+def test_a_failed_run_has_its_error_without_the_message(traced):
     traced.wait("failing", input=INPUT, raise_error=False)
     spans = traced.spans("execute failing")
     assert spans.one("execute failing").attributes["error.type"] == "ValueError"
-    assert SECRET not in spans.text()
+    assert "is unknown" not in spans.text()
 
 
 def test_a_question_is_no_error_and_its_answer_has_its_own_trace(deployment, traced):

@@ -270,9 +270,9 @@ def test_each_run_of_a_series_begins_a_trace(spans, db):
     assert spans().paths()["start tick > step count"] == len({step.trace_id for step in steps})
 
 
-def test_attempts_have_their_numbers_and_errors_without_secrets(spans):
+def test_attempts_have_their_numbers_and_errors_without_messages(spans):
     def refuse():
-        raise ValueError(f"the key {SECRET} is unknown \ud800")
+        raise ValueError(f"{PRIVATE} is unknown")
 
     @durable.workflow(name="failing")
     def failing(run):
@@ -292,9 +292,25 @@ def test_attempts_have_their_numbers_and_errors_without_secrets(spans):
     assert second.attributes["hawser.step.attempt"] == 2
     assert spans().one("execute failing").raw["status"] == {
         "status_code": "ERROR",
-        "description": "ValueError: the key [hidden] is unknown \\ud800",
+        "description": "ValueError",
     }
     assert SECRET not in spans().text()
+    assert PRIVATE not in spans().text()
+
+
+def test_the_key_of_a_decorated_step_contains_no_argument(spans):
+    @durable.step(name="parse", key=lambda text: text)
+    def parse(text):
+        return int(text)
+
+    @durable.workflow(name="parsing")
+    def parsing(run, text):
+        parse(text)
+
+    with pytest.raises(ValueError, match=PRIVATE):
+        parsing.run("a", PRIVATE)
+    assert spans().one("step parse").outcome == "error"
+    assert PRIVATE not in spans().text()
 
 
 def test_a_timeout_is_an_error_and_a_cancellation_is_none(spans):

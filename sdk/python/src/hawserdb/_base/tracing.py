@@ -7,7 +7,7 @@ A run has three kinds of spans:
 
     start NAME      creates the run, which stores this span's context
     execute NAME    one execution of the run in one process
-    step KEY        one attempt of a step
+    step NAME       one attempt of a step
 
 Executions and steps are both children of the start. A killed process never exports the span of
 its execution, so steps below that span would lose their place in the trace.
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from opentelemetry import trace as otel
 
 SCOPE = "hawserdb"  # the instrumentation scope of all spans
-MAX_TEXT = 500  # characters of a name, an attribute or an error message
+MAX_TEXT = 500  # characters of a name or an attribute
 MAX_TRACESTATE = 512  # characters; W3C Trace Context lets a system drop a longer value
 FLUSH_TIMEOUT = 2.0  # seconds
 
@@ -116,23 +116,19 @@ class Span:
 
     def record_error(self, error: BaseException | None) -> None:
         """Record the outcome for an error or for None. Only an ``Exception`` is a failure."""
-        if not isinstance(error, Exception):
+        if isinstance(error, Exception):
+            self.record_failure(type(error).__name__)
+        else:
             self.record("ok" if error is None else "stopped")
-            return
-        message = ""
-        with contextlib.suppress(Exception):  # an error's __str__ may fail
-            message = str(error)
-        self.record_failure(type(error).__name__, message)
 
-    def record_failure(self, kind: str, message: str) -> None:
-        """Record the class and the message of an error. A traceback could contain secrets."""
+    def record_failure(self, kind: str) -> None:
+        """Record only the class of an error, because messages often quote arguments or results."""
         from opentelemetry import trace
 
         self.record("error")
         self.set(ERROR_TYPE, kind)
         with _LoggedErrors():
-            status = trace.Status(trace.StatusCode.ERROR, _clean(f"{kind}: {message}"))
-            self.inner.set_status(status)
+            self.inner.set_status(trace.Status(trace.StatusCode.ERROR, _clean(kind)))
 
 
 class ExecutionTrace:

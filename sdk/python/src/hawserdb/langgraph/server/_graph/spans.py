@@ -45,7 +45,7 @@ def record_outcome(outcome: RunOutcome | None) -> None:
     if outcome is None:
         trace.span.record("stopped")
     elif has_failed(outcome):
-        trace.span.record_failure(outcome["error"]["error"], outcome["error"]["message"])
+        trace.span.record_failure(outcome["error"]["error"])
     elif outcome["status"] == "interrupted":
         trace.span.record("cancelled")
     else:
