@@ -14,6 +14,7 @@ import functools
 import io
 import os
 import pathlib
+import random
 import signal
 import subprocess
 import sys
@@ -27,6 +28,7 @@ from continuing import finish
 from opentelemetry import baggage, context, trace
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import BatchSpanProcessor
+from opentelemetry.sdk.trace.id_generator import RandomIdGenerator
 from opentelemetry.sdk.trace.sampling import ALWAYS_OFF
 from outside import working
 from pydantic_ai import Agent
@@ -311,6 +313,42 @@ def test_the_key_of_a_decorated_step_contains_no_argument(spans):
         parsing.run("a", PRIVATE)
     assert spans().one("step parse").outcome == "error"
     assert PRIVATE not in spans().text()
+
+
+def test_spans_and_retries_draw_no_number_from_a_workflow_that_seeds_random(spans, db):
+    errors, drawn = [], []
+
+    def fail_once():
+        if errors:
+            raise errors.pop()
+
+    @durable.workflow(name="sampling")
+    def sampling(run):
+        random.seed(7)
+        run.step("fetch", fail_once, retries=1, pause=0.001)
+        drawn.append(random.random())
+        run.ask("Continue?")
+
+    try:
+        for run_id in "ab":
+            errors.append(ConnectionError())
+            sampling.start(run_id)
+            finish(db, sampling, ("Continue", "yes"), run=run_id)
+    finally:
+        random.seed()
+    assert len(drawn) >= 4
+    assert set(drawn) == {random.Random(7).random()}
+    assert len({span.id for span in spans().named("step fetch")}) == 4
+
+
+def test_the_id_generator_of_the_application_stays(db, monkeypatch):
+    class Fixed(RandomIdGenerator):
+        def generate_trace_id(self):
+            return 7
+
+    monkeypatch.setattr(trace, "_TRACER_PROVIDER", TracerProvider(id_generator=Fixed()))
+    asking.start("a")
+    assert db.agent("runs/a").load()["trace"]["traceparent"].startswith(f"00-{7:032x}-")
 
 
 def test_a_timeout_is_an_error_and_a_cancellation_is_none(spans):

@@ -330,7 +330,7 @@ class Service:
             ]
             usable = usable or healthy or instances
             if key is None:
-                two = random.choices(usable, k=2)  # noqa: S311
+                two = random.SystemRandom().choices(usable, k=2)
                 chosen = min(
                     two, key=lambda i: ((i.load + self._calls[i.name]) * 2**i._shed, i._shed)
                 )

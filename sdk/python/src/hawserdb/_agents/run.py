@@ -812,7 +812,7 @@ class Runner(Generic[S]):
 
     def _next_pause(self) -> float:
         pause, self._pause = self._pause, min(2 * self._pause, MAX_BACKOFF)
-        return pause * random.uniform(0.5, 1)  # noqa: S311
+        return pause * random.SystemRandom().uniform(0.5, 1)
 
     async def _sleep(self, seconds: float, own: Owned | None) -> bool:
         """Wait, and report whether the time passed without a stop or the loss of the claim."""

@@ -45,7 +45,8 @@ RETRIES = "hawser.retries"
 
 def retry_delay(failures: int) -> float:
     """Return the seconds before the next attempt, after a number of earlier failures."""
-    return float(min(MIN_DELAY * 2 ** min(failures, 10), MAX_DELAY) * random.uniform(0.5, 1))  # noqa: S311
+    jitter = random.SystemRandom().uniform(0.5, 1)
+    return float(min(MIN_DELAY * 2 ** min(failures, 10), MAX_DELAY) * jitter)
 
 
 def _number(label: str | None) -> float | None:

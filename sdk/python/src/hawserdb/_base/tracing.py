@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import secrets
 import sys
 import threading
 from collections.abc import Iterator, Mapping
@@ -247,8 +248,37 @@ def _provider() -> otel.TracerProvider | None:
 def _tracer() -> otel.Tracer | None:
     if provider := _provider():
         with _LoggedErrors():
-            return provider.get_tracer(SCOPE)
+            tracer = provider.get_tracer(SCOPE)
+            _replace_default_ids(tracer)
+            return tracer
     return None
+
+
+def _replace_default_ids(tracer: Any) -> None:
+    """Keep Hawser's tracer from drawing ids from the module ``random``, as the SDK does by default.
+
+    A replayed step makes no span, so a workflow that seeds ``random`` would get other numbers in a
+    replay. Its runs would also repeat each other's ids. An application's own generator stays.
+    """
+    sdk = sys.modules.get("opentelemetry.sdk.trace.id_generator")
+    if sdk and type(getattr(tracer, "id_generator", None)) is sdk.RandomIdGenerator:
+        tracer.id_generator = _SystemIds()
+
+
+class _SystemIds:
+    """An ``IdGenerator`` of OpenTelemetry's SDK that uses the operating system's randomness."""
+
+    def generate_span_id(self) -> int:
+        """Return 64 random bits. The id 0 is invalid."""
+        return secrets.randbits(64) or 1
+
+    def generate_trace_id(self) -> int:
+        """Return 128 random bits. The id 0 is invalid."""
+        return secrets.randbits(128) or 1
+
+    def is_trace_id_random(self) -> bool:
+        """Report that samplers may rely on the randomness of a trace's id."""
+        return True
 
 
 def _start_span(tracer: otel.Tracer, name: str, attributes: Attributes, parent: otel.Span) -> Span:

@@ -187,7 +187,8 @@ class CallPolicy:
                 self._leave(is_trial, is_healthy)
             if attempts >= self._attempts or not self._may_repeat(last):
                 raise self._failure(attempts, last) from last
-            backoff = self._pause * min(attempts, MAX_BACKOFF_FACTOR) * random.uniform(0.5, 1.5)  # noqa: S311
+            jitter = random.SystemRandom().uniform(0.5, 1.5)
+            backoff = self._pause * min(attempts, MAX_BACKOFF_FACTOR) * jitter
             yield from _sleep(max(backoff, min(retry_after(last), MAX_RETRY_AFTER)))
 
     def _may_repeat(self, error: BaseException) -> bool:

@@ -349,7 +349,7 @@ class Transport:
                 self._preferred = (index + 1) % len(self._endpoints)
             has_tried_all = attempts % len(self._endpoints) == 0 and not is_shortcut
             if has_tried_all or (error.retry == "backoff" and exchange.sent):
-                sleep = pause * random.uniform(0.5, 1)  # noqa: S311
+                sleep = pause * random.SystemRandom().uniform(0.5, 1)
                 pause = min(2 * pause, MAX_BACKOFF)
             else:
                 sleep = 0

@@ -62,7 +62,8 @@ class Policy:
     def pause_after(self, failures: int, error: BaseException | None = None) -> float:
         """Return the seconds until the next attempt: the backoff, or a longer ``Retry-After``."""
         doubled = self.pause * 2.0 ** min(failures - 1, 30)
-        jitter = random.uniform(0.75, 1)  # noqa: S311
+        # The workflow may have seeded the module's generator, and a replay makes no pause.
+        jitter = random.SystemRandom().uniform(0.75, 1)
         backoff = min(doubled, max(self.pause, MAX_PAUSE)) * jitter
         return max(backoff, 0 if error is None else retry_after(error))
 

@@ -71,7 +71,7 @@ async def retried(
     for attempt in range(MAX_CONFLICTS):
         with contextlib.suppress(Conflict):
             return await change()
-        await asyncio.sleep(random.uniform(0, 0.005 * attempt))  # noqa: S311
+        await asyncio.sleep(random.SystemRandom().uniform(0, 0.005 * attempt))
         if reload:
             await reload()
     return await change()
