@@ -5,7 +5,7 @@
 
 import type { Client } from "@langchain/langgraph-sdk";
 import { type Address, writeAddress } from "./address";
-import { describe, isOutage, outlastOutage } from "./api";
+import { describe, isOutage, outlastOutage, statusOf } from "./api";
 import { byId, setText } from "./dom";
 import type { Drawing } from "./drawing";
 import { editor } from "./editor";
@@ -79,7 +79,8 @@ export class Conversation {
       await outlastOutage(read, signal, () => this.#setNotice(reconnecting));
     } catch (error) {
       if (signal.aborted) return;
-      this.#problem = describe(error);
+      const isMissing = statusOf(error) === 404;
+      this.#problem = describe(error) + (isMissing ? " Press New conversation to begin another thread." : "");
       show({ ...emptyView(), progress: this.#view.progress });
     }
   }

@@ -88,6 +88,16 @@ test("a new conversation shows nothing of a running one, to which Back returns",
   await shows(page, { status: "Ready", messages: whole("wait back") });
 });
 
+test("the address of a deleted thread names the remedy", async () => {
+  const thread = "00000000-0000-4000-8000-000000000000";
+  const page = await stage.open(`${stage.link}#graph=support&thread=${thread}`);
+  const remedy = "Press New conversation to begin another thread.";
+  await shows(page, { problem: `The server responded with 404: thread ${thread} not found. ${remedy}` });
+  await press(page, "New conversation");
+  await say(page, "hello");
+  await shows(page, { status: "Ready", problem: "", messages: whole("hello") });
+});
+
 test("a message keeps its text while the server is down", async () => {
   const page = await stage.open(`${stage.link}#graph=support`);
   await shows(page, { status: "Ready" });
