@@ -137,7 +137,7 @@ class Claim:
                 if is_permanent or now() >= began + self.linger:
                     raise
                 log.warning("cannot save run %r, retrying shortly: %s", self.own.name, error)
-            wait([self.over], pause * random.uniform(0.5, 1))  # noqa: S311
+            wait([self.over], pause * random.SystemRandom().uniform(0.5, 1))
             pause = min(2 * pause, MAX_PAUSE)
         raise OwnershipLost(f"{self.own.name!r} is no longer owned by this process")
 
