@@ -53,15 +53,17 @@ class StepScheduler:
         self.working: dict[asyncio.Task[None], AsyncStep] = {}
         # The keys of the steps whose new outcomes are recorded but not delivered, oldest first.
         self.undelivered: dict[str, None] = {}
-        # The tasks whose cancellation a recorded step has postponed to the task's next step.
+        # The tasks whose cancellation was postponed during the replay of a recorded step. Each gets
+        # its CancelledError at its next step instead.
         self.deferred: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()
-        # One ticket for each step that wants to deliver its outcome. The first ticket has its turn.
+        # A FIFO queue with one future per step that is waiting to return its outcome to the
+        # workflow. Only the step at the head may do so.
         self._queue: collections.deque[Future[None]] = collections.deque()
         self._receiver: asyncio.Task[Any] | None = None  # the task that got the latest outcome
         self._reporters: dict[Scope, IdleReporter] = {}
 
     def report_idle(self, scope: Scope) -> None:
-        """If the engine is holding back steps of a scope, notify it once the workflow is idle."""
+        """If the replay engine is delaying steps of ``scope``, notify it once tasks are idle."""
         if not scope.held:
             self._reporters.pop(scope, None)
             return
@@ -70,13 +72,15 @@ class StepScheduler:
         self._reporters[scope].restart()
 
     async def await_delivery(self, wait: Callable[[Future[None], None], Awaitable[None]]) -> None:
-        """Wait until it is the caller's turn to deliver an outcome to the workflow.
+        """Wait until the calling step may return its outcome to the workflow, one step at a time.
 
-        The next turn begins after SETTLE_ITERATIONS of the loop, in which the workflow reacts.
+        The next step's turn begins SETTLE_ITERATIONS event loop iterations later, which gives the
+        workflow time to react to this outcome.
         """
         got_last_outcome = self._receiver and self._receiver is asyncio.current_task()
         if got_last_outcome and len(self.execution.running) == 1:
-            # No other step is running, so the previous turn need not wait for a reaction.
+            # This task also received the previous outcome, and no other step is running. So end the
+            # previous turn now, without waiting for the remaining loop iterations.
             self._remove(self._queue[0])
         ticket: Future[None] = Future()
         self._queue.append(ticket)
@@ -104,7 +108,7 @@ class StepScheduler:
             fire(self._queue[0])
 
     def record_cancellations(self) -> None:
-        """Record the cancellations of steps that are requested, but not yet raised by asyncio."""
+        """Record as cancelled each step whose awaiting task is about to get a CancelledError."""
         for step in list(self.working.values()):
             if step.waiter and step.waiter.cancelled():
                 step.cancel()
@@ -121,7 +125,8 @@ class StepScheduler:
                 for task, step in self.working.items():
                     if step.is_interruptible():
                         task.cancel()
-            # Without a tenant, the loop does not record this timeout as a timer of the workflow.
+            # Clear current_tenant, because otherwise the loop would record this timeout for
+            # replays, as if the workflow had set it.
             with setting(current_tenant, None):
                 await asyncio.wait(self.working, timeout=TICK)
 
@@ -139,7 +144,8 @@ class AsyncStep(Step):
         self.waiter: asyncio.Future[None] | None = None
         self._call_task: asyncio.Task[CallResult] | None = None
         self._is_on_thread = False
-        # While this is true, a cancellation of the caller is stored in _deferred and not raised.
+        # While this is true, a CancelledError for the task that awaits the step is stored in
+        # _deferred instead of being raised.
         self._defers = False
         self._deferred: asyncio.CancelledError | None = None
 
@@ -155,7 +161,8 @@ class AsyncStep(Step):
                 tasks.enter(task)
                 self._scheduler.working[task] = self
                 task.add_done_callback(self._forget)
-                # The task must record how the step ends, even if the caller is cancelled.
+                # Shield the task: it must record the step's outcome even if the workflow's task is
+                # cancelled.
                 self.waiter = asyncio.shield(task)
                 await self.waiter
             await self._deliver()
@@ -202,7 +209,9 @@ class AsyncStep(Step):
 
     async def _await_command(self, woken: Future[None]) -> None:
         self._scheduler.report_idle(self._scope)
-        # If the record has a time, the timeouts around the caller must keep running to reach it.
+        # While the step waits for its turn in the replay, the enclosing asyncio timeouts are
+        # paused. But if the step's record says when it was cancelled or delivered, they must keep
+        # running, so that the replay can reach that time.
         is_timed = self._state.record.keys() & {"cancelled", "at"}
         if self._command is None:
             with contextlib.nullcontext() if is_timed else self._execution.timers.paused():
@@ -240,7 +249,8 @@ class AsyncStep(Step):
 
     async def _idle(self, seconds: float | None, until: Future[None]) -> None:
         timers = self._execution.timers
-        # After a suspension, or time that a test has skipped, the run's clock has to catch up.
+        # If the run was suspended, or a test has skipped time, advance the clock of the workflow's
+        # timers by the time that has passed.
         moment = 0 if self._outer else timers.resume(self._execution.clock())
         if moment:
             await self._advance_clock(moment)
@@ -257,12 +267,13 @@ class AsyncStep(Step):
 
     async def _check(self, *, is_interrupted: bool = False) -> None:
         if self._execution.draining.done() and not self._outer and not self.waiter:
-            # The shutdown keeps this step from starting, which must not be recorded as a timeout.
+            # The shutdown keeps this step from starting. Defer any cancellation meanwhile, because
+            # otherwise an expiring timeout would be recorded as the step's outcome.
             self._defers = True
         await super()._check(is_interrupted=is_interrupted)
 
     def _has_deferred_cancellation(self) -> bool:
-        """Report whether an earlier step has deferred a cancellation that the caller is still due.
+        """Report whether the current task still has a cancellation that an earlier step postponed.
 
         The call consumes that cancellation, so a second call returns False.
         """
@@ -274,10 +285,10 @@ class AsyncStep(Step):
         return not hasattr(task, "cancelling") or task.cancelling() > 0
 
     async def _deliver(self) -> None:
-        """Wait for this step's turn to deliver its outcome, and record the delivery."""
+        """Wait for this step's turn to pass its outcome to the workflow, and record that."""
         await self._scheduler.await_delivery(self._wait)
         if self._call.kind is Kind.RECEIVE and self._execution.ending.has_ended:
-            # The workflow has returned and cannot react, so the message must stay unseen.
+            # The workflow has already returned, so do not mark the message as received.
             self._execution.stop()
         self._execution.timers.note_delivery()
         if self._deferred and (task := asyncio.current_task()):
@@ -301,11 +312,11 @@ class AsyncStep(Step):
         await super()._save(command)
 
     def cancel(self) -> None:
-        """Record that the program has cancelled the caller, and stop the call if that is safe."""
+        """Record that the task awaiting this step was cancelled, and stop the step if safe."""
         execution = self._execution
         has_stopped = execution.ending.has_raised_stopped or self._journal.claim.over.done()
         if self._is_cancelled or has_stopped:
-            return  # an execution that stops cancels its tasks, but their steps finish
+            return  # a stopping execution cancels the workflow's tasks, but lets their steps finish
         is_recorded = not (self._parent and self._parent.is_over)
         child = self._call.child
         cancels_child = bool(child and child.cancels_child)
@@ -326,7 +337,8 @@ class AsyncStep(Step):
     def is_interruptible(self) -> bool:
         """Report whether the call of the step's function may be cancelled.
 
-        A thread cannot be stopped, and the outcome of a step with ``once`` must become known.
+        A function on a thread cannot be stopped. A step with ``once`` is never repeated, so it must
+        finish for its outcome to be known.
         """
         return not (self.policy.once or self._is_on_thread)
 

@@ -39,20 +39,21 @@ from .._journal.journal import child_prefix
 from ..stopped import Stopped
 from .shared_loop import BLOCK, RunningCallback, SharedLoop, Tenant
 
-# The monitor measures a block by counting polls. A clock would also count the time for which the
-# operating system has stopped the whole process.
+# The monitor measures how long the loop is blocked by counting its polls. A clock would also count
+# the time for which the operating system has stopped the whole process.
 POLL = 0.1  # seconds between two polls of the loop
-# The seconds for which blocking code must have waited for a run that has already begun on the same
-# loop, before that run is replayed on a loop of its own.
+# If code blocks the loop while it waits for a run that has already begun on the same loop, the
+# awaited run is restarted on a separate loop after this many seconds.
 REPLAY_AFTER = 2.0
-DEADLOCK = 60.0  # seconds after which a block outside of steps counts as a deadlock
+# Seconds for which code outside of steps may block the loop before that counts as a deadlock.
+DEADLOCK = 60.0
 LOG_INTERVAL = 60.0  # min seconds between two log lines about one workflow
-MAX_REPLAYED = 1000  # the most runs that are remembered as needing their own loop for their replay
+MAX_REPLAYED = 1000  # max size of the set of runs that must get a separate loop when replayed
 
 block_listeners: set[Callable[[], None]] = set()
 """Called when the result of :meth:`BlockMonitor.holds_back` may have changed."""
 deadlock_listeners: set[Callable[[str], None]] = set()
-"""Called with the name of the workflow that has deadlocked the loop. They end the process."""
+"""Callbacks that end the process after a deadlock of the loop. They get the workflow's name."""
 
 
 @dataclass(eq=False)
@@ -65,23 +66,28 @@ class MonitoredRun:
     outcome: Future[Any]
     slot: WorkerSlot = field(default_factory=WorkerSlot)
     lag: float = 0.0  # seconds for which the code of other runs has blocked this run
-    is_released: bool = False  # the monitor has given up the run's claim
+    is_released: bool = False  # the monitor has given up this process's ownership of the run
 
 
 class BlockMonitor:
-    """Polls a loop while runs are on it, from a thread that lives until the process exits."""
+    """Detects when code blocks a shared event loop, by polling the loop while it has runs.
+
+    The polling thread lives until the process exits.
+    """
 
     def __init__(self, loop: SharedLoop) -> None:
         self.loop = loop
         self._changed = threading.Condition()  # guards _runs
         self._runs: set[MonitoredRun] = set()
         self._is_blocked = False
-        # The ids of the runs that the blocking code waits for. It also needs their descendants.
+        # The ids of the runs that the code which blocks the loop is waiting for. The descendants of
+        # these runs count as awaited too.
         self._needed: set[str] = set()
         self._replayed: dict[str, None] = {}  # ids of runs whose next execution gets its own loop
         self._waited = 0  # consecutive polls at which the blocking code was waiting for runs
         self._outside = 0  # consecutive polls at which the blocking code was outside of steps
-        # For each workflow, when its last block was logged, and whether that log line had a stack.
+        # For each workflow, when it was last logged as blocking the loop, and whether that log line
+        # included a stack trace.
         self._logged: dict[str, tuple[float, bool]] = {}
         loop.after_block = self._log
         threading.Thread(
@@ -131,7 +137,10 @@ class BlockMonitor:
             threading.Event().wait(POLL)  # not time.sleep, which users' tests often patch
 
     def _update(self, call: RunningCallback | None, lag: float, *, is_blocked: bool) -> None:
-        """Act on one poll. ``call`` is the running callback, if it belongs to a tenant."""
+        """Handle the result of one poll of the loop.
+
+        ``call`` is the callback that the loop is executing, or None unless it belongs to a run.
+        """
         waits = self._blocking_waits(call) if is_blocked else []
         before = self._is_blocked, bool(self._needed)
         self._is_blocked, self._needed = is_blocked, _needed_by(waits)
@@ -143,7 +152,8 @@ class BlockMonitor:
                     run.lag += lag
                     if _is_among(run.tenant.run_id, self._needed):
                         self._evict(run, waits)
-                # Free the worker's slots, so that it can claim the run that the block waits for.
+                # While the blocking code waits for a run, exempt the loop's runs from the worker's
+                # thread limit, so that the worker can start the awaited run.
                 run.slot.park(is_parked=bool(waits))
         if before != (self._is_blocked, bool(self._needed)):
             for on_change in block_listeners.copy():
@@ -208,10 +218,10 @@ class BlockMonitor:
                 _release(run)
 
     def _log(self, call: RunningCallback | None, frame: FrameType | None = None) -> None:
-        """Log a block, with the stack of ``frame`` if the block is still in progress.
+        """Log that the loop is or was blocked, with the stack of ``frame`` if it still is.
 
-        The loop also calls this method after each block, without a frame, because the monitor's
-        thread cannot run during a block that holds the GIL.
+        The loop also calls this method, without a frame, after the blocking code has returned. That
+        is needed because the monitor's thread cannot run while the blocking code holds the GIL.
         """
         if self.loop.thread is threading.main_thread() and len(self._runs) < 2:
             return  # the only run of a script delays no other run
@@ -244,7 +254,7 @@ def _is_unsupervised(call: RunningCallback) -> bool:
 
 
 def _is_among(run_id: str, runs: set[str]) -> bool:
-    """Report whether a run is one of some runs, or a descendant of one."""
+    """Report whether ``run_id`` is in ``runs``, or is a descendant of a run in ``runs``."""
     return any(run_id == other or run_id.startswith(child_prefix(other)) for other in runs)
 
 

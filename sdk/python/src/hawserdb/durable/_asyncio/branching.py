@@ -1,10 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Wraps the standard library's functions that start tasks and threads, to label a run's branches.
+"""Wraps the standard library's functions that start tasks and threads, to label them in runs.
 
-See :mod:`.._driver.branch_labels` for the labels.
-Outside of runs the wrappers only call the original functions.
+A replay uses the labels to tell concurrent calls apart; see :mod:`.._driver.branch_labels`. Outside
+of runs the wrappers only call the original functions.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class ActiveRun(Protocol):
 active_run: contextvars.ContextVar[ActiveRun | None] = contextvars.ContextVar(
     "hawserdb active run", default=None
 )
-"""The run that the caller belongs to."""
+"""The durable run in which the current code executes, or None."""
 _submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.ContextVar(
     "hawserdb submitter", default=None
 )
@@ -48,7 +48,8 @@ _submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.
 _TASK_STARTERS = ("create_task", "ensure_future", "_ensure_future")
 # The functions of asyncio.tasks that start tasks in the order of a set, which differs in a replay.
 _UNORDERED = ("as_completed", "__init__", "wait", "<setcomp>")
-# The coroutines of the tasks that Hawser starts for each step. They are not a workflow's branches.
+# The coroutines of the tasks that Hawser itself starts for each step. They get no labels, because
+# the workflow did not start them.
 _DRIVER_TASKS = ("Step.work", "AsyncStep._await_call")
 
 _original_as_completed: Callable[..., Any] = asyncio.as_completed
@@ -56,21 +57,22 @@ _original_futures_as_completed: Callable[..., Any] = concurrent.futures.as_compl
 
 
 class _Parent(NamedTuple):
-    """A branch that starts another branch."""
+    """A task or thread that starts another: its label, and the set of labels it belongs to."""
 
     labels: BranchLabels
     label: str
 
 
 def context_of_run() -> contextvars.Context | None:
-    """Return a context that has the caller's run, or None outside a run."""
+    """Return a context in which ``active_run`` is the current run, or None outside of runs."""
     return contextvars.copy_context() if active_run.get() else _submitted_by.get()
 
 
 def install(function: Callable[..., Any]) -> None:
-    """Install the wrappers, when a workflow or a step is declared.
+    """Patch the standard library's task and thread starters. Called for each workflow and step.
 
-    The function's module may have imported the original ``as_completed``, so replace that name too.
+    The module of ``function`` may already have imported the original ``as_completed``, so replace
+    that name in the module too.
     """
     _wrap_standard_library()
     names = getattr(inspect.unwrap(function), "__globals__", {})
@@ -90,7 +92,10 @@ def _wrap_standard_library() -> None:
 
 
 def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None:
-    """Return the attempt or the execution to which the caller belongs, unless that has ended."""
+    """Return the step attempt that ``context`` belongs to or, outside of steps, the execution.
+
+    Return None outside of runs, or if that attempt or execution has ended.
+    """
     run = context.get(active_run) if context else None
     if not (context and run) or run._own_execution.closed.done():
         return None
@@ -101,7 +106,10 @@ def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None
 
 
 def _parent_in(context: contextvars.Context | None) -> _Parent | None:
-    """Return the caller's branch, or None if it is unnumbered or its workflow or step has ended."""
+    """Return the current task or thread as the parent for a new task's or thread's label.
+
+    Return None if it has no label that is stable across replays, or its workflow or step has ended.
+    """
     scope = _scope_in(context)
     if not scope or scope.branch is None:
         return None
@@ -116,7 +124,8 @@ def _parent_in(context: contextvars.Context | None) -> _Parent | None:
 def wrap_create_task(loop_class: Any) -> None:
     """Wrap ``create_task`` of an event loop class, so that it labels the tasks of runs.
 
-    If the class is immutable, as an extension type may be, its tasks stay unnumbered.
+    If the class is immutable, as an extension type may be, it stays unwrapped, and its tasks get no
+    labels that are stable across replays.
     """
     create_task: Callable[..., Any] = loop_class.create_task
 
@@ -173,16 +182,17 @@ def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
 
 
 def _start(awaitable: Awaitable[Any]) -> asyncio.Future[Any]:
-    """Start an item of ``as_completed`` as a numbered branch.
+    """Start an item of ``as_completed`` as a task whose label is the same in every replay.
 
-    This function's frame hides ``as_completed`` from ``_asyncio_function_in``.
+    This function's stack frame hides ``as_completed`` from ``_asyncio_function_in``, which would
+    otherwise make the task count as started in an unpredictable order.
     """
     return asyncio.ensure_future(awaitable)
 
 
 @contextlib.contextmanager
 def _without_position(labels: BranchLabels) -> Iterator[None]:
-    """Make the caller a new unnumbered branch for the duration of a block."""
+    """In the block, give the current task or thread a new label that replays do not rely on."""
     caller = task_or_thread()
     before = labels.unordered.get(caller)
     labels.unordered[caller] = labels.new_unnumbered()
@@ -203,9 +213,10 @@ def _futures_as_completed(*args: Any, **kwargs: Any) -> Any:
 
 
 def _each_without_position(futures: Iterator[Any], labels: BranchLabels) -> Iterator[Any]:
-    """Yield futures, and make each iteration of the caller's loop an unnumbered branch.
+    """Yield futures, and give the consuming thread a new temporary label for each future.
 
-    The iterations have no stable positions, because threads end in another order in a replay.
+    These labels are marked as unstable, because the futures may finish in another order in a
+    replay.
     """
     for future in futures:
         with _without_position(labels):
@@ -213,9 +224,10 @@ def _each_without_position(futures: Iterator[Any], labels: BranchLabels) -> Iter
 
 
 def _wrap_queue() -> None:
-    """Wrap ``Queue.get``, so that a pool's thread becomes a new unnumbered branch with each item.
+    """Wrap ``Queue.get``, so that a pool's thread gets a new temporary label with each item.
 
-    The thread's own position identifies nothing then, because a replay may give it other items.
+    The thread's own label cannot identify the steps that it calls for an item, because a replay may
+    hand the item to another thread.
     """
     get: Callable[..., Any] = queue.Queue.get
 
@@ -234,7 +246,7 @@ def _wrap_queue() -> None:
 
 
 def _wrap_submit() -> None:
-    """Make ``ThreadPoolExecutor.submit`` pass on the caller's run, and label the call.
+    """Make ``ThreadPoolExecutor.submit`` pass the current run to the thread, and label the call.
 
     Threads inherit no context. Without the wrapper, a step in ``pool.map`` would be an ordinary
     call, and each replay would repeat it.

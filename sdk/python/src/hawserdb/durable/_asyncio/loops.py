@@ -94,7 +94,7 @@ def run_on_new_loop(execution: Execution, workflow: Callable[[], Coroutine[Any, 
 
 
 def runner_of(loop: asyncio.AbstractEventLoop) -> LoopRunner:
-    """Return a runner for the loop of an application."""
+    """Return a LoopRunner that runs workflows on ``loop``, an application's own event loop."""
     loop_class: Any = type(loop)
     if loop_class.create_task is not asyncio.BaseEventLoop.create_task:
         wrap_create_task(loop_class)

@@ -4,8 +4,8 @@
 """Executes a coroutine run and its children on the event loop of the main thread.
 
 A parent and its children share async clients, so they need one loop, which must keep running while
-the parent is suspended. The main thread therefore only drives the loop. Another thread claims the
-run and waits for it.
+the parent is suspended. The main thread therefore only runs the loop. Another thread takes
+ownership of the run and waits for it.
 """
 
 from __future__ import annotations
@@ -46,7 +46,8 @@ class MainLoopCall:
         """
         loop = self._monitor.loop
         outcome = in_thread(execute, self._run, self._stop)
-        # Wait with a future, because the workflow could cancel or await a task through all_tasks.
+        # Wait with a future instead of a task, because the workflow could find a task through
+        # asyncio.all_tasks, and cancel or await it.
         done: Future[None] = Future()
         ended = asyncio.wrap_future(done, loop=loop)
         outcome.add_done_callback(lambda _: fire(done))

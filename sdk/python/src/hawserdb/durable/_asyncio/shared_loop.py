@@ -26,7 +26,8 @@ from typing import Any, NamedTuple
 from .._driver.execution import Execution, inside, previous
 
 BLOCK = 0.5  # seconds for which the loop must be unresponsive to count as blocked
-GRACE = 0.5  # seconds after the end of a block for which the timers that expired in it are delayed
+# Seconds by which timers that expired while the loop was blocked are delayed afterwards.
+GRACE = 0.5
 TIMERS_FORMAT = 3  # the first journal format that records the timers of a workflow
 
 if sys.platform == "win32":
@@ -36,7 +37,7 @@ else:
 
 
 class Tenant:
-    """One execution of a workflow on a loop that outlives it."""
+    """The resources of one workflow execution on an event loop that other runs may share."""
 
     def __init__(self, execution: Execution) -> None:
         self.execution = execution
@@ -68,9 +69,10 @@ current_tenant: contextvars.ContextVar[Tenant | None] = contextvars.ContextVar(
 def _create_task(
     loop: asyncio.AbstractEventLoop, coroutine: Any, **kwargs: Any
 ) -> asyncio.Task[Any]:
-    """Create a task, and add it to its tenant's tasks, which are cancelled when the workflow ends.
+    """Create a task, and register it with its run, which cancels it when the workflow ends.
 
-    A task that starts inside a step is not added: it may belong to a client that other runs use.
+    A task that starts inside a step is not registered: it may belong to a client that other runs
+    use.
     """
     task = asyncio.Task(coroutine, loop=loop, **kwargs)
     tenant = current_tenant.get()
@@ -80,7 +82,7 @@ def _create_task(
 
 
 class BaseLoop(_PlatformLoop):
-    """A loop on which each tenant has its own default executor and its own timers."""
+    """An event loop on which each run has its own default executor and its own timers."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -168,7 +170,7 @@ if sys.platform != "win32" and sys.version_info < (3, 14):
 
 
 class RunningCallback(NamedTuple):
-    """The callback that the loop is executing for a tenant."""
+    """The callback that the loop is executing, with the run to which it belongs."""
 
     tenant: Tenant
     context: contextvars.Context
@@ -196,11 +198,11 @@ class SharedLoop(BaseLoop):
         drive = functools.partial(contextvars.Context().run, self._drive)
         self.thread = thread or threading.Thread(target=drive, name="hawserdb loop", daemon=True)
         self.call: RunningCallback | None = None
-        self.turn = 0  # changes whenever a callback of a tenant begins or ends
+        self.turn = 0  # changes whenever a callback of a run begins or ends
         self.after_block: Callable[[RunningCallback | None], None] = lambda _: None
         self._is_pinged = False
-        self._unblocked_at = -math.inf  # the end of the last block
-        # The timers that are delayed because of a block, each with the time at which it fires.
+        self._unblocked_at = -math.inf  # when the loop last resumed after being blocked
+        # The timers that are delayed because the loop was blocked, each with its new firing time.
         self._late: collections.deque[tuple[float, _LoopTimer]] = collections.deque()
 
     def ping(self) -> bool:
@@ -266,7 +268,8 @@ class SharedLoop(BaseLoop):
         if not self._late and due <= self.time():
             self._fire(timer)
             return
-        # A timer that expires after the block waits behind the delayed timers, to keep their order.
+        # While delayed timers are queued, a timer that expired later queues behind them, so that
+        # all timers fire in their original order.
         self._late.append((due, timer))
         if len(self._late) == 1:
             super()._set_timer(due, self._fire_late, context=contextvars.Context())

@@ -25,7 +25,7 @@ def fire(event: Future[None]) -> None:
 
 
 async def wait_for_future(future: Future[Any], seconds: float | None) -> None:
-    """Wait until a future is done, or for some seconds. Cancelling the wait leaves the future."""
+    """Wait until a future is done, or for ``seconds``. A cancellation leaves the future alone."""
     loop, event = asyncio.get_running_loop(), asyncio.Event()
 
     def wake(_: object) -> None:
@@ -35,7 +35,8 @@ async def wait_for_future(future: Future[Any], seconds: float | None) -> None:
     future.add_done_callback(wake)
     timer = None
     if seconds is not None:
-        # With an empty context, the loop does not record this timer as one of the caller's run.
+        # Use an empty context, because otherwise the loop would treat this timer as one that the
+        # workflow has set, and record it for replays.
         timer = loop.call_later(seconds, event.set, context=contextvars.Context())
     try:
         await event.wait()

@@ -12,7 +12,7 @@ log = logging.getLogger("hawserdb")
 
 
 class Launcher:
-    """Starts each added thread after one to two intervals, or later under load.
+    """Starts each added thread after a delay of one to two intervals, or later under load.
 
     The launcher has one thread of its own, which exits whenever no thread is pending.
     """

@@ -21,9 +21,12 @@ Counter = Callable[[int], None]  # is called with 1 when a wait begins, and with
 run_counter: contextvars.ContextVar[Counter | None] = contextvars.ContextVar(
     "hawserdb parking", default=None
 )
-"""Reports the waits of the caller's run to its worker. It is None outside of workers."""
+"""The callback that tells the worker when the current run begins or ends a wait.
+
+It is None outside of workers.
+"""
 worker_counters: set[Counter] = set()
-"""One counter per worker in this process, for waits on threads whose run is unknown."""
+"""One callback per worker in this process. All are told of a wait whose run is unknown."""
 run_of_caller: contextvars.ContextVar[str] = contextvars.ContextVar("hawserdb run id", default="")
 
 
@@ -45,9 +48,10 @@ awaited_runs: set[Awaited] = set()
 def awaiting(
     run_id: str, *, blocks: bool = True, refuse: Callable[[str], object] = lambda _: None
 ) -> Iterator[None]:
-    """Register in ``awaited_runs`` that the caller waits for a run.
+    """Register in ``awaited_runs`` that the current code waits for the run ``run_id``.
 
-    If the caller blocks an event loop, the entry shows that the awaited run needs another loop.
+    If this wait blocks an event loop, the loop's monitor finds the entry and moves the awaited run
+    to another loop, which avoids a deadlock.
     """
     wait = Awaited(
         run_id,
@@ -64,7 +68,7 @@ def awaiting(
 
 
 def counters_of_caller() -> list[Counter]:
-    """Return the counters of the workers whose capacity the caller may be using."""
+    """Return the wait callbacks of the workers to which the current thread may belong."""
     own = run_counter.get()
     if own:
         return [own]
@@ -74,7 +78,7 @@ def counters_of_caller() -> list[Counter]:
 
 
 class WorkerSlot:
-    """The place of the caller's run among the threads of its worker."""
+    """The share of its worker's thread limit that the current run occupies."""
 
     def __init__(self) -> None:
         self._count_wait = run_counter.get()
@@ -86,7 +90,7 @@ class WorkerSlot:
         return self._count_wait is not None
 
     def park(self, *, is_parked: bool) -> None:
-        """Let the worker use the slot for another run, or take the slot back."""
+        """With ``is_parked``, let the worker start another run in this slot. Else take it back."""
         if self._count_wait and self._is_parked != is_parked:
             self._is_parked = is_parked
             self._count_wait(1 if is_parked else -1)
@@ -94,7 +98,7 @@ class WorkerSlot:
 
 @contextlib.contextmanager
 def parked() -> Iterator[None]:
-    """Park the caller's run for the duration of a block."""
+    """Exempt the current run from its worker's thread limit during the ``with`` block."""
     counters = counters_of_caller()
     for count in counters:
         count(1)

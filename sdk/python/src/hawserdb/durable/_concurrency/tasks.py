@@ -33,7 +33,7 @@ _ASYNCIO_MODULES = ("asyncio.tasks", "asyncio.taskgroups", "asyncio.locks", "asy
 
 
 class Awaits(enum.Enum):
-    """What a task that is in no operation is waiting for."""
+    """What a task is waiting for, while it is not in a step, sleep, receive or child call."""
 
     LOCK = enum.auto()  # a semaphore or a lock
     TASK = enum.auto()  # other tasks, an event or a queue
@@ -70,7 +70,8 @@ def awaits(task: asyncio.Task[Any]) -> Awaits:
 class Tasks:
     """The tasks that a workflow has started outside of its steps.
 
-    Only the event loops that Hawser creates fill this object. Use it on the loop's thread.
+    Tasks are tracked only on the event loops that Hawser creates. Use this object only on the
+    loop's thread.
     """
 
     def __init__(self) -> None:
@@ -82,8 +83,8 @@ class Tasks:
 
         If one iteration of the loop leaves it unchanged, no task of the workflow is ready to run.
         """
-        # The tasks that are in no operation. The value is true once a task has passed an operation
-        # or has started another task.
+        # The tasks that are not in an operation (a step, sleep, receive or child call). The value
+        # becomes true once the task has completed an operation or has started another task.
         self._free: dict[asyncio.Task[Any], bool] = {}
 
     def add(self, task: asyncio.Task[Any], creator: asyncio.Task[Any] | None) -> None:
@@ -95,24 +96,25 @@ class Tasks:
             self._free[creator] = True
 
     def enter(self, task: Any) -> None:
-        """Record that a task is in an operation, or has ended."""
+        """Record that a task has entered a step, sleep, receive or child call, or has ended."""
         self._free.pop(task, None)
 
     def leave(self, task: Any) -> None:
-        """Record that a task has returned from an operation."""
+        """Record that a task has returned from a step, sleep, receive or child call."""
         if task in self.all:
             self._free[task] = True
 
     def waits(self) -> Iterator[Awaits]:
-        """Yield the waits of the tasks that are in no operation."""
+        """Yield what each task awaits, except tasks in a step, sleep, receive or child call."""
         if self.threads:
             yield Awaits.OUTSIDE
         yield from (awaits(task) for task in [*self._free] if not task.done())
 
     def has_queued(self) -> bool:
-        """Report whether another task is probably still on its way to an operation.
+        """Report whether another task will probably call a step or a similar operation soon.
 
-        Such a task waits for a lock, or has neither begun its work nor gone to sleep.
+        That is assumed if the task waits for a lock. It is also assumed if the task is not in
+        ``asyncio.sleep``, and has neither completed an operation nor started a task so far.
         """
         others = (
             (awaits(task), has_begun)

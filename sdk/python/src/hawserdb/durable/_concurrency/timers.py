@@ -32,11 +32,11 @@ from ..._engine.journal import short_digest
 from ..._engine.records import StepRecord
 from ..._engine.state import RunState
 
-# The most timers that are recorded after one step. Without a bound, a task that polls with
-# asyncio.sleep would fill the journal.
+# The max number of timers that are recorded between one step and the next. Without a bound, a task
+# that polls with asyncio.sleep would fill the journal.
 MAX_RECORDED = 10
-# The most timers in the run's state, which every save sends again. Beyond that number, expired
-# timers move into the record of a step.
+# The max number of timers to keep in the run's state, which is sent whole with every save. Beyond
+# that number, expired timers move into the journal record of a step.
 MAX_RECENT = 16
 RECHECK = 0.05  # seconds between two checks whether a paused timer may fire
 
@@ -50,7 +50,7 @@ class _Timer:
     due: float  # the time at which the timer fires, by the run's clock
     callback: Callable[[], object]
     call_later: Callable[[float, Callable[[], None]], asyncio.TimerHandle]
-    number: int  # counts all timers of the execution
+    number: int  # the timer's sequence number within the execution
     handle: asyncio.TimerHandle | None = None  # the handle that the timer's owner may cancel
     early: asyncio.TimerHandle | None = None  # fires the timer at its recorded time
     is_kept: bool = False  # the timer is to be recorded when it fires, or when the run is suspended
@@ -67,13 +67,14 @@ class _Timer:
 _enclosing: contextvars.ContextVar[tuple[_Timer, ...]] = contextvars.ContextVar(
     "hawserdb timers", default=()
 )
-"""The timeouts around the caller: the timers of its task, and those inherited from its parent."""
+"""The timers that may time out the current task: its own, and those of its parent task."""
 
 
 def end_suspension(about: RunState, arrival: float) -> None:
-    """Stop the clock of a suspended run at the time when a message that it awaits has arrived.
+    """Stop a suspended run's timeout clock at ``arrival``, when an awaited message arrived.
 
-    From then on the run only waits for a worker, which must not use up its timeouts.
+    From then on the run only waits for a free worker, and that time must not count towards the
+    workflow's timeouts.
     """
     if "suspended" in about:
         moment, since, until = about["suspended"]
@@ -96,14 +97,15 @@ class Timers:
         self._origin = clock()
         # The number of timers that were set after each step, by the step's key.
         self._counts: collections.Counter[str] = collections.Counter()
-        # The values of _counts at the latest operation. MAX_RECORDED counts from there.
+        # A copy of each entry of _counts from when the latest operation began. The limit
+        # MAX_RECORDED applies only to the timers that were set since then.
         self._spent: dict[str, int] = {}
         self._timers: list[_Timer] = []
         self._prune_at = MAX_RECORDED
         self._number = 0  # the number of the newest timer
         self._before_pause = 0  # the number of the newest timer when a step last began to wait
         self.fired = 0
-        """The number of timers that have fired, among those that would survive a suspension."""
+        """How many timers have fired, counting only those that a suspension would preserve."""
         self._last_delivery = 0.0
 
     def now(self) -> float:
@@ -118,7 +120,10 @@ class Timers:
         callback: Callable[[], object],
         follows: str,
     ) -> asyncio.TimerHandle:
-        """Set a timer for the workflow. ``follows`` is the caller's last step or question."""
+        """Set an asyncio timer for the workflow, and reuse its recorded firing time in a replay.
+
+        ``follows`` is the key of the last step or question that the current task has completed.
+        """
         self._counts[follows] += 1
         name = f"{short_digest(follows)} {self._counts[follows]}"
         delay = round(when - loop_time(), 3)
@@ -150,9 +155,10 @@ class Timers:
         return timer.handle
 
     def note_operation(self, follows: str) -> None:
-        """Note that the caller begins an operation, so that the timeouts around it are recorded.
+        """Note that the current task begins a step or wait, so that its timeouts get recorded.
 
-        The caller may repeat the operation in a loop, so it gets MAX_RECORDED further timers.
+        The task may do so repeatedly in a loop, so MAX_RECORDED more timers may be recorded after
+        each call. ``follows`` is the key of the task's last completed step or question.
         """
         for timer in _enclosing.get():
             timer.is_kept = True
@@ -167,7 +173,7 @@ class Timers:
         return {"at": self.now()} if self._counts else {}
 
     def note_delivery(self) -> None:
-        """Record that the workflow gets an outcome now."""
+        """Remember the current time as when the workflow last received a step's outcome."""
         self._last_delivery = self.now()
 
     def take_past(self) -> StepRecord:
@@ -187,9 +193,9 @@ class Timers:
         return {"timers": past} if past else {}
 
     def advance(self, moment: float) -> bool:
-        """Advance the run's clock to a time, or to the first recorded timer before that time.
+        """Advance the run's clock to ``moment``, or to the first recorded timer due before then.
 
-        In the second case, fire the timer and return True. The caller then calls again.
+        In the second case, fire that timer and return True. Call the method again to continue.
         """
         recorded = [timer for timer in self._pending() if timer.is_recorded]
         first = min(
@@ -205,7 +211,7 @@ class Timers:
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
-        """Pause the timeouts around the caller, while the engine makes its step wait for others.
+        """Pause the current task's timeouts, while a replay makes its step wait for other steps.
 
         Recorded timers still fire at their recorded times.
         """
@@ -220,9 +226,10 @@ class Timers:
                 timer.extension += 0 if timer.pauses else self._clock() - since
 
     def note_pause(self) -> None:
-        """Note that a step begins to wait, so that the pending timers survive a suspension.
+        """Note that a step begins to wait, so that the timers set so far survive a suspension.
 
-        Later timers do not survive. Otherwise a task that polls would keep waking its run.
+        Timers that are set later are lost when the run is suspended. Otherwise a task that polls
+        with ``asyncio.sleep`` would keep waking the run.
         """
         self._before_pause = self._number
 
@@ -238,7 +245,7 @@ class Timers:
         return not all(map(self._outlasts, self._pending()))
 
     def seconds_left(self) -> float:
-        """Return the seconds until the first timer that outlasts a suspension."""
+        """Return the seconds until the next timer fires, among those that survive a suspension."""
         lasting = filter(self._outlasts, self._pending())
         return min((timer.due - self.now() for timer in lasting), default=math.inf)
 
@@ -263,7 +270,7 @@ class Timers:
         return float(moment + elapsed + RECHECK)
 
     def forget_last(self) -> None:
-        """Delete the records of the timers that are due after the last delivered outcome.
+        """Delete the recorded timers that were due after the workflow's last step outcome.
 
         Such a timer may have made the run fail, and a retry must get its whole timeout again.
         """

@@ -1,4 +1,4 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The driver, which tells the engine what a workflow does and executes the engine's commands."""
+"""The driver: reports a workflow's calls to the replay engine, and executes its commands."""

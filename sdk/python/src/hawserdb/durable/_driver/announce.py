@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Announces the questions of a workflow, and their answers, in the run's output stream.
+"""Writes a workflow's questions to people, and their answers, into the run's output stream.
 
-Each announcement has a step key of its own in the stream, so the node discards the first copy if a
-crash repeats it. RunState.announced records the last announcement that the node has confirmed.
+Each such *announcement* is written under its own step key. If it is written again after a crash,
+the server therefore discards the first copy. RunState.announced records, for each question, the
+last announcement that the server has confirmed.
 """
 
 from __future__ import annotations
@@ -20,13 +21,16 @@ from .execution import Execution
 from .stream import stream_of
 
 UNCONFIRMED, QUESTION, ANSWER = "unconfirmed", "question", "answer"
-MAX_TEXT = 4000  # the max number of characters of a question whose full announcement is rejected
+# If the full announcement of a question cannot be streamed, a short version is sent instead, with
+# the question's text cut to this number of characters.
+MAX_TEXT = 4000
 
 
 def reached(execution: Execution, question: str, data: Any, choices: list[Any]) -> None:
-    """Prepare the announcement of a question that the workflow has reached.
+    """Prepare the stream event that announces a question which the workflow has just asked.
 
-    If the question has an answer, announce both now, before the output of the next step.
+    If the question is already answered, queue the events for the question and the answer now, so
+    that they precede the output of the next step.
     """
     journal, question_id = execution.journal, _id_of(question)
     with journal.changing:
@@ -48,7 +52,8 @@ def settle(execution: Execution) -> None:
     def is_withdrawn(question_id: str) -> bool:
         if question_id not in questions:
             return True
-        # A crash may have left the announcement of a question that the new code does not reach.
+        # A process may have announced this question and then crashed. If the question has been
+        # answered and the current code did not ask it, that announcement is obsolete.
         is_unconfirmed = _progress(execution, question_id) == UNCONFIRMED
         return is_unconfirmed and is_answered(journal, questions[question_id])
 
@@ -82,7 +87,10 @@ def _progress(execution: Execution, question_id: str) -> str:
 
 
 def _announce(execution: Execution, question: str) -> None:
-    """Queue the announcements that a question lacks. The caller holds the journal's lock."""
+    """Queue the stream events for a question and its answer, unless they are queued or stored.
+
+    Call this function with the journal's lock held.
+    """
     journal, question_id, stream = execution.journal, _id_of(question), stream_of(execution.journal)
 
     def queue(kind: str, chunk: bytes) -> None:
@@ -98,7 +106,7 @@ def _announce(execution: Execution, question: str) -> None:
 
 
 def _encode(execution: Execution, kind: str, question: str, **fields: Any) -> bytes:
-    """Return the chunk of an announcement, without ``fields`` if they cannot be streamed.
+    """Encode a stream event for a question or answer. Omit ``fields`` if they cannot be encoded.
 
     A model or a person supplies those fields, so a bad value must not fail the run.
     """

@@ -24,7 +24,7 @@ from .._journal.claim import log
 from .._journal.functions import place_of_caller
 
 ambiguity_listeners: set[Callable[[str], object]] = set()
-"""Called with the text of each warning about equal calls in unnumbered branches."""
+"""Callbacks that receive each warning about parallel calls that a replay cannot tell apart."""
 
 
 def task_or_thread() -> object:
@@ -34,20 +34,22 @@ def task_or_thread() -> object:
 
 
 class BranchLabels:
-    """The labels of the branches that one call of a workflow, or of a step's function, starts.
+    """Labels the tasks and thread pool calls (*branches*) that a workflow or a step starts.
 
-    A label has a group and a position. The group is a digest of the parent's label and of the name
-    of the branch's function. The position counts the branches that the parent has started with that
+    Each call of the workflow's or step's function has its own instance. A label consists of a group
+    and a position. The group is a digest of the parent branch's label and of the name of the
+    branch's function. The position counts the branches that the parent has started with that
     function, so starting a task with another function does not shift it.
     """
 
     def __init__(self) -> None:
         self.by_caller: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
-        """The label of each task and thread that has a position."""
+        """The label of each task and thread whose start order is the same in every replay."""
         self.unordered: dict[object, str] = {}
-        """Unnumbered labels that override ``by_caller`` for some tasks and threads.
+        """Temporary labels that override ``by_caller``, and are not stable across replays.
 
-        A task or thread has one while it handles an item whose order may differ in a replay.
+        A task or thread has an entry here while it handles a work item, such as an item from a
+        queue, whose order may differ in a replay.
         """
         self.ended: set[str] = set()
         """The labels of the branches that have ended."""
@@ -56,15 +58,16 @@ class BranchLabels:
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
         self._serials = itertools.count()
-        # The label of the first unnumbered branch that made each call, by the call's identity.
+        # For each distinct step call, the label of the first task or thread that made the call,
+        # among those whose labels are not stable across replays.
         self._first_callers: dict[Hashable, str] = {}
 
     def __contains__(self, label: object) -> bool:
-        """Report whether the program has started a branch, and the branch has not ended."""
+        """Report whether the task or thread with this label has started and not yet ended."""
         return label in self._running
 
     def begin(self, parent: str, function: str) -> str:
-        """Return the label for a branch that the caller starts."""
+        """Return the label for a new task or pool call of ``function``, started by ``parent``."""
         group = _group_of(parent, function)
         label = f"{group}.{self._sizes[group]}"
         self._sizes[group] += 1
@@ -73,18 +76,19 @@ class BranchLabels:
         return label
 
     def end(self, label: str) -> None:
-        """Record that a branch has ended."""
+        """Record that the task or thread pool call with this label has ended."""
         self._running.discard(label)
         self.ended.add(label)
 
     def new_unnumbered(self) -> str:
-        """Return the label for a branch without a position."""
+        """Return a new label for a task or thread whose start order may differ in a replay."""
         return f"{UNNUMBERED}{next(self._serials)}"
 
     def of_caller(self, *, is_side: bool) -> str:
-        """Return the label of the caller's task or thread.
+        """Return the label of the current task or thread.
 
-        ``is_side`` is false for the task or thread of the workflow's or step's function itself.
+        ``is_side`` is false if the current task or thread executes the workflow's or step's
+        function itself, and true if it runs concurrently with that function.
         """
         caller = task_or_thread()
         if caller in self.unordered or not is_side:
@@ -94,14 +98,17 @@ class BranchLabels:
         return self._unnumbered.setdefault(caller, self.new_unnumbered())
 
     def lineage(self, label: str) -> set[str]:
-        """Return a branch's label together with the labels of its known ancestors."""
+        """Return ``label`` and the known labels of the ancestor tasks and threads."""
         found = {label, MAIN}
         while (label := self._parents.get(label.partition(".")[0], MAIN)) not in found:
             found.add(label)
         return found
 
     def check_unnumbered_call(self, name: str, identity: Hashable, label: str) -> None:
-        """Warn if another unnumbered branch has made an equal call."""
+        """Warn if two tasks or threads without a stable start order make the same step call.
+
+        A replay could not determine which recorded result belongs to which of the two calls.
+        """
         if self._first_callers.setdefault(identity, label) == label:
             return
         text = (

@@ -3,8 +3,9 @@
 
 """Starts child runs, and waits for their results.
 
-An operation saves the random id of its child before it starts the child, so every replay starts the
-same run. Its record uses the fields "child", "started", "again" and "abandoned" of StepRecord.
+The parent generates a random id for the child and saves it in its journal before it starts the
+child, so every replay starts the same run. The journal record of that call uses the fields "child",
+"started", "again" and "abandoned" of StepRecord.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ MAX_NAME = 40  # the max number of characters of the workflow's name in the id o
 
 @dataclass(frozen=True)
 class ChildCall:
-    """A workflow with the arguments of a child."""
+    """The workflow that a child run executes, and the arguments for it."""
 
     workflow: Callee[..., Any]
     args: Sequence[Any]
@@ -50,7 +51,8 @@ class ChildCall:
 class ChildWait(SourceWait):
     """Starts a child run, and waits for its result.
 
-    If ``started`` is the id of a child that an earlier operation has started, it only waits.
+    If ``started`` is given, it is the id of a child that the parent has started earlier, and this
+    object only waits for that child.
     """
 
     def __init__(self, execution: Execution, call: ChildCall, started: str = "") -> None:
@@ -87,7 +89,8 @@ class ChildWait(SourceWait):
         execution, call = self._execution, self._call
         if not self._is_started:
             parent: Parent = {"id": execution.id, "child": self.source}
-            # Without this field, a child that a cleanup step starts survives the cancelled parent.
+            # A child without "started_at" is not cancelled along with its parent. The cleanup steps
+            # of a cancelled parent need such children, so the field is omitted there.
             if not execution.journal.needs_cleanup:
                 parent["started_at"] = execution.journal.about.get("started_at", 0)
             agent, tags = agent_of(self.source, self._db), execution.journal.claim.tags
@@ -136,7 +139,7 @@ class ChildStart(ChildWait):
     """Starts a child run without waiting for it. The operation's result is the child's id."""
 
     def is_ready(self) -> bool:
-        """Report that the step need not wait."""
+        """Return True, because the parent does not wait for this child to end."""
         return True
 
     def poll(self) -> None:
@@ -148,9 +151,9 @@ class ChildStart(ChildWait):
 
 
 def cancel_abandoned(execution: Execution, keys: Sequence[str] | None = None) -> None:
-    """Cancel the child runs whose callers asyncio has cancelled.
+    """Cancel each child run for which the awaiting asyncio task of the parent was cancelled.
 
-    Only the operations with these ``keys`` are checked, or with None all operations.
+    Only the journal records with these ``keys`` are checked, or all records if ``keys`` is None.
     """
     journal, replay = execution.journal, execution.replay
     for key in journal.steps() if keys is None else keys:

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from ..._transport.clock import ClusterClock
 
-TICK = 0.25  # seconds between two periodic checks of a run, such as those of its claim
+TICK = 0.25  # seconds between periodic checks of a run, such as whether this process still owns it
 
 
 class Clock:
     """The cluster's time in seconds since 1970.
 
-    With ``skips``, which tests use, the clock jumps ahead whenever the run only waits for a time.
+    Tests set ``skips``. The clock then jumps ahead whenever the run has nothing to do but sleep.
     """
 
     def __init__(self, cluster: ClusterClock, *, skips: bool = False) -> None:
@@ -27,9 +27,10 @@ class Clock:
         return self.cluster() + self._skipped
 
     def read(self) -> float:
-        """Return the time from which a new deadline counts.
+        """Return the current time, for computing a new deadline.
 
-        If the node has a test clock, which may have been advanced, the call asks the node.
+        If the server uses a test clock, this method asks the server, because a test may have
+        advanced that clock.
         """
         return self.cluster.read() + self._skipped
 

@@ -67,7 +67,8 @@ CLEANUP = "(cancel)"  # the key under which the cleanup steps of a cancelled run
 class Host:
     """What the worker, or the caller of ``run()``, provides to an execution."""
 
-    # The seconds by which a shutdown signal may arrive later than an error that it caused.
+    # A shutdown can make a step fail before this process receives the shutdown's signal. This is
+    # the max number of seconds by which the signal may follow such an error.
     signal_delay: float = 0.0
     # Returns the seconds for which other runs have blocked this run's event loop.
     lag: Callable[[], float] = lambda: 0.0
@@ -81,19 +82,20 @@ class Host:
 
 @dataclass(eq=False)
 class Ending:
-    """How an execution ends, and what will continue its run."""
+    """How this call of the workflow has ended, and which event will make the run continue."""
 
     has_ended: bool = False  # the workflow's function has returned or failed
     is_stopped: bool = False  # Stopped was raised before the workflow's function ended
     has_raised_stopped: bool = False  # Stopped was raised, perhaps only in a leftover task
     is_waiting: bool = False  # the run waits for a person to answer a question
-    is_abandoned: bool = False  # the run was given up while the workflow or a step was running
+    # This process gave up the run while the workflow or a step was still running.
+    is_abandoned: bool = False
     is_to_replay: bool = False  # the workflow must be called again before a step is retried
     wake: float = math.inf  # the cluster's time at which the suspended run continues
-    # The sources that the suspended run waits for: its inbox, or children. Each has the value of
-    # Mailbox.count at the run's last poll, and a change of that count continues the run.
+    # What the suspended run waits for: the ids of child runs, or "" for its messages. Each key maps
+    # to the value of Mailbox.count at the last check. The run continues when that count changes.
     awaited: dict[str, int] = field(default_factory=dict)
-    # The error that stopped the execution, if the caller of the run is to receive it.
+    # The error that stopped the execution, if it must be raised to the code that executes the run.
     error: Exception | None = None
 
 
@@ -103,8 +105,8 @@ class WorkflowOutput:
 
     count: int = 0  # the number of values streamed so far
     halves: Halves = field(default_factory=Halves)  # rejoins surrogate pairs split between strings
-    # The chunks that announce open questions and are not in the stream yet, by question id. The
-    # journal's lock guards them.
+    # The encoded stream events for unanswered questions that have not been written to the run's
+    # output stream yet, by question id. The journal's lock guards the dict.
     unannounced: dict[str, bytes] = field(default_factory=dict)
 
 
@@ -117,11 +119,11 @@ class Attempt:
     began: float  # the start, by Execution.now
     due: float  # the end of the attempt's time limit, by Execution.now
     branch: object = None  # the task or thread that executes the function
-    scope: Scope | None = None  # the engine's state for steps that the function calls itself
+    scope: Scope | None = None  # the replay engine's state for steps nested in this step
     # The attempt has timed out or was cancelled, or a step or question inside it raised Stopped.
     is_over: bool = False
-    is_slow: bool = False  # the monitor has logged the attempt as slow
-    overdue: int = 0  # the number of the monitor's checks since ``due``
+    is_slow: bool = False  # the monitor thread has logged the attempt as slow
+    overdue: int = 0  # how many checks of the monitor thread have found the attempt past ``due``
     output: Output | None = None  # the chunks that the attempt has streamed
     halves: Halves = field(default_factory=Halves)  # rejoins surrogate pairs split between strings
 
@@ -134,13 +136,13 @@ class Attempt:
 inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar(
     "hawserdb attempt", default=None
 )
-"""The attempt whose function the caller is executing, or None outside of steps."""
+"""The step attempt in which the current code is running, or None outside of steps."""
 previous: contextvars.ContextVar[str | None] = contextvars.ContextVar(
     "hawserdb previous", default=None
 )
-"""The key of the last step or question that the caller's task or thread has passed.
+"""The key of the last step or question that the current task or thread has completed.
 
-It is None on the threads of a pool, which execute calls for many branches of a workflow.
+It is None on the threads of a pool, because such a thread executes unrelated calls in turn.
 """
 
 
@@ -175,14 +177,15 @@ class Execution:
         self.closed: Future[None] = Future()
         """Done when the execution has ended or stopped, so that no more steps begin."""
         self.progressed: Future[None] = Future()
-        """Done when the run has passed the place where its last process died."""
+        """Done when the run has got further than it was when its previous process crashed."""
 
         self.mailbox = Mailbox(journal)
         self.clock = Clock(journal.clock)
         self.timers = Timers(journal.about, journal.steps().values(), self.now)
         self.tasks = Tasks()
         self.branch: object = None  # the task or thread that executes the workflow's function
-        self.labels = BranchLabels()  # for the tasks and threads that it starts outside of steps
+        # For the tasks and threads that the workflow starts outside of steps.
+        self.labels = BranchLabels()
         self.replay = Replay(journal, self.now)
         shared = self.replay.shared
         self.running = shared.running  # the keys of the steps in progress
@@ -200,7 +203,11 @@ class Execution:
         return now() - self.host.lag()
 
     def scope(self) -> Scope:
-        """Return the scope to which a step or question of the caller belongs."""
+        """Return the replay engine's state for the steps that the current code calls.
+
+        The workflow's function has one such Scope, and each attempt of a step has another Scope for
+        the steps nested in it.
+        """
         attempt = inside.get()
         if not attempt or attempt.execution is not self:
             return self.replay.root
@@ -211,17 +218,20 @@ class Execution:
         return attempt.scope
 
     def is_side(self, branch: object) -> bool:
-        """Report whether a task or thread runs beside the enclosing step or workflow function."""
+        """Report whether the task or thread ``branch`` runs concurrently with the main code.
+
+        The main code is the function of the current step or, outside of steps, of the workflow.
+        """
         attempt = inside.get()
         return branch != (attempt.branch if attempt and attempt.execution is self else self.branch)
 
     def labels_of_caller(self) -> BranchLabels:
-        """Return the labels of the branches in the caller's scope."""
+        """Return the labels of the tasks and threads of the current step, or else the workflow."""
         attempt = inside.get()
         return attempt.labels if attempt and attempt.execution is self else self.labels
 
     def branch_of(self, *, is_side: bool) -> Branch:
-        """Return the engine's description of the caller's task or thread."""
+        """Describe the current task or thread for the replay engine."""
         labels = self.labels_of_caller()
         name = labels.of_caller(is_side=is_side) if is_side or labels.unordered else MAIN
         return Branch(name, labels, labels.ended)
@@ -265,7 +275,7 @@ class Execution:
 
     @contextlib.contextmanager
     def saving(self) -> Iterator[None]:
-        """Give up the run and stop if a save in the block fails."""
+        """If a save in the block fails, give up ownership of the run and raise Stopped."""
         try:
             yield
         except HawserError as error:
@@ -289,7 +299,7 @@ class Execution:
             self.check()
 
     def check(self) -> None:
-        """Raise Stopped if the execution has ended, or this process has lost the run."""
+        """Raise Stopped if the execution has ended, or this process no longer owns the run."""
         if self.closed.done() or self.journal.claim.over.done():
             self.stop()
 
@@ -319,10 +329,10 @@ class Execution:
         reason: str | None = None,
         missing: Sequence[str] = (),
     ) -> Any:
-        """Return the answer to a question, or stop the execution until there is an answer.
+        """Return a person's answer to a question. Without an answer, raise Stopped to wait for it.
 
-        After the deadline that the question got when it was first asked, the answer is ``default``.
-        The record of a new question stores ``kind``, ``reason`` and ``missing``.
+        The deadline is fixed when the question is first asked. After it, the answer is ``default``.
+        The journal record of a new question stores ``kind``, ``reason`` and ``missing``.
         """
         question = printable(question)
         offered = [answer_of(self.values.pack("answer", choice, "a choice")) for choice in choices]
@@ -346,7 +356,8 @@ class Execution:
                 self.ending.is_waiting = True
                 self.ending.wake = min(self.ending.wake, due)
             self.stop(error)
-        # An offered choice has its type recorded, which a person's answer lacks.
+        # A person's answer is plain JSON. If it equals one of the offered choices, decode that
+        # choice instead, because the choice also records its Python type.
         chosen = (choice for choice in offered if choice["answer"] == found["answer"])
         return self.restore("answer", next(chosen, found))
 
@@ -385,7 +396,7 @@ class Execution:
 
     @contextlib.contextmanager
     def attempt(self, key: str, limit: float) -> Iterator[Attempt]:
-        """Register an attempt for the duration of a block."""
+        """Create an Attempt of a step, and track it as running for the duration of a ``with``."""
         began = self.now()
         attempt = Attempt(self, key, began, began + limit)
         self._toggle(attempt)
@@ -413,22 +424,23 @@ class Execution:
             self.limit_claim()
 
     def limit_claim(self) -> None:
-        """Let the claim expire at the earliest time limit of the running attempts.
+        """Make this process's ownership of the run expire at the earliest attempt's time limit.
 
-        Another worker can then take the run even if an attempt hangs while it holds the GIL. The
-        caller holds ``self.lock``.
+        Another worker can then take over the run even if a step hangs while it holds the GIL. Call
+        this method with ``self.lock`` held.
         """
         moment = self.now()
         earliest = min((attempt.due for attempt in self.attempts), default=moment + LIMIT)
         due = earliest + self.host.lag()
-        # An extension by less than 0.1 % is skipped, so most short steps set no new limit.
+        # Skip an update that would extend the remaining time by less than 0.1 %, so that most short
+        # steps need not set a new expiry time.
         is_close_enough = 0 <= due - self._claim_due < (due - moment) / 1000
         if not is_close_enough:
             self._claim_due = due
             self.journal.claim.limit(due)
 
     def hand_over(self) -> None:
-        """Abandon the run so that another worker takes it at once, even with an open question.
+        """Give up the run so that another worker takes it at once, even if it awaits an answer.
 
         The next owner treats the unfinished steps as it does after a crash.
         """

@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Notifies the engine when the tasks of a workflow have nothing left to do.
+"""Notifies the replay engine when no task of a workflow can make progress.
 
-During a replay, the engine *holds* a step back until its turn in the recorded order. If the step
-that should come first never arrives, as after a deploy, an ``Idle`` event lets the engine continue.
+During a replay, the engine delays each step until its turn in the recorded order. If the workflow
+never calls the step that should come first, for example because a deploy has removed it, an
+``Idle`` event lets the engine continue with the delayed steps.
 """
 
 from __future__ import annotations
@@ -20,8 +21,8 @@ from .._concurrency.tasks import Awaits, awaits
 from .clock import TICK
 from .execution import Execution
 
-# The iterations of the event loop that a workflow gets to react to an outcome. Each nested gather
-# or wait_for needs about two iterations to pass a result on.
+# The number of event loop iterations that a workflow gets to react to a step's result or error.
+# Each nested gather or wait_for needs about two iterations to pass a result on.
 SETTLE_ITERATIONS = 16
 # The seconds until an Idle event is repeated. Each further interval is twice as long, up to TICK.
 MIN_INTERVAL = 0.005
@@ -43,17 +44,17 @@ class ProgramView:
 
     @functools.cached_property
     def is_blocked(self) -> bool:
-        """Whether it is certain that no task can continue until an operation ends."""
+        """Whether all tasks are certainly blocked until a step, sleep, receive or child ends."""
         if not (self._tasks and self._is_quiet) or self._execution.timers.has_pending():
             return False
         return all(wait in (Awaits.LOCK, Awaits.TASK) for wait in self._tasks.waits())
 
     @functools.cached_property
     def has_queued_tasks(self) -> bool:
-        """Whether some task is probably still on its way to a step.
+        """Whether some task will probably call a step soon, for example after it gets a lock.
 
-        Inside a step, or on an application's loop, tasks are not tracked. There, only a task that
-        waits for a lock counts.
+        Hawser does not track the tasks inside a step, or on an application's own event loop. There,
+        the result is true only if some task waits for a lock.
         """
         if self._tasks:
             return self._tasks.has_queued()
@@ -61,7 +62,11 @@ class ProgramView:
 
 
 class IdleReporter:
-    """Sends Idle events from one event loop, while the engine holds back a step of one scope."""
+    """Sends Idle events from one event loop, while the replay engine delays a step.
+
+    A reporter serves one ``scope``: the steps of the workflow's function, or the steps that are
+    nested in one attempt of a step.
+    """
 
     def __init__(self, execution: Execution, scope: Scope) -> None:
         self._execution = execution

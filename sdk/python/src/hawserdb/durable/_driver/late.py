@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Changes that a process makes to a run after it has lost the run."""
+"""Updates a run after this process has lost ownership of it, as when a step finishes late."""
 
 from __future__ import annotations
 
@@ -19,15 +19,18 @@ from .._journal.journal import OPEN, Journal, load_run
 from .._journal.pages import steps_in
 from .stream import reset_step
 
-MAX_WAIT = 3600.0  # the max seconds for which a process tries to change a run that it has lost
-# The cleanup of a cancelled run waits this many seconds for a sign of life from the former owner.
+MAX_WAIT = 3600.0  # max seconds for which a process retries an update of a run it no longer owns
+# The cleanup steps of a cancelled run wait this many seconds for the run's former owner to report
+# that it is still executing a step.
 CLEANUP_WAIT = 10.0
 
 
 def record_outcome(
     lost: Journal, key: str, attempt: str, record: StepRecord, *, is_cut_off: bool
 ) -> None:
-    """Record an attempt's outcome in a lost run, unless the step has ended or was attempted again.
+    """Store the outcome of a step's attempt in a run that this process no longer owns.
+
+    Nothing is stored if the step has ended or was attempted again in the meantime.
 
     ``is_cut_off`` means that the attempt could not stream all its output. Readers of the run's
     stream must then discard the part that they have received.
@@ -36,7 +39,8 @@ def record_outcome(
     def is_open(state: RunState, steps: Records) -> bool:
         if key in steps:
             return not is_done(state) and steps[key].get("began") == attempt
-        # The attempt began without a save. Only a cancelled run will not simply repeat the step.
+        # The journal has no record, because the start of the attempt was not saved. The next owner
+        # simply repeats such a step, so the outcome is needed only if the run was cancelled.
         return is_cancelled(state) and state.get("started_at") == lost.about.get("started_at")
 
     def change(journal: Journal) -> None:
@@ -49,7 +53,10 @@ def record_outcome(
 
 
 def postpone_cleanup(lost: Claim, seconds: float) -> bool:
-    """Let a cancelled run's cleanup begin in ``seconds``. Report whether it had yet to begin."""
+    """Schedule the cleanup steps of a cancelled run to begin ``seconds`` from now.
+
+    Return False if nothing was changed, for example because the cleanup has already begun.
+    """
 
     def awaits_cleanup(state: RunState, _: Records) -> bool:
         return is_cancelled(state) and "cleanup" in state and not has_begun_cleanup(state)
@@ -63,14 +70,15 @@ def postpone_cleanup(lost: Claim, seconds: float) -> bool:
 def _amend(
     lost: Claim, applies: Callable[[RunState, Records], bool], change: Callable[[Journal], None]
 ) -> bool | None:
-    """Claim a lost run and change it, if ``applies`` is true for its state and its records.
+    """Briefly retake ownership of a lost run, and apply ``change`` to its journal.
 
-    Report whether the run was changed. Return None if the cluster's errors have prevented that.
+    The change is made only if ``applies`` is true for the run's state and step records. Return
+    whether the run was changed, or None if errors from the cluster have prevented the change.
     """
     agent, since = lost.own._db.agent(lost.own.name), now()
     while now() < since + min(MAX_WAIT, lost.linger):
         try:
-            # Check without a claim first, to avoid disturbing the run's new owner.
+            # Check before taking ownership, which would interrupt the run's new owner.
             state = load_run(agent)
             if not applies(state, steps_in(state.get("steps", {}))):
                 return False

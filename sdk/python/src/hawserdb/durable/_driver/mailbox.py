@@ -48,11 +48,11 @@ from .._journal.journal import (
 
 # A source is what an operation waits for: a child run, given by its id, or the run's messages.
 MESSAGES = ""
-FORGOTTEN = -1  # Mailbox.count returns this for a child that is no longer active
-UNSEEN = -2  # a value of SourceWait.seen that differs from every count, so that the wait is ready
+FORGOTTEN = -1  # Mailbox.count returns this for a child run that is no longer tracked
+UNSEEN = -2  # a SourceWait.seen that equals no Mailbox.count, so the wait ends at once
 MAX_CONSUMED = 100  # the max number of messages that one save can remove from the inbox
-# The bounds of the seconds between two polls of the children. Within the bounds, the interval is a
-# quarter of the newest child's age.
+# The min and max seconds between two polls of the status of a run's children. Between these bounds,
+# the interval is a quarter of the time since the newest child was started.
 MIN_POLL, MAX_POLL = 10.0, 900.0
 POLL_PER_CHILD = 0.1  # min seconds between two polls, for each awaited child
 LISTEN_TIMEOUT = 5.0  # seconds for which one request waits for messages
@@ -60,14 +60,14 @@ SKEW = 1.0  # seconds by which the cluster may wake a run early
 
 
 class SourceWait:
-    """An operation's wait for a message, or for the end of a child run."""
+    """A workflow's wait for one *source*: its next message, or the end of a given child run."""
 
     def __init__(self, mailbox: Mailbox, source: str) -> None:
         self.mailbox, self.source = mailbox, source
-        self.seen = 0  # the value of Mailbox.count when the operation last checked its source
+        self.seen = 0  # the value of Mailbox.count(source) at the last check
 
     def is_ready(self) -> bool:
-        """Report whether a message or a child's notice has arrived since the last check."""
+        """Report whether a message has arrived, or the child has ended, since the last check."""
         return self.mailbox.count(self.source) != self.seen
 
 
@@ -80,10 +80,14 @@ class Mailbox:
         self._listener: threading.Thread | None = None
         self._interrupt = Interrupt(now)
         self.has_read = False
-        """Whether this execution has read the inbox, or has found that it cannot."""
+        """Whether this execution has tried to read the inbox, successfully or not."""
 
     def count(self, source: str) -> int:
-        """Return the number of unread messages, or how often a child has reported an end."""
+        """Return a counter that changes when there is news from ``source``.
+
+        For MESSAGES it is the number of unread messages. For the id of a child run it is the number
+        of times that the child has been reported as ended or failed.
+        """
         if source == MESSAGES:
             return len(self._about.get("inbox", ()))
         return int(self._about.get("children", {}).get(source, FORGOTTEN))
@@ -148,7 +152,10 @@ class Mailbox:
                 self.has_read = True
 
     def fetch(self, seconds: float = 0, interrupt: Interrupt | None = None) -> bool:
-        """Move one page of messages into the journal, and report whether there were any."""
+        """Move one batch of messages from the cluster's inbox into the journal.
+
+        Report whether there were any messages, and the journal can take more.
+        """
         journal, own = self._journal, self._journal.claim.own
         if len(journal.consumed) >= MAX_CONSUMED:
             journal.save()
@@ -174,7 +181,7 @@ class Mailbox:
             pass
 
     def _accept(self, message: Message) -> None:
-        """Move a message for the workflow, or a child's notice, into the journal."""
+        """Store a message for the workflow in the journal, or note that a child run has ended."""
         source = message.labels.get(NOTICE, MESSAGES)
         sent = message.sent_at.timestamp()
         suspension = self._about.get("waits")
@@ -193,14 +200,18 @@ class Mailbox:
                 self.wake(child)
 
     def wake(self, source: str) -> None:
-        """Wake the steps that wait for a source. The caller holds the journal's lock."""
+        """Wake the steps that wait for ``source``, which is a child run's id or MESSAGES.
+
+        Call this method with the journal's lock held.
+        """
         for changed in self._watchers.get(source, ()):
             fire(changed)
 
     def _next_poll(self, sources: Collection[str]) -> float:
         """Return the time at which to check the status of the children among ``sources``.
 
-        While the journal is full of unread messages, no notices arrive, so the polls are frequent.
+        While the journal's buffer of unread messages is full, the inbox is not read. The messages
+        by which children report their end then cannot arrive, so the polls are frequent.
         """
         if all(source == MESSAGES for source in sources):
             return math.inf
@@ -228,7 +239,10 @@ class Mailbox:
             return True
 
     def suspend(self, sources: Mapping[str, int], until: float) -> None:
-        """Save the run as sleeping until a time, or until one of ``sources`` has another count."""
+        """Save the run as sleeping until the time ``until``, or until a message or child is ready.
+
+        ``sources`` maps each awaited child id, or MESSAGES, to its last seen value of ``count``.
+        """
         if self._has_news(sources):
             return self._journal.save(OPEN)
         suspension: Suspension = {"for": dict(sources)}

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Passes events to the engine under the journal's lock, and its commands to the waiting steps."""
+"""Passes events to the replay engine under the journal's lock, and routes its commands to steps."""
 
 from __future__ import annotations
 
@@ -17,15 +17,16 @@ from ..._engine.scope import Scope, StepState
 from .._journal import functions
 from .._journal.journal import Journal
 
-GRACE = 3.0  # the seconds by which a replay may reach a step later than the first execution did
-# A replay waits at most this many seconds, plus GRACE, for the workflow to reach a recorded step.
+GRACE = 3.0  # extra seconds that a replay may take to call a step, beyond the first execution
+# A replay waits at most this many seconds, plus GRACE, for the workflow to call a step that the
+# journal contains.
 MAX_LEAD = 60
 
 Commands = list[tuple[StepState | Scope, Command]]
 
 
 class LiveProgram:
-    """Implements the engine's protocol Program for the code that this process has imported."""
+    """Answers the replay engine's queries about the imported code (the protocol ``Program``)."""
 
     def __init__(self, digest: str) -> None:
         self.digest = digest
@@ -36,7 +37,7 @@ class LiveProgram:
         return self._finder.exists(name)
 
     def has_line(self, digest: str) -> bool:
-        """Report whether the source file of the current caller contains a line with this digest."""
+        """Report whether the source file of the calling user code has a line with this digest."""
         return functions.caller_has_line(digest)
 
     def had_args(self, caller: Any, digest: str) -> bool:
@@ -56,15 +57,21 @@ class Replay:
         self.root = self._engine.root
         self.shared = self._engine.shared
         self.intercept: Callable[[StepState | Scope, Event, Commands], Commands] | None = None
-        """Lets the deploy check and the test kit filter the commands that follow each event."""
+        """An optional filter for the engine's commands after each event.
+
+        It is set by ``hawserdb.testing``, and by the check whether new code can replay stored runs.
+        """
 
     def open_scope(self, outer: str) -> Scope:
-        """Return the scope for a new attempt of a step."""
+        """Return new engine state for the steps nested in an attempt of the step ``outer``."""
         with self._lock:
             return self._engine.open_scope(outer, self._clock())
 
     def feed(self, subject: StepState | Scope, event: Event) -> Command | None:
-        """Apply an event, and post the commands to their steps. Return a command for a scope."""
+        """Pass an event to the engine, and forward each resulting command to its step.
+
+        If a command is addressed to a Scope instead of a step, return that command.
+        """
         found = None
         with self._lock:
             commands = self._engine.apply(subject, event, self._clock())

@@ -23,7 +23,7 @@ Create = Callable[[TraceContext | None], Any]
 
 
 def start_run(workflow: str, run_id: str, create: Create) -> Any:
-    """Call ``create`` below the current span, and return its result."""
+    """Call ``create`` in a new child span of the current span, and return its result."""
     span = tracing.start_run(workflow, _attributes_of(workflow, run_id))
     return _create_in(span, create) if span else create(None)
 
@@ -47,9 +47,10 @@ def _create_in(span: Span, create: Create) -> Any:
 
 @contextlib.contextmanager
 def executing(workflow: str, journal: Journal, on_begin: OnBegin) -> Iterator[OnBegin]:
-    """Make a block the span of an execution, and yield an ``on_begin`` that also sets its trace.
+    """Trace the ``with`` block as one execution of a run.
 
-    A run without a trace gets one, which its later executions continue.
+    Yield a wrapper of ``on_begin`` that also sets ``Execution.trace``. If the run has no stored
+    trace context, a new context is stored, so that later executions join the same trace.
     """
     attributes = _attributes_of(workflow, journal.id)
     trace = tracing.execute_run(workflow, attributes, journal.about.get("trace"))

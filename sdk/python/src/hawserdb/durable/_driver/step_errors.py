@@ -22,8 +22,9 @@ class StepErrors:
     def __init__(self, lock: threading.Condition, count_reached: Callable[[], int]) -> None:
         self._lock = lock
         self._count_reached = count_reached
-        # Maps id(error) to the error, which keeps that id in use, and to the keys of the steps that
-        # raised it. Each key has the result of count_reached() at the time of the raise.
+        # Maps id(error) to a pair. The first item is the error itself, so that Python cannot reuse
+        # its id. The second maps the key of each step that raised the error to the value of
+        # count_reached() at that time.
         self._raised: dict[int, tuple[BaseException, dict[str, int]]] = {}
 
     def note(self, key: str, error: BaseException) -> None:
@@ -59,7 +60,7 @@ class StepErrors:
         )
 
     def handled(self) -> list[str]:
-        """Return the steps whose errors the caller is handling in ``except`` or ``finally``."""
+        """Return the keys of the steps whose errors an ``except`` or ``finally`` is handling."""
         found: set[str] = set()
         error = sys.exc_info()[1]
         for _ in range(MAX_CAUSES):

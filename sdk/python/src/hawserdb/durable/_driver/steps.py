@@ -62,7 +62,7 @@ CallResult = tuple[Any, BaseException | None]
 
 @dataclass(frozen=True)
 class StepCall:
-    """A step as the program asks for it."""
+    """One call of a step by the workflow: its function, arguments and options."""
 
     key: str
     function: Callable[..., Any]
@@ -70,7 +70,8 @@ class StepCall:
     policy: Policy
     kwargs: Mapping[str, Any] = field(default_factory=dict)
     is_keyless: bool = False  # `key` is only the function's name; the arguments identify the step
-    is_exclusive: bool = False  # an adapter chose the key, and parallel branches must not share it
+    # A framework adapter chose the key, and concurrent tasks must not use the same key.
+    is_exclusive: bool = False
     # The values that a replay compares with the record, if they differ from the given arguments.
     compared: Sequence[Any] | None = None
     origin: Origin = Origin()  # noqa: RUF009  # immutable
@@ -111,7 +112,7 @@ def _identity_of(op: Operation) -> Hashable:
 
 
 class Step:
-    """Drives one step, child run or wait through the engine.
+    """Executes one step, child run or wait, by following the commands of the replay engine.
 
     Call ``admit``, then ``work`` if ``admit`` returns True, then ``leave`` and ``outcome``.
     """
@@ -141,7 +142,7 @@ class Step:
         self._feed(events.Reached())
 
     def _operation(self) -> Operation:
-        """Describe the step and its caller for the engine."""
+        """Describe the step, and the task or thread that calls it, for the replay engine."""
         call, execution = self._call, self._execution
         values = execution.values
         digest_of = values.fingerprint if self._journal.format >= 3 else values.digest
@@ -176,7 +177,10 @@ class Step:
         )
 
     def had_args(self, digest: str) -> bool:
-        """Report whether the arguments had this digest before their classes gained fields."""
+        """Report whether the arguments had this digest before their classes gained fields.
+
+        This lets a replay match a recorded step after a deploy has added fields to those classes.
+        """
         return self._execution.values.matches(self._arguments, digest)
 
     @property
@@ -208,7 +212,10 @@ class Step:
         self._execution.note_left()
 
     async def admit(self) -> bool:
-        """Wait for the step's turn, and report whether it must run because it has no outcome."""
+        """Wait for the step's turn in the replay order, and report whether it must be executed.
+
+        A step whose outcome is already in the journal is not executed again.
+        """
         if not self._state.is_passed:
             await self._check()
         return isinstance(await self._drive(), commands.Start)
@@ -283,7 +290,7 @@ class Step:
         return None
 
     def _ask_person(self, ask: commands.Ask) -> events.Answer:
-        """Return the answer to the engine's question, or stop the execution until it has one."""
+        """Return a person's answer to the engine's question, or raise Stopped to wait for it."""
         refusal = Invalid(ask.refusal) if ask.refusal else None
         answer = self._execution.decide(
             ask.kind, ask.question, ask.choices, refusal, missing=ask.missing
@@ -325,7 +332,8 @@ class Step:
     async def _check(self, *, is_interrupted: bool = False) -> None:
         """Raise Stopped if this step must not continue.
 
-        During a shutdown, the steps inside of a running step continue, unless ``is_interrupted``.
+        During a shutdown, a step that is nested in a running step may continue, so that the outer
+        step can finish. With ``is_interrupted``, the nested step stops too.
         """
         execution = self._execution
         if execution.draining.done() and (is_interrupted or not self._outer):
@@ -368,7 +376,8 @@ class Step:
             return
         group = (asyncio.get_running_loop(), self._scope) if self._is_async else None
         pause = Pause(self.key, due, wait, group)
-        # A run cannot be suspended inside of a step, so tell the worker that this thread is idle.
+        # A nested step cannot suspend the run to free its thread. While it waits for a message or a
+        # child, exempt the thread from the worker's limit, so that other runs can execute.
         parking = parked() if wait and self._outer else contextlib.nullcontext()
         with parking, contextlib.closing(intervals_of(self._execution, pause)) as waits:
             for seconds in waits:
@@ -469,7 +478,8 @@ class Step:
             return None, TimeoutError(f"step {self.key!r} timed out after {self._timeout:g} s")
         if error is not None and not isinstance(error, FAILURES):
             raise error
-        if attempt.is_over and not self._is_cancelled:  # the function has caught our Stopped
+        # The step's function has swallowed the Stopped exception.
+        if attempt.is_over and not self._is_cancelled:
             execution.stop()
         if attempt.output and error is None:
             await self._block(stream.stream_of(self._journal).flush)
@@ -555,7 +565,8 @@ class Step:
         if has_result(record):
             return execution.restore("result", record)
         error, recorded = self._error, record["error"]
-        # The workflow must see the same message now as in every replay, so without secrets.
+        # A replay raises the recorded error, whose message has secrets removed. If the original
+        # error's message differs, raise the recorded error now too, so that both behave alike.
         if error is None or message_of(error) != execution.values.unpack("message", recorded):
             error = unpack_error(recorded)
             if self._error:

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Assigns the values that a run streams to its steps."""
+"""Writes the values that a run streams, each under the key of the step that produced it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,8 @@ class RunStream:
         self.writer = StreamWriter(self._owner, journal.claim.linger)
         # The number of values, stored or queued, that the workflow has streamed outside of steps.
         self._count = journal.about.get(STREAMED, 0)
-        self._unchecked: list[Output] = []  # the queued values whose errors flush has not checked
+        # Queued values that flush has not yet checked for write errors.
+        self._unchecked: list[Output] = []
         self.announcing: list[tuple[Output, str, str]] = []
         """The queued events about questions, each with the question's id and the event's type.
 
@@ -41,7 +42,10 @@ class RunStream:
         return self._journal.claim.own
 
     def add_outside_steps(self, number: int, data: bytes) -> None:
-        """Queue the n-th value that is streamed outside of steps, unless this is a replay of it."""
+        """Queue the ``number``-th value that the workflow streams outside of its steps.
+
+        A replay produces the same values again, so skip a value that is already stored or queued.
+        """
         with self._journal.changing:
             if number > self._count and not self._journal.is_copy:
                 output = Output(self.writer, f"#{number}")
@@ -89,7 +93,10 @@ def stream_of(journal: Journal) -> RunStream:
 
 
 def add(execution: Execution, value: Any) -> StreamWriter:
-    """Queue a value for the caller's step, and return the writer that will send it."""
+    """Queue a value for the run's output stream, and return the writer that will send it.
+
+    Inside a step, the value becomes part of that step's output.
+    """
     attempt = inside.get()
     if attempt and attempt.execution is execution:
         return add_to(attempt, encode_chunk(attempt.halves.feed(value)))
@@ -128,8 +135,9 @@ def add_to(attempt: Attempt, data: bytes) -> StreamWriter:
 def error_of(attempt: Attempt) -> Exception | None:
     """Return the error with which an attempt must fail, because its output was not stored.
 
-    Raise Stopped if this process has lost the run. A step with ``once`` continues without its
-    output, and so does a step of a lost run whose cleanup needs the step's outcome.
+    Raise Stopped if this process no longer owns the run. Two kinds of step continue without their
+    output, so the result is None: a step with ``once``, which must not be repeated, and a step of a
+    lost run that has cleanup steps, because the cleanup needs the step's outcome.
     """
     journal, error = attempt.execution.journal, attempt.output and attempt.output.error
     if not error or is_once(journal.step(attempt.key) or {}):
@@ -149,12 +157,12 @@ def reset_earlier_attempt(journal: Journal, key: str, record: StepRecord) -> Non
     if record:
         was_interrupted = has_open_attempt(record) or is_bypassed(record)
         may_have_chunks = was_interrupted or has_streamed(journal.about)
-    else:  # an attempt that began without a save leaves no record if its process dies
+    else:  # if the start of an attempt was not saved, a crash leaves no record of it
         may_have_chunks = journal.format >= 3 and journal.about.get("starts", 0) > 1
     if may_have_chunks:
         reset_step(journal, key)
 
 
 def reset_step(journal: Journal, key: str) -> None:
-    """Make readers discard a step's output. The journal's next save waits until that is stored."""
+    """Make stream readers discard a step's output. The next journal save waits for this reset."""
     Output(stream_of(journal).writer, key).reset()

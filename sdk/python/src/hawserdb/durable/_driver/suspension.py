@@ -3,9 +3,9 @@
 
 """Lets steps wait, and decides when a run whose steps only wait is suspended.
 
-To *suspend* a run is to unwind its workflow and release its claim. That frees the run's thread, but
-the workflow must be replayed when the run continues. A run is therefore suspended only if the wait
-is long, or if another run needs the thread.
+To *suspend* a run is to unwind its workflow with an exception and give up ownership of the run.
+That frees the run's thread, but the workflow must be replayed when the run continues. A run is
+therefore suspended only if the wait is long, or if another run needs the thread.
 """
 
 from __future__ import annotations
@@ -23,9 +23,11 @@ from .pauses import Pause
 
 SHORT = 1.0  # seconds; a run is never suspended for a pause of at most this length
 LONG = 60.0  # seconds; a longer pause suspends a run even if no other run needs its thread
-PER_OPERATION = 0.1  # seconds by which each operation that a replay repeats delays a suspension
+# A suspension is delayed by this many seconds for each operation that the next replay would have to
+# repeat, because a long replay costs more than a short wait.
+PER_OPERATION = 0.1
 MIN_OPERATIONS = 10  # a replay of fewer operations is too cheap to delay a suspension
-# The longest delays of a suspension in seconds, by what the run waits for.
+# The max seconds by which the suspension of an idle run is delayed, depending on what it awaits.
 MAX_FOR_MESSAGES = 60.0
 MAX_FOR_CHILDREN = 3600.0
 MAX_FOR_TASKS = 300.0  # an asyncio task of the workflow waits for something outside of steps
@@ -63,11 +65,12 @@ def intervals_of(execution: Execution, pause: Pause) -> Generator[float | None, 
 
 
 def _suspend_if_idle(execution: Execution) -> None:
-    """Consider a suspension once all running steps have been pausing for half a tick."""
+    """Call ``_suspend`` once all running steps have only been waiting for half a clock tick."""
     pauses = execution.pauses
     is_idle = len(execution.running) == len(pauses.by_key)
     if execution.clock.skips and not is_idle:
-        # A clock that skips waits also skips those of steps that are nested in running steps.
+        # The test clock also skips the waits of nested steps, so a running step counts as idle if a
+        # step nested in it is waiting.
         others = execution.running.copy() - pauses.by_key.keys()
         is_idle = all(pauses.has_pause_inside(key) for key in others)
     has_stayed_idle = pauses.observe(is_idle=is_idle)
@@ -92,7 +95,7 @@ def _suspend(execution: Execution, wake: float) -> None:
         clock.skip_to(wake)
         return
     if waits and host.run_child and not execution.journal.claim.gives_way:
-        return  # no worker executes the run, and the caller of run() would keep the thread anyway
+        return  # without a worker, run() would block its thread even if the run were suspended
     is_long = left > LONG or (left > SHORT and (bool(waits) or host.is_blocking_others()))
     if is_long and not _delays_suspension(execution, waits):
         timers.suspend(since, wake)
@@ -102,7 +105,11 @@ def _suspend(execution: Execution, wake: float) -> None:
 
 
 def _delays_suspension(execution: Execution, waits: list[SourceWait]) -> bool:
-    """Report whether to keep an idle run in this process, for a live task or to avoid replays."""
+    """Report whether to postpone the suspension of an idle run.
+
+    There are two reasons: an asyncio task of the workflow is still active outside of steps, or the
+    replay after the suspension would be expensive.
+    """
     idle_seconds, has_children = execution.pauses.idle_seconds(), _has_children(waits)
     loop = execution.host.loop
     is_on_own_loop = loop is not None and loop is asyncio._get_running_loop()
@@ -140,5 +147,5 @@ def _has_children(waits: list[SourceWait]) -> bool:
 
 
 def _must_give_way(execution: Execution) -> bool:
-    """Report whether other runs may need this run's thread, or its slot in a limit."""
+    """Report whether other runs may need this run's thread, or its concurrency limit slot."""
     return execution.journal.claim.gives_way or execution.host.is_blocking_others()

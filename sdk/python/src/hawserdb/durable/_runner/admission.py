@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Applies the ``Limit`` that this process's code declares to a claimed run and its retries.
+"""Applies the concurrency and rate ``Limit`` from this process's code to a run that it has taken.
 
 The cluster enforces the limit that is stored in a run's labels. That limit may be outdated, because
 the run may have been started by other code.
@@ -23,17 +23,17 @@ from ..limit import DEFINED, QUEUED, RATE_WAIT, limit_labels
 
 # The journal field that marks a run which a worker has queued again under the worker's own limit.
 BY_WORKER: Final = "limit_by_worker"
-# The seconds by which a retry asks early for its turn under a rate limit. The cluster reserves a
-# turn up to one second ahead.
+# Under a rate limit, a step's retry asks the cluster for permission this many seconds before its
+# turn is expected. The cluster can reserve a turn up to one second ahead.
 RESERVE = 0.5
 
 
 def admit(grant: Grant, journal: Journal, fields: RunState) -> bool:
-    """Give a claimed run the limit in ``fields``, and report whether the run may execute now.
+    """Apply the limit in ``fields`` to a run just taken from the queue. Report whether it may run.
 
-    If it may not, the caller must release the run, which then waits in the queue. The run's stored
-    limit can differ from ``fields``: its starter or an earlier deploy may have set another limit
-    or none, and older clients drop labels.
+    If it may not, the caller must release the run, which then waits in the queue again. The run's
+    stored limit can differ from ``fields``: the client that started the run, or an earlier deploy,
+    may have set another limit or none, and older clients drop the labels that store it.
     """
     about = journal.about
     was_requeued = about.pop(BY_WORKER, False)
@@ -55,14 +55,15 @@ def admit(grant: Grant, journal: Journal, fields: RunState) -> bool:
 
 
 def _is_counted(grant: Grant, journal: Journal, *, was_requeued: bool) -> bool:
-    """Make the cluster count a claim under the journal's limit, and report whether it fits."""
+    """Have the cluster count the run against the limit in its journal. Report whether it fits."""
     granted = grant.version.labels
     wanted = limit_labels(journal.about, is_retried=is_retried(journal.questions))
     changed = {name for name in (LIMIT, CONCURRENCY, RATE) if granted.get(name) != wanted.get(name)}
     if grant.admission == ADMITTED and not changed:
         return True
-    # When a worker of 0.3.0 claims a retried run, the claim counts against the rate. That worker
-    # then removes the rate from the labels and queues the run again. Do not count the run twice.
+    # When a worker of version 0.3.0 takes a retried run from the queue, that counts against the
+    # rate limit. The worker then removes the rate from the run's labels and queues the run again.
+    # Detect that case, so that the run is not counted twice.
     is_paid = (
         was_requeued
         and changed == {RATE}
@@ -75,13 +76,17 @@ def _is_counted(grant: Grant, journal: Journal, *, was_requeued: bool) -> bool:
     journal.save(OPEN)
     if grant.admission == OUTDATED:
         return False  # the run is queued again behind the other runs with its limit key
-    # A cluster below feature level 5 cannot answer. A worker then accepts the limit that another
-    # worker has set; otherwise two workers with different limits would requeue the run forever.
+    # A cluster below feature level 5 cannot report whether the limit admits the run. A worker then
+    # accepts the limit that another worker has set, because otherwise two workers with different
+    # limits would requeue the run forever.
     return _ask(journal, default=was_requeued and LIMIT in granted)
 
 
 def _ask(journal: Journal, *, default: bool) -> bool:
-    """Ask the cluster whether the run's limit admits it. An older cluster yields ``default``."""
+    """Ask the cluster whether the run's limit lets the run execute now.
+
+    Return ``default`` if the cluster's version is too old to answer.
+    """
     answer = _queue.admit(journal.claim.own, PREFIX[:-1])
     return answer[0] if answer else default
 
@@ -89,7 +94,8 @@ def _ask(journal: Journal, *, default: bool) -> bool:
 class Starts:
     """Counts each retry of a step as one start under the run's rate limit.
 
-    With ``has_start``, the claim of the run was already counted, so the first retry is free.
+    With ``has_start``, taking the run from the queue has already been counted as a start, so the
+    first retry is not counted again.
     """
 
     def __init__(self, journal: Journal, rate: str, *, has_start: bool) -> None:
@@ -107,7 +113,8 @@ class Starts:
         except HawserError as error:
             if not isinstance(error, Fenced | OwnershipLost) and error.code != "wrong_generation":
                 raise
-            # The claim is lost. After the pause, this process has regained it or has stopped.
+            # This process has lost ownership of the run. By the returned time, it has either
+            # regained ownership or stopped the execution.
             return journal.clock() + MAX_PAUSE
         if is_granted:
             concurrent.futures.wait([claim.over], seconds)

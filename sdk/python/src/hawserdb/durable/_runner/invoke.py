@@ -107,7 +107,11 @@ def _unwinding(execution: Execution) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _cleanup_of(run: Run) -> Iterator[list[StepCall]]:
-    """Yield a run's cleanup steps in reverse order, and give the block a scope of its own."""
+    """Yield a cancelled run's cleanup steps, the last registered first.
+
+    Steps in the ``with`` block are recorded as nested under the key CLEANUP, separately from the
+    workflow's own steps.
+    """
     execution = run._execution
     replay = execution.replay
     if unreached := replay.root.unreached():
@@ -125,7 +129,7 @@ def _cleanup_of(run: Run) -> Iterator[list[StepCall]]:
 
 @contextlib.contextmanager
 def _ending(execution: Execution) -> Iterator[None]:
-    """Close an execution after the block. If the workflow has caught Stopped, raise it again."""
+    """Mark the execution as ended after the block. Re-raise Stopped if the workflow caught it."""
     execution.branch = branch_of_caller()
     try:
         yield

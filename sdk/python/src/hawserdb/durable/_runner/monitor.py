@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A thread per execution that checks its claim, and gives up a run that hangs or delays a stop."""
+"""A watchdog thread for each execution of a run.
+
+It checks that this process still owns the run, and gives up a run that hangs or delays a shutdown.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ from .._journal.journal import AT_ONCE, OPEN, WAITING
 SLOW = 30.0  # seconds after which an attempt is logged as slow
 # These two limits count the monitor's checks instead of seconds, so that they do not expire while
 # the operating system has the whole process stopped.
-OVERDUE = 20  # checks after an attempt has exceeded its time limit, until the run asks a person
+OVERDUE = 20  # checks for which an attempt may exceed its time limit before a person is asked
 IDLE = 8  # checks for which a shutdown waits for a workflow that is not in any step
 
 
@@ -103,7 +106,7 @@ def _hold_back_cleanup_if_lost(execution: Execution) -> None:
 
 
 def _check_attempt(execution: Execution, attempt: Attempt) -> None:
-    """Log a slow attempt. If an attempt is long past its limit, leave the run to a person."""
+    """Log a slow attempt. If it is far past its time limit, give up the run and ask a person."""
     seconds = execution.now() - attempt.began
     if seconds > SLOW and not attempt.is_slow:
         attempt.is_slow = True

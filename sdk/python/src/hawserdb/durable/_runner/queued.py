@@ -1,10 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Lets ``run()``, which needs no worker, respect the limits of child runs.
+"""Enforces the concurrency and rate limits of child runs under ``run()``, without a worker.
 
-It claims each limited child through the cluster's queue, as a worker would. A parent that has a
-slot in a limit gives that slot up while it waits.
+``run()`` takes each child that has a limit from the cluster's queue, as a worker would. A parent
+that occupies a slot of a concurrency limit gives up that slot while it waits.
 """
 
 from __future__ import annotations
@@ -24,14 +24,16 @@ from .._journal.journal import PREFIX, WORKFLOW, wake_of
 from .._journal.wait import newest
 
 WAIT = 5.0  # seconds after which a child that waits for its limit is checked again
-# The error codes of a claim request on older nodes, or with a tenant's restricted credentials.
+# The error codes that mean that queues cannot be used: the server is too old, or the credentials
+# are restricted to a tenant.
 NO_QUEUES = ("invalid", "unimplemented", "permission_denied")
 
 
 class ChildClaims:
-    """Claims the children of one run, until ``stop`` is done.
+    """Takes ownership of one run's children through the cluster's queue, until ``stop`` is done.
 
-    Children with the same limit share a *lane*, in which only one claim request waits at a time.
+    Children with the same limit share a lock (a *lane*), so that only one request per limit waits
+    at the cluster at a time.
     """
 
     def __init__(self, ttl: float, stop: Future[None]) -> None:
@@ -42,9 +44,10 @@ class ChildClaims:
         stop.add_done_callback(self._interrupt)
 
     def claim(self, child: Agent, definition: str) -> Grant | None:
-        """Claim a child once its limit allows that, or raise Busy after a short wait.
+        """Take ownership of a child run when its limit allows, or raise Busy after a short wait.
 
-        Return None if the queue cannot grant the child. The caller then claims it by name.
+        Return None if the child is finished or the queue cannot be used. The caller then takes
+        ownership of the child directly, by its name.
         """
         version, owner = newest(child)
         labels = version.labels

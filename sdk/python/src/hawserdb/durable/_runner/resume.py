@@ -55,7 +55,8 @@ MAX_REASON = 500  # characters of an error's text that the question about a fail
 BODY = Policy()  # the retry policy for errors that a workflow raises outside of its steps
 BODY_RETRY = "(retry)"  # the key of the pause before a workflow is called again after an error
 
-# The wait for other suspects is bounded, because a run may be waiting for the result of another.
+# Runs that are suspected of crashing their process take turns, to find the one at fault. The wait
+# for a turn is bounded, because the run whose turn it is may need a waiting run's result.
 _isolation = Isolation(CrashRule(max_crashes=MAX_DEATHS, first_wait=15.0))
 
 
@@ -74,7 +75,8 @@ def resume(
     """
     reopen(journal, retry=retry)
     if journal.needs_cleanup:
-        journal.about.pop("waits", None)  # otherwise an unread message would keep the run due
+        # Stop waiting for messages, because an unread one would keep waking the cancelled run.
+        journal.about.pop("waits", None)
         _await_former_owner(journal)
     elif journal.format >= 3 and _mentions_cleanup(function):
         journal.about["cleanup"] = True
@@ -143,11 +145,11 @@ def _save_unfinished(execution: Execution) -> None:
 
 
 def _sleep(execution: Execution, seconds: float) -> None:
-    """Sleep by the cluster's clock. The loss of the claim or a shutdown ends the sleep early."""
+    """Sleep by the cluster's clock. Return early at a shutdown, or if ownership is lost."""
     clock, ends = execution.clock, [execution.journal.claim.over, execution.draining]
     pause = Pause(BODY_RETRY, clock.read() + seconds, wait=None, group=None)
     with execution.lock:
-        execution.pauses.add(pause)  # so that hawserdb.testing can skip this wait
+        execution.pauses.add(pause)  # registered so that hawserdb.testing can skip this wait
     try:
         while (left := pause.due - clock()) > 0 and not any(end.done() for end in ends):
             clock.cluster.poll()
@@ -222,7 +224,11 @@ def _await_former_owner(journal: Journal) -> None:
 
 @contextlib.contextmanager
 def _counted(execution: Execution) -> Iterator[None]:
-    """Count an execution as a crash until the run makes progress or the execution ends."""
+    """Count this execution as a crash in advance, because a dying process cannot record that.
+
+    The count is reset when the run makes progress or the execution ends. After too many crashes, a
+    person must decide whether the run continues.
+    """
     journal = execution.journal
     deaths = journal.deaths()
     if _isolation.rule.gives_up(deaths):
@@ -243,7 +249,8 @@ def _counted(execution: Execution) -> Iterator[None]:
     except BaseException as error:
         is_crash = not isinstance(error, (*FAILURES, Stopped, KeyboardInterrupt))
         if is_crash and not is_saved:
-            # The claim will be released, so the next owner finds no expiry that shows the crash.
+            # The run is about to be released normally, so its next owner will see no expired
+            # ownership from which to infer a crash. Save the crash count explicitly.
             with contextlib.suppress(HawserError):
                 journal.save()
         raise
@@ -272,7 +279,10 @@ def _with_mailbox(execution: Execution) -> Iterator[None]:
 
 
 def _isolate(execution: Execution, deaths: int) -> None:
-    """Wait for a suspect run's turn, which lasts until the run makes progress or its claim ends."""
+    """Wait until a run that is suspected of crashing its process gets its turn to execute.
+
+    The turn lasts until the run makes progress, or this process no longer owns it.
+    """
 
     def check() -> None:
         if execution.draining.done():
@@ -288,7 +298,8 @@ def _succeed(execution: Execution, result: Any) -> None:
     journal = execution.journal
     if "called_at" in journal.about:
         with contextlib.suppress(HawserError):
-            # Children leave notices in the inbox, and retention skips a run with unread messages.
+            # Children report their end with messages to this run's inbox. Consume those, because
+            # the automatic deletion of old runs skips a run that has unread messages.
             execution.mailbox.fetch()
     if journal.needs_cleanup:
         journal.about["cleanup"] = False
