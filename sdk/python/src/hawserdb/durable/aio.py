@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The awaitable forms of the functions that read and change runs. They call the blocking code."""
+"""Async versions of the functions that read and change runs. They wrap the blocking versions."""
 
 from __future__ import annotations
 

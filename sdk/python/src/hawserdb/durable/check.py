@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The path under which earlier releases offer the deploy check to Python programs."""
+"""Re-exports the deploy check under the import path that earlier releases offered."""
 
 from ._commands.check import check_module, unfinished
 

@@ -59,8 +59,8 @@ from ._journal.pages import steps_in
 from ._journal.records import encode
 from .limit import limit_labels
 
-# The priority of the claim with which a run is cancelled. It must exceed 1, the priority with which
-# an owner reclaims a run that it has lost.
+# The priority with which cancel requests the ownership of a run. It must exceed 1, the priority
+# with which a process reclaims a run that it has lost, so that cancel gets the run first.
 ABOVE_OWNERS = 2
 SAVE_TIMEOUT = 10  # the seconds for which a save waits for an unavailable cluster before it fails
 # The number of parent runs that retry_all caches. Runs are listed by id, so siblings are adjacent.
@@ -109,7 +109,10 @@ def _choose(run_id: str, questions: Questions, beginning: str) -> str:
 def _answer(
     run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Questions], str]
 ) -> None:
-    """Answer the question that ``choose`` selects. If the run has an owner, wait for its claim."""
+    """Answer the question that ``choose`` selects.
+
+    If a process is executing the run, wait until that process releases the run.
+    """
     agent = agent_of(run_id, hawser)
     decoded = agent.load(default=None)
     if decoded is None:
@@ -138,7 +141,7 @@ def _answer(
 
 
 def _answer_if_unowned(agent: Agent, state: StoredRun, question: str, value: Any) -> bool:
-    """Save an answer without claiming the run, and report whether that was possible."""
+    """Save an answer without taking ownership of the run, and report whether that succeeded."""
     answered = _pack_answer(value, question, state["questions"], format_of(state))
     questions = state["questions"] | {question: answered}
     labels = labels_of(state["workflow"], OPEN)
@@ -147,7 +150,10 @@ def _answer_if_unowned(agent: Agent, state: StoredRun, question: str, value: Any
 
 
 def _pack_answer(value: Any, question: str, questions: Questions, run_format: int) -> Question:
-    """Return the record of a question with its answer. Raise Invalid if that is not a choice."""
+    """Return a question's record with ``value`` as its answer.
+
+    Raise Invalid if the question has choices and ``value`` is not among them.
+    """
     packed = answer_of(values_of(run_format).pack("answer", value, "the answer"))
     choices = questions[question].get("choices")
     if choices and packed["answer"] not in choices:
@@ -161,7 +167,7 @@ def _pack_answer(value: Any, question: str, questions: Questions, run_format: in
 def save_if_unowned(
     agent: Agent, state: bytes, labels: Mapping[str, str], tagging: Tagging | None = None
 ) -> bool:
-    """Save the next version of a run without claiming it, and report whether that was possible.
+    """Save a run's next version without taking ownership, and report whether that succeeded.
 
     It is impossible if the run has an owner or has changed, or if the nodes are older than 0.3.0.
     """
@@ -205,7 +211,8 @@ def send(id: str, value: Any, *, hawser: Hawser | None = None) -> None:  # noqa:
     try:
         agent.send(payload.encode(errors="backslashreplace"), labels={TYPED: "true"})
     finally:
-        # The cluster limits the number of sender sessions, so end that of a temporary client.
+        # Sending opens a session on the cluster, which limits the number of sessions. If the client
+        # was created only for this call, end its session now.
         if hawser is None:
             with contextlib.suppress(HawserError):
                 agent._db.call("DELETE", "sessions/" + agent._db._sender._session, timeout=1)
@@ -315,7 +322,7 @@ def cancel_children(journal: Journal) -> None:
 
 
 def propagate_cancellation(journal: Journal) -> None:
-    """Cancel a run that this process owns if its parent is cancelled, and then its descendants.
+    """Cancel this process's run if its parent is cancelled, and then cancel its descendants.
 
     A parent records a child before it starts the child. So either the process that cancels the
     parent finds the child, or the child finds the cancellation here, before its first step.
@@ -336,8 +343,8 @@ def propagate_cancellation(journal: Journal) -> None:
 def retry_all(prefix: str, *, hawser: Hawser | None = None) -> list[str]:
     """Continue all failed runs below a prefix. Runs that wait for another answer are unchanged.
 
-    A child is skipped if its parent has received its failure, or was deleted. If that failure has
-    ended the parent, the parent's retry continues the child.
+    A failed child run is skipped if its error was already raised in its parent, or if the parent
+    was deleted. If that error has made the parent fail, retrying the parent continues the child.
 
     Args:
         prefix: The first segments of their ids. An empty prefix means all runs.
@@ -373,7 +380,9 @@ def retry_each(prefix: str, hawser: Hawser) -> Iterator[str]:
 
     def is_needed(run_id: str) -> bool:
         parent = (find_run(agent_of(run_id, hawser)) or {}).get("parent")
-        if not parent or parent["child"] != run_id:  # a fork of a child has no parent
+        # A run that was forked (copied) from a child run still has the original's link to the
+        # parent, but is not a child itself.
+        if not parent or parent["child"] != run_id:
             return True
         started_at, received = read_parent(parent["id"])
         if started_at is None or parent.get("started_at", started_at) != started_at:
@@ -385,12 +394,16 @@ def retry_each(prefix: str, hawser: Hawser) -> Iterator[str]:
             return False
         return run_id not in received
 
-    # Choose all runs first, because a retried parent forgets the failure of its child.
+    # Choose all runs before retrying any. Retrying a parent erases the record of its child's
+    # failure, which would change the result of is_needed for that child.
     return _change_each([*filter(is_needed, failed)], lambda run_id: retry(run_id, hawser=hawser))
 
 
 def _read_parent(hawser: Hawser, run_id: str) -> tuple[float | None, set[str]]:
-    """Return when a run started (None if it is gone), and the children whose errors it has got."""
+    """Return a run's start time, and the ids of the child runs whose errors were raised in it.
+
+    The start time is None if the run no longer exists.
+    """
     state = find_run(agent_of(run_id, hawser))
     if state is None or "steps" not in state:
         return None, set()
@@ -425,10 +438,11 @@ def _claimed(agent: Agent) -> Iterator[Owned]:
     """Own a run for the duration of a block, after taking it from its owner."""
     hold = Hold(agent._db, "claims", agent.name, TTL, {"priority": ABOVE_OWNERS})
     hold._instance = (
-        f"cancel-{secrets.token_hex(8)}"  # must differ from the owner's, even in one process
+        f"cancel-{secrets.token_hex(8)}"  # must differ from the owner's id, even in one process
     )
     try:
-        # A handover needs a recipient in the claim's queue. A short first wait joins that queue.
+        # The cluster hands a run over only to a client that is already waiting to claim it. The
+        # first, short wait puts this client into that queue.
         seconds = MIN_PAUSE
         while not hold.fence:
             try:

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Functions that are steps wherever a workflow calls them."""
+"""The decorator ``step``, which makes each call of a function in a workflow a recorded step."""
 
 from __future__ import annotations
 
@@ -139,8 +139,9 @@ def _wrap(
 
     def call_of(run: Run, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StepCall:
         compared = None
-        # Bind the arguments, so that their positional and keyword forms compare equal. If that
-        # fails, either the call itself raises the error, or a decorator adds what is missing.
+        # Bind the arguments, so that their positional and keyword forms compare equal. A failure is
+        # ignored: either the real call raises the same error later, or a decorator of the function
+        # adds the missing arguments.
         with contextlib.suppress(TypeError, ValueError):
             bound = signature().bind(*args, **kwargs)
             compared = flatten(bound.args, bound.kwargs)
@@ -203,7 +204,8 @@ def _wrap(
 def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
     """Return a digest of the simple values in a function's closure and in objects such as ``self``.
 
-    Journals of format 3 tell calls apart by this digest. Later formats use ``traits.digests_of``.
+    Runs that are stored in format 3 use this digest to distinguish calls whose arguments compare as
+    equal. Later formats use ``traits.digests_of``.
     """
     values = closure_of(function)
     objects = [
@@ -221,7 +223,7 @@ def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
 
 
 def _context_of_run(name: str) -> contextvars.Context | None:
-    """Return a context that has the caller's run, or None outside a run."""
+    """Return the ``contextvars`` context of the run that calls a step, or None outside a run."""
     context = branching.context_of_run()
     if context and cast("Run", context[active_run])._is_in_fork():
         if not context.get(inside):
@@ -233,7 +235,9 @@ def _context_of_run(name: str) -> contextvars.Context | None:
     if context and attempt and attempt.execution is cast("Run", context[active_run])._execution:
         has_returned = attempt not in attempt.execution.attempts and not attempt.is_over
         if has_returned:
-            return None  # a task that outlives its step, such as a client's, belongs to no run
+            # The step that started this task has already returned. Such a task, for example the
+            # background task of an HTTP client, belongs to no run.
+            return None
     return context
 
 

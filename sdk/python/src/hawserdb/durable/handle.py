@@ -25,7 +25,7 @@ R = TypeVar("R")
 run_client: contextvars.ContextVar[Hawser | None] = contextvars.ContextVar(
     "hawserdb client of the run", default=None
 )
-"""The client of the caller's run. Handles that are restored from a step's result use it."""
+"""The client of the current run. Handles that are restored from a step's result use it."""
 
 
 @dataclass(frozen=True)
@@ -133,7 +133,7 @@ class AsyncRunHandle(_Handle, Generic[R]):
 
 
 def handle_as_none(_name: str, value: Any) -> Any:
-    """Replace a handle by None, for a journal that workers of 0.2.0 must be able to read.
+    """Replace a run handle by None, in a stored run that workers of 0.2.0 must be able to read.
 
     In that release ``start`` returned None, and its workers cannot restore a handle.
     """

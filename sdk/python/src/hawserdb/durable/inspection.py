@@ -246,7 +246,8 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
     found: StoredRun = {} if state == DONE else load_run(agent)
     wake = wake_of(version.labels)
     if state == SLEEPING and awaits_sources(found):
-        # The label may hold the time of the next poll of the children, which users need not know.
+        # The run waits for a message or a child run. Its wake label may hold the time of an
+        # internal poll of its children, so show the deadline of the wait instead.
         wake = found["waits"].get("until", math.inf)
     questions = found.get("questions", {})
     failure = kinds.open_failure(questions) if state == WAITING else ""

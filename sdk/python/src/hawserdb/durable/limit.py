@@ -23,18 +23,19 @@ from .._workers.queue import CONCURRENCY, DEFINITION, LIMIT, RATE
 MAX_COUNT = 1_000_000
 MAX_PERIOD = 366 * 86400
 MAX_KEY = 200  # bytes; a longer key is shortened with its digest
-# The journal field with the digest of the Limit from which the run's field "limit" was computed.
+# The field of a run's state that holds a digest of the Limit that was last applied to the run.
 DEFINED: Final = "limit_definition"
-# The journal field with the time until which the retry of a step is waiting for the rate limit.
+# The field of a run's state that holds the time until which the rate limit delays a step's retry.
 RATE_WAIT: Final = "rate_wait"
-QUEUED = -1  # the value of RATE_WAIT once the run has waited for the rate in the cluster's queue
+# The value of RATE_WAIT once the cluster's queue has applied the rate limit to that retry.
+QUEUED = -1
 
 
 @dataclass(frozen=True)
 class Limit:
     """A limit that holds across all workers, for ``limit=`` of :func:`durable.workflow`.
 
-    A run that the limit holds back needs no thread, and does not delay runs with other keys.
+    A run that waits because of the limit needs no thread, and does not delay runs with other keys.
 
     Args:
         concurrency: The max number of runs that workers execute at a time. A run that has left its
@@ -126,9 +127,9 @@ class Limit:
 def limit_labels(
     state: RunState, *, is_retried: bool = False, wake: float = math.inf
 ) -> dict[str, str]:
-    """Return the labels of a run's limit.
+    """Return the labels from which the cluster enforces a run's concurrency and rate limits.
 
-    They include the rate only if the next claim of the run counts as a start. That holds in three
+    They include the rate only if the run's next execution counts as a start. That holds in three
     cases:
 
     - The run is new.

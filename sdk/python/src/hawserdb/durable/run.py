@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The interface of a run for its workflow."""
+"""The ``run`` object, through which a workflow performs steps, waits and starts child runs."""
 
 from __future__ import annotations
 
@@ -53,7 +53,10 @@ LAST_DAY = datetime.datetime(9999, 1, 1, tzinfo=datetime.timezone.utc).timestamp
 current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar(
     "hawserdb run", default=None
 )
-"""The run of the caller's coroutine workflow. Adapters that are created before a run use it."""
+"""The run of the async workflow that is executing in the current context.
+
+Adapters for AI agent frameworks that were created before the run began find the run here.
+"""
 
 
 class Run:
@@ -115,7 +118,7 @@ class Run:
         Args:
             key: Names the step within the run, such as ``f"search {topic}"``. A key that is used
                 again with the same arguments is a new step: ``"status"``, ``"status #2"``. Each
-                parallel branch gets its own results for such a key.
+                concurrent task or thread gets its own results for such a key.
             call: The function.
             *args: Its arguments.
             once: Never repeat the call without a person's answer. After a crash or a timeout the
@@ -147,10 +150,10 @@ class Run:
         return cast("T", self._perform(StepCall(key, call, args, policy, kwargs)))
 
     def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
-        """Perform a step for a framework adapter.
+        """Perform a step on behalf of an adapter for an AI agent framework.
 
-        Parallel branches must not share its key, because a person's approval could then reach the
-        wrong agent.
+        Concurrent tasks or threads must not use the same key, because a person's approval could
+        then reach the wrong AI agent.
         """
         return self._perform(StepCall(key, call, args, policy, is_exclusive=True))
 
@@ -314,7 +317,8 @@ class Run:
 
     def _receive(self, timeout: When | None, default: Any, key: str) -> StepCall:
         fallback = result_of(self._execution.values.pack("result", default, "the default"))
-        # Journals before format 4 number their receives, and know no keys.
+        # Runs that are stored in a format before 4 identify their receive calls only by number, so
+        # the key is ignored for them.
         has_key = key and self._execution.journal.format >= 4
         name = f"(receive {key})" if has_key else RECEIVE
         return _waiting(
@@ -426,7 +430,8 @@ class Run:
     def _is_in_old_part(self) -> bool:
         """Report whether the replay has yet to reach steps that release 0.1.0 has recorded.
 
-        In that part of a run, adapters must make only the steps that they made in 0.1.0.
+        Until then, framework adapters must perform only the steps that they performed in 0.1.0, so
+        that the replay matches the recorded steps.
         """
         return self._execution.scope().is_in_old_part()
 
@@ -434,7 +439,7 @@ class Run:
 def _waiting(
     kind: Kind, name: str, args: Sequence[Any] = (), *, is_keyless: bool = True, **fields: Any
 ) -> StepCall:
-    """Return a step that calls no function."""
+    """Return a step that only waits, such as a sleep or a receive, and calls no function."""
     return StepCall(name, lambda: None, args, Policy(), is_keyless=is_keyless, kind=kind, **fields)
 
 
@@ -616,8 +621,8 @@ class AsyncRun:
         try:
             return self.sync._ask(question, choices, timeout, default, data)
         except Unwound:
-            # The run was cancelled. Unwind through a step, which first lets the other tasks reach
-            # their on_cancel calls.
+            # The run was cancelled. Raise Unwound again from a placeholder step, because a step
+            # first lets the workflow's other tasks reach their on_cancel calls.
             step = _waiting(Kind.STEP, name_of_question(question), is_keyless=False)
             return await self.sync._perform_async(step)
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The path under which earlier releases offer ``Worker``."""
+"""Re-exports ``Worker`` under the import path that earlier releases offered."""
 
 from ._worker.worker import Worker
 

@@ -131,9 +131,9 @@ class WorkflowFunction(Callee[P, R]):
         self.full_name = (
             f"{program_of(str(function.__module__))}:{self.name}" if name is None else name
         )
-        """The name by which workers know its runs.
+        """The name by which workers find the runs of this workflow.
 
-        It is ``module:function``, or the given name after a colon.
+        The name is ``module:function``, or the given name after a colon.
         """
         if is_old(self.full_name):
             self.full_name = f":{name}"
@@ -252,7 +252,10 @@ class WorkflowFunction(Callee[P, R]):
         parent: Parent | None = None,
         inherited: Sequence[str] = (),
     ) -> Any:
-        """Save the first version of a run. If the agent has a state, return that instead."""
+        """Save the first version of a run, and return None.
+
+        If a state is already stored under the run's id, return that state instead.
+        """
         state: RunState = {
             "format": LAYOUT,
             "workflow": self._tagged_name,
@@ -273,7 +276,8 @@ class WorkflowFunction(Callee[P, R]):
             limit = self._limit_of(state)
             labels |= limit_labels(limit)
         except Exception:
-            # Starting a run that already exists must succeed, even if these checks fail today.
+            # Starting a run that already exists must succeed, even if the current code would reject
+            # its arguments.
             found = agent.load(default=None)
             if found is None:
                 raise
@@ -291,7 +295,8 @@ class WorkflowFunction(Callee[P, R]):
         values = values_of(format_of(found))
         given = _pack_input(values, args, kwargs)
         recorded: list[RunState] = [found]
-        # Also compare with the input as today's classes encode it, since one may have a new field.
+        # Also compare with the stored input after decoding and encoding it again, because a deploy
+        # may have added a field to the class of an argument.
         with contextlib.suppress(Invalid):
             recorded.append(_pack_input(values, *_unpack_input(found)))
         is_same = any(
@@ -472,7 +477,8 @@ class WorkflowFunction(Callee[P, R]):
     ) -> Any:
         """Continue a run in this process whenever it is due, and return its result.
 
-        Raise Stopped when ``stop`` is done. A child run with a limit is claimed from ``queue``.
+        Raise Stopped when ``stop`` is done. ``queue`` is set for a child run that has a concurrency
+        or rate limit, and grants the run to this process when the limit allows it.
         """
         return _LocalRun(self, agent, ttl, skip_time, runner, stop, queue).finish()
 
@@ -543,7 +549,7 @@ class WorkflowFunction(Callee[P, R]):
         *,
         retry: bool,
     ) -> None:
-        """Execute a claimed run unless it has ended. See ``resume`` for the errors."""
+        """Execute a run that this process owns, unless it has ended. See ``resume`` for errors."""
         propagate_cancellation(journal)
         has_ended = journal.about.keys() & {"result", "cancelled"}
         if journal.needs_cleanup or not has_ended:
@@ -575,7 +581,8 @@ class _LocalRun:
         self._ttl = ttl
         self._skip_time = skip_time
         self._runner = runner
-        self._stop = stop  # done when the caller is interrupted, or the parent run has ended
+        # Done when the call of run() or run_async() is interrupted, or the parent run has ended.
+        self._stop = stop
         self._queue = queue  # set if this run is a child that has to wait for its limit
         self._clock = Clock(agent._db._clock, skips=skip_time)
         self._executions = 0
@@ -583,7 +590,8 @@ class _LocalRun:
         self._ended: Future[None] = Future()  # stops the children
         self._children: dict[str, Future[Any]] = {}
         self._child_claims = None if skip_time else ChildClaims(ttl, self._ended)
-        # A run with a slot in a limit is suspended while it waits, as its children may need a slot.
+        # A run under a concurrency limit is suspended while it waits for its child runs. Otherwise
+        # it would keep its slot in the limit, which the children may need.
         self._gives_way = bool(workflow._limit and workflow._limit.concurrency) and not skip_time
 
     def finish(self) -> Any:
@@ -617,7 +625,8 @@ class _LocalRun:
 
     def _seconds_until_due(self, version: Version, _owner: str) -> float:
         labels = version.labels
-        # A run that listens for a message or a child is claimed at once, and waits in this process.
+        # A run that waits for a message or a child run (the label LISTEN) counts as due. This
+        # process takes it at once, and the workflow does the waiting here.
         is_due = labels.get(STATUS) in (DONE, CANCELLED) or LISTEN in labels
         left = 0 if is_due else wake_of(labels) - self._clock()
         # A test clock can jump. Poll the node then, because each response reports the node's time.
@@ -663,7 +672,10 @@ class _LocalRun:
 def _save_new_run(
     agent: Agent, state: Mapping[str, Any], labels: dict[str, str], tags: Sequence[str] | None
 ) -> Any:
-    """Save the first version of a run. If the agent already has a state, return that instead."""
+    """Save the first version of a run, and return None.
+
+    If a state is already stored under the run's id, return that state instead.
+    """
     if save_if_unowned(agent, _state.encode(state)[0], labels, Tagging.of(tags)):
         return None
     found = agent.load(default=None)
@@ -673,7 +685,8 @@ def _save_new_run(
     with contextlib.suppress(Conflict, Fenced):
         agent.save(state, labels=labels, tags=tags)
         return None
-    # If a deleted run had this id, its agent accepts saves only from an owner.
+    # If a deleted run had this id, the cluster accepts a save under the id only from a process that
+    # has claimed it. So claim the id first.
     while (found := agent.load(default=None)) is None:
         with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
             if own.load(default=None) is None:

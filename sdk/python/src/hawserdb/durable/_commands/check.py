@@ -67,7 +67,7 @@ MAX_DIFFERENCE = 500  # the max number of characters of a difference in a report
 
 
 class Finding(NamedTuple):
-    """The verdict on one run, and the first difference between its records and the code."""
+    """The predicted outcome of a run, and where the code first differs from its recorded steps."""
 
     run: str
     workflow: str
@@ -154,7 +154,8 @@ class Checker:
                     verdict = context.run(in_thread, self._check_run, run, runs[run], is_here=True)
                     ended.put((run, verdict))
 
-        # The threads of an executor would keep the process alive after a replay hangs.
+        # Do not use a ThreadPoolExecutor: its threads would keep the process from exiting if a
+        # replay hangs.
         for _ in range(min(THREADS, len(runs))):
             in_thread(work)
         try:
@@ -205,7 +206,8 @@ class Checker:
     def _replay(
         self, workflow: AnyWorkflow, journal: Journal, *, was_sleeping: bool
     ) -> tuple[str, str]:
-        # A failed run executes the new code only after a retry, so check that retry.
+        # A failed run executes the new code only after a retry, so simulate a retry by answering
+        # "again" in this copy of the run.
         if failure := kinds.open_failure(journal.questions):
             journal.questions[failure]["answer"] = "again"
         reopen(journal, retry=False)
@@ -241,7 +243,9 @@ def _verdict(
     missing = dry_run.unreached() + skipped
     asked_again = [text for text in journal.open_questions() if text in asked and text in earlier]
     if any(asked[text].is_side for text in asked_again):
-        missing = []  # a question in one parallel task has stopped the others, as it did before
+        # An open question in one concurrent task has stopped the other tasks, as it did in the real
+        # execution. The steps that they did not reach are therefore no difference.
+        missing = []
     new = dry_run.new + opened
     if new and missing:
         return ADDED, f"{new[0]!r} is new, and precedes or replaces {missing[0]!r}"

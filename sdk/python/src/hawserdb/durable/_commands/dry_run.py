@@ -3,9 +3,10 @@
 
 """Replays a run without owning it, and without executing any new step.
 
-The engine and the driver are those of a worker. The engine sends the command Start before every
-call, wait and child run, so a dry run withholds that command. To the workflow, each operation
-without a recorded outcome then takes forever.
+A dry run uses the same code as a worker: the engine decides what to do, and the driver executes the
+engine's commands. The engine sends the command Start before every call, wait and child run, so a
+dry run withholds that command. To the workflow, each operation without a recorded outcome then
+takes forever.
 """
 
 from __future__ import annotations
@@ -36,7 +37,10 @@ from ..stopped import Stopped
 
 
 class _NoClaim(Claim):
-    """The parts of a claim that a replay reads. It has no lease, so it cannot save."""
+    """A stand-in for the ownership of a run, with only the attributes that a replay reads.
+
+    It holds no lease, so it cannot save.
+    """
 
     def __init__(self, agent: Agent) -> None:
         self.own = cast("Owned", agent)
@@ -62,7 +66,7 @@ class JournalCopy(Journal):
 
 
 class DryRun:
-    """Stops an execution when all its branches are at operations without an outcome.
+    """Stops a replay once all tasks and threads wait at operations with no recorded outcome.
 
     ``has_threads`` reports whether a thread exists that the workflow may have started.
     """
@@ -70,7 +74,7 @@ class DryRun:
     def __init__(self, execution: Execution, has_threads: Callable[[], bool]) -> None:
         self._execution, self._has_threads = execution, has_threads
         self.new: list[str] = []
-        """The keys of the operations without a record that a worker would start."""
+        """The keys of the operations that were never recorded, and that a worker would start."""
         self.questions: list[str] = []
         """The questions that the engine asks because the code differs from the records."""
         self._reached: list[StepState] = []
@@ -83,7 +87,7 @@ class DryRun:
         execution.replay.intercept = self._intercept
 
     def unreached(self) -> list[str]:
-        """Return the keys of the top-level records that the workflow has failed to reach."""
+        """Return the keys of the recorded top-level steps that the workflow has failed to call."""
         records = self._execution.replay.root.records
         taken = {step.key for step in self._reached}
 
@@ -112,7 +116,10 @@ class DryRun:
         elif isinstance(event, events.Idle) and not found:
             are_tasks_blocked = event.tasks.is_blocked or not asyncio._get_running_loop()
             is_blocked = are_tasks_blocked and not self._has_threads()
-            if is_blocked:  # no task or thread can reach a record, so skip the engine's timeout
+            # The engine waits a while for slow tasks to call the remaining recorded steps. All
+            # tasks are blocked and no thread exists, so add the whole timeout to the time waited,
+            # which ends that wait at once.
+            if is_blocked:
                 subject.quiet += subject.shared.settings.grace + subject.shared.settings.max_lead
             self._stop_if_settled(is_blocked=is_blocked)
         return [
@@ -135,7 +142,9 @@ class DryRun:
         journal = self._execution.journal
         if isinstance(command, commands.Ask) and not is_answered(journal, command.question):
             if command.kind == kinds.UNKNOWN_OUTCOME:
-                # A worker is running the step or has died in it. The new code is not the cause.
+                # The engine asks whether an unfinished step has taken effect. The cause is that a
+                # worker is running the step or has died in it, and not the new code. So answer
+                # "again" instead of reporting the question.
                 self._execution.replay.feed(step, events.Answer("again", {}))
                 return True
             if not self._execution.closed.done():
@@ -162,7 +171,8 @@ class DryRun:
     def _watch(self, iterations: int = SETTLE_ITERATIONS, scheduled: int = -1) -> None:
         """Check regularly whether the tasks of the running loop are all blocked.
 
-        The driver sends no Idle events for a step whose command Start was withheld.
+        This polling is needed because the driver reports idleness (the event Idle) only for steps
+        that were started, and a dry run starts none.
         """
         execution, loop = self._execution, asyncio.get_running_loop()
         if iterations:
@@ -186,7 +196,8 @@ class DryRun:
     def _is_settled(self, *, is_blocked: bool) -> bool:
         if any(step.op.blocks for step in self._withheld):
             return True
-        # A step that awaits its recorded cancellation is stuck for as long as another step runs.
+        # A step that asyncio cancelled in the recorded execution waits to be cancelled again. It
+        # cannot proceed while another step is running, and in a dry run that step never ends.
         are_others_stuck = all(
             was_cancelled(step.record) and step.scope.attempting for step in self._replaying
         )

@@ -23,7 +23,8 @@ from .._worker.worker import Worker
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
 # A supervisor may signal all processes of a service. A step's subprocess can then die before the
-# worker gets its own signal. A failed step waits this many seconds for that signal.
+# worker gets its own signal. A failed step waits this many seconds for that signal, so that the
+# shutdown is not mistaken for a failure of the step.
 SIGNAL_DELAY = 0.2
 # The seconds between two wakeups of the main thread. Python runs signal handlers only there, and a
 # signal that is delivered to another thread does not wake the main thread.
@@ -107,7 +108,8 @@ def run_until_signal(worker: Worker, greeting: str, restarter: Restarter) -> Non
         )
     outcome.result()
     if deadlocked:
-        # From here on a signal ends the process. The handler's note would be lost in the restart.
+        # Restore the default handlers, so that a signal now ends the process. on_signal would only
+        # add the signal to `received`, and the restarted process would keep running.
         for number in SIGNALS:
             signal.signal(number, signal.SIG_DFL)
         if not received:
@@ -129,7 +131,8 @@ def _restore_in_children(handlers: dict[signal.Signals, signal._HANDLER]) -> Non
         signal.pthread_sigmask(signal.SIG_SETMASK, masks.before)
 
     def restore() -> None:
-        # Emptying the dict restores only once, so a child passes its own handlers to its children.
+        # Empty the dict, so that the handlers are restored only in direct children. If a child
+        # installs its own handlers and forks again, its children then keep those handlers.
         while handlers:
             number, handler = handlers.popitem()
             signal.signal(number, signal.SIG_DFL if handler is None else handler)

@@ -20,8 +20,9 @@ from ..._store.message import Messages
 
 FAN_IN = 16  # the number of appends of one level that are merged into one append of the next level
 MAX_MERGED = 4 << 20  # bytes; an append of this size is not merged again
-MAX_TAIL = 7 << 20  # bytes; a node accepts 8 MiB
-FINAL = -1  # the merge level of a version that later appends never replace
+MAX_TAIL = 7 << 20  # the max bytes of one append; a node accepts 8 MiB
+# The merge level of a saved version that is never merged into a later append (see Appender).
+FINAL = -1
 
 
 class Document:
@@ -32,7 +33,10 @@ class Document:
         self._offsets = [0]  # the offset of each part, and then the size
         self._hashes: list[Any] = [hashlib.sha256()]  # the hash of the bytes before each offset
         self.unchanged = 0
-        """The number of leading bytes that are unchanged since the caller set this attribute."""
+        """The number of leading bytes that are unchanged since the last save.
+
+        :class:`Appender` sets it to the size after each save, and ``replace`` lowers it.
+        """
 
     @property
     def size(self) -> int:
@@ -77,7 +81,7 @@ class _Link:
 
 
 class Appender:
-    """Saves the successive contents of one document as the versions of an agent.
+    """Saves the successive contents of a document as versions of one record in the cluster.
 
     The cluster stores at most 64 deltas after a whole state. To stay below that limit without
     sending the whole state, every 16th append starts from an older version, and repeats the 15
@@ -97,7 +101,8 @@ class Appender:
         follows_last_save = chain and chain[-1].number == agent.head and not agent._lost
         if self._is_supported and follows_last_save and not messages.send:
             chain[-1].shared = state.unchanged
-            # If most bytes have moved, the node finds a smaller delta in the whole state.
+            # Append only if at least half of the last version is unchanged. Otherwise send the
+            # whole state, because the node can then compute a smaller delta itself.
             while (
                 2 * state.unchanged >= chain[-1].size and state.size - state.unchanged <= MAX_TAIL
             ):
@@ -108,7 +113,8 @@ class Appender:
                     return self._add(agent.head, state, level)
                 if base == len(chain) - 1 or not self._is_supported:
                     break
-                # Retention has removed the base version, and probably all versions before it.
+                # The cluster's cleanup of old versions has deleted the base version, and probably
+                # all versions before it. Try again with the newest version as the base.
                 del chain[:-1]
                 chain[0].level = FINAL
         agent._save_encoded(state.read(), _state.JSON, labels=labels, messages=messages)

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The ownership of a run, which outlasts an outage of the cluster."""
+"""The claim on a run: an expiring lease that makes this process the run's only writer.
+
+If the claim expires during an outage of the cluster, the process tries to get it back.
+"""
 
 from __future__ import annotations
 
@@ -27,8 +30,9 @@ MIN_PAUSE, MAX_PAUSE = 0.05, 0.5
 BEGIN_WINDOW = 0.1
 """For this many seconds after a successful save was sent, a step may begin without another save.
 
-The limit ensures that an owner stops soon after an operator has revoked its claim. ``cancel`` does
-not depend on it: ``cancel`` gets the claim only after its release or its expiry.
+The limit ensures that the owning process stops soon after an operator has revoked its claim.
+``durable.cancel`` does not depend on the limit, because it takes over the run only after the
+owner's claim was released or has expired.
 """
 log = logging.getLogger("hawserdb")
 
@@ -36,7 +40,7 @@ log = logging.getLogger("hawserdb")
 class Claim:
     """Saves a run. After a claim expires, it reclaims the run, unless another process has saved.
 
-    That is safe because, until its next save succeeds, a process calls only repeatable steps.
+    That is safe, because a step that must not be repeated begins only after a successful save.
     """
 
     def __init__(self, own: Owned) -> None:
@@ -52,16 +56,24 @@ class Claim:
         self.proved_at = -math.inf
         """The monotonic time at which the last request that proved the ownership was sent."""
         self.can_end_lease = False
-        """Whether the nodes are known to support a save that also ends the claim."""
+        """Whether the nodes are known to support releasing the run in the request that saves it."""
         self.running = RunningSteps()
-        """Counts the running attempts, which use a concurrency slot even if the run is lost."""
-        self.take_start: Callable[[], float | None] | None = None
-        """Set if the run has a rate limit. Call it before each retry; it blocks for up to a second.
+        """Counts the step calls that are executing in this process.
 
-        It returns None if the retry may begin, or else the cluster's time for the next call.
+        They count towards the workflow's concurrency limit even after this process has lost the
+        run.
+        """
+        self.take_start: Callable[[], float | None] | None = None
+        """Asks the run's rate limit for permission to retry a step; None without a rate limit.
+
+        Call it before each retry; it blocks for up to a second. It returns None if the retry may
+        begin, or else the time, on the cluster's clock, at which to call it again.
         """
         self.gives_way = False
-        """Whether the run must suspend to await children, which may need its concurrency slot."""
+        """Whether the run must be suspended and released while it waits for its child runs.
+
+        Otherwise it would keep its slot in a concurrency limit, which the children may need.
+        """
         self._labels: Mapping[str, str] | None = None  # the labels of the last save
         self._lock = threading.Lock()  # allows only one save or new claim at a time
         self._sent = ""  # the SHA-256 of the last state that was sent
@@ -89,12 +101,13 @@ class Claim:
             self._retry(data, labels, messages)
             self.proved_at, self._labels = sent_at, labels
         if ends_lease:
-            # This marks only the old lease. If the save reclaimed the run, close ends the new one.
+            # Note that the save has ended this lease, so that it is not released twice. If the save
+            # had to claim the run again, it got a new lease, which close releases.
             own.hold._ended_lease = own.hold.lease
             self.close()
 
     def is_fresh(self) -> bool:
-        """Report whether a claim or a save has proved the ownership within BEGIN_WINDOW."""
+        """Report whether the cluster has confirmed this process's ownership within BEGIN_WINDOW."""
         return (
             not self.over.done()
             and self.own.hold.left > 0
@@ -108,7 +121,10 @@ class Claim:
                 self._retry(None, {}, NO_MESSAGES)
 
     def limit(self, due: float) -> None:
-        """Stop renewing the claim one TTL after ``due``, even if a step then holds the GIL."""
+        """Stop renewing the claim one TTL after the monotonic time ``due``.
+
+        Another process can then take over a run whose step hangs, even if the step holds the GIL.
+        """
         self._due = due
         self.own.hold.progress(None if due == math.inf else max(due - now(), 0) + self.own.hold.ttl)
 
@@ -142,9 +158,10 @@ class Claim:
         raise OwnershipLost(f"{self.own.name!r} is no longer owned by this process")
 
     def _write(self, data: Document, labels: Mapping[str, str], messages: Messages) -> None:
-        """Save a state. If messages prevent the save, save the state without those messages.
+        """Save a state, and in the same request consume and send ``messages``.
 
-        A parent run that gets no notice still learns of a child's end by polling.
+        If a message to consume is already gone, or a message cannot be delivered, save without it.
+        A parent run that misses the message about its child's end still learns of it by polling.
         """
         try:
             self._appender.save(self.own, data, labels, messages)
@@ -178,8 +195,8 @@ class Claim:
     def _reclaim(self) -> None:
         """Claim the run again if no other process has saved it. Otherwise give the run up.
 
-        Another owner is no reason to give up. That owner may be an earlier lease of this process,
-        or a worker that saves nothing.
+        The run is not given up merely because it has another owner. That owner may be an earlier
+        lease of this process, or a worker that saves nothing.
         """
         old = self.own
         hold = Hold(old._db, "claims", old.name, old.hold.ttl, {"priority": 1})

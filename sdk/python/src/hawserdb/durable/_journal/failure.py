@@ -27,7 +27,7 @@ MAX_DEPTH = 4  # max nesting of errors that are attributes or causes of other er
 
 
 def _scrub_part(name: str, value: Any) -> Any:
-    """Return a part of an error, which is stored under ``name``, without its secrets."""
+    """Return the value of an error's attribute or item ``name``, with its secrets hidden."""
     if isinstance(value, (list, tuple)) and not hasattr(value, "_fields"):
         # In a command line or a header pair, an item such as "--token" names the next item.
         names = [
@@ -140,7 +140,8 @@ def unpack_error(kept: ErrorRecord) -> BaseException:
 def _moved_class(name: str, following: list[str]) -> type | None:
     """Return the error class that a deploy has moved to another module, if exactly one fits.
 
-    The class must have the recorded name, and its base classes must appear in ``following``.
+    The class must have the recorded name, and its base classes must appear in ``following``,
+    the recorded names of the base classes.
     """
     bases = [base.partition(":")[2] for base in following]
 

@@ -18,7 +18,7 @@ from typing import Any
 from ..._base.names import defines, exported, module_of
 from ..._engine.journal import short_digest
 
-FULL_NAME = "_hawser_step_name"  # the attribute of a decorated step with its full name
+FULL_NAME = "_hawser_step_name"  # the attribute in which a decorated step keeps its full name
 LAMBDA = "<lambda "  # precedes the digest in the name of a lambda
 
 _OWN_PACKAGES = ("hawserdb.durable", "hawserdb._engine")  # and their subpackages
@@ -103,7 +103,7 @@ class Finder:
         self._found: dict[str, bool] = {}
 
     def exists(self, name: str) -> bool:
-        """Report whether the running code has a function."""
+        """Report whether the code in this process still defines the function ``name``."""
         if name not in declared and name not in self._found:
             self._found[name] = False
             with contextlib.suppress(Exception):  # raised by the attributes of the user's objects
@@ -149,19 +149,19 @@ def _caller() -> types.FrameType:
 
 
 def place_of_caller() -> str:
-    """Return the caller's file and line number."""
+    """Return the file and line number of the user's code that has called into this package."""
     frame = _caller()
     return f"{frame.f_code.co_filename}:{frame.f_lineno}"
 
 
 def line_of_caller() -> str:
-    """Return a digest of the caller's source line."""
+    """Return a digest of the user's source line that has called into this package."""
     frame = _caller()
     return short_digest(linecache.getline(frame.f_code.co_filename, frame.f_lineno).strip())
 
 
 def caller_has_line(digest: str) -> bool:
-    """Report whether the caller's source file contains a line."""
+    """Report whether the source file of the calling user code has a line with this digest."""
     return digest in _digests_of(tuple(linecache.getlines(_caller().f_code.co_filename)))
 
 

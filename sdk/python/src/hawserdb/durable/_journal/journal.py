@@ -45,17 +45,17 @@ from .records import POSITIONS, RecordTable, encode
 
 PREFIX = "runs/"
 FORMAT = 4  # the format of new runs; 0.1.0 wrote format 1, 0.2.0 format 2, and 0.3.0 format 3
-# The value of the field "format" in new runs. It is the oldest format whose packages can still
-# answer and cancel these runs.
+# The value of the field "format" in new runs. It is lower than FORMAT, so that a client that
+# supports only format 3 can still answer and cancel these runs. TAG marks their real format.
 LAYOUT = 3
 TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs, so that older workers skip them
 TAGS = ("v3:", TAG)
 STATUS, WORKFLOW = "run", "workflow"  # the labels with a run's status and its workflow's name
 WAKE = "wake"  # the label with the time at which a paused run continues, in seconds since 1970
-# The wake time of a run that has both an open question and unfinished steps. If its owner dies,
-# another worker continues those steps at once.
+# The wake time of a run that has both an open question and unfinished steps. It makes the run due
+# immediately, so that another worker continues those steps if the run's process dies.
 AT_ONCE = 0.0
-# From these labels, the nodes raise signals about open questions and about steps that hang.
+# The nodes read the next three labels to alert operators to open questions and to steps that hang.
 QUESTION = "question"  # the label with the texts of the open questions
 STEP = "step"  # the label with the key of the newest running step that has no timeout
 TIMED = "timed"  # the label of a run whose running steps all have timeouts
@@ -69,10 +69,11 @@ SET_ASIDE = (
 )
 DIED = f"{SET_ASIDE}. Try it again?"
 CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
-CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; 0.2.0 never set it
+# The label of a cancelled run that has no on_cancel steps left. Release 0.2.0 never set it.
+CLEANED = "cleaned"
 UNREAD = "unread"  # the label with the number of unread messages in the state of a finished run
-# The label of a finished child run that names its parent. Retention keeps the child until that
-# parent has finished.
+# The label of a finished child run that names its parent run. Because of this label, the cluster's
+# cleanup of finished runs does not delete the child until the parent has finished.
 PARENT = "hawser.parent"
 # The label of a notice: the message by which a child run tells its parent that it ended or failed.
 NOTICE = "hawser.run-ended"
@@ -93,13 +94,14 @@ STABLE = (
     ANNOUNCED,
 )
 """The fields of RunState that are stored before the steps. Only methods of Journal change them."""
-# The seconds after which the record of a running attempt is saved, if it began without a save.
+# A step may begin before its start is saved (see Journal.waive_save). If it is still running after
+# this many seconds, the start is saved, so that the run's status shows the step.
 SHORT_ATTEMPT = 0.1
 MAX_BUFFERED = 200  # the max number of unread messages that move from the inbox into the state
 
 
 def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
-    """Return the agent that stores a run."""
+    """Return a handle to the run's stored record, which the client API calls an ``Agent``."""
     if not isinstance(id, str):
         raise TypeError(
             f"the first argument must be the run id, a string such as 'order-17', not {id!r}"
@@ -113,7 +115,7 @@ def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
 
 
 def labels_of(workflow: str, status: str, wake: float = math.inf) -> dict[str, str]:
-    """Return the labels by which workers find a run."""
+    """Return the labels (key-value metadata of a stored run) by which workers find the run."""
     labels = {STATUS: status, WORKFLOW: workflow}
     if status in (DONE, CANCELLED):
         labels[FINISHED] = "true"
@@ -150,7 +152,9 @@ def wake_of(labels: Mapping[str, str]) -> float:
     if status == CANCELLED:
         may_need_cleanup = labels.get(WORKFLOW, "").startswith(TAGS) and CLEANED not in labels
         return 0 if may_need_cleanup else math.inf
-    if status == OPEN:  # a node that stores an answer reopens the run, but keeps its WAKE label
+    # Ignore the WAKE label here. When a node stores the answer to a question, it sets the status to
+    # OPEN but leaves the old wake time in place.
+    if status == OPEN:
         return 0
     return float(labels.get(WAKE, "inf")) if status in (SLEEPING, WAITING) else math.inf
 
@@ -193,7 +197,7 @@ def answer_of(packed: Mapping[str, object]) -> Question:
 
 
 def as_stored_run(decoded: object) -> StoredRun:
-    """Give the decoded JSON of a run its type. This is the only place that does so."""
+    """Cast the decoded JSON of a run to ``StoredRun``. No other code makes this cast."""
     return cast("StoredRun", decoded)
 
 
@@ -203,13 +207,13 @@ def load_run(agent: Agent) -> StoredRun:
 
 
 def find_run(agent: Agent) -> StoredRun | None:
-    """Return the newest state of a run, or None if the agent has no JSON object as its state."""
+    """Return the newest state of a run, or None if it is missing or is not a JSON object."""
     decoded = agent.load(default=None)
     return as_stored_run(decoded) if isinstance(decoded, dict) else None
 
 
 def check_is_run(name: str, decoded: object) -> StoredRun:
-    """Return the state of an agent as that of a run. Raise Invalid if it is no supported run."""
+    """Return decoded JSON as a run's state. Raise Invalid if it is no run of a known format."""
     required = {"workflow", "input", "steps", "questions"}
     if not (isinstance(decoded, dict) and required <= decoded.keys()):
         raise Invalid(f"agent {name!r} is not a durable run")
@@ -245,7 +249,12 @@ def children_of(run_id: str, state: StoredRun) -> list[str]:
 
 
 def _own_children(run_id: str, state: RunState, active: Collection[str]) -> list[str]:
-    """Return the ``active`` children, except those of a fork's source and those of a cleanup."""
+    """Return those ``active`` child runs that are cancelled together with the run ``run_id``.
+
+    A run that was forked (copied) from another run also lists the original's children, which are
+    left out. Once the ``on_cancel`` steps have begun, the result is empty, because the children
+    that these steps start must not be cancelled.
+    """
     if has_begun_cleanup(state):
         return []
     return [child for child in active if child.rpartition("/")[0] + "/" == child_prefix(run_id)]
@@ -268,12 +277,11 @@ class Flushable(Protocol):
 class Journal:
     """The state of a run that this process owns. All threads of the run share it.
 
-    The state is one JSON object, with the layout that :mod:`.records` describes. The next save
-    stores all changes. Saves that are requested while another one is in flight are combined.
-    Only the engine calls ``put``.
+    Only the replay engine (``hawserdb._engine``) calls ``put``.
     """
 
-    is_copy = False  # the journal of a dry run, which must not write to the run's stream
+    # True for the in-memory journal of a dry run, which must not write to the run's output stream.
+    is_copy = False
 
     def __init__(
         self, own: Owned, load: Callable[[], object] | None = None, claim: Claim | None = None
@@ -286,7 +294,9 @@ class Journal:
             found["children"] = children
         else:
             found.pop("children", None)
-        # The entries of about["children"] that no page contains yet; None marks an ended child.
+        # The entries of about["children"] that changed since the last page was written, and that
+        # every save therefore repeats. A page is a batch of entries that is stored only once (see
+        # pages.py). None marks a child run that has ended.
         self._changed_children: dict[str, int | None] = dict(children)
         self._paged_children: set[str] = set()
         self.format = format_of(found)
@@ -296,7 +306,7 @@ class Journal:
         )
         self.questions = found.pop("questions")
         self.about: RunState = found
-        """The run's fields other than its records and questions, such as its input."""
+        """The run's fields other than its step records and questions, such as its input."""
         self.is_old = is_old(found["workflow"])
         self.workflow_name = display_name(found["workflow"])
         self.id = own.name.removeprefix(PREFIX)
@@ -305,7 +315,7 @@ class Journal:
         self.streams_questions = False
         """Whether the workflow announces its questions in the run's output stream."""
         self.changing = threading.RLock()
-        """Held during a group of changes that a save must contain completely or not at all."""
+        """The lock to hold during a group of changes that must be saved together or not at all."""
         self.consumed: list[int] = []
         """The numbers of the messages that the next save removes from the cluster's inbox."""
         self.last_message = 0  # the number of the last message that was copied into the state
@@ -317,12 +327,14 @@ class Journal:
         self._saved = 0  # how many of those calls a completed save has covered
         self._status = OPEN, math.inf
         self._document = Document()  # the bytes of the state as of the last save
-        # Whether the questions or the STABLE fields have changed since the document was updated.
+        # Whether the fields that are stored before the steps (the questions and those in STABLE)
+        # have changed since _document was last updated.
         self._is_first_stale = True
         self._last = b""  # the JSON of the document's fields after the steps
         self._has_changed = False  # whether a record has changed since the last save
         self._may_skip_count = False  # whether the next call of count_start may omit its save
-        # Whether the previous owner's claim expired before that owner saved; None if unknown.
+        # Whether the previous process lost the run because its lease expired before it saved, which
+        # indicates that the process died. None if that is unknown.
         self._has_expired: bool | None = None
         self._last_keys: Collection[str] = ()
         # The key of an attempt that began without a save, and the monotonic time when it began.
@@ -365,7 +377,7 @@ class Journal:
             return self._records.all()
 
     def steps_inside(self, outer: str) -> dict[str, StepRecord]:
-        """Return, in order, the records that are needed to replay the inside of step ``outer``."""
+        """Return, in order, the records that are needed to replay the steps nested in ``outer``."""
         with self.changing:
             self.apply_order()
             return self._records.inside(outer)
@@ -375,22 +387,28 @@ class Journal:
     ) -> None:
         """Add or replace a record. With ``last``, the record moves to the end of the order.
 
-        The next step may begin before a change that ``is_minor`` is saved.
+        With ``is_minor``, the next step may begin before this change is saved.
         """
         with self.changing:
             if old := self._records.get(key):
                 attached = old.get("attached")
                 if attached is not None and attached != step.get("attached"):
-                    # Keep the old attachment, because those of other steps may refer to it.
+                    # An attachment holds a step's changes to an AI agent's context. Keep the old
+                    # attachment, because the attachments of other steps may refer to it.
                     self.about["detached"] = [*self.about.get("detached", ()), attached]
                     self._is_first_stale = True
-                if "timers" in old:  # these timers belong to the run, not to the step
+                # Keep the workflow's asyncio timers that were stored in the old record. They belong
+                # to the whole run, and are only kept here to make saves smaller.
+                if "timers" in old:
                     step = {**step, "timers": old["timers"] | step.get("timers", {})}
             self._records.put(key, step, last=last)
             self._has_changed |= not is_minor
 
     def set_child(self, child: str, notices: int | None) -> None:
-        """Record how often a child has reported an end, or with None that it is not active."""
+        """Record how many times the child run ``child`` has reported its end or failure.
+
+        If ``notices`` is None, record instead that the child is no longer active.
+        """
         with self.changing:
             self._changed_children[child] = notices
             if notices is not None:
@@ -409,7 +427,7 @@ class Journal:
     def keep_last(self, keys: Collection[str]) -> None:
         """Move the records with these keys to the end, as soon as the order is next needed.
 
-        The caller may change the collection until then.
+        ``keys`` is not copied, so changes to the collection until then still take effect.
         """
         with self.changing:
             if keys is not self._last_keys:
@@ -423,13 +441,16 @@ class Journal:
             self._records.move_to_end(keys)
 
     def adopt(self, grant: Grant) -> None:
-        """Use a claim from a queue to omit the saves that would begin and end an execution.
+        """Note that a worker has claimed this run from a queue, which makes two saves unnecessary.
+
+        These are the saves that would mark the beginning and the end of the execution.
 
         Call this before any change of the journal.
         """
         self.claim.can_end_lease = True
         is_open = grant.version.labels.get(STATUS) == OPEN
-        # After a worker has declined the run, the grant no longer shows an earlier expiry.
+        # grant.failures counts how often workers have postponed the run. After a postponement, the
+        # grant no longer shows whether an earlier owner's claim had expired.
         if grant.reason == "expired" or not grant.failures:
             self._has_expired = is_open and grant.reason == "expired"
         if is_open and not grant.failures:
@@ -451,8 +472,8 @@ class Journal:
     def count_start(self, starts: int) -> bool:
         """Record the number of executions without progress, and report whether that needed a save.
 
-        The first execution under a claim from a queue needs no save. If its process dies, the next
-        owner learns that from the expired claim.
+        The first execution of a run that was claimed from a queue needs no save. If its process
+        dies, the next owner detects the death from the expired claim.
         """
         with self.changing:
             is_skipped = self._may_skip_count and starts == 1 and self._last == self._encode_last()
@@ -467,12 +488,14 @@ class Journal:
     def waive_save(self, key: str) -> bool:
         """Report whether the first attempt of a new step may begin before its record is saved.
 
-        The last save must have just proved the ownership, and must contain all changes. The caller
-        holds ``changing`` until the engine has put the attempt's record.
+        That is allowed only if the last save contains all changes, and is recent enough to prove
+        that this process still owns the run. Hold the lock ``changing`` from this call until the
+        attempt's record has been added with ``put``.
         """
         if self.format < 3 or self._records.get(key):
             return False
-        # A cleanup must know each step that began, and a crash loop must show its fatal step.
+        # Always save first if the run has on_cancel steps, because the cleanup must know each step
+        # that began. Also save first after a crash, to record which step kills the process.
         needs_record = self.about.get("cleanup") or self.about.get("starts", 0) > 1
         has_unsaved_changes = self._has_changed or self._is_first_stale or self._saving.locked()
         if needs_record or has_unsaved_changes or not self.claim.is_fresh():
@@ -483,7 +506,7 @@ class Journal:
         return True
 
     def save_slow_attempt(self) -> None:
-        """Save the record of a long attempt that began without a save, so that status shows it."""
+        """Save a slow step that began without a save, so that the run's status shows the step."""
         key, began = self._unsaved_attempt
         if now() > began + SHORT_ATTEMPT and key in self._records.running:
             self.save()
@@ -497,7 +520,7 @@ class Journal:
         reason: str | None = None,
         missing: Sequence[str] = (),
     ) -> Question:
-        """Return the record of the question with a text. Add the question if it is new."""
+        """Return the record of the question whose text is ``question``. Add it if it is new."""
         with self.changing:
             if question not in self.questions:
                 new: Question = {"id": secrets.token_hex(4), "kind": kind}
@@ -531,7 +554,10 @@ class Journal:
             self._is_first_stale = True
 
     def note_announced(self, question_id: str, kind: str) -> None:
-        """Record the last event about a question in the output stream, or remove it with ""."""
+        """Record the kind of the last event that the output stream got about a question.
+
+        An empty ``kind`` removes the question's entry.
+        """
         with self.changing:
             self.about.setdefault(ANNOUNCED, {})[question_id] = kind
             if not kind:
@@ -626,7 +652,8 @@ class Journal:
     def _notices(self) -> list[tuple[str, bytes, Mapping[str, str]]]:
         """Return the message that tells the parent run that this run has ended or failed.
 
-        A finished parent gets no message, because retention would keep an agent that has one.
+        A finished parent gets no message, because an unread message would prevent the cluster's
+        cleanup of finished runs from deleting the parent.
         """
         if not self.parent or self._has_notified:
             return []
@@ -654,7 +681,8 @@ class Journal:
         if status == DONE and self.about.get("inbox"):
             labels[UNREAD] = str(len(self.about["inbox"]))
         if self.children_to_cancel:
-            # The run stays due, so that a worker cancels its children if this process dies first.
+            # Without the label CLEANED the run stays in the workers' queue, so that a worker
+            # cancels its children if this process dies first.
             labels.pop(CLEANED, None)
         if status == SLEEPING and awaits_sources(self.about) and not self.is_buffer_full:
             labels[LISTEN] = "true"

@@ -16,13 +16,18 @@ from collections.abc import Mapping
 from ..._engine.records import StepRecord, is_page
 from ..._engine.state import StoredRun
 
-MAX_REPEATED = 8  # the max number of records in progress, or of changed children, in a save
+# The max number of unfinished step records, or of changed child runs, that every save repeats. If
+# there are more, they move into a page.
+MAX_REPEATED = 8
 
 
 def page_of(
     number: int, records: Mapping[str, StepRecord], children: Mapping[str, int | None]
 ) -> tuple[str, StepRecord]:
-    """Return the key and the entry of a page. Earlier releases ignore it as an optional step."""
+    """Return the key and the value with which a page is stored in the run's field ``steps``.
+
+    The value is marked as an optional step, so that earlier releases ignore it.
+    """
     return f"(hawser page {number})", {"optional": True, "page": records, "children": children}
 
 
@@ -39,7 +44,7 @@ def steps_in(stored: Mapping[str, StepRecord]) -> dict[str, StepRecord]:
 
 
 def children_in(state: StoredRun) -> dict[str, int]:
-    """Return the children of a run that may be active, each with how often it reported an end."""
+    """Return the child runs that may be active, each with its number of end or failure reports."""
     found: dict[str, int | None] = {}
     for entry in state.get("steps", {}).values():
         found |= entry.get("children", {})

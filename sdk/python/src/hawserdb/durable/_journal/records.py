@@ -51,7 +51,7 @@ def encode(value: Mapping[str, object] | Sequence[object] | str) -> bytes:
 
 
 class _Entry(NamedTuple):
-    """A record and its JSON, in two parts."""
+    """A step's record, and its JSON in two parts, so that the large part is encoded only once."""
 
     place: int  # the records are ordered by this number
     record: StepRecord
@@ -62,7 +62,7 @@ class _Entry(NamedTuple):
 class RecordTable:
     """The records of a run's steps, in order, each with its encoded form.
 
-    The caller must hold the journal's lock, except for ``get``.
+    Hold the lock ``Journal.changing`` while calling any method except ``get``.
     """
 
     def __init__(
@@ -75,21 +75,28 @@ class RecordTable:
         """
         self._may_reorder = may_reorder
         self._entries: dict[str, _Entry] = {}
-        # The keys in order. This is separate from _entries, so that get finds a record that moves.
+        # The keys in order. Moving a key deletes and reinserts it. This dict is separate from
+        # _entries, so that get, which takes no lock, still finds the record during the move.
         self._order: dict[str, None] = {}
         self._places = itertools.count()
         self._in_progress: set[str] = set()  # the keys of the records that every save repeats
-        self._paged: set[str] = set()  # the keys of the unfinished records that a page contains
+        # The keys of the unfinished records that were moved into a page: a batch of records that is
+        # stored once instead of in every save (see pages.py).
+        self._paged: set[str] = set()
         self._pages: set[str] = set()  # the keys of the pages themselves
         self._inner: dict[str, set[str]] = {}  # for each step, the keys of the steps inside of it
         self.running: dict[str, StepRecord] = {}
         """The records of the attempts that have begun and are not cancelled."""
-        self._written: list[int] = []  # the places of the ended records that the document contains
-        self._stale = math.inf  # the records from this place on have changed since the last write
+        # The sort positions (_Entry.place) of the ended steps' records that are already written
+        # into the document.
+        self._written: list[int] = []
+        # The records from this sort position on have changed since the last call of write.
+        self._stale = math.inf
         keys = [*stored]
         ended = max(len(keys) - len(positions), 0)
         for position, key in zip(reversed(positions), reversed(keys[ended:]), strict=False):
-            # The bound keeps all records, even if a person has edited the state.
+            # min() keeps the index in range, so that no record is lost even if a person has edited
+            # the stored positions.
             keys.insert(min(position, ended), key)
         for key, record in steps_in({key: stored[key] for key in keys[: len(stored)]}).items():
             self.put(key, record)
@@ -159,7 +166,7 @@ class RecordTable:
         return len(self._in_progress)
 
     def add_page(self, children: Mapping[str, int | None]) -> None:
-        """Move the unfinished records into a page, so that later saves need not repeat them."""
+        """Move the unfinished records into a page, a batch that later saves need not repeat."""
         records = self._in_order(self._in_progress)
         name, page = page_of(len(self._pages) + 1, records, children)
         self._paged.update(records)

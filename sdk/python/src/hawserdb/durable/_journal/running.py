@@ -1,11 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Keeps a run's slot in its limit while a process that has lost the run is still in a step.
+"""Counts a run towards its concurrency limit while a former owner still executes a step.
 
-That happens after ``cancel``, for example. The process claims a marker, the agent ``RUN/.running``,
-before it gives up the run. The marker has the run's limit key, so the cluster counts it like the
-run. Its claim ends with the last step, or expires if the process dies.
+A process can lose a run in the middle of a step, for example after ``cancel``. Before it gives up
+the run, the process claims a *marker*: an empty stored record named ``RUN/.running``. The marker
+has the run's limit key, so the cluster counts it like the run. The claim on the marker ends with
+the last step, or expires if the process dies.
 """
 
 from __future__ import annotations
@@ -35,11 +36,12 @@ def has_running_steps(run: Agent) -> bool:
     except HawserError as error:
         if error.retry != "never":
             raise
-        return False  # no marker exists if, for example, its name would be too long for an agent
+        # The marker record cannot exist, for example because its name would be too long.
+        return False
 
 
 class RunningSteps:
-    """Counts the attempts of one run that this process is executing. Any thread may use it."""
+    """Counts the step attempts of one run that this process is executing. It is thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -61,7 +63,7 @@ class RunningSteps:
                 in_thread(self.unmark)
 
     def mark(self, run: Owned, labels: Mapping[str, str], due: float) -> None:
-        """Claim the marker if an attempt is in progress.
+        """Claim the marker record, which holds the run's concurrency slot, if a step is running.
 
         ``labels`` are the run's labels. ``due`` is the monotonic time at which the attempts exceed
         their time limit; the claim is not renewed after that.
@@ -75,7 +77,8 @@ class RunningSteps:
             marker = Owned(run._db, hold)
             found = hold._grant.get("version")
             is_users_agent = found and TOPIC not in (found.get("labels") or {})
-            if is_users_agent:  # an unrelated agent has the marker's name, and must not be changed
+            # A user's own record happens to have the marker's name, and must not be changed.
+            if is_users_agent:
                 hold.release()
                 return
             if LIMIT in labels and CONCURRENCY in labels:
@@ -97,11 +100,12 @@ class RunningSteps:
             self.unmark()
 
     def unmark(self) -> None:
-        """Delete and release the marker, if there is one."""
+        """Delete and release the marker record, if any, which frees the run's concurrency slot."""
         with self._lock:
             marker, self._marker = self._marker, None
         if marker:
-            # If the delete fails, retention removes the marker later, as it is labelled finished.
+            # If the delete fails, the cluster's periodic cleanup deletes the marker later, because
+            # the marker has the label FINISHED.
             with contextlib.suppress(HawserError):
                 if marker.head:
                     marker.delete()

@@ -29,7 +29,7 @@ MAX_ITEMS = 20  # max items of a list or dict that are searched for objects
 
 
 class Digests(NamedTuple):
-    """The digests of a call's traits, for the fields of Origin that have the same names."""
+    """Two digests of the values that identify a step's call. Origin has the same fields."""
 
     owner: str  # covers the closure, self, and the arguments that are functions or classes
     state: str  # also covers the attributes of the other arguments
@@ -39,7 +39,10 @@ NO_DIGESTS = Digests("", "")
 
 
 class Trait(NamedTuple):
-    """A value as text, and as a text for all Python versions. The two differ only for lambdas."""
+    """One value that helps to identify a step's call, in two text forms.
+
+    ``portable`` is equal in all Python versions. It differs from ``text`` only for lambdas.
+    """
 
     text: str
     portable: str
@@ -48,7 +51,10 @@ class Trait(NamedTuple):
 def digests_of(
     function: Callable[..., Any], arguments: Sequence[Any], *, is_method: bool
 ) -> tuple[Digests, Digests]:
-    """Return the digests of a call, and the same digests in a form for all Python versions."""
+    """Return the digests that identify a step's call, in two forms.
+
+    The second form is equal in all Python versions. The first may differ if a lambda is involved.
+    """
     own = _bound_to(function)
     others: list[Trait] = []
     for position, argument in enumerate(arguments):
@@ -88,7 +94,7 @@ def closure_of(function: Callable[..., Any]) -> list[Any]:
 
 
 def _bound_to(function: Callable[..., Any]) -> list[Trait]:
-    """Return the traits of a function's closure, its ``self`` and its ``partial`` arguments."""
+    """Return the identifying values in a function's closure, ``self`` and ``partial`` arguments."""
     if isinstance(function, functools.partial):
         traits, values = _bound_to(function.func), _bound_arguments(function)
     else:
@@ -123,9 +129,10 @@ def _name(function: Any) -> Trait:
 
 
 def _attributes(item: Any) -> list[Trait]:
-    """Return the traits of an object's attributes.
+    """Return the simple values, functions and classes among an object's attributes, as text.
 
-    A deploy may add fields to a dataclass, so fields that have their default values are left out.
+    Dataclass fields that have their default values are left out, because otherwise a deploy that
+    adds a field would change the digest of calls that are already recorded.
     """
     item = item.__self__ if inspect.ismethod(item) else item
     if item is None or isinstance(item, (*SIMPLE, type)):

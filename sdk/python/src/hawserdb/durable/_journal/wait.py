@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Waits for a run to change, with long polls that the run's ordinary saves do not have to end."""
+"""Waits for a run to change, with long polls that can ignore the saves of a running run."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ async def wait_for(
 ) -> bytes | None:
     """Wait until ``remaining`` returns 0 or less.
 
-    ``remaining`` gets the run's newest version and owner, and returns the seconds until it is to be
+    ``remaining`` gets the run's newest version and owner, and returns the seconds until it must be
     called again. With ``while_open``, the saves of a run with the status "open" do not end a
     request, and the first request waits for that many seconds.
 
@@ -46,8 +46,9 @@ async def wait_for(
     interrupt = Interrupt(now)
     stop.add_done_callback(lambda _: interrupt.fire())
     query: dict[str, Any] = {} if while_open is None else {"label": f"{STATUS}={OPEN}"}
-    # In a worker, the first request does not wait. The caller's slot is given to another run only
-    # if that request shows that a wait is needed.
+    # When a workflow in a worker calls this function, the first request returns at once. Only if
+    # its response shows that a wait is needed does the worker give the waiting workflow's thread
+    # slot to another run ("parking").
     is_parked = not counters_of_caller()
     seconds = (while_open or 0) if is_parked else 0
     refusals: list[str] = []
@@ -83,7 +84,7 @@ def newest(agent: Agent) -> tuple[Version, str]:
 async def _show_later(
     agent: Agent, query: dict[str, Any], seconds: float, interrupt: Interrupt
 ) -> Any:
-    """Return an agent's description once it no longer matches ``query``, or after some seconds.
+    """Return a run's metadata once the run no longer matches ``query``, or after ``seconds``.
 
     Return None if ``interrupt`` fires.
     """

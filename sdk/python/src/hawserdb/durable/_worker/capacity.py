@@ -26,8 +26,8 @@ from .._journal.claim import Claim
 from .._journal.journal import PREFIX
 from ..workflow import AnyWorkflow
 
-# The most runs of one workflow that a worker keeps beyond its thread limit because they only wait
-# for other runs. The number is bounded, because each such run still has several threads.
+# A run that only waits for other runs does not count towards the worker's thread limit. This is the
+# max number of such extra runs per workflow, because each still has several threads.
 MAX_PARKED = 500
 MAX_PRIORITY = 2**31 - 1
 REFRESH = 0.5  # seconds after which the lengths of the cluster's queues are read again
@@ -36,13 +36,15 @@ MAX_AGE = 5.0  # seconds after which the last lengths of the queues are too old 
 
 @dataclass(eq=False)
 class Job:
-    """A run, or the timer of a series, that this worker has claimed."""
+    """Work that this worker has claimed: a run, or the timer that starts scheduled runs."""
 
-    name: str  # the name of the agent that stores the run or the timer
+    name: str  # the name of the stored record of the run or the timer
     workflow: AnyWorkflow
     claim: Claim | None = None
     execution: Execution | None = None
-    waits: int = 0  # current waits for other runs; while above 0, the job uses no thread slot
+    # The number of calls in which this job now waits for other runs. While it is above 0, the job
+    # does not count towards the worker's thread limit.
+    waits: int = 0
 
     @property
     def is_abandoned(self) -> bool:
@@ -51,7 +53,11 @@ class Job:
 
 
 class Capacity:
-    """The jobs of a worker. ``changed`` is the condition of its claim loop."""
+    """Tracks the jobs of a worker, and how many more it can take.
+
+    ``changed`` is the condition variable on which the worker's loop waits before it claims more
+    runs.
+    """
 
     def __init__(
         self,
@@ -70,10 +76,11 @@ class Capacity:
         self._by_topic = {name: one for one in reversed(workflows) for name in sorted(one._names)}
         is_async = {one for one in workflows if inspect.iscoroutinefunction(one._function)}
         self.on_shared_loop = {one for one in is_async if not (loop_per_run or one._loop_per_run)}
-        """The workflows that get no further runs while the shared loop is blocked."""
+        """The async workflows that share one event loop. They get no new runs while it blocks."""
         self._changed = changed  # guards the attributes below
         self._jobs: set[Job] = set()
-        self._other_waits = 0  # current waits for runs on threads that belong to no known job
+        # The number of calls that now wait for a run on a thread that belongs to no known job.
+        self._other_waits = 0
         # The workflows named in the pending claim request, or None if no request is pending.
         self._offered: set[AnyWorkflow] | None = None
         self._queues: Mapping[str, Mapping[str, Any]] = {}
@@ -109,7 +116,8 @@ class Capacity:
     def add(self, job: Job) -> bool:
         """Add a job, and report success. A workflow that is at its limit gets no further job.
 
-        One claim request can return too many runs, because a workflow has a queue for each name.
+        One request for runs can return more than the limit allows, because a workflow has a
+        separate queue for each of its names.
         """
         with self._changed:
             self._offered = None
@@ -125,7 +133,10 @@ class Capacity:
             self._notify()
 
     def park(self, job: Job | None, change: int) -> None:
-        """Record that a wait for another run begins (``change`` is 1) or ends (-1)."""
+        """Record that a job begins (``change`` is 1) or ends (-1) a wait for another run.
+
+        A waiting job does not count towards the thread limit. ``job`` is None if it is unknown.
+        """
         with self._changed:
             if job:
                 job.waits += change
@@ -134,12 +145,12 @@ class Capacity:
             self._notify()
 
     def refresh(self) -> None:
-        """Recompute the offer, because the shared event loop has become blocked or unblocked."""
+        """Recompute which runs to claim, after the shared event loop was blocked or unblocked."""
         with self._changed:
             self._notify()
 
     def is_blocking_others(self, job: Job) -> bool:
-        """Report whether a due run is waiting for a job's thread, or for its slot in a limit.
+        """Report whether a queued run needs the thread or the concurrency slot that ``job`` holds.
 
         The call does not block. It uses cached queue lengths, and refreshes them in the background.
         """
@@ -157,7 +168,7 @@ class Capacity:
                 in_thread(self._read_queues)
             queues = self._queues if now() < self._answered_at + MAX_AGE else {}
         if own._limit:
-            # The workflow of any queue may share a limit that has a name.
+            # Any workflow may share a named limit, so check all queues for such a limit.
             sharing = queues if own._limit.name else own._names
             if any(queues.get(name, {}).get("limited") for name in sharing):
                 return True
@@ -175,7 +186,7 @@ class Capacity:
         return self._threads - max(busy - min(self._other_waits, MAX_PARKED), 0)
 
     def _room(self) -> dict[AnyWorkflow, int]:
-        """Return the workflows of which the worker may take more runs, each with their number."""
+        """Return how many more runs the worker may take per workflow, omitting those at 0."""
         running = collections.Counter(job.workflow for job in self._jobs)
         workflows = self._by_topic.values()
         room = {

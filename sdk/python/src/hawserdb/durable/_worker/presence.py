@@ -23,7 +23,7 @@ from .._journal.journal import PREFIX
 TTL = 10.0
 RELEASE_TIMEOUT = 2.0
 CAPACITY = 1000  # max holders of a lock; further workers need not hold it
-LENGTH = 400  # characters of a workflow's name in the name of its lock
+LENGTH = 400  # the max number of characters of a workflow's name in the name of its lock
 
 
 def lock_of(workflow: str) -> str:
@@ -36,7 +36,7 @@ def lock_of(workflow: str) -> str:
 
 
 class Presence:
-    """Holds one lock for each workflow, and the further ``locks``."""
+    """Holds a shared lock for each of a worker's workflows, and the locks named in ``locks``."""
 
     def __init__(self, hawser: Hawser, workflows: Iterable[str], locks: Iterable[str] = ()) -> None:
         self._hawser = hawser

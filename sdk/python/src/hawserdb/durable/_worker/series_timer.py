@@ -1,11 +1,13 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The timer of a series: an agent in the workflow's queue that is due when the next period begins.
+"""The timer of a series, which is a schedule that starts one run of a workflow in each period.
 
-The timer must be a different agent from the record of the series. Workers of 0.2.0 drop the
-record's labels. They also save the record without a claim, which the cluster refuses for an agent
-that has ever been claimed.
+The timer is a stored record in the workflow's queue. It becomes due when the next period begins.
+
+The timer cannot share the stored record that tracks the progress of the series. Workers of 0.2.0
+drop that record's labels. They also save it without claiming it, which the cluster refuses once a
+record has ever been claimed.
 """
 
 from __future__ import annotations
@@ -32,12 +34,14 @@ from ..workflow import AnyWorkflow
 from .presence import LENGTH
 
 TIMERS = PREFIX + ".series/"
-# The prefix of the locks that workers hold for their series, one lock for each definition of a
-# series. ``hawser doctor`` reports a series that has more than one such lock.
+# The prefix of the locks that workers hold for their series of scheduled runs. There is one lock
+# for each definition (workflow and schedule) of a series. ``hawser doctor`` reports a series that
+# has more than one such lock, because its workers then disagree about the definition.
 LOCKS = PREFIX + "series/"
 MAX_CHECK = datetime.timedelta(minutes=10)  # the longest time between two checks of a series
-# The longest time between two checks while a missed period waits for the previous run. That run
-# can end without any worker noticing, for example when it is cancelled.
+# The longest time between two checks while the run for a missed period cannot start until the
+# previous run has ended. The previous run can end without any worker noticing, for example when it
+# is cancelled.
 WAIT_CHECK = 5 * SECOND
 
 
@@ -88,33 +92,35 @@ class SeriesTimer:
             timer = _state_of(version)
             coming = self._advance(timer)
             if self._is_stopped():
-                # The advance may have been cut short. Setting the timer now could erase the only
-                # sign that the series had ended.
+                # The worker is stopping, so _advance may have returned early. Setting the timer now
+                # could overwrite its FINISHED label, the only record that the series had ended.
                 return
             is_early_enough = (
                 labels.get(TOPIC) == self._topic and timer.wake and moment < timer.wake <= coming
             )
             is_left_to_owner = self.series.is_foreign and timer.wake
             if not (is_early_enough or is_left_to_owner or self._try_to_set(coming)):
-                # Check again soon: the worker that has claimed the timer may lack the series.
+                # Check again soon, because the worker that has claimed the timer may run code that
+                # does not declare this series, and would then not set the timer.
                 coming = moment
             elif timer.is_missing:
                 self._advance(TimerState(wake=coming))  # records that the timer exists
         self._check_at = coming
 
     def continue_after(self, agent: str) -> None:
-        """Start the next missed period, if it was waiting for the run in ``agent`` to end."""
+        """Start the next missed period's run, if it had to wait for the run named ``agent``."""
         if self.series.may_wait_for(agent):
             self.continue_backlog()
 
     def continue_backlog(self) -> None:
-        """Start the next missed period, unless it still waits for a run."""
-        # Leave the first advance to a caller that has read the timer, which shows an ended series.
+        """Start the run for the next missed period, unless the previous run is still active."""
+        # Leave the first call of _advance to check or fire. They read the stored timer, and only
+        # the timer shows whether the series had been ended.
         if self._advanced_at > EPOCH:
             self._advance(UNREAD)
 
     def _advance(self, timer: TimerState) -> datetime.datetime:
-        """Start the runs that are due, and return when the next one is."""
+        """Start the runs that are due, and return the time at which the next run is due."""
         start = functools.partial(self._workflow.start, hawser=self._hawser)
         due = EPOCH
         with self._advancing:

@@ -49,14 +49,16 @@ RELEASE_TIMEOUT = 5.0  # seconds for which a worker waits for the cluster after 
 # The next three constants are numbers of postponements, which the cluster counts for each run.
 # A run whose input has unknown classes or fields is left to other workers for about ten minutes.
 DECLINE = 22
-# A run of 0.1.0 is left for about four seconds to a worker with the source file that started it.
+# A run that release 0.1.0 started is postponed for about four seconds, so that a worker with the
+# source file that started the run can take it.
 YIELD = 6
-# A declined run is logged at once, after three minutes, and then every 15 minutes.
+# A run that this worker's code cannot accept is logged at once, after three minutes, and then every
+# 15 minutes.
 LOG_EVERY = 15
 
 
 class Worker:
-    """Executes the runs of some workflows on some threads, until it is stopped."""
+    """Executes the runs of the given workflows on a limited number of threads, until stopped."""
 
     def __init__(
         self,
@@ -142,15 +144,18 @@ class Worker:
                 job.claim.linger = LINGER
 
     def _maintain(self) -> None:
-        """Announce this worker's workflows and series, and keep the timers of the series set."""
-        # Wait until the cluster has accepted a claim request. An old cluster without queues gives
-        # this worker no runs, so the workers of 0.2.0 must remain in charge of the series.
+        """Announce this worker's workflows and schedules, and keep the schedules' timers set."""
+        # Wait until the cluster has accepted a request for runs. An old cluster without queues
+        # gives this worker no runs, so the workers of 0.2.0 must remain in charge of the scheduled
+        # runs.
         concurrent.futures.wait(
             [self._claimer.accepted, self._draining], return_when=concurrent.futures.FIRST_COMPLETED
         )
         names = [tag + one.full_name for one in self._workflows for tag in ("", *TAGS)]
         presence = Presence(self._hawser, names, [timer.lock for timer in self._timers])
-        logged: dict[str, str] = {}  # the kind of the last error of each job, which is logged once
+        # The kind of the last error of each maintenance task, so that a repeated error is logged
+        # only once.
+        logged: dict[str, str] = {}
 
         def attempt(job: str, call: Callable[[], object]) -> None:
             try:
@@ -174,15 +179,16 @@ class Worker:
                 attempt("announce its workflows", presence.renew)
                 for timer in self._timers:
                     attempt(f"start the series {timer.series.name!r}", timer.check)
-                # Check the series at half seconds, so that their timers, which are due at whole
-                # seconds, normally fire first.
+                # Wake up midway between whole seconds. The timers of scheduled runs are due at
+                # whole seconds, so they normally fire before this fallback check.
                 self._stopped.wait(PAUSE - (self._clock() + PAUSE / 2) % PAUSE)
         finally:
             presence.close()
 
     def _offer(self) -> Offer | None:
         offer = self._capacity.offer()
-        # The first claim request must return at once, because _maintain waits for its response.
+        # The first request for runs must not long-poll, because _maintain starts its work only
+        # after that request has been answered.
         return offer._replace(wait=0) if offer and not self._claimer.accepted.done() else offer
 
     def _record_start(self, _: object) -> None:
@@ -208,7 +214,7 @@ class Worker:
         return [workflow for workflow in self._workflows if name in workflow._names]
 
     def _work(self, job: Job, grant: Grant) -> None:
-        """Handle a claimed run or timer of a series, and then release the claim."""
+        """Execute a claimed run, or fire a claimed schedule timer. Then release the claim."""
         run_counter.set(functools.partial(self._capacity.park, job))
         try:
             if job.name.startswith(TIMERS) and STATUS not in grant.version.labels:
@@ -230,7 +236,7 @@ class Worker:
             self._end(job, grant)
 
     def _continue_series(self, job: Job) -> None:
-        """Start the next missed period of a series, if it was waiting for this job's run to end."""
+        """Start the next missed run of a schedule, if it had to wait for this job's run to end."""
         for timer in self._timers:
             try:
                 timer.continue_after(job.name)
@@ -254,7 +260,7 @@ class Worker:
             postpone(grant.own, max(_backoff(grant), PAUSE))
 
     def _fire_timer(self, job: Job, grant: Grant) -> None:
-        """Start the due runs of a series. If this worker's code lacks the series, end it."""
+        """Start the due runs of a schedule. If this worker's code lacks the schedule, end it."""
         for timer in self._timers:
             if timer.name == job.name:
                 timer.fire(grant)
@@ -267,11 +273,13 @@ class Worker:
         Return the seconds for which to postpone the run, or 0 if it needs no postponement.
         """
         if self._is_executing(job.name):
-            # The claim expired during an outage. The execution that is still running regains it.
+            # This worker is still executing the run, but its lease expired during an outage.
+            # Postpone the run, so that the running execution can claim it again.
             return PAUSE
         is_on_shared_loop = job.workflow in self._capacity.on_shared_loop
         if is_on_shared_loop and is_held_back(job.name.removeprefix(PREFIX)):
-            # While the shared loop is blocked, only the runs that the blocking code awaits start.
+            # Some code is blocking the shared event loop. Postpone this run, because only the runs
+            # for which that code is waiting may start now.
             return PAUSE
         labels = grant.version.labels
         journal = Journal(grant.own, lambda: grant.load(_state.decode))
@@ -285,7 +293,8 @@ class Worker:
             return 0
         left = wake_of(labels) - self._clock()
         is_early = left > SKEW and LISTEN not in labels
-        # The cluster offers each waiting run of 0.1.0 early, so that _has_stopped_for_file sees it.
+        # The cluster delivers each waiting run of release 0.1.0 before it is due. That lets this
+        # worker continue a run that 0.1.0 stopped only because its source file had changed.
         if is_early and not _has_stopped_for_file(journal):
             must_postpone = grant.reason == "wake" and (journal.is_old or left < math.inf)
             return left if must_postpone else 0
