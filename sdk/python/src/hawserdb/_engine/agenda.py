@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Orders the messages and the timers of a scope by the cluster's time.
+"""Orders the messages and the timers that a workflow waits for, by the cluster's time.
 
 The order matters after an outage, when several of them are due at once.
 """
@@ -18,7 +18,8 @@ from .journal import JournalView
 
 W = TypeVar("W", bound=Hashable)
 
-# The seconds within which two times count as equal. A worker only estimates the cluster's time.
+# Two times that differ by less than this many seconds count as simultaneous, because a worker only
+# estimates the cluster's time.
 SIMULTANEOUS = 0.1
 
 
@@ -40,7 +41,7 @@ class Agenda(Generic[W]):
         return wait in self._entries
 
     def set(self, wait: W, moment: float, *, listens: bool = False) -> None:
-        """Record the time at which a wait ends. With ``listens``, a message can end it earlier."""
+        """Record when a sleep or receive ends. With ``listens``, a message can end it earlier."""
         self.remove(wait)
         self._entries[wait] = moment, next(self._numbers), wait
         bisect.insort(self._sorted, self._entries[wait])
@@ -48,7 +49,7 @@ class Agenda(Generic[W]):
             self.listeners[wait] = None
 
     def remove(self, wait: W) -> None:
-        """Remove a wait from the agenda, if it is there."""
+        """Remove a sleep or receive from the agenda, if it is there."""
         if entry := self._entries.pop(wait, None):
             del self._sorted[bisect.bisect_left(self._sorted, entry[:2])]
             self.listeners.pop(wait, None)
@@ -66,7 +67,7 @@ class Agenda(Generic[W]):
         return bool(self._journal.about.get("inbox"))
 
     def first(self) -> Iterator[W]:
-        """Yield the waits that may end now, because no other wait ends earlier.
+        """Yield the sleeps and receives that may end now, because no other one ends earlier.
 
         If a message arrived at the same time as a timer expired, the message comes first.
         """

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Computes where each operation of a scope is in its task or thread; see records.Location."""
+"""Computes the position of each operation in its task or thread; see records.Location."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ MAX_DISTANCE = 100
 class Point(NamedTuple):
     """The position of a task or thread just after one of its operations."""
 
-    anchor: str = ""  # the field "anchor" for the branch's next operation
-    place: int = 0  # the field "place" of the branch's last step, question or child
-    time: float = 0  # the seconds since the scope began
+    anchor: str = ""  # a digest of the key of the task's last step, question or child run
+    place: int = 0  # the field "place" (a count of sleeps and receives) of that operation
+    time: float = 0  # the seconds since the workflow's or outer step's function began
 
 
 class Branches:
@@ -37,8 +37,9 @@ class Branches:
         self._calls = calls
         self._waits = waits
         self._points: dict[str, Point] = {}  # the position after each operation, by its key
-        self._parents: dict[str, str] = {}  # for each anchor, the anchor before it in its branch
-        # The names of the recorded questions, by their anchors.
+        # For the digest of each step's key, the digest of the previous step in its task or thread.
+        self._parents: dict[str, str] = {}
+        # The names of the recorded questions, by the digest of the step or question before them.
         self._questions: dict[str, list[str]] = collections.defaultdict(list)
         asked = scope.journal.about.get("asked", {}) if records else {}
         for name, entry in asked.items():
@@ -48,7 +49,7 @@ class Branches:
         """The largest value of the field "place" among the recorded questions."""
 
     def point(self, previous: str) -> Point:
-        """Return the position of the branch whose last operation has the key ``previous``."""
+        """Return the position of the task or thread whose last operation is ``previous``."""
         return self._points.get(previous) or Point()
 
     def locate(
@@ -60,7 +61,10 @@ class Branches:
         is_side: bool,
         is_wait: bool = False,
     ) -> int:
-        """Fill in the location of an operation that is reached now, and return its field "lead"."""
+        """Fill in the location of an operation that is reached now, and return its field "lead".
+
+        That is the number of seconds since the previous operation of the same task or thread.
+        """
         point = self.point(previous)
         is_inserted = self._waits.any_after(point.place)
         place = (point.place if is_inserted else self._places) + is_wait
@@ -76,7 +80,7 @@ class Branches:
         return self._scope.lead(point.time)
 
     def advance(self, previous: str, key: str, location: Location, *, is_anchor: bool) -> None:
-        """Record that a branch has passed the operation ``key``, which follows ``previous``."""
+        """Record that a task or thread has passed the operation ``key``, after ``previous``."""
         anchor, place, _ = self.point(previous)
         if is_anchor:
             parent, anchor = anchor, short_digest(key)
@@ -85,10 +89,11 @@ class Branches:
         self._points[key] = Point(anchor, place, self._scope.elapsed())
 
     def nearby(self, anchor: str, tasks: TaskView | None, *, includes_free: bool) -> Iterator[str]:
-        """Yield the anchors that a wait may have had before a deploy added or removed steps.
+        """Yield the digests of the steps that a sleep or receive may have followed before a deploy.
 
-        These are the earlier steps of the wait's branch. With ``includes_free``, the recorded
-        steps and questions that follow those, and that this replay has not reached, count too.
+        A deploy may have added or removed steps, so these are ``anchor`` and the earlier steps of
+        the same task or thread. With ``includes_free``, the recorded steps and questions that
+        follow those, and that this replay has not reached, count too.
         """
         found = [anchor]
         while len(found) <= MAX_DISTANCE and found[-1] in self._parents:

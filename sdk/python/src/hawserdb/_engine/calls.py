@@ -44,15 +44,15 @@ Index = tuple[str, ...]
 
 
 class Doubt(NamedTuple):
-    """The unused records that a new call may replace."""
+    """The unused records that may be a new call as it was before the code changed."""
 
     keys: list[str]
-    # If the first record may be the call's own, this text describes how the two differ.
+    # If the first record may belong to this very call, this text describes how the two differ.
     difference: str = ""
 
 
 class _Distance(NamedTuple):
-    """How a record differs from a call. The earlier fields count more."""
+    """How a record differs from a call. The record with the smallest tuple is the best match."""
 
     has_other_owner: bool
     has_other_state: bool
@@ -71,29 +71,33 @@ class Calls:
         self._free: dict[Index, dict[str, None]] = collections.defaultdict(dict)
         self._indexes: dict[str, list[Index]] = {}  # the indexes that list each unused record
         self._numbers: dict[str, int] = {}  # the number in each record's key
-        # The full names of the recorded functions, by short name and by anchor.
+        # The full names of the recorded functions, by short name and by the step before the call.
         self._functions: dict[Index, dict[str, None]] = collections.defaultdict(dict)
-        # The recorded state digests by function and arguments, and by those two and the owner.
+        # The recorded digests of object state (Origin.state), by (function, arguments) and by
+        # (function, arguments, Origin.owner).
         self._states: dict[Index, set[str]] = collections.defaultdict(set)
         # For each function, the digests of the functions that had its short name at the same time.
         self._others: dict[str, set[str]] = collections.defaultdict(set)
-        # The keys of all records, used or not, by anchor, function, arguments and field "side".
+        # The keys of all records, used or not, by previous step, function, arguments, and whether a
+        # concurrent task or thread made the call.
         self._by_anchor: dict[tuple[str, str, str, bool], list[str]] = collections.defaultdict(list)
         self._side_anchors = {
             short_digest(key) for key, record in records.items() if is_on_side_branch(record)
         }
         self._reached_states: set[str] = set()  # the state digests of this replay's calls so far
-        # The functions whose similar records this replay reserves for tasks that are still queued.
+        # The functions whose records must not go to a call that is only similar, because a task
+        # that is still queued, for example behind a semaphore, may match them exactly.
         self._reserved_functions: set[str] = set()
         self._called: set[str] = set()  # the functions that this replay has reached
         self._owners = Owners()
         self._recorded_branches = {label_of(record) for record in scope.records.values()}
-        # The labels of the branches that have reached an operation in this replay.
+        # The labels of the tasks and threads that have reached an operation in this replay.
         self._active_branches: set[str] = set()
         self._portable: dict[str, str] = {}  # each function's name as all Python versions spell it
         self._spellings = {_spelling_of(record) for record in records.values()}
         self._by_portable: dict[Spelling, Spelling] = {}
-        # The records that a new call must not replace without a person's consent.
+        # The keys of the recorded calls that may have had an effect. If a new call may be a changed
+        # form of such a call, a person must agree before the new call runs.
         self._binding = {
             key
             for key in settled_keys(scope.records)
@@ -145,7 +149,7 @@ class Calls:
             self._free[index].pop(key, None)
 
     def excuse(self, key: str) -> None:
-        """Record that a person allows new calls to replace a record."""
+        """Record that a person lets new calls run instead of the recorded call ``key``."""
         self._binding.discard(key)
 
     def binding(self) -> list[str]:
@@ -154,7 +158,10 @@ class Calls:
         return sorted(key for key in unused if key not in self._stale_handlers)
 
     def after(self, anchor: str, tasks: TaskView | None) -> Iterator[str]:
-        """Yield the keys of the unused records with an anchor that no queued task may need."""
+        """Yield the keys of the unused records that follow the step with the digest ``anchor``.
+
+        Leave out the records that a queued task, such as one behind a semaphore, may still need.
+        """
         for key in self._find("anchor", anchor):
             record = self._records[key]
             is_still_called = self._has_same_code(key) or record["fn"] in self._called
@@ -163,9 +170,10 @@ class Calls:
                 yield key
 
     def pop_unfinished(self, anchor: str) -> list[str]:
-        """Return the keys of the unreached, repeatable steps that a new call may have replaced.
+        """Return the keys of the unreached, repeatable steps that changed code may have dropped.
 
-        These steps were running, or had ``anchor`` and awaited a retry. Each is returned only once.
+        These steps were running, or they awaited a retry and follow the step with the digest
+        ``anchor``, as the new call does. Each key is returned only once.
         """
         return [*self._free.pop(("began",), ()), *self._free.pop(("ready", anchor), ())]
 
@@ -173,10 +181,10 @@ class Calls:
         return itertools.islice(self._free.get(index, ()), MAX_COMPARED)
 
     def own(self, op: Operation, anchor: str) -> str:
-        """Return the key of a keyless call's own record, or an empty string if that is uncertain.
+        """Return the key of the record that matches a keyless call, or "" if that is uncertain.
 
-        A replay does not run recorded steps, so it skips their changes to objects. The state
-        digest therefore identifies only the first call on an object.
+        A replay does not run recorded steps, so it skips their changes to objects such as ``self``.
+        The digest of an object's state therefore identifies only the first call on that object.
         """
         equal = self._first_equal(op, self._names_of(op), op.origin.state)
         successor = self._successor(op, anchor)
@@ -196,14 +204,14 @@ class Calls:
         return key if is_only_candidate else ""
 
     def _is_foreign(self, op: Operation, key: str) -> bool:
-        """Report whether a branch other than the caller's has written a record."""
+        """Report whether a record was written by another task or thread than that of ``op``."""
         return label_of(self._records[key]) not in (op.branch.label, ANY)
 
     def _is_reserved(self, op: Operation, key: str, *, is_idle: bool) -> bool:
-        """Report whether a call must leave a record to the branch that has written it.
+        """Report whether a call must leave a record to the task or thread that wrote it.
 
-        A branch without any record also leaves it to a branch that has not begun yet, such as a
-        task behind a semaphore.
+        Once the workflow is idle, a task that has no records at all also leaves the record to a
+        writer that has not reached any operation yet, such as a task behind a semaphore.
         """
         record = self._records[key]
         if self._owners.is_reserved(identity_of_call(record), label_of(record), op.branch):
@@ -212,7 +220,10 @@ class Calls:
         return is_idle and is_new_branch and self._awaits_its_branch(op, key)
 
     def _awaits_its_branch(self, op: Operation, key: str) -> bool:
-        """Report whether the code is unchanged, and a record's branch has only just started."""
+        """Report whether the task that wrote a record is running, but has reached no operation yet.
+
+        The workflow's source file must also be unchanged.
+        """
         record = self._records[key]
         label = label_of(record)
         return (
@@ -223,7 +234,11 @@ class Calls:
         )
 
     def _successor(self, op: Operation, anchor: str) -> str:
-        """Return the only equal call that unchanged code has recorded after ``anchor``."""
+        """Return the key of the only equal call that was recorded after the same previous step.
+
+        ``anchor`` is that step's digest. Return an empty string if there is no single such unused
+        record, or if the workflow's source file has changed.
+        """
         keys = self._by_anchor.get((anchor, op.function, op.args, op.is_side), [])
         if len(keys) != 1:
             return ""
@@ -235,7 +250,7 @@ class Calls:
         return key if is_keyless_call(self._records[key]) and is_anchor_in_branch else ""
 
     def similar(self, op: Operation, anchor: str, tasks: TaskView | None) -> str:
-        """Return the key of a record that differs from a call only in its branch or object state.
+        """Return the key of a record that differs from a call only in its task or object state.
 
         An object may hold a counter, so another state can still mean the same call. It does not if
         the workflow's file has changed too, or if tasks that are still queued may need the record.
@@ -311,7 +326,10 @@ class Calls:
         return [op.function, *former] if is_moved else [op.function]
 
     def _first_equal(self, op: Operation, functions: list[str], state: str) -> str:
-        """Return the first unused, equal call of the caller's branch, or else of no branch."""
+        """Return the key of the first unused record of an equal call from the same task or thread.
+
+        If there is none, use a record that is not tied to any task or thread.
+        """
         calls = _calls_of(op, functions)
         for label in (op.branch.label, ANY):
             found = (self._find("branch", label, *call, state) for call in calls)
@@ -342,7 +360,7 @@ class Calls:
             yield from self._find("name", op.name, function)
 
     def doubt(self, op: Operation, anchor: str) -> Doubt | None:
-        """Return the records that a new call may replace, if there are any."""
+        """Return the unused records that may be a new call in older code, if there are any."""
         if not (op.function and self._indexes):
             return None
         if not op.has_key and (doubt := self._changed_call(op)):

@@ -12,14 +12,14 @@ from .records import StepRecord
 
 
 class Command:
-    """Work for the driver."""
+    """An action that the engine requests from its driver, hawserdb.durable, which does all I/O."""
 
     __slots__ = ()
 
 
 @dataclass(slots=True)
 class Ask(Command):
-    """Get a person's decision, or end the execution until there is one. Reply: Answer."""
+    """Ask a person, and stop executing the workflow if there is no answer yet. Reply: Answer."""
 
     kind: str  # a constant from kinds.py
     question: str
@@ -41,8 +41,8 @@ class Save(Command):
     """Store the journal. Reply: Done."""
 
     record: StepRecord  # the operation's new record, which is already in the journal
-    # The id of the attempt that the record ends, if any. The driver tries to store such a record
-    # even after the process has lost the run.
+    # The id of the attempt whose outcome the record contains, if any. The driver tries to store
+    # such a record even if this process no longer owns the run.
     attempt: str = ""
 
 
@@ -120,9 +120,10 @@ class CancelChild(Command):
 
 @dataclass(slots=True)
 class AdvanceTimers(Command):
-    """Fire the recorded asyncio timers that are due by ``moment`` on the run's own clock.
+    """Fire the recorded asyncio timers that are due by ``moment`` on the run's timer clock.
 
-    Reply: Done if the command is for a step. A command for a scope needs no reply.
+    Reply: Done if the command is addressed to a step. If it is addressed to a Scope, which the
+    engine does when the workflow is idle, it needs no reply.
     """
 
     moment: float
@@ -130,7 +131,11 @@ class AdvanceTimers(Command):
 
 @dataclass(slots=True)
 class ExpectCancel(Command):
-    """Stop deferring the caller's cancellation, because the record expects it. Reply: Done."""
+    """Let asyncio cancel the step's calling coroutine at once. Reply: Done.
+
+    The driver otherwise defers a cancellation. Here the record shows that the step was cancelled in
+    an earlier execution, and the replay waits for that to happen again.
+    """
 
 
 @dataclass(slots=True)

@@ -44,10 +44,10 @@ class Engine:
         interrupted = {key for key, record in records.items() if is_running(record)}
         self.shared = Shared(journal, program, settings, nonce, now, interrupted)
         self.root = self._scope(records, "")
-        """The scope of the workflow's function."""
+        """The Scope that orders the operations that the workflow's function calls directly."""
 
     def open_scope(self, outer: str, now: float) -> Scope:
-        """Return the scope for a new attempt of the step with the key ``outer``."""
+        """Return a Scope for the operations nested in a new attempt of the step ``outer``."""
         self.shared.now = now
         return self._scope(self.shared.journal.steps_inside(outer), outer)
 

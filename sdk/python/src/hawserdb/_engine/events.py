@@ -19,8 +19,8 @@ T = TypeVar("T")
 Flow = Generator[Command | None, Any, T]
 """A part of a step's state machine, as a generator that yields commands and receives their replies.
 
-It yields None to wait until its scope wakes it. The type of a reply depends on the command, so the
-code that receives a reply declares its type.
+It yields None to pause until Scope.wake is called for the step. The type of a reply depends on the
+command, so the code that receives a reply declares its type.
 """
 
 
@@ -30,14 +30,15 @@ class Event:
     __slots__ = ()
 
 
-# Events of a scope.
+# Events that concern a whole Scope: the workflow's function, or a step that contains other steps.
 
 
 @dataclass(slots=True)
 class Idle(Event):
     """The workflow has reacted to all delivered outcomes.
 
-    The driver repeats this event for as long as a step of the scope waits for its turn.
+    The driver repeats this event for as long as the engine keeps a step paused, so that the engine
+    can check its timeouts.
     """
 
     tasks: TaskView
@@ -48,7 +49,7 @@ class Asked(Event):
     """The workflow has reached a question."""
 
     question: str
-    previous: str = ""  # the key of the last operation or question in the caller's branch
+    previous: str = ""  # the key of the last operation or question in the asking task or thread
     is_handler: bool = False  # the caller is handling the error of a step
     is_side: bool = False  # the caller is a task or thread that the workflow or a step has started
     branch: Branch = Branch()  # noqa: RUF009  # immutable
@@ -56,9 +57,10 @@ class Asked(Event):
 
 @dataclass(slots=True)
 class ScopeFailed(Event):
-    """An error has ended the scope, and has caused the latest cancellations, as in a task group.
+    """An error has ended the workflow's or a step's function, and caused the latest cancellations.
 
-    The engine removes those cancellations from the records, so that a retry runs their steps.
+    A task group, for example, cancels its other tasks when one fails. The engine removes those
+    cancellations from the records, so that a retry runs their steps.
     """
 
 
@@ -71,7 +73,7 @@ class Excused(Event):
 
 @dataclass(slots=True)
 class ChildCancelled(Event):
-    """The child run of the abandoned operation with this key needs no further cancellation."""
+    """The child run of the cancelled operation with this key needs no further cancellation."""
 
     key: str
 
@@ -86,9 +88,10 @@ class Reached(Event):
 
 @dataclass(slots=True)
 class Cancelled(Event):
-    """Asyncio has cancelled the caller of the operation."""
+    """Asyncio has cancelled the coroutine that awaits the operation."""
 
-    stamp: StepRecord  # has the field "at", if an asyncio timer could depend on that time
+    # Fields to add to the record: the time "at", if an asyncio timer could depend on that time.
+    stamp: StepRecord
     # False if a replay must not expect the cancellation: Ctrl-C or the outer step's end caused it.
     is_recorded: bool = True
     cancels_child: bool = False  # the operation's child run must be cancelled too

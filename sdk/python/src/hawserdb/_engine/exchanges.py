@@ -19,7 +19,7 @@ from .waits import identity_of
 
 
 def exchange_question(name: str) -> str:
-    """Return the question whether branches may get each other's results of equal calls."""
+    """Return the question whether parallel tasks may get each other's results of equal calls."""
     return (
         f"Branches that a replay cannot tell apart have made equal calls of {name!r}, "
         "and may get each other's results. Continue?"
@@ -27,7 +27,7 @@ def exchange_question(name: str) -> str:
 
 
 def is_ambiguous(branches: Sequence[str], outcomes: Sequence[object]) -> bool:
-    """Report whether equal operations have come from several branches, with different outcomes."""
+    """Report whether several tasks or threads made equal calls, and got different outcomes."""
     return len(set(branches)) > 1 and any(each != outcomes[0] for each in outcomes)
 
 

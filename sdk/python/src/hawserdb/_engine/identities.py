@@ -34,12 +34,13 @@ from .records import (
 from .scope import Scope, StepState, ask_to_continue, ask_to_keep
 from .waits import Identity, Waits, deadline_of, field_of, identity_of
 
-# The fields that keep their recorded values when a replay gives the record to an operation.
+# When a replay matches an operation with a record, these fields keep their recorded values instead
+# of being computed again.
 LOCATION: tuple[Field, ...] = ("anchor", "place", "wait", "since", "lent")
 
 
 class Identities:
-    """Matches the operations of one scope with their records."""
+    """Matches the operations of a workflow, or those nested in one step, with their records."""
 
     def __init__(self, scope: Scope, records: Records, stale_handlers: Container[str]) -> None:
         self._scope = scope
@@ -51,15 +52,17 @@ class Identities:
         self._waits = Waits(scope, records, stale_handlers)
         self.keys = Keys(scope, records, stale_handlers)
         self.branches = Branches(scope, records, self.calls, self._waits)
-        # For each wait without a record, the keys of the recorded waits that it may replace.
+        # For each new sleep or receive, the keys of the recorded sleeps or receives that a deploy
+        # may have changed into it.
         self._replaceable: dict[StepState, list[str]] = {}
-        # The waits that have taken the record of a different wait, by that record's identity.
+        # The sleeps and receives that use a similar record because no record matched exactly, by
+        # that record's identity.
         self._borrowers: dict[Identity, list[StepState]] = {}
 
     def identify(self, step: StepState) -> bool:
-        """Give a step its own record or a new key, and report whether that was possible.
+        """Give a step its exactly matching record or a new key, and report whether that worked.
 
-        Otherwise the step may get a similar record once the workflow is idle.
+        If not, the step may get a similar record once the workflow is idle.
         """
         self._describe(step)
         op = step.op
@@ -146,7 +149,7 @@ class Identities:
         return ""
 
     def is_certain(self, step: StepState) -> bool:
-        """Report whether no other branch will need the record that :meth:`similar` returns."""
+        """Report whether no other task or thread will need the record from :meth:`similar`."""
         return step.op.has_key and self.keys.choose(step.plain_key, step.op.branch).is_certain
 
     def bind(self, step: StepState, key: str) -> None:
@@ -161,7 +164,7 @@ class Identities:
         self._scope.reach(step.key, step.base["lead"], is_handler=bool(step.op.handles))
 
     def borrow(self, step: StepState, key: str) -> None:
-        """Give a step the record that :meth:`similar` has found, or a new key if there is none."""
+        """Give a step the similar record ``key``, or a new key if ``key`` is empty."""
         op = step.op
         self.bind(step, self.keys.take(step.plain_key, op, key) if op.has_key else key)
         if key and op.is_wait and not op.has_key:
@@ -171,9 +174,11 @@ class Identities:
         return self.branches.point(step.op.previous).anchor, *field_of(step.op)
 
     def _reclaim(self, step: StepState) -> str:
-        """Copy a wait's record if a wait that a deploy has added is using it, and return the key.
+        """Give a sleep or receive a copy of its own record, and return the copy's key.
 
-        The added wait keeps the original record. Return an empty string if no wait is using it.
+        That is needed if a sleep or receive that a deploy has added was reached first, and took the
+        record because it is similar. The added operation keeps the original. Return an empty string
+        if no such operation is using the record.
         """
         borrowers = self._borrowers.get(identity_of(step.base))
         if not borrowers:
@@ -185,7 +190,7 @@ class Identities:
         own_identity: StepRecord = {"anchor": anchor, "wait": field_of(borrower.op)}
         borrower.base = without(borrower.base, "lent") | own_identity
         self._journal.put(borrower.key, without(record, "lent") | own_identity)
-        if is_lent(record):  # the added wait has ended the record, so this wait gets only its start
+        if is_lent(record):  # the end is the added operation's, so copy only the start
             copy = step.base | only(record, "place", "since")
         else:
             copy = without(record, "after", "timers")
@@ -195,23 +200,24 @@ class Identities:
         return key
 
     def replaced_by(self, step: StepState) -> list[str]:
-        """Return the keys of the unused records that a new wait may replace."""
+        """Return the keys of the unused records that may be this sleep or receive in older code."""
         return [key for key in self._replaceable.get(step, ()) if self._waits.is_binding(key)]
 
     def excuse(self, key: str) -> None:
-        """Record that a person allows new operations to replace a record.
+        """Record that a person lets new operations run although a recorded one was not reached.
 
-        The record's own operation still gets the record, if the workflow reaches that operation.
+        If the workflow reaches the recorded operation later, that operation still gets its record.
         """
         self.calls.excuse(key)
         self._waits.excuse(key)
         add_fields(self._journal, key, {"optional": True})
 
     def move_wait(self, key: str, step: StepState) -> Flow[None]:
-        """Give a new wait the record with a key, because a person says that they are the same."""
+        """Move the record ``key`` to a new sleep or receive that a person has declared the same."""
         record = self._journal.step(key) or {}
         self._waits.take(key)
-        # A wait with a key keeps its whole record, in case a rollback of the code restores the key.
+        # If the workflow gave the recorded sleep or receive a key, keep the whole record under that
+        # key too, in case a rollback of the code uses the key again.
         remainder = record
         if is_keyless_wait(record):
             remainder = only(record, "args", "lead", "in") | {"result": None}
@@ -224,7 +230,10 @@ class Identities:
         self._journal.put(step.key, moved | step.base)
 
     def adjust(self, step: StepState) -> Flow[None]:
-        """Adapt the record of a keyless wait to the wait that has taken it, which may differ."""
+        """Adapt a keyless sleep's or receive's record to the call that a replay matched with it.
+
+        After a deploy, the call may have another duration or position than the record.
+        """
         record, journal = step.record, self._journal
         if "shared" in record:
             question = recorded_with(step.key, "a message that an added receive has got too")
@@ -249,7 +258,7 @@ class Identities:
                 add_fields(journal, step.key, {"lent": True})
 
     def _is_overtaken(self, step: StepState) -> bool:
-        """Report whether the previous operation of a receive's branch has got a newer message."""
+        """Report whether the previous operation in a receive's task has got a newer message."""
         previous = self._journal.step(step.op.previous) or {}
         return previous.get("sent", 0) > step.record.get("sent", math.inf)
 

@@ -42,7 +42,7 @@ class JournalView(Protocol):
     ) -> None:
         """Add or replace a record. With ``last``, the record moves to the end of the order.
 
-        The next step may begin before a change that ``is_minor`` is saved.
+        With ``is_minor``, the next step may begin before this change is saved.
         """
 
     def forget(self, question: str) -> None:

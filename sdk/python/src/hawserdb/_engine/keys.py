@@ -4,7 +4,8 @@
 """Finds the record for each use of a key, in format 4. A workflow may use a key several times.
 
 The uses of a key are numbered in their order of arrival: ``status``, ``status #2``. In a replay,
-parallel branches may arrive in another order, so a record is reserved for the branch that wrote it.
+parallel tasks or threads (*branches*) may arrive in another order, so a record is reserved for the
+branch that wrote it.
 """
 
 from __future__ import annotations
@@ -26,11 +27,12 @@ class Choice(NamedTuple):
     """The record that one use of a key should get."""
 
     name: str  # the record's numbered key, or empty if the use is new
-    is_certain: bool = True  # if false, another branch should first get time to take its record
+    # If false, wait first, because the task or thread that wrote the record may still need it.
+    is_certain: bool = True
 
 
 class Loan(NamedTuple):
-    """A record whose outcome a replay has given to a branch other than the one that wrote it."""
+    """A record whose outcome a replay gave to another task or thread than the one that wrote it."""
 
     name: str  # the record's numbered key
     borrower: Branch
@@ -40,17 +42,17 @@ class _Uses:
     """The recorded uses of one key."""
 
     def __init__(self, labels: dict[str, str], taken: Container[str]) -> None:
-        """``labels`` maps the records' numbered keys, in order, to their branches' labels."""
+        """``labels`` maps each record's numbered key, in order, to its task's or thread's label."""
         self.free = {name: label for name, label in labels.items() if name not in taken}
         self.by_label: dict[str, collections.deque[str]] = {}
         for name, label in labels.items():
             self.by_label.setdefault(label, collections.deque()).append(name)
         self.has_several_branches = len(self.by_label.keys() - {ANY}) > 1
-        self.waiting: set[str] = set()  # the labels of the branches that wait to get a record
+        self.waiting: set[str] = set()  # the labels of the tasks and threads that wait for a record
 
 
 class Keys:
-    """Numbers the uses of the keys in one scope."""
+    """Numbers the repeated uses of step keys in a workflow, or inside of one step."""
 
     def __init__(self, scope: Scope, records: Records, stale_handlers: Container[str]) -> None:
         self._scope = scope
@@ -62,16 +64,17 @@ class Keys:
             if "repeat" in record:
                 self._repeats[name.rpartition(" #")[0]].append(name)
         self._uses: dict[str, _Uses] = {}  # built on demand, and only for keys that have records
-        # For each key, the number and the branch label of its newest use without a record, or else
-        # of its first use.
+        # For each key, the number of its newest use without a record, or else of its first use, and
+        # the label of the task or thread that made that use.
         self._newest: dict[str, tuple[int, str]] = {}
-        # The records that other branches have taken, by key and by the label of their own branch.
+        # The records that went to a task or thread other than their writer, by key and by the
+        # writer's label.
         self._loans: dict[tuple[str, str], Loan] = {}
 
     def reach(self, key: str, op: Operation) -> str:
         """Count a use of a key, and return the numbered key of its record.
 
-        Return an empty string if another branch may still need that record.
+        Return an empty string if another task or thread may still need that record.
         """
         scope = self._scope
         count, first_args = scope.seen.get(key, (0, op.args))
@@ -94,7 +97,7 @@ class Keys:
         return self.take(key, op, name)
 
     def _owns_first_use(self, key: str, branch: Branch) -> bool:
-        """Report whether a key is new, or its first record is one that this branch may take."""
+        """Report whether a key is new, or the task or thread may use the key's first record."""
         if record := self._records.get(key):
             return label_of(record) in (branch.label, ANY)
         return key not in self._repeats
@@ -112,18 +115,19 @@ class Keys:
         return op.is_exclusive or not is_distinguishable
 
     def _first_free(self, key: str) -> Choice:
-        """Return the next unused record of a key that an adapter has chosen, whatever its branch.
+        """Return the next unused record of a key that a framework adapter has chosen.
 
-        The branch is ignored, because a changed approval rule changes a framework's order of tasks.
+        It does not matter which task wrote the record, because an agent framework starts its tasks
+        in a different order if a rule for approving tool calls has changed.
         """
         uses = self._uses_of(key)
         return Choice(next(iter(uses.free), "") if uses else "")
 
     def choose(self, key: str, branch: Branch) -> Choice:
-        """Return the first unused record of a key that no other branch will take.
+        """Return the first unused record of a key that no other task or thread will need.
 
-        A deploy may change the labels of branches. So a branch skips the record of another running
-        branch in favour of its own record only if the workflow's file is unchanged.
+        A deploy may change the labels that identify tasks. So ``branch`` skips the record of
+        another running task in favour of its own record only if the workflow's file is unchanged.
         """
         if not (uses := self._uses_of(key)):
             return Choice("")
@@ -160,7 +164,7 @@ class Keys:
         return name
 
     def pop_loan(self, key: str, branch: Branch) -> Loan | None:
-        """Return and forget a branch's record for a key, if another branch has taken it."""
+        """Return and forget the note that another task took ``branch``'s record for a key."""
         return self._loans.pop((key, branch.label), None) if self._loans else None
 
     def _uses_of(self, key: str) -> _Uses | None:

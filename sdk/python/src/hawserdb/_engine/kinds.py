@@ -12,10 +12,10 @@ from .state import Question, Questions, has_answer
 PROGRAM = "program"  # the workflow has called run.ask
 FAILED = "failed"  # the workflow has raised an error, which the field "reason" describes
 CRASHED = "crashed"  # the run keeps killing its workers; it has the field "reason" too
-UNKNOWN_OUTCOME = "unknown_outcome"  # a step may have had its effect
-MISMATCH = "mismatch"  # a record may belong to another call
+UNKNOWN_OUTCOME = "unknown_outcome"  # it is unknown whether a step has had its side effect
+MISMATCH = "mismatch"  # a recorded step may belong to a different call than the current call
 CHANGED = "changed"  # the code differs from the records; the field "missing" may list their keys
-CONTEXT = "context"  # a repeated tool may have changed its agent's context twice
+CONTEXT = "context"  # a repeated tool call may have changed an agent framework's context twice
 MISMATCH_ADVICE = (
     "If the code has not changed, the likely cause is a load or another read outside of a step: "
     "it returns newer data in a replay. Move that read into a step."
@@ -23,7 +23,7 @@ MISMATCH_ADVICE = (
 
 
 def kind_of(text: str, question: Question) -> str:
-    """Return the kind of a question. It may be empty if an old release asked or answered it."""
+    """Return the kind of a question, which may be empty if an old release wrote the question."""
     return question.get("kind") or question_kind(text, question)
 
 

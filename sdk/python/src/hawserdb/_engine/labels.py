@@ -16,18 +16,20 @@ from typing import NamedTuple
 from .records import Location, is_on_side_branch
 
 MAIN = ""  # the label of the task or thread that executes the workflow's or the step's function
-# The label of all branches that have no reproducible position, such as plain threads. Their names
-# begin with this character, and the rest of a name is valid in only one execution.
+# The label of all tasks and threads that a replay cannot identify by where they were started, such
+# as plain threads. Their names begin with this character, and the rest of a name is valid in only
+# one execution.
 UNNUMBERED = "?"
-ANY = "*"  # the label of a record that any branch may take; 0.4.0 recorded no labels
+ANY = "*"  # the label of a record that any task or thread may use; 0.4.0 recorded no labels
 
 
 class Branch(NamedTuple):
     """The task or thread that has reached an operation or a question."""
 
     name: str = MAIN  # the value for the field "branch" of a record
-    running: Container[str] = (MAIN,)  # the labels of the scope's branches that are running now
-    ended: Container[str] = ()  # the labels of the scope's branches that have ended
+    # The labels of the running tasks and threads of the same workflow or outer step.
+    running: Container[str] = (MAIN,)
+    ended: Container[str] = ()  # the labels of those tasks and threads that have ended
 
     @property
     def label(self) -> str:
@@ -35,31 +37,31 @@ class Branch(NamedTuple):
         return UNNUMBERED if self.name.startswith(UNNUMBERED) else self.name
 
     def must_relabel(self, location: Location) -> bool:
-        """Report whether a record that this branch has taken needs this branch's label."""
+        """Report whether a record that this task or thread uses must be updated with its label."""
         return self.label not in (UNNUMBERED, label_of(location))
 
 
 def label_of(location: Location) -> str:
-    """Return the label of the branch that has recorded an operation or a question."""
+    """Return the label of the task or thread that has recorded an operation or a question."""
     default = ANY if is_on_side_branch(location) else MAIN
     return Branch(location.get("branch", default)).label
 
 
 class Owners:
-    """For each group of equal operations, the labels of the branches that have recorded one."""
+    """For each group of equal operations, the labels of the tasks or threads that recorded one."""
 
     def __init__(self) -> None:
         self._labels: dict[Hashable, set[str]] = collections.defaultdict(set)
 
     def add(self, identity: Hashable, label: str) -> None:
-        """Note that the branch ``label`` has recorded an operation with ``identity``."""
+        """Note that the task or thread ``label`` has recorded an operation with ``identity``."""
         if label != ANY:
             self._labels[identity].add(label)
 
     def is_reserved(self, identity: Hashable, label: str, caller: Branch) -> bool:
-        """Report whether ``caller`` must leave a record to the branch ``label``, which wrote it.
+        """Report whether ``caller`` must leave a record to its writer, the task ``label``.
 
-        That is so if that branch is running, and several branches have recorded equal operations.
+        That is so if the writer is running, and several tasks or threads recorded equal operations.
         """
         return (
             label != caller.label

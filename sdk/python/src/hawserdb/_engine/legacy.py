@@ -48,11 +48,13 @@ MAX_COMPARED = 100  # the max number of records that one operation is compared w
 # The max number of records that are compared with older versions of the arguments' classes. Each
 # such comparison is slow.
 MAX_MATCHED = 10
-# A deploy may add or remove a sleep of up to this many seconds before a longer sleep, and the run
-# asks no question.
+# The max seconds of a "short" sleep. If a deploy adds or removes a short sleep before a longer
+# sleep, the run continues without asking a person.
 SHORT = 60.0
-MAX_GROWTH = 10  # a sleep takes the record of a short sleep only if it is at most this much longer
-MAX_DURATION = 1e9  # a sleep with more seconds than this gives its end as a time since 1970
+# A long sleep reuses the record of a short sleep only if it is at most this many times as long.
+MAX_GROWTH = 10
+# A value from this number on is not a duration, but the sleep's end in seconds since 1970.
+MAX_DURATION = 1e9
 
 Queues = dict[tuple[str, ...], collections.deque[str]]
 """A lookup table for the keys of records, each list in the order of the keys' numbers."""
@@ -73,7 +75,7 @@ class SleepId(NamedTuple):
 
     duration: float  # seconds, or the time at which the sleep ends
     line: str  # a digest of the source line that calls it
-    follows: str  # a digest of the step or question before it in its branch
+    follows: str  # a digest of the previous step or question in the same task or thread
 
     def resembles(self, other: SleepId) -> bool:
         """Report whether a changed program may have turned one sleep into the other."""
@@ -86,7 +88,10 @@ class SleepId(NamedTuple):
         return 0
 
     def is_short_beside(self, other: SleepId) -> bool:
-        """Report whether this sleep is short, and shorter than another sleep at the same place."""
+        """Report whether this sleep is at most SHORT, and shorter than ``other``.
+
+        Both sleeps must also follow the same step.
+        """
         return (
             self.follows == other.follows
             and self.duration <= SHORT
@@ -95,7 +100,10 @@ class SleepId(NamedTuple):
 
 
 class KeyPool:
-    """The recorded keys of one scope that no step of this replay has taken."""
+    """The keys of recorded steps that this replay has not yet matched with a call.
+
+    A pool covers the steps of the workflow's function, or the steps nested in one step.
+    """
 
     def __init__(self, scope: Scope) -> None:
         self._scope = scope
@@ -105,11 +113,13 @@ class KeyPool:
         self._by_family: dict[str, collections.deque[str]] = collections.defaultdict(
             collections.deque
         )
-        # By family, and by the digest of a call's arguments or of the step before a sleep.
+        # The keys by name without number, and by the digest of a call's arguments or of the step
+        # before a sleep.
         self._by_identity: Queues = collections.defaultdict(collections.deque)
-        # By family, and by a digest that the arguments had before their classes gained fields.
+        # The keys by name, and by a digest that the arguments had before their classes gained
+        # fields.
         self._by_older_digest: Queues = collections.defaultdict(collections.deque)
-        # By family, by any digest of the arguments, and by Origin.state.
+        # The keys by name, by any digest of the arguments, and by the digest Origin.state.
         self._by_state: Queues = collections.defaultdict(collections.deque)
         own = (key for key, record in scope.records.items() if record.get("in", "") == scope.outer)
         for _, family, key in sorted((*self._parse(key), key) for key in own):
@@ -145,7 +155,8 @@ class KeyPool:
             is_in_module = not (origin.module and recorded) or recorded == origin.module
             return is_in_module and [origin.module, origin.owner] not in record.get("not_of", ())
 
-        # Old and new code may each have recorded some of several identical calls.
+        # Of several identical calls, old code may have recorded some and new code others, with
+        # different argument digests. So look up every digest.
         digests = op.args.split(" ")
         same_state = [self._by_state.get((name, each, origin.state)) for each in digests]
         any_state = [
@@ -180,7 +191,8 @@ class KeyPool:
         for key in self._free(self._by_identity[SLEEP, sleep.follows]):
             recorded = SleepId(*self._records[key]["sleep"])
             is_much_longer = sleep.duration > max(SHORT, MAX_GROWTH * recorded.duration)
-            # A helper function's one line can make both a removed short sleep and a long sleep.
+            # Skip the record even if its source line matches: it may belong to a removed short
+            # sleep that went through the same line of a helper function as this long sleep.
             if recorded.is_short_beside(sleep) and is_much_longer:
                 continue
             score = recorded.duration == sleep.duration, recorded.line == sleep.line
@@ -249,13 +261,15 @@ class LegacyScope(Scope):
             for key, record in records.items()
             if record.get("in", "") == outer and key in settled and not is_optional(record)
         }
-        # The steps that ran in the handlers of retried errors, each with the steps that had failed.
+        # The steps that ran while the workflow handled an error that a retry has since erased. Each
+        # maps to the keys of the steps that had failed.
         self._handlers = {
             key: set(record["handles"])
             for key, record in expected.items()
             if is_stale_handler(record, records)
         }
-        # The recorded steps that are still to come, each with the seconds to wait for it.
+        # The recorded steps that the replay still expects, each with the max seconds to wait for
+        # the workflow to reach it.
         self._due = collections.OrderedDict(
             (key, self._grace + record.get("lead", self._grace))
             for key, record in expected.items()
@@ -266,12 +280,15 @@ class LegacyScope(Scope):
         self._passed: set[str] = set()  # the steps that later steps no longer wait for
         self._lost: set[str] = set()  # the steps that the workflow did not reach in time
         self._missing: set[str] = set()  # the unreached steps that a new step may be replacing
-        # The operations that a field "after" names, and for which the replay has stopped waiting.
+        # The operations that the workflow did not reach in time. Outcomes that name them in the
+        # field "after" are delivered without waiting for them.
         self._given_up: set[str] = set()
         self._added: set[str] = (
             set()
         )  # the short sleeps that a deploy added before a recorded sleep
-        self._waiting: dict[str, StepState] = {}  # the steps that wait for their turn, or have it
+        # The reached steps, by key, that wait to continue in the recorded order or are just
+        # continuing.
+        self._waiting: dict[str, StepState] = {}
         self._sleeps = 0
 
     @functools.cached_property
@@ -284,7 +301,8 @@ class LegacyScope(Scope):
             step.base["origin"] = [op.origin.module, op.origin.state]
         if op.origin.owner:
             step.base["code"] = self.shared.program.digest
-            # Older workers write no digest into their records, so the run keeps one for those.
+            # Older workers write no digest of the source file into their records, so store a digest
+            # in the run's state as the default for such records.
             self.journal.about.setdefault("file", self.shared.program.digest)
         if op.has_key:
             self.take(step, self._numbered(op.name, op))
@@ -385,7 +403,11 @@ class LegacyScope(Scope):
         return True
 
     def _is_early(self, key: str) -> bool:
-        """Report whether an outcome must wait for an operation that preceded its delivery."""
+        """Report whether it is too early to deliver the recorded outcome of a step.
+
+        The replay must first reach the operation that the workflow had reached when it originally
+        received the outcome (the field "after"). That wait has a timeout.
+        """
         name, lead = self.records[key].get("after", ("", 0))
         if not name or name in self.reached:
             return False
@@ -411,7 +433,8 @@ class LegacyScope(Scope):
                 self.wake(self._waiting[key])
 
     def await_cancel(self, step: StepState, question: str) -> Flow[None]:
-        # The timeout that cancelled the step cannot have been longer than the scope's age then.
+        # "cancelled" holds the seconds from the start of the workflow or outer step until the
+        # recorded cancellation. The timeout that caused it cannot be longer, so wait that long.
         end = self.elapsed() + step.record["cancelled"] + self._grace
         while self.elapsed() < end and not is_answered(self.journal, question):
             yield from self.hold(step)
@@ -447,7 +470,7 @@ class LegacyScope(Scope):
             add_fields(self.journal, step.key, {"next": record["next"] + extra, "sleep": sleep})
 
     def _may_be_foreign(self, step: StepState) -> bool:
-        """Report whether a call may have found the outcome of another module or object."""
+        """Report whether a call's matched outcome may belong to another module or object."""
         record, origin = step.record, step.op.origin
         module, state = record.get("origin", ("", ""))
         recorded_file = record.get("code", self.journal.about.get("file"))
@@ -457,7 +480,7 @@ class LegacyScope(Scope):
         return has_outcome(record) and (is_module_unknown or has_other_object)
 
     def _disown(self, step: StepState) -> None:
-        """Give a call a new key, and leave the record that it has found to other calls."""
+        """Give a call a new key, and release its matched record so that other calls can use it."""
         key, origin = step.key, step.op.origin
         excluded = [*step.record.get("not_of", ()), [origin.module, origin.owner]]
         add_fields(self.journal, key, {"optional": True, "not_of": excluded})
@@ -489,14 +512,16 @@ class LegacyScope(Scope):
             self.release(step)
             self.take(step, key)
             return True
-        if steps := self._missing_steps(step):  # a removed sleep needs no question
+        # A person is asked about missing steps, but not about missing sleeps.
+        if steps := self._missing_steps(step):
             yield self.replacement_question(step, steps)
         self._excuse(self._replaced_by(step))
         return False
 
     def _changed_call(self, step: StepState) -> str:
         """Return the key of an unreached call of a new call's function, or an empty string."""
-        # Interrupted calls must not look as if they were running, even if no branch reaches them.
+        # Clear "began" in the interrupted calls of this function. Otherwise they would be shown as
+        # running forever if the workflow never reaches them.
         for other in self._keys.unfinished_calls(step.op.name):
             if in_doubt(other) not in self.journal.questions:
                 drop_fields(self.journal, other, "began")
@@ -524,7 +549,7 @@ class LegacyScope(Scope):
                 or self.elapsed() > since + self._grace + record["lead"]
             )
             if self._keys.is_pending(key) and not is_late:
-                yield from self.hold(step)  # a parallel branch may still reach the recorded sleep
+                yield from self.hold(step)  # a parallel task may still reach the recorded sleep
             elif (yield from ask_to_keep(question)):
                 self.journal.put(key, record | step.base)
                 return key
@@ -535,7 +560,7 @@ class LegacyScope(Scope):
                 replaced.add(key)
 
     def _replaced_by(self, step: StepState) -> list[str]:
-        """Return the recorded steps that a new step may replace."""
+        """Return the keys of the unreached records that may be a new step under its former key."""
         skipped = {
             key
             for key, failed in self._handlers.items()

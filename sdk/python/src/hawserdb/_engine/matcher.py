@@ -52,13 +52,14 @@ class Awaited(NamedTuple):
     """A recorded operation or question that the replay expects the workflow to reach next."""
 
     lead: int  # the seconds that the first execution needed to reach it
-    is_side: bool  # it belongs to an extra task or thread, not to the scope's own
-    at: float | None = None  # the time up to which recorded asyncio timers may lead to it
+    is_side: bool  # it belongs to a task or thread that the workflow or outer step has started
+    # Recorded asyncio timers up to this time may have to fire before the workflow can reach it.
+    at: float | None = None
     name: str = ""  # its key or name, if another record names it in the field "after"
 
     @classmethod
     def of(cls, record: StepRecord, at: float | None = None) -> Awaited:
-        """Return the expectation of a record."""
+        """Return the Awaited that describes a recorded operation."""
         return cls(record.get("lead", 0), is_on_side_branch(record), at)
 
 
@@ -74,19 +75,25 @@ class Matcher(Scope):
         self._identities = Identities(self, own, stale_handlers)
         self._order = Order(own, self._unexpected)
         self._exchanges = Exchanges(own)
-        self._main: StepState | None = None  # the last operation of the scope's own task or thread
-        self._turn: StepState | None = None  # the recorded step that the others are waiting for
-        self._tasks: TaskView | None = None  # the view that came with the last Idle event
-        # Whether steps take similar records without first waiting for those records' own callers.
+        # The last operation of the task or thread that runs the workflow's or outer step's
+        # function.
+        self._main: StepState | None = None
+        # The step whose recorded outcome is being delivered; all other steps wait for it.
+        self._turn: StepState | None = None
+        self._tasks: TaskView | None = None  # the state of the asyncio tasks at the last Idle event
+        # Whether a step without an exact match takes a similar record at once. If false, it first
+        # waits in case the workflow still makes the call that matches that record exactly.
         self._borrows_at_once = False
-        # The operations that a field "after" names, and for which the replay has stopped waiting.
+        # The operations that the workflow did not reach in time. Outcomes that name them in the
+        # field "after" are delivered without waiting for them.
         self._given_up: set[str] = set()
         self._repeats: dict[str, Repeats] = {}  # the numbering of repeated questions, by text
-        # The steps that have no record of their own, and may get a similar record.
+        # The steps that match no record exactly, and may get a similar record.
         self._unmatched: dict[StepState, None] = {}
         # The steps that have no outcome. They start after the recorded outcomes are delivered.
         self._new: dict[StepState, None] = {}
-        # The new steps that may replace a recorded step. They wait before they ask a person.
+        # The new steps that may be a changed form of a recorded step. Before they ask a person,
+        # they wait in case another task reaches that recorded step.
         self._doubtful: dict[StepState, None] = {}
         # The steps that wait for asyncio to repeat their recorded cancellation.
         self._awaiting_cancel: dict[StepState, None] = {}
@@ -185,7 +192,9 @@ class Matcher(Scope):
         turn = self._turn
         awaits_cancel = turn in self._awaiting_cancel
         if turn and awaits_cancel and (tasks.is_blocked or self._is_cancel_overdue(turn)):
-            self._end_turn(turn)  # a step that a deploy has added may come before the cancellation
+            # Let other steps continue, because the cancellation may come only after a step that a
+            # deploy has added.
+            self._end_turn(turn)
         awaited = self._advance_when_idle(tasks)
         if awaited:
             return None if awaited.at is None else AdvanceTimers(awaited.at)
@@ -208,7 +217,8 @@ class Matcher(Scope):
         position, step = self._order.earliest()
         if not (step or self._new) or self._awaited(position, step):
             return
-        # Out of the recorded order, an earlier step may still come until the workflow is idle.
+        # If the step's position was skipped, or some steps still lack a record, a step that should
+        # go first may yet appear. In that case, wait until the workflow is idle.
         needs_idle = self._order.is_skipped(position) if step else self._unmatched
         if not needs_idle:
             self._give_turn(step)
@@ -242,9 +252,10 @@ class Matcher(Scope):
             self.wake(each)
 
     def _match_similar(self, tasks: TaskView) -> Awaited | None:
-        """Give each step without a record of its own a similar record, or else a new key.
+        """Give each step that matches no record exactly a similar record, or else a new key.
 
-        Stop at a similar record that its own operation may still reach, and return that record.
+        Stop if the workflow may still make the call that matches such a similar record exactly, and
+        return that record as the one to wait for.
         """
         for step in [*self._unmatched]:
             key = self._identities.similar(step, tasks)
@@ -287,7 +298,8 @@ class Matcher(Scope):
         return self.quiet >= self.shared.settings.grace + lead
 
     def _is_cancel_overdue(self, step: StepState) -> bool:
-        # The timeout that cancelled the step cannot have been longer than the scope's age then.
+        # "cancelled" holds the seconds from the start of the workflow or outer step until the
+        # recorded cancellation. The timeout that caused it cannot be longer, so wait that long.
         return self._is_overdue(step.record["cancelled"])
 
     def await_cancel(self, step: StepState, question: str) -> Flow[None]:
@@ -308,12 +320,13 @@ class Matcher(Scope):
         if loan:
             yield from self._allow_loan(step.plain_key, loan)
         yield from self._reconcile_record(step)
-        # With the caller's label, a replay keeps this record before the branch's later records.
+        # Store the label of the calling task in the record. Otherwise the next replay would prefer
+        # that task's later records, which have its label, and use them out of order.
         if not op.has_key and step.record and op.branch.must_relabel(step.record):
             add_fields(self.journal, step.key, {"branch": op.branch.name})
 
     def _reconcile_record(self, step: StepState) -> Flow[None]:
-        """Adapt a step's record to changed code, or check whether a new step replaces a record."""
+        """Adapt a step's record to changed code, or check if a new step is a changed old step."""
         op, record = step.op, step.record
         if is_keyless_wait(record):
             yield from self._identities.adjust(step)
@@ -327,7 +340,11 @@ class Matcher(Scope):
             self.journal.put(step.key, moved)
 
     def _clear_call(self, step: StepState) -> Flow[None]:
-        """Return when a new call may run, or when a person has assigned it an existing record."""
+        """Return when a new call may run, or when a person has assigned it an existing record.
+
+        A new call may be a changed form of a recorded call that the replay has not reached. It then
+        waits for other tasks to reach that recorded call, and asks a person if they do not.
+        """
         has_waited = False
         while doubt := self._identities.calls.doubt(step.op, step.base.get("anchor", "")):
             key = doubt.keys[0]
@@ -341,7 +358,7 @@ class Matcher(Scope):
                 has_waited = True
                 continue
             if doubt.difference and is_once(record) and not has_outcome(record):
-                is_kept = True  # the question about the record's unknown outcome follows anyway
+                is_kept = True  # no need to ask: a person is asked next about the unknown outcome
             else:
                 answer: Answer = yield ask
                 is_kept = answer.word == "keep"
@@ -353,7 +370,11 @@ class Matcher(Scope):
             return
 
     def _clear_wait(self, step: StepState) -> Flow[None]:
-        """Return when a new wait may begin, or when a person has assigned it an existing record."""
+        """Return when a new sleep or receive may begin, or a person has assigned it a record.
+
+        It may be a changed form of a recorded operation that the replay has not reached. It then
+        waits for other tasks to reach that recorded operation, and asks a person if they do not.
+        """
         has_waited = False
         while keys := self._identities.replaced_by(step):
             key = keys[0]
@@ -375,7 +396,11 @@ class Matcher(Scope):
     def _is_time_to_ask(
         self, step: StepState, question: str, record: StepRecord, *, has_waited: bool
     ) -> bool:
-        """Report whether other branches have had time to reach a record that a step may replace."""
+        """Report whether a new step should stop waiting, and ask a person about ``record``.
+
+        The new step may be a changed form of that recorded step. It first gives concurrent tasks
+        time to reach the recorded step, because that would show that the two steps are different.
+        """
         if step.op.blocks:
             return True
         if not has_waited:
@@ -399,7 +424,7 @@ class Matcher(Scope):
             self._unexpected.add(key)
 
     def _allow_exchange(self, step: StepState) -> Flow[None]:
-        """Ask a person before indistinguishable branches may get each other's results."""
+        """Ask a person before tasks that a replay cannot distinguish may swap their results."""
         question = exchange_question(self.prefix + step.op.name)
         is_allowed = is_answered(self.journal, question)
         if keys := self._exchanges.pop_ambiguous(step.key, is_allowed=is_allowed):
@@ -408,7 +433,7 @@ class Matcher(Scope):
                 add_fields(self.journal, key, {"branch": ANY})
 
     def _allow_loan(self, key: str, loan: Loan) -> Flow[None]:
-        """Ask a person before a branch uses a key whose recorded outcome another branch has got."""
+        """Ask a person before a task uses a key whose recorded outcome went to another task."""
         yield ask_to_continue(
             f"Parallel branches use the key {key!r}, "
             "and one has got the result of another. Continue?"
@@ -416,7 +441,7 @@ class Matcher(Scope):
         add_fields(self.journal, loan.name, {"branch": loan.borrower.name})
 
     def _bypass_unfinished(self, step: StepState) -> None:
-        """Mark the unfinished steps that a new call may have replaced.
+        """Mark the unfinished recorded steps that changed code may have replaced by a new call.
 
         If the workflow reaches such a step later, the step is treated as a new call.
         """

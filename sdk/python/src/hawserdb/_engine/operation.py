@@ -65,23 +65,26 @@ class Operation:
     args: str  # the digests of the arguments, as in StepRecord.args
     function: str = ""  # the full name of the function or workflow
     origin: Origin = Origin()  # noqa: RUF009  # immutable
-    # The identity in a form that is equal in all Python versions, if it differs from `spelling`.
+    # The function's name and digests in a form that is equal in all Python versions. It is set only
+    # if it differs from the property `spelling`.
     portable: Spelling | None = None
     once: bool = False
     is_timed: bool = False
-    is_exclusive: bool = False  # an adapter chose the key, and parallel branches must not share it
+    # A framework adapter chose the key, and parallel tasks must not use it at the same time.
+    is_exclusive: bool = False
     deadline: Deadline | None = None
     default: StepRecord | None = None  # the outcome of a receive that times out
     child: str = ""  # the id of the awaited child run, if an earlier operation has started it
     line: str = ""  # a digest of the source line of a wait
-    previous: str = ""  # the key of the last operation or question in the caller's branch
+    previous: str = ""  # the key of the last operation or question in the calling task or thread
     handles: Sequence[str] = ()  # the steps whose errors the caller is handling
     is_side: bool = False  # the caller is a task or thread that the workflow or a step has started
     branch: Branch = Branch()  # noqa: RUF009  # immutable
     is_async: bool = False  # the caller is a coroutine, which asyncio can cancel
-    # Set if the caller blocks an event loop with other tasks, so it must not wait for those tasks.
+    # Set if the operation is a synchronous call on an event loop that has other tasks. Those tasks
+    # cannot run until it returns, so waiting for them would deadlock.
     blocks: TaskView | None = None
-    caller: Any = None  # the driver's object for this operation; opaque to the engine
+    caller: Any = None  # hawserdb.durable's object for this operation; opaque to the engine
 
     def has_args_of(self, record: StepRecord, program: Program) -> bool:
         """Report whether a record has the same arguments as this operation."""

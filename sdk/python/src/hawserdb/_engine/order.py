@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The order in which a scope's outcomes were recorded, and a replay's progress in that order."""
+"""The order in which the outcomes of steps were recorded, and a replay's progress in it."""
 
 from __future__ import annotations
 
@@ -26,20 +26,22 @@ class Order:
         self._expected = [
             position for position, key in enumerate(self._keys) if key not in unexpected
         ]
-        # A heap of the steps that the workflow has reached, each after its position.
+        # A heap of (recorded position, step) for the steps that the workflow has reached.
         self._reached: list[tuple[int, StepState]] = []
         self._skipped = 0.0  # the replay has stopped waiting for the records before this position
-        # The position to which `_skipped` returns when the workflow reaches a skipped record.
+        # The records before this position are skipped permanently. If the workflow does reach a
+        # skipped record, `_skipped` is reset to this position.
         self._abandoned = 0.0
 
     def add(self, step: StepState) -> bool:
-        """Queue a step for its turn, and report whether it has a recorded position."""
+        """Queue a step at its recorded position, and report whether it has such a position."""
         position = self._positions.get(step.key)
         if position is None:
             return False
         heapq.heappush(self._reached, (position, step))
         if position < self._skipped:
-            # The workflow was only delayed, for example by an added step, so the order holds again.
+            # The workflow has reached a skipped record, so it was only delayed, for example by an
+            # added step. Wait for the other skipped records again.
             self._skipped = self._abandoned
         return True
 

@@ -13,7 +13,7 @@ from typing import Protocol
 
 
 class Program(Protocol):
-    """The code that executes a run. The driver passes one Program to each Engine."""
+    """The workflow code that executes a run. Each Engine gets one Program to inspect it."""
 
     @property
     def digest(self) -> str:
@@ -33,7 +33,10 @@ class Program(Protocol):
 
 
 class TaskView(Protocol):
-    """The asyncio tasks of one scope at one moment. The event Idle and an Operation carry one."""
+    """The asyncio tasks of a workflow, or of one step, at one moment.
+
+    The event Idle and the field Operation.blocks contain a TaskView.
+    """
 
     @property
     def is_blocked(self) -> bool:

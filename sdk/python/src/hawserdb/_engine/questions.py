@@ -17,7 +17,7 @@ from .state import AskedEntry, has_answer
 
 
 class Repeats:
-    """Numbers the questions of one scope that have the same text.
+    """Numbers the questions with the same text that a workflow, or one of its steps, asks.
 
     In a replay, each task or thread gets the numbers, and so the answers, that it had before.
     """
@@ -26,10 +26,12 @@ class Repeats:
         self._journal = journal
         self._text = text
         self._owners = Owners()
-        # For the questions of branches without a reproducible label, by the questions' names: the
-        # branch's name, and a list that contains the answer if there is one.
+        # The questions from tasks or threads that a replay cannot identify, such as plain threads.
+        # Each question's name maps to the name of its task or thread, and a list that contains the
+        # answer if the question has been answered.
         self._unnumbered: dict[str, tuple[str, list[object]]] = {}
-        # The branch label of each recorded number that this replay has not used.
+        # For each recorded number that this replay has not used, the label of the task or thread
+        # that asked that question.
         self._free: dict[int, str] = {}
         self._by_label: dict[str, collections.deque[int]] = collections.defaultdict(
             collections.deque
@@ -54,9 +56,10 @@ class Repeats:
             self._unnumbered[name_of_question(text)] = entry["branch"], answer
 
     def doubt(self) -> str:
-        """Return the question whether indistinguishable branches may get each other's answers.
+        """Return the question for a person if tasks or threads may get each other's answers.
 
-        Return an empty string if the answers are all equal, or if a person has allowed it.
+        That can happen if a replay cannot distinguish them. Return an empty string if the answers
+        are all equal, or if a person has allowed it.
         """
         question = exchange_question(self._text)
         branches = [branch for branch, _ in self._unnumbered.values()]
@@ -71,7 +74,7 @@ class Repeats:
         return ""
 
     def next_text(self, branch: Branch) -> str:
-        """Return the numbered text for the next time that a branch asks this question."""
+        """Return the numbered text for the next time that a task or thread asks this question."""
         own = self._by_label[branch.label]
         while own and own[0] not in self._free:
             own.popleft()
@@ -100,9 +103,9 @@ def text_in_step(journal: JournalView, text: str, outer: str) -> str:
 def withdraw_unreached(shared: Shared) -> None:
     """Withdraw the workflow's open questions that a finished or suspended execution did not ask.
 
-    An open question stops all branches, so the execution may not have reached the questions of
-    its other branches. Those questions stay. A withdrawn question keeps its deadline, in case the
-    workflow asks it later.
+    An open question stops all concurrent tasks and threads, so the execution may have stopped
+    before its other tasks reached their questions. Those questions stay. A withdrawn question keeps
+    its deadline, in case the workflow asks it later.
     """
     journal = shared.journal
     still_open = [text for text in journal.questions if not is_answered(journal, text)]

@@ -24,9 +24,10 @@ class Result(TypedDict, total=False):
 class Location(TypedDict, total=False):
     """The position of an operation or a question in the workflow, from format 4 on."""
 
-    anchor: str  # a digest of the key of the previous step, question or child in the same branch
-    # The number of waits up to and including this operation. An operation that a deploy has added
-    # gets the number of the operation before it.
+    # A digest of the key of the previous step, question or child run in the same task or thread.
+    anchor: str
+    # The number of sleeps and receives up to and including this operation. An operation that a
+    # deploy has added gets the number of the operation before it.
     place: int
     side: bool  # it was reached on a task or thread that the workflow or the outer step started
     branch: str  # the label of that task or thread; see labels.py
@@ -46,7 +47,10 @@ class ErrorRecord(TypedDict, total=False):
 
 
 Attachment = Mapping[str, object]
-"""A step's changes to the objects that an adapter tracks, by object; see _adapters/context.py."""
+"""A step's changes to the objects that a framework adapter tracks, by object.
+
+See _adapters/context.py.
+"""
 
 # "in" is the key of the step that contains the operation. A class body cannot declare that name.
 _Nesting = TypedDict("_Nesting", {"in": str}, total=False)
@@ -60,9 +64,12 @@ class StepRecord(_Nesting, Location, Result, total=False):
     # The digest of the arguments. Digests for older versions of their classes follow after spaces.
     args: str
     fn: str  # the full name of the step's function, or of the child's workflow
-    call: bool  # the step has no key, so its function and its arguments identify it
-    repeat: bool  # the engine appended " #n" to the key; 0.4.0 did not write this flag
-    state: list[str]  # the digests Origin.owner and Origin.state of a decorated call
+    call: bool  # the workflow gave the step no key, so its function and its arguments identify it
+    # The workflow reused a key, so the engine appended " #n"; 0.4.0 did not write this flag.
+    repeat: bool
+    # Digests of the values in the objects that a decorated step uses, such as self: Origin.owner
+    # and Origin.state.
+    state: list[str]
     others: list[str]  # digests of the other decorated functions that had the same short name
     # The fields fn and state in a form that is equal in all Python versions. It is written only
     # if the name of a lambda makes the two forms differ.
@@ -72,7 +79,9 @@ class StepRecord(_Nesting, Location, Result, total=False):
     # whether the seconds are a time since 1970 instead of a duration.
     wait: tuple[str, float | None, bool]
     line: str  # a digest of the source line of a wait; 0.4.0 did not write it
-    lead: int  # the seconds that the workflow needed to reach the operation, rounded up
+    # The seconds that the workflow needed to reach the operation, rounded up. A replay waits this
+    # long, plus a grace period, for the workflow to reach it again.
+    lead: int
     handles: list[str]  # the steps whose errors the workflow was handling at the operation
 
     # Fields of an operation in progress.
@@ -90,7 +99,9 @@ class StepRecord(_Nesting, Location, Result, total=False):
     # The operation is being retried. A failed child run continues, and a new child run replaces a
     # cancelled or deleted one.
     again: bool
-    abandoned: bool  # asyncio cancelled the caller, and the child run is yet to be cancelled
+    # Asyncio cancelled the coroutine that awaited the child run, and the child run is yet to be
+    # cancelled.
+    abandoned: bool
 
     # Fields of the outcome, in addition to those of Result.
 
@@ -100,11 +111,15 @@ class StepRecord(_Nesting, Location, Result, total=False):
     unkept: str  # the step has succeeded, and this text explains why its result was not stored
     sent: float  # when the message of a receive arrived, in the cluster's time; absent before 0.4.0
     timed_out: bool  # the receive ended without a message, so the result is its default
-    attached: Attachment  # the step's changes to an agent's context, which a replay applies again
-    cancelled: int  # asyncio cancelled the caller this many seconds after the scope began
+    # The step's changes to the context object that an agent framework passes to its tools. A replay
+    # skips the step, and applies these changes instead.
+    attached: Attachment
+    # Asyncio cancelled the calling coroutine this many seconds after the workflow's function, or
+    # the enclosing step, began.
+    cancelled: int
     unseen: bool  # the calling coroutine has not received the outcome yet
-    # The name and the lead of the last operation that the workflow had reached when it received
-    # this outcome. A replay delivers the outcome at the same point.
+    # The name and the field "lead" of the last operation that the workflow had reached when it
+    # received this outcome. A replay delivers the outcome only after it reaches that operation.
     after: tuple[str, int]
     at: float  # when the workflow received the outcome, on the clock of the run's asyncio timers
     timers: dict[str, list[float]]  # old entries of RunState.timers, moved here to keep saves small
@@ -113,7 +128,7 @@ class StepRecord(_Nesting, Location, Result, total=False):
 
     optional: bool  # a person has allowed the run to continue without reaching this record
     bypassed: bool  # the step was unfinished, and a new call may have replaced it
-    lent: bool  # a different wait has borrowed this record while the wait was in progress
+    lent: bool  # a similar sleep or receive has taken over this unfinished record
     shared: bool  # a receive that a deploy has added got the same message as this receive
     reordered: bool  # a person has allowed this receive to get an older message than the last one
 
@@ -124,7 +139,8 @@ class StepRecord(_Nesting, Location, Result, total=False):
     not_of: list[list[str]]  # module and owner digests of the calls that must not take this record
     replaced: bool  # a person has chosen a new sleep instead of this recorded sleep
 
-    # Fields of a page, which stores other records; see pages.py in the driver.
+    # Fields of a page: an entry that is not an operation, but a container of other records. See
+    # pages.py in hawserdb.durable.
 
     page: Mapping[str, StepRecord]  # the records that were in progress, by key
     children: Mapping[str, int | None]  # the changes of RunState.children since the last page
@@ -184,12 +200,12 @@ def has_open_attempt(record: StepRecord) -> bool:
 
 
 def was_cancelled(record: StepRecord) -> bool:
-    """Report whether asyncio has cancelled the caller of an operation."""
+    """Report whether asyncio has cancelled the coroutine that awaited an operation."""
     return "cancelled" in record
 
 
 def is_running(record: StepRecord) -> bool:
-    """Report whether a step has an open attempt whose caller was not cancelled."""
+    """Report whether a step's attempt has begun, has not ended, and was not cancelled."""
     return "began" in record and "cancelled" not in record
 
 
@@ -204,7 +220,10 @@ def is_once(record: StepRecord) -> bool:
 
 
 def must_not_repeat(record: StepRecord) -> bool:
-    """Report whether a step needs a person's consent to run again, in any release's form."""
+    """Report whether a step needs a person's consent to run again.
+
+    That is so for a step with ``once=True``. Release 0.1.0 recorded that as ``"began": True``.
+    """
     return is_once(record) or record.get("began") is True
 
 
@@ -229,7 +248,7 @@ def has_child(record: StepRecord) -> bool:
 
 
 def is_abandoned(record: StepRecord) -> bool:
-    """Report whether a child run must still be cancelled, because its caller was."""
+    """Report whether a child run is yet to be cancelled, after its awaiting coroutine was."""
     return "abandoned" in record
 
 
@@ -254,7 +273,10 @@ def is_keyless_wait(record: StepRecord) -> bool:
 
 
 def is_on_side_branch(location: Location) -> bool:
-    """Report whether an operation or a question was reached on an extra task or thread."""
+    """Report whether a concurrent task or thread reached an operation or a question.
+
+    That is any task or thread other than the one that runs the workflow's or outer step's function.
+    """
     return "side" in location
 
 
@@ -264,12 +286,12 @@ def is_optional(record: StepRecord) -> bool:
 
 
 def is_bypassed(record: StepRecord) -> bool:
-    """Report whether a new call may have replaced an unfinished step."""
+    """Report whether a step is unfinished, and changed code may have made a new call instead."""
     return "bypassed" in record
 
 
 def is_lent(record: StepRecord) -> bool:
-    """Report whether a different wait has taken over a record while its wait was in progress."""
+    """Report whether a similar sleep or receive took over a record while it was unfinished."""
     return "lent" in record
 
 
@@ -279,7 +301,10 @@ def is_page(record: StepRecord) -> bool:
 
 
 def is_settled(record: StepRecord) -> bool:
-    """Report whether an operation has gone too far to be started again under another key."""
+    """Report whether an operation has gone too far to be started again under another key.
+
+    That is so if it has ended, was cancelled, must not be repeated, or has named a child run.
+    """
     return (
         has_outcome(record)
         or must_not_repeat(record)
@@ -299,7 +324,7 @@ def is_stale_handler(record: StepRecord, records: Records) -> bool:
 
 
 def settled_keys(records: Records) -> set[str]:
-    """Return the keys of the records for which `is_settled` holds, and of the steps around them."""
+    """Return the keys of the records for which `is_settled` holds, and of their enclosing steps."""
     found: set[str] = set()
     for key, record in records.items():
         if not is_settled(record):

@@ -47,7 +47,8 @@ def _remove_error(journal: JournalView, key: str, record: StepRecord) -> None:
     if has_child(record):
         kept["again"] = True
     journal.put(key, kept)
-    # After a successful retry, the workflow may stream other values than it did after the error.
+    # Reset the count of streamed values to its value at the error. After a successful retry, the
+    # workflow may stream different values, which must not be skipped as already sent.
     if has_streamed(journal.about):
         journal.about[STREAMED] = min(journal.about[STREAMED], record.get(STREAMED, 0))
 

@@ -22,29 +22,31 @@ from .operation import Operation, Settings
 from .program import Program, TaskView
 from .records import Records, StepRecord
 
-# The max seconds between two events that count as waiting. After a longer gap, the process was
-# probably paused.
+# A replay measures how long it has waited for the workflow to reach a recorded step, and gives up
+# after a timeout. A gap between two engine events adds at most this many seconds to that time,
+# because a longer gap probably means that the process was paused.
 MAX_GAP = 0.5
 SLEEP, RECEIVE = "(sleep)", "(receive)"  # the names of waits without a key
 
 
 @dataclass(eq=False)
 class Shared:
-    """The state that all scopes of one execution share."""
+    """The state of one execution of a workflow, shared by its own Scope and those of its steps."""
 
     journal: JournalView
     program: Program
     settings: Settings
-    nonce: str  # begins the ids of this execution's attempts, so that they are unique
+    nonce: str  # the prefix that makes the ids of this execution's attempts unique
     now: float  # the monotonic time of the last event
     interrupted: set[str]  # the keys of the steps that were running when the last process ended
-    # The keys of the operations that the workflow has reached and not left.
+    # The keys of the operations in progress: the workflow has called them, and they have not
+    # returned yet.
     running: set[str] = field(default_factory=set)
-    # The keys of the operations whose callers asyncio has cancelled.
+    # The keys of the operations whose awaiting coroutines asyncio has cancelled.
     cancelled: set[str] = field(default_factory=set)
     # The questions that the workflow has reached, by their texts.
     asked: dict[str, Asked] = field(default_factory=dict)
-    # The steps that have stopped waiting. The engine continues them after the current event.
+    # The paused steps that Scope.wake has woken. The engine resumes them after the current event.
     woken: collections.deque[StepState] = field(default_factory=collections.deque)
     count: int = 0  # the number of operations that the workflow has reached
     attempts: int = 0  # the number of attempts that have begun
@@ -74,14 +76,17 @@ class StepState:
         self.base: StepRecord = {}
         """The fields that each new record of the operation begins with."""
         self.flow: Flow[None] | None = None
-        """The state machine, until the driver leaves the operation."""
+        """The generator that runs the operation's state machine, or None after the event Left."""
         self.is_cancelled = False
         self.is_passed = False
         """Whether this is a new sleep at a point that the run has already passed. It is skipped."""
         self.is_undelivered = False
         """Whether this execution has recorded an outcome that the workflow has not received."""
         self.moves_to_end = True
-        """Whether the outcome becomes the last record. A repeated step keeps its position."""
+        """Whether the record moves to the end of the journal's order when it gets its outcome.
+
+        A step that is run again keeps its recorded position.
+        """
 
     @property
     def record(self) -> StepRecord:
@@ -90,7 +95,10 @@ class StepState:
 
 
 def ask_to_keep(question: str) -> Flow[bool]:
-    """Ask a person whether an operation keeps a record that differs from it, and report that."""
+    """Ask a person whether a call may use a record that does not match it exactly.
+
+    Report whether the answer is "keep".
+    """
     answer: Answer = yield Ask(kinds.MISMATCH, question, KEEP_OR_AGAIN)
     return answer.word == "keep"
 
@@ -101,18 +109,19 @@ def ask_to_continue(question: str) -> Ask:
 
 
 class Scope(abc.ABC):
-    """Makes the operations of a workflow, or those inside of a step, wait for their turns.
+    """Decides when each operation of a workflow, or each operation nested in a step, may continue.
 
-    A subclass has the rules that match operations with records.
+    An operation waits for its *turn*, so that a replay delivers outcomes in their recorded order. A
+    subclass has the rules that match operations with records.
     """
 
     def __init__(self, shared: Shared, records: Records, outer: str) -> None:
         self.shared = shared
         self.journal = shared.journal
         self.records = records
-        """The records as they were when the scope began."""
+        """The stored records as they were when the workflow's or outer step's function began."""
         self.outer = outer
-        """The key of the step around the operations, or empty for the workflow's own function."""
+        """The key of the step that encloses the operations, or empty at the workflow's level."""
         self.prefix = f"{outer} / " if outer else ""
         self.agenda: Agenda[StepState] = Agenda(self.journal)
         self.held: dict[StepState, None] = {}
@@ -128,7 +137,10 @@ class Scope(abc.ABC):
         self.reached: set[str] = set()
         """The keys of the operations, and the names of the questions, that were reached."""
         self.quiet = 0.0
-        """The seconds since a step last continued, not counting pauses of the process."""
+        """The seconds since a step last continued, not counting pauses of the process.
+
+        A replay stops waiting for an unreached recorded step when this exceeds a timeout.
+        """
         self._questions: collections.Counter[str] = collections.Counter()
         self._numbers: collections.Counter[str] = collections.Counter()
         self._began = self._counted = shared.now
@@ -150,22 +162,26 @@ class Scope(abc.ABC):
 
     @abc.abstractmethod
     def reconcile(self, step: StepState) -> Flow[None]:
-        """Decide, if needed with a person, whether a step may use its record or run as new."""
+        """Decide whether a step may use its record or runs as new. Ask a person if in doubt."""
 
     @abc.abstractmethod
     def release(self, step: StepState) -> None:
-        """Record that a step has started or ended, so that the next step can have its turn."""
+        """Record that a step has started or ended, so that the next waiting step can continue."""
 
     @abc.abstractmethod
     def on_idle(self, tasks: TaskView) -> Command | None:
-        """Wake the steps that may continue. Return a command if the workflow needs one."""
+        """Wake the steps that may continue, now that the workflow is idle.
+
+        Return a command for the driver if the workflow needs that to proceed, such as firing
+        timers.
+        """
 
     @abc.abstractmethod
     def unreached(self) -> list[str]:
         """Return the keys of the recorded steps that this replay has not reached."""
 
     def on_cancel(self, step: StepState) -> None:
-        """Update the scope just before the cancellation of a step is recorded."""
+        """Update the bookkeeping of waiting steps, just before a step's cancellation is saved."""
         self.agenda.remove(step)
 
     def on_question(self, asked: Asked) -> None:
@@ -180,20 +196,24 @@ class Scope(abc.ABC):
         return False
 
     def has_unmatched(self) -> bool:
-        """Report whether the workflow has reached an operation whose record is not chosen yet."""
+        """Report whether a reached operation has yet to be matched with a record or a new key."""
         return False
 
     @property
     def is_unwinding(self) -> bool:
-        """Whether the scope is replayed only to find the cleanup steps of a cancelled run."""
+        """Whether the workflow is replayed only to find the cleanup steps of a cancelled run."""
         return not self.outer and self.journal.needs_cleanup
 
     def elapsed(self) -> float:
-        """Return the seconds since the scope began."""
+        """Return the seconds since the workflow's or outer step's function began."""
         return self.shared.now - self._began
 
     def lead(self, since: float = 0) -> int:
-        """Return the seconds from the scope's age ``since`` until now, for the field "lead"."""
+        """Return the seconds since :meth:`elapsed` was ``since``, rounded up and capped.
+
+        A record stores this as "lead", so that a replay knows how long the workflow may need to
+        reach the operation.
+        """
         return min(math.ceil(self.elapsed() - since), self.shared.settings.max_lead)
 
     def count_quiet(self) -> None:
@@ -234,7 +254,10 @@ class Scope(abc.ABC):
         )
 
     def next_record(self, key: str) -> StepRecord:
-        """Return the record that an adapter's next step with a key will get, or an empty record."""
+        """Return the record that the next use of a key will get, or an empty record.
+
+        Framework adapters use this to inspect a step's record before they run the step.
+        """
         count, _ = self.seen.get(key, (0, ""))
         return self.journal.step(numbered(key, count + 1)) or {}
 
@@ -260,7 +283,7 @@ class Scope(abc.ABC):
         return (int(number), family) if mark and is_number else (1, name)
 
     def doubt_about_question(self, text: str, branch: Branch) -> str:
-        """Return a question that must be answered before a branch asks ``text``, if any."""
+        """Return a question that a person must answer before a task asks ``text``, if any."""
         return ""
 
     def number_question(self, text: str, branch: Branch) -> str:

@@ -33,7 +33,7 @@ Questions = Mapping[str, Question]
 
 
 class AskedEntry(Location, total=False):
-    """The place at which the workflow has asked a question. It outlasts the question's answer."""
+    """Where the workflow has asked a person a question. The entry outlasts the answer."""
 
     step: str  # the key of the step that asked; absent if the workflow's own function asked
     until: float  # the deadline of a withdrawn question, in case the workflow asks it again
@@ -59,13 +59,14 @@ class Parent(TypedDict, total=False):
     started_at: float  # the parent's start time; absent if the child outlives a cancelled parent
 
 
-# "for" maps each awaited source to its count at the suspension. A source is a child's id, or ""
-# for messages. A class body cannot declare that name.
+# "for" maps each source that the run waits for to its count at the suspension. A source is a child
+# run's id, which counts that child's reports of its end, or "", which counts unread messages. "for"
+# is a keyword, so a class body cannot declare it.
 _Sources = TypedDict("_Sources", {"for": dict[str, int]})
 
 
 class Suspension(_Sources, total=False):
-    """The events that continue a suspended run which waits for messages or children."""
+    """The events that resume a suspended run that waits for messages or child runs."""
 
     until: float  # the time of the run's first timer
 
@@ -103,7 +104,8 @@ class RunState(Result, total=False):
     asked: dict[str, AskedEntry]  # the workflow's questions, by journal.name_of_question
     announced: dict[str, str]  # for each question id, the last event about it in the output stream
     streamed: int  # the number of values streamed outside of steps; absent if nothing was streamed
-    # The field "attached" of records that were overwritten. Later attachments may refer to these.
+    # The values of StepRecord.attached (a step's changes to an agent framework's objects) from
+    # records that were overwritten. They are kept because later values may refer to them.
     detached: list[Attachment]
     file: str  # formats 1 to 3: the source file's digest, for the records that lack their own
 
@@ -112,21 +114,29 @@ class RunState(Result, total=False):
     # The messages that the workflow has not received yet, oldest first. Each has the fields
     # "result", "result_types" and "sent", which a receive copies into its record.
     inbox: list[StepRecord]
-    children: dict[str, int]  # for each child that may be active, how often it has reported an end
+    # For each child run that may be active, how often it has notified this run that it has ended.
+    children: dict[str, int]
     called_at: float  # when the newest child was started
-    polled_at: float  # when the run last checked its children; a deleted child reports no end
+    # When the run last polled its child runs. It must poll, because a deleted child run sends no
+    # notification.
+    polled_at: float
     waits: Suspension  # present while the run is suspended and waits for messages or children
 
     # Fields for the asyncio timers that the workflow sets outside of steps.
 
-    timers: dict[str, list[float]]  # each timer's due time on the run's own clock, and its delay
-    suspended: list[float]  # the run's own clock at its suspension, then the start and end times
+    # Each timer's due time on the clock of the run's asyncio timers, and its delay.
+    timers: dict[str, list[float]]
+    # The time on the clock of the run's asyncio timers when the run was suspended, then the start
+    # and end times of the suspension.
+    suspended: list[float]
 
     # Fields for cancellation.
 
     cancelled: str  # present if the run was cancelled; the value is the reason, and may be empty
     cleanup: bool  # the workflow may have cleanup steps; false once these have all ended
-    cleanup_at: float  # the cleanup waits until this time for a former owner's running steps
+    # The cleanup waits until this time for steps that may still be running in the process that
+    # executed the run before.
+    cleanup_at: float
     cleaning: bool  # the cleanup has begun
 
 
@@ -134,7 +144,7 @@ class StoredRun(RunState, total=False):
     """The whole JSON object of a run, as the cluster stores it."""
 
     questions: dict[str, Question]  # the open and the answered questions, by their texts
-    steps: dict[str, StepRecord]  # the records by key, including pages of records
+    steps: dict[str, StepRecord]  # the records by key; some entries ("pages") contain other records
     positions: list[int]  # for each record in progress, how many ended records precede it
 
 

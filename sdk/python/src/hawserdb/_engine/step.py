@@ -77,7 +77,7 @@ def reach(step: StepState) -> None:
 
 
 def leave(step: StepState) -> None:
-    """End the state machine of an operation, and pass its turn to the next operation."""
+    """End the state machine of an operation, and let the next waiting operation continue."""
     scope = step.scope
     step.flow = None
     scope.held.pop(step, None)
@@ -99,7 +99,7 @@ def _flow(step: StepState) -> Flow[None]:
 
 
 def _admit(step: StepState) -> Flow[bool]:
-    """Wait for the step's turn, and report whether the step needs a new outcome.
+    """Wait until the replay order lets a step continue, and report whether it must be executed.
 
     If the step's record does not decide that, a person is asked.
     """
@@ -127,7 +127,10 @@ def _admit(step: StepState) -> Flow[bool]:
 
 
 def _ask_about_outcome(step: StepState, record: StepRecord) -> Flow[bool]:
-    """Ask about an outcome that was recorded with other arguments. Report whether to run again."""
+    """Ask a person whether to keep an outcome that was recorded with other arguments.
+
+    Report whether to run the step again.
+    """
     step.moves_to_end = False
     is_kept = yield from ask_to_keep(recorded_with(step.key))
     if is_kept:
@@ -136,7 +139,10 @@ def _ask_about_outcome(step: StepState, record: StepRecord) -> Flow[bool]:
 
 
 def _ask_about_attempt(step: StepState, record: StepRecord) -> Flow[bool]:
-    """Ask if an earlier attempt may have had its effect. Report whether to run the step again."""
+    """Ask a person what to do if an unfinished attempt may have had its side effect.
+
+    Report whether to run the step again.
+    """
     question = _doubt(step)
     if not question:
         return True
@@ -230,7 +236,7 @@ def _record_of_attempt(step: StepState, attempt: str, failures: int) -> StepReco
 
 
 def _runs_alone(step: StepState) -> bool:
-    """Report whether only this step, and the steps around it, are in progress.
+    """Report whether only this step and the steps that enclose it are in progress.
 
     In a replay, any other step in progress may be about to restore its recorded outcome.
     """
@@ -294,7 +300,7 @@ def _receive(step: StepState) -> Flow[None]:
 
 
 def _await_message(step: StepState, due: float, cutoff: float) -> Flow[StepRecord | None]:
-    """Return the outcome of a receive, or None if its caller is cancelled.
+    """Return the outcome of a receive, or None if the awaiting coroutine is cancelled.
 
     The receive times out at ``due``, and takes only a message that has arrived by ``cutoff``.
     """
@@ -313,7 +319,7 @@ def _await_message(step: StepState, due: float, cutoff: float) -> Flow[StepRecor
         if step.is_cancelled:
             break
         if agenda.arrival() < max_arrival:
-            agenda.set(step, -math.inf)  # the other waits continue after this delivery
+            agenda.set(step, -math.inf)  # other sleeps and receives must end after this message
             return journal.about["inbox"].pop(0)
         if is_due or agenda.has_unread_message():
             agenda.set(step, cutoff)
@@ -323,7 +329,10 @@ def _await_message(step: StepState, due: float, cutoff: float) -> Flow[StepRecor
 
 
 def _await_earlier_waits(step: StepState) -> Flow[None]:
-    """Delay the end of a wait until the workflow has reacted to all earlier messages and timers."""
+    """Delay a sleep's or receive's end until the workflow has handled earlier messages and timers.
+
+    The workflow thus sees them in the order of their times, even if several are due at once.
+    """
     scope, op = step.scope, step.op
     if step.is_cancelled or op.blocks:
         return
@@ -366,7 +375,7 @@ def _name_child(step: StepState, record: StepRecord) -> Flow[Ended | None]:
 
 
 def _run_child(step: StepState) -> Flow[Ended | None]:
-    """Start the child run and return its end, or None if the caller is cancelled first."""
+    """Start the child run and return its end, or None if the awaiting coroutine is cancelled."""
     reply: Reply = yield commands.StartChild()
     if isinstance(reply, Ended):
         return reply
@@ -441,7 +450,8 @@ def see(step: StepState, event: Seen) -> None:
     journal, record = step.scope.journal, step.record
     if step.is_undelivered and step.moves_to_end:
         delivered = without(record, "unseen", "after") | _after(step) | event.stamp
-        # Without a timer or another step, nothing can overtake this outcome in a replay.
+        # With no timer and no other running step, a replay cannot deliver anything before this
+        # outcome. So the next step need not wait until this change is saved.
         is_minor = (
             not event.stamp
             and len(step.scope.shared.running) == 1
@@ -454,7 +464,7 @@ def see(step: StepState, event: Seen) -> None:
 
 
 def cancel(step: StepState, event: Cancelled) -> None:
-    """Record that asyncio has cancelled the caller of an operation.
+    """Record that asyncio has cancelled the coroutine that awaits an operation.
 
     If a cancelled receive has a message that the workflow has not seen, the next receive gets it.
     """

@@ -1,9 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Finds the record of a sleep or a receive in format 4, and the records that it may replace.
+"""Finds the record of a sleep or a receive (a *wait*) in a replay of storage format 4.
 
 A wait without a key is identified by its anchor (the step before it), its kind and its duration.
+This module also finds the recorded waits that a deploy may have changed into a new wait.
 """
 
 from __future__ import annotations
@@ -26,10 +27,11 @@ from .records import (
 )
 from .scope import Scope
 
-MAX_COMPARED = 100  # the max number of records with one anchor that a wait is compared with
+# The max number of records after the same step that a sleep or receive is compared with.
+MAX_COMPARED = 100
 
 Identity = tuple[object, ...]
-"""The anchor, the kind and the deadline of a wait, or another key for looking up waits."""
+"""A lookup key for sleeps and receives, usually (previous step's digest, kind, deadline)."""
 
 
 def field_of(op: Operation) -> tuple[str, float | None, bool]:
@@ -40,7 +42,7 @@ def field_of(op: Operation) -> tuple[str, float | None, bool]:
 
 
 def identity_of(record: StepRecord) -> Identity:
-    """Return the anchor, the kind and the duration of a wait."""
+    """Return the previous step's digest, the kind and the duration of a sleep or receive."""
     return record.get("anchor", ""), *record["wait"]
 
 
@@ -51,7 +53,11 @@ def deadline_of(record: StepRecord) -> Deadline:
 
 
 def _indexes_of(record: StepRecord) -> list[Identity]:
-    """Return the lookup keys of a wait: with and without its duration, and its branch's label."""
+    """Return the four lookup keys of a recorded sleep or receive.
+
+    They are its identity with and without the duration, each with and without the label of its
+    task.
+    """
     identity, label = identity_of(record), label_of(record)
     return [identity, identity[:2], (label, identity), (label, identity[:2])]
 
@@ -71,12 +77,14 @@ class Waits:
         self._program = scope.shared.program
         self._stale_handlers = stale_handlers
         self._excused = {key for key, record in records.items() if is_optional(record)}
-        # The unused records of waits with a key, and their keys by anchor and kind.
+        # The unused records of sleeps and receives to which the workflow gave a key. The second
+        # table lists their keys by previous step and kind.
         self._keyed = {key: record for key, record in records.items() if _is_keyed_wait(record)}
         self._keyed_by_anchor: dict[Identity, dict[str, None]] = collections.defaultdict(dict)
         for key, record in self._keyed.items():
             self._keyed_by_anchor[_anchor_and_kind(record)][key] = None
-        # The unused records of waits without a key, and their keys under each lookup key.
+        # The unused records of sleeps and receives to which the workflow gave no key. `_free` lists
+        # their generated keys under each result of `_indexes_of`.
         self._records = {key: record for key, record in records.items() if is_keyless_wait(record)}
         self._free: dict[Identity, dict[str, None]] = collections.defaultdict(dict)
         self._owners = Owners()
@@ -101,11 +109,11 @@ class Waits:
             del self._keyed_by_anchor[_anchor_and_kind(record)][key]
 
     def excuse(self, key: str) -> None:
-        """Record that a person allows new waits to replace a record."""
+        """Record that a person lets new sleeps or receives run instead of a recorded one."""
         self._excused.add(key)
 
     def is_binding(self, key: str) -> bool:
-        """Report whether a record is unused, and no person has allowed new waits to replace it."""
+        """Report whether a record is unused, and no person has allowed the run to skip it."""
         return self._is_free(key) and key not in self._excused
 
     def any_after(self, place: int) -> bool:
@@ -118,10 +126,11 @@ class Waits:
         return key in self._records or key in self._keyed
 
     def own(self, op: Operation, identity: Identity) -> str:
-        """Return the key of a keyless wait's own record, or an empty string.
+        """Return the key of the record that matches a keyless sleep or receive, or else "".
 
-        While the workflow's file is unchanged, a receive takes the first recorded message after its
-        anchor, whatever its timeout. A computed timeout could equal that of a later receive.
+        While the workflow's file is unchanged, a receive takes the first message that was recorded
+        after the same previous step, whatever its timeout. Matching by timeout would be wrong,
+        because a timeout that is computed at run time could equal that of a later receive.
         """
         for label in (op.branch.label, ANY):
             key = self._first(op, (label, identity[:2]))
@@ -136,10 +145,10 @@ class Waits:
         return ""
 
     def similar(self, op: Operation, identity: Identity, anchors: Iterable[str], place: int) -> str:
-        """Return the key of the first unused record that resembles a wait, or an empty string.
+        """Return the key of the first unused record similar to a sleep or receive, or else "".
 
-        The record either has the wait's anchor, or it has the wait's duration and one of
-        ``anchors``, and comes after ``place``.
+        A record is similar if it follows the same step. It is also similar if it has the same
+        duration, follows a step whose digest is in ``anchors``, and comes after ``place``.
         """
         found = [self._first(op, identity[:2])]
         if self.any_after(place):
@@ -147,10 +156,11 @@ class Waits:
         return min(filter(None, found), key=lambda key: self._records[key]["place"], default="")
 
     def replaceable(self, op: Operation, anchors: Iterable[str], place: int) -> list[str]:
-        """Return the keys of the unused waits after ``place`` that a new wait may replace.
+        """Return the keys of the unused records that may be a new sleep or receive in older code.
 
-        A deploy may have changed both the anchor and the duration of such a wait, or its key. Call
-        this only during the event Reached, when the driver can find the caller's source file.
+        Only records after the position ``place`` count. A deploy may have changed both the previous
+        step and the duration of such an operation, or its key. Call this only during the event
+        Reached, when the driver can find the source file that calls the operation.
         """
         if not self.any_after(place):
             return []
@@ -169,7 +179,7 @@ class Waits:
         return sorted(keys, key=lambda key: (found[key]["place"], key))
 
     def _is_another_wait(self, op: Operation, record: StepRecord) -> bool:
-        """Report whether a record belongs to another branch, or another existing source line."""
+        """Report whether a record is from another task, or from another line that still exists."""
         label = label_of(record)
         is_foreign = is_on_side_branch(record) and (label != op.branch.label or label == UNNUMBERED)
         if is_foreign and (label in op.branch.running or self._has_same_code(record)):
@@ -196,7 +206,11 @@ class Waits:
                 yield key
 
     def _is_ahead(self, op: Operation, key: str, record: StepRecord, place: int) -> bool:
-        """Report whether a record comes after ``place``, and the caller can reach its wait."""
+        """Report whether a record comes after ``place``, and may belong to the code calling ``op``.
+
+        A record from the handler of an error that a retry has erased counts only if ``op`` is
+        called while the errors of the same steps are handled.
+        """
         if record["place"] <= place:
             return False
         return key not in self._stale_handlers or set(record["handles"]).issubset(op.handles)

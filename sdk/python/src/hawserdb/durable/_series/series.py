@@ -32,24 +32,30 @@ log = logging.getLogger("hawserdb")
 AHEAD = datetime.timedelta(hours=1)
 # How long a worker leaves a due period to another workflow that owns the series.
 TAKEOVER = 10 * SECOND
-# If such a wait has lasted longer than this, an outage has interrupted it, and it starts over.
+# If a worker's wait for the workflow that owns the series has lasted longer than this, an outage
+# has interrupted the wait, and it starts over.
 MAX_WAIT = 60 * SECOND
 
-# The prefix of the agents that ask a person what to do about two series with the same name.
+# The name prefix of the stored records that ask a person what to do about two series with the same
+# name.
 CONFLICTS = PREFIX + ".series-conflicts/"
-ASKS = "hawser.asks"  # the label that lists an agent as waiting for a person
-MAX_QUESTION = 512  # the most bytes in that label
+ASKS = "hawser.asks"  # the label that lists a stored record as waiting for a person's answer
+MAX_QUESTION = 512  # the max size of the ASKS label's value, in bytes
 
 Start = Callable[[str, datetime.datetime], object]
 
 
 @dataclass(frozen=True)
 class TimerState:
-    """The state in which a worker has found the timer of a series."""
+    """The state in which a worker has found the timer of a series.
+
+    The timer is a stored record that wakes a worker when the next period is due.
+    """
 
     wake: datetime.datetime | None = None  # the next period of the schedule that set the timer
-    ended_at: datetime.datetime | None = None  # when a worker whose code lacks the series ended it
-    is_missing: bool = False  # the timer's agent does not exist
+    # When the series was ended by a worker whose code no longer declares it.
+    ended_at: datetime.datetime | None = None
+    is_missing: bool = False  # the timer's stored record does not exist
 
 
 UNREAD = TimerState()
@@ -93,7 +99,10 @@ class Series:
         return self._seen is not None
 
     def may_wait_for(self, agent: str) -> bool:
-        """Report whether a missed period may be waiting for the end of the run in an agent."""
+        """Report whether a missed period may be waiting for a given run to end.
+
+        ``agent`` is the name of that run's stored record.
+        """
         is_run_of_series = agent.rpartition("/")[0] == PREFIX + self.name
         return self._catch_up and self._skip_if_running and is_run_of_series
 
@@ -168,8 +177,9 @@ class Series:
             has_begun_again = bool(record.schedules) and record.schedules[-1].since > timer.ended_at
             return timer.ended_at < self._running_since and not has_begun_again
         # A missing timer means that the series was ended, but only if there once was a timer. A
-        # worker creates it before the first period, so a handled period proves that it existed.
-        # The exception are workers of 0.2.0, which save neither a timer nor a length.
+        # worker creates the timer before the first period, so a handled period proves that it
+        # existed. Workers of 0.2.0 are the exception: they save neither a timer nor a period
+        # length.
         has_handled_period = bool(record.length and record.has_period and not record.pending)
         had_timer = record.has_timer or has_handled_period
         return timer.is_missing and had_timer and self._is_starting
@@ -249,7 +259,10 @@ class Series:
         return now
 
     def _waits_for_owner(self, now: datetime.datetime) -> bool:
-        """Report whether a due period is still left to another workflow that owns the series."""
+        """Report whether to keep waiting for the workflow that owns the series to start a due run.
+
+        After TAKEOVER, this worker's workflow takes the series over.
+        """
         if not self._seen:
             return False
         self._waiting_since = self._waiting_since or now
@@ -293,7 +306,7 @@ class Series:
     def _period_to_run(
         self, record: SeriesRecord, first: datetime.datetime, now: datetime.datetime
     ) -> datetime.datetime:
-        """Return the next period that gets a run, given the first period that is owed one."""
+        """Return the next period to start a run for; ``first`` is the earliest that needs a run."""
         if record.until > now + AHEAD:
             return self.schedule.newest(now)
         if self._catch_up or first > now:
@@ -311,7 +324,8 @@ class Series:
     ) -> bool:
         """Report whether a run that is still active was also active when a period began.
 
-        For a period before this worker's start, a run that only lacked a worker does not count.
+        If the period began before this worker started, the run counts only if it was sleeping or
+        waiting. Otherwise it may be unfinished just because no worker was running.
         """
         if period >= self._running_since:
             return started_at < period

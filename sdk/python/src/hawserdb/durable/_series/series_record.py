@@ -3,9 +3,9 @@
 
 """The record of a series: the last period that was handled, and the recent schedules.
 
-The record is the agent ``runs/<name>``, which workers of every release share. Workers of 0.2.0
-reject other keys in its state, so labels hold the further fields. A worker drops the labels that
-its release does not know, and a missing label therefore means "unknown".
+The record is stored under the name ``runs/<name>``, and workers of every release share it. Workers
+of 0.2.0 reject other keys in its JSON state, so labels hold the further fields. A worker drops the
+labels that its release does not know, and a missing label therefore means "unknown".
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ from ..._base.errors import Conflict, Invalid
 from ..._store.agent import Agent
 from .schedule import SECOND, Schedule, parse
 
-# The labels of the agent. Each stores one field of SeriesRecord; times are in ISO 8601.
+# The labels of the series' stored record. Each stores one field of SeriesRecord; times are in ISO
+# 8601.
 OWNER = "series-workflow"
 PERIOD = "series-period"  # stores ``length``, in seconds
 PENDING = "series-pending"
@@ -28,12 +29,14 @@ HAS_TIMER = "series-has-timer"
 # The prefix of the numbered labels for ``schedules``. A value is a time, a space and Schedule.text.
 SCHEDULE = "series-schedule-"
 
-MAX_SCHEDULES = 8  # per record; periods that were missed under an older schedule get no run
+# The max number of schedules in a record; periods that were missed under an older schedule get no
+# run.
+MAX_SCHEDULES = 8
 MAX_COMPARISONS = 10_000  # bounds the search for a period that two schedules have in common
 
 
 class StoredState(TypedDict):
-    """The state of the agent. Workers of 0.2.0 reject any further key."""
+    """The JSON state of the series' stored record. Workers of 0.2.0 reject any further key."""
 
     started_until: str  # SeriesRecord.until, in ISO 8601
 
