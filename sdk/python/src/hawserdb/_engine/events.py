@@ -149,7 +149,8 @@ class Answer(Reply):
 class Ended(Reply):
     """The last attempt or the child run has ended, or a command has failed permanently."""
 
-    outcome: StepRecord  # has the field "result", "error" or "unkept"
+    # Contains "result", "error" or "unkept". The engine copies all its fields into the record.
+    outcome: StepRecord
 
 
 @dataclass(slots=True)

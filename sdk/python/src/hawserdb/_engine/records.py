@@ -89,7 +89,7 @@ class StepRecord(_Nesting, Location, Result, total=False):
     began: str | Literal[True]  # the id of the attempt in progress; 0.1.0 wrote True
     once: bool  # the step must not be repeated without a person's consent
     timed: bool  # the attempt has a timeout
-    failures: int  # the number of failed attempts
+    failures: int  # counts failed attempts, except one that ends the step; kept in the outcome
     last: str  # the error of the last failed attempt, as text
     next: float  # the cluster's time of the next attempt, or of the end of a wait
     since: float  # the cluster's time at which a wait began

@@ -393,7 +393,11 @@ class Step:
         await self._wait(until, seconds)
 
     async def _call_once(self, call: commands.Call) -> events.Event | None:
-        """Make one attempt. After an error, the retry policy decides whether the step has ended."""
+        """Make one attempt of any step, with or without ``once``.
+
+        After an error, the retry policy decides whether the step has ended. That decision may wait
+        for a shutdown signal. ``_record_late`` builds the same outcome as this method.
+        """
         execution = self._execution
         failures = call.began["failures"] + 1
         if execution.trace:
@@ -495,7 +499,10 @@ class Step:
         return {} if attached is None else {"attached": attached}
 
     def _outcome_of(self, value: Any, error: BaseException | None) -> StepRecord:
-        """Return the fields of a record that store an error, or else a value."""
+        """Return the fields of a record that store an error, or else a value.
+
+        They may also come from a person's answer, a wait or a child, and so from no attempt.
+        """
         execution = self._execution
         if error is None:
             try:
@@ -542,7 +549,10 @@ class Step:
             self._journal.claim.confirm()
 
     def _record_late(self, call: commands.Call, ended: CallResult) -> None:
-        """Record the outcome of an attempt that has continued after its timeout."""
+        """Record the outcome of a step with ``once`` that has continued after its timeout.
+
+        The execution may have stopped by then, so this method does not send the event Ended.
+        """
         value, error = ended
         if error is not None and self._execution.may_be_shutdown(error):
             return
