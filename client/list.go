@@ -5,8 +5,6 @@ package client
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/binary"
 	"fmt"
 	"iter"
 	"slices"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/rpc/pagetoken"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -170,7 +169,7 @@ func list[T any](o readOptions, fetch page[T]) iter.Seq2[T, error] {
 			if o.rest != nil {
 				*o.rest = next
 			}
-			if next != "" && o.onProgress != nil && !o.onProgress(pageEnd(next)) {
+			if next != "" && o.onProgress != nil && !o.onProgress(pagetoken.Last(next)) {
 				return
 			}
 			if left -= len(items); next == "" || o.limit > 0 && left <= 0 {
@@ -192,19 +191,6 @@ func advance(after *uint64, last uint64, more bool) string {
 		return ""
 	}
 	return strconv.FormatUint(last, 10)
-}
-
-// pageEnd returns the name after which a page token resumes. It returns "" if the token is not in
-// the format that package cluster/service produces.
-func pageEnd(token string) string {
-	b, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil || len(b) < 2 || b[0] != 1 {
-		return ""
-	}
-	if _, n := binary.Uvarint(b[2:]); n > 0 && len(b) >= 2+n+8 {
-		return string(b[2+n+4 : len(b)-4])
-	}
-	return ""
 }
 
 func errorSeq[T any](err error) iter.Seq2[T, error] {

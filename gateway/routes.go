@@ -62,6 +62,7 @@ var routes = []route{
 	on("GET", "/v1/versions/{name...}", "Versions", http.StatusOK, "List an agent's versions, newest first", (*Server).versions, hawser.CodeNotFound, hawser.CodeWrongGeneration),
 	on("GET", "/v1/agents", "Agents", http.StatusOK, "List agents by name", (*Server).agents, hawser.CodeWrongGeneration),
 	on("GET", "/v1/groups", "Agents", http.StatusOK, "Summarize agents, grouped by the next segment of their names", (*Server).groups, hawser.CodeWrongGeneration),
+	on("GET", "/v1/activity", "Agents", http.StatusOK, "List conversations and runs, with the most recent activity first", (*Server).listActivity, hawser.CodeWrongGeneration),
 	on("GET", "/v1/namespaces", "Namespaces", http.StatusOK, "List the namespaces that have agents", (*Server).namespaces, hawser.CodeWrongGeneration),
 	on("GET", "/v1/agents/{name...}", "Show", http.StatusOK, "Show an agent and its newest version", (*Server).show, hawser.CodeNotFound),
 	on("GET", "/v1/threads/{name...}", "Agents", http.StatusOK, "List the agents that store one conversation together with this agent", (*Server).showThread),

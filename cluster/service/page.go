@@ -26,8 +26,8 @@ import (
 //	rest     last item of the previous page
 //	4 bytes  CRC-32C of all preceding bytes
 //
-// A token is valid on any node. It is opaque to callers except client.Looked, which reads the last
-// item. The checksums detect a corrupt token or a token of another list. They do not prevent
+// A token is valid on any node. It is opaque to callers except package pagetoken, which reads and sets
+// the last item. The checksums detect a corrupt token or a token of another list. They do not prevent
 // forgery, which can only make a list start elsewhere.
 type page struct {
 	kind       pageKind

@@ -69,3 +69,15 @@ func ClockOffset(problem string) (offset time.Duration, ok bool) {
 	offset, err := time.ParseDuration(text)
 	return offset, err == nil
 }
+
+// FailureKind returns the label question_kind for the label question of a worker that sets no kind. The
+// result is empty unless the run has failed or crashed.
+func FailureKind(questions string) string {
+	switch separated := " | " + questions; {
+	case strings.Contains(separated, " | The run was set aside: "):
+		return "crashed"
+	case strings.Contains(separated, " | The run has failed: "):
+		return "failed"
+	}
+	return ""
+}

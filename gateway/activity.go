@@ -1,0 +1,56 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gateway
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/activity"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+)
+
+type activityRequest struct {
+	space
+	Status string            `query:"status" enum:"running,waiting,failed,crashed,cancelled,done" doc:"only items with this status"`
+	Since  time.Time         `query:"since" doc:"only items that were active since this time, such as 2026-01-31T08:00:00Z"`
+	Limit  uint64            `query:"limit" doc:"maximum number of items per page, up to 100; default: 100"`
+	Page   activity.Position `query:"page" doc:"page token: the next field of the previous page"`
+}
+
+type activityAnswer struct {
+	Items         []activityItem `json:"items" doc:"conversations and runs, with the most recent activity first"`
+	Next          string         `json:"next" doc:"token for the next page; empty on the last page. Earlier pages may be short or empty"`
+	Conversations int            `json:"conversations" doc:"number of conversations in the namespace, regardless of the filters"`
+	Runs          int            `json:"runs" doc:"number of runs in the namespace, regardless of the filters"`
+	Complete      bool           `json:"complete" doc:"false if the scan stopped after a million agents, so that items may be missing"`
+}
+
+type activityItem struct {
+	Kind        string            `json:"kind" doc:"the program that stores the item: langgraph-server, langgraph, ai-sdk, openai, claude, adk, pydantic-ai or mastra for a conversation; durable, workflow-sdk, mastra-run or a2a for a run"`
+	Status      string            `json:"status,omitempty" doc:"one of the values of the parameter status; omitted if the program stores no status"`
+	ActiveAt    time.Time         `json:"active_at" doc:"time of the last activity"`
+	Version     jsonview.Version  `json:"version" doc:"the newest version of the item's root agent"`
+	Checkpoints *jsonview.Version `json:"checkpoints,omitempty" doc:"the newest version of the checkpoints, for a thread of the LangGraph server"`
+}
+
+func (s *Server) listActivity(ctx context.Context, in *activityRequest) (*activityAnswer, error) {
+	q := activity.Query{Status: activity.Status(in.Status), Since: in.Since, After: in.Page}
+	if q.Status != "" && !slices.Contains(activity.Statuses, q.Status) {
+		return nil, invalid("status", "must be running, waiting, failed, crashed, cancelled or done")
+	}
+	q.Limit = min(paged{Limit: in.Limit}.size(), hawser.DefaultPage)
+	page, err := activity.List(ctx, in.client, q)
+	out := &activityAnswer{Items: []activityItem{}, Next: page.Next.String(), Conversations: page.Conversations, Runs: page.Runs, Complete: page.IsComplete}
+	for _, found := range page.Items {
+		item := activityItem{Kind: string(found.Kind), Status: string(found.Status), ActiveAt: found.ActiveAt.UTC(), Version: jsonview.OfVersion(found.Version)}
+		if found.Checkpoints != nil {
+			item.Checkpoints = new(jsonview.OfVersion(*found.Checkpoints))
+		}
+		out.Items = append(out.Items, item)
+	}
+	return out, err
+}
