@@ -114,7 +114,8 @@ func (found entries) join() {
 		}
 		record := found[t.Root()]
 		record.touch(e.ActiveAt)
-		if record.status == "" && name == t.Checkpoints() { // the thread of a stateless run has no tag with its status
+		// The thread of a stateless run has no tag with its status. Its checkpoints do not record a failure.
+		if record.status == "" && name == t.Checkpoints() && e.status != Done {
 			record.status = e.status
 		}
 		delete(found, name)

@@ -33,10 +33,11 @@ export function conversationIn(value: unknown): Turn[] | undefined {
   for (let depth = 0; depth < maxDepth && level.length > 0; depth++) {
     for (const candidate of level) {
       if (!Array.isArray(candidate) || candidate.length <= (best?.length ?? 0)) continue;
+      const headers = depth === 0 ? 1 : 0; // a session may have one line that describes it
       const turns = candidate.map(turnOf).filter((turn) => turn !== undefined);
       // Treat a list as a conversation only if most of its items are messages. A transcript may
       // have some other items, and an unrelated list may have a few items that resemble messages.
-      if (2 * turns.length > candidate.length && turns.some(({ who }) => speakers.has(who))) best = turns;
+      if (2 * turns.length + headers > candidate.length && turns.some(({ who }) => speakers.has(who))) best = turns;
     }
     if (best) return best;
     level = level.flatMap((parent) => (isFields(parent) ? Object.values(parent).slice(0, maxWidth) : [])).slice(0, maxWidth);
@@ -70,6 +71,7 @@ const speakers = new Set(Object.values(roles));
 
 /** Converts a value to a message, or returns undefined if it is not one. */
 export function turnOf(value: unknown): Turn | undefined {
+  if (Array.isArray(value) && value[0] === "messages") return turnOf(value[2]); // a row of Mastra: table, key and record
   if (!isFields(value)) return undefined;
   // Some formats put the message inside another field: LangChain for JavaScript, Claude's
   // transcripts, and LangChain's older format.
@@ -83,6 +85,7 @@ export function turnOf(value: unknown): Turn | undefined {
     isFields(content) ? content.role : undefined,
     id,
     value.kind,
+    inner.kind,
     inner.type,
     value.type,
   ].find((name) => typeof name === "string" && name !== "message" && name !== "constructor") as string | undefined;

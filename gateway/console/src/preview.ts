@@ -44,5 +44,6 @@ export async function load(
   }
   const text = readText(state);
   const value = state.length === version.size && text !== undefined ? parse(text) : undefined;
-  return { loaded: state.length, text, value, turns: conversationIn(value) };
+  const isLines = version.content_type === "application/jsonl"; // a single line is parsed as a value, not as a list
+  return { loaded: state.length, text, value, turns: conversationIn(isLines ? [value].flat() : value) };
 }

@@ -5,6 +5,7 @@
 
 import type { ComponentType } from "preact";
 import type { Place } from "./route";
+import { ActivityScreen } from "./screens/activity";
 import { AgentScreen } from "./screens/agent";
 import { Agents } from "./screens/agents";
 import { History } from "./screens/history";
@@ -24,8 +25,10 @@ export interface Screen {
 /** The screens in the order of the navigation. */
 export const screens: readonly Screen[] = [
   { id: "", title: "Now", view: Now },
-  { id: "agents", title: "Agents", view: Agents },
-  { id: "agent", title: "Agent", below: "agents", view: AgentScreen },
+  { id: "activity", title: "Conversations and runs", view: ActivityScreen },
+  { id: "item", title: "Conversation or run", below: "activity", view: AgentScreen },
   { id: "waiting", title: "Waiting for you", view: Waiting },
   { id: "history", title: "What happened", view: History },
+  { id: "agents", title: "Agents", view: Agents },
+  { id: "agent", title: "Agent", below: "agents", view: AgentScreen },
 ];

@@ -1,9 +1,10 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Derives the status of a LangGraph thread or a run from the labels of its newest version.
+// Derives the status of a LangGraph thread or a run from the labels of its newest version, for lists of
+// agents. internal/activity/status.go has the same rules, and activity.test.ts compares them.
 
-import type { Agent } from "./api";
+import type { Agent, Version } from "./api";
 import { checkpointType } from "./checkpoint";
 import { oldQuestionKind } from "./old-texts";
 
@@ -20,8 +21,18 @@ const workflowSdkStatuses = new Map<string, Status>([
 ]);
 
 /** Reports whether an agent stores a run of the Workflow SDK, under any prefix. */
-function isWorkflowSdkRun({ agent, version }: Agent): boolean {
+function isWorkflowSdkRun({ agent, version }: Pick<Agent, "agent" | "version">): boolean {
   return version?.content_type === "application/jsonl" && "workflow" in version.labels && parentOf(agent).endsWith("/runs");
+}
+
+/** Returns the kind of an agent whose screen opens with a conversation or with steps, or "" for any other agent. */
+export function contentKind(version: Version): "" | "langgraph" | "durable" | "workflow-sdk" | "session" {
+  const { agent, labels, content_type: type } = version;
+  if (type === checkpointType) return "langgraph";
+  if (agent.startsWith("runs/") && "run" in labels) return "durable";
+  if (isWorkflowSdkRun({ agent, version })) return "workflow-sdk";
+  const isChat = "chat.request" in labels || (parentOf(agent) === "chats" && type === "application/json");
+  return isChat || type === "application/jsonl" ? "session" : "";
 }
 
 /** Reports whether an agent stores a LangGraph thread or one of its subgraphs. */

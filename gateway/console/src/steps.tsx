@@ -4,10 +4,15 @@
 // The steps of a durable run, from its state. The Python package writes that state (durable/steps.py).
 
 import { useState } from "preact/hooks";
+import type { Version } from "./api";
 import { Name } from "./components";
+import { word } from "./decode";
 import { capitalize, count, digits, duration, formatTime } from "./format";
 import { useNow } from "./hooks";
+import { oldQuestionKind } from "./old-texts";
 import { href } from "./route";
+import { errorOf, numberOf, recordsOf } from "./run-records";
+import { RunAxis } from "./time-axis";
 import { Value } from "./value";
 
 const listed = 100;
@@ -16,7 +21,16 @@ const lineLength = 300; // max characters of an error message that are shown
 /** A step as the table shows it. */
 export interface Step {
   key: string;
-  state: "done" | "failed" | "begun" | "retries" | "sleeps" | "is in doubt" | "was cancelled";
+  state:
+    | "done"
+    | "failed"
+    | "begun"
+    | "retries"
+    | "sleeps"
+    | "waits for a child"
+    | "waits for a message"
+    | "is in doubt"
+    | "was cancelled";
   /** The attempts that have begun. */
   attempts: number;
   /** The time in milliseconds at which the step is retried, or at which its sleep ends. */
@@ -26,30 +40,24 @@ export interface Step {
   result: unknown;
 }
 
-const textOf = (value: unknown) => (typeof value === "string" ? value : "");
-const numberOf = (value: unknown) => (typeof value === "number" ? value : 0);
-
 /**
  * Returns the steps in a durable run's state, which may be malformed. Unfinished steps come first,
  * followed by the finished steps in the order in which they ended.
  */
 export function stepsOf(run: unknown): Step[] {
   const isCancelled = "cancelled" in Object(run);
-  const steps = Object.entries(Object(Object(run).steps)).map(([key, found]): Step => {
-    const record = Object(found);
+  const steps = [...recordsOf(run)].map(([key, record]): Step => {
     const step = { key, attempts: numberOf(record.failures) + 1, error: "", result: record.result };
     if ("result" in record) return { ...step, state: "done" };
-    if ("error" in record) {
-      const { classes, message } = Object(record.error);
-      const kind = textOf(classes?.[0]).split(/[.:]/).at(-1);
-      return { ...step, state: "failed", error: [kind, textOf(message)].filter(Boolean).join(": ") };
-    }
-    if ("unkept" in record) return { ...step, state: "is in doubt", error: textOf(record.unkept) };
+    if ("error" in record) return { ...step, state: "failed", error: errorOf(record) };
+    if ("unkept" in record) return { ...step, state: "is in doubt", error: word(record.unkept) };
     if ("began" in record) return { ...step, state: "begun" };
     const attempts = numberOf(record.failures);
-    const waiting = { ...step, attempts, error: textOf(record.last) };
-    if (isCancelled) return { ...waiting, state: "was cancelled" };
-    return { ...waiting, state: attempts > 0 ? "retries" : "sleeps", next: 1000 * numberOf(record.next) };
+    const waiting = { ...step, attempts, error: word(record.last) };
+    if (isCancelled || "cancelled" in record) return { ...waiting, state: "was cancelled" };
+    if ("child" in record) return { ...waiting, state: "waits for a child" };
+    const state = "receives" in record ? "waits for a message" : attempts > 0 ? "retries" : "sleeps";
+    return { ...waiting, state, next: 1000 * numberOf(record.next) };
   });
   const hasEnded = ({ state }: Step) => Number(state === "done" || state === "failed");
   return steps.sort((a, b) => hasEnded(a) - hasEnded(b));
@@ -63,8 +71,18 @@ const statuses = new Map([
   ["cancelled", "was cancelled"],
 ]);
 
-/** Shows a run's status and its steps. Only the newest version shows a countdown. */
-export function Steps({ run, labels, isNewest }: { run: unknown; labels: Record<string, string>; isNewest: boolean }) {
+interface Props {
+  namespace: string | undefined;
+  version: Version;
+  /** The state of the version. */
+  run: unknown;
+  isNewest: boolean;
+}
+
+/** Shows a run's status, its time axis and its steps. Only the newest version shows a countdown. */
+export function Steps({ namespace, version, run, isNewest }: Props) {
+  const { labels } = version;
+  const hasFailed = (labels.question_kind ?? oldQuestionKind(labels.question)) === "failed";
   const [limit, setLimit] = useState(listed);
   const steps = stepsOf(run);
   const done = steps.filter(({ state }) => state === "done").length;
@@ -72,8 +90,8 @@ export function Steps({ run, labels, isNewest }: { run: unknown; labels: Record<
   return (
     <>
       <p>
-        The run {statuses.get(labels.run ?? "") ?? "has an unknown status"}. {capitalize(count(done, "step"))}{" "}
-        {done === 1 ? "is" : "are"} done.
+        The run {hasFailed ? "has failed" : (statuses.get(labels.run ?? "") ?? "has an unknown status")}.{" "}
+        {capitalize(count(done, "step"))} {done === 1 ? "is" : "are"} done.
       </p>
       {labels.run === "waiting" &&
         questions.slice(0, listed).map(([question]) => (
@@ -81,6 +99,7 @@ export function Steps({ run, labels, isNewest }: { run: unknown; labels: Record<
             Question: <Name>{question}</Name> {isNewest && <a href={href("waiting", "runs")}>Answer</a>}
           </p>
         ))}
+      <RunAxis namespace={namespace} version={version} isNewest={isNewest} />
       {steps.length > 0 && (
         <table class="steps">
           <thead>
@@ -123,7 +142,7 @@ function Row({ step: { key, state, attempts, next, error, result }, isNewest }: 
             {isOpen && <Value value={result} />}
           </details>
         )}
-        {next ? ` ${state === "sleeps" ? "until" : "at"} ${formatTime(next)}` : ""}
+        {next ? ` ${state === "retries" ? "at" : "until"} ${formatTime(next)}` : ""}
         {next && isNewest ? <Countdown until={next} /> : ""}
         {error && (
           <div class="muted">

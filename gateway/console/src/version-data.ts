@@ -5,14 +5,14 @@
 // single render.
 
 import { type Difference, fetchJSON, path, type Version } from "./api";
-import { checkpointType } from "./checkpoint";
 import { newTurns } from "./conversation";
 import { piece } from "./decode";
 import { compareGraphStates } from "./graph-diff";
 import { load as loadPreview, type Preview } from "./preview";
+import { contentKind } from "./status";
 
 const compared = 8_000_000; // max total bytes of two states that are compared without asking the user
-const ofRun = 4_000_000; // max bytes of a durable run's state that are loaded without asking the user; listing the steps needs the whole state
+const ofRun = 4_000_000; // max bytes of a run or a session that are loaded without asking the user; its steps or messages need the whole state
 
 /** The version that the user has selected, and how it should be displayed. */
 export interface ViewRequest {
@@ -40,9 +40,10 @@ export interface Reading extends ViewRequest {
   fresh?: boolean[];
 }
 
-/** Reports whether a version belongs to a durable run or to a LangGraph thread. */
-export function hasSteps({ agent, labels, content_type: type }: Version): boolean {
-  return type === checkpointType ? "checkpoint" in labels : agent.startsWith("runs/") && "run" in labels;
+/** Reports whether a version belongs to a run or to a LangGraph thread. */
+export function hasSteps(version: Version): boolean {
+  const kind = contentKind(version);
+  return kind === "langgraph" ? "checkpoint" in version.labels : kind === "durable" || kind === "workflow-sdk";
 }
 
 /**
@@ -57,11 +58,12 @@ export async function read(
 ): Promise<Reading> {
   const { version, before, more } = selection;
   const asked = selection.show ?? (hasSteps(version) ? "steps" : undefined);
-  const limit = Math.max(more, asked === "steps" ? ofRun : piece);
+  const kind = contentKind(version);
+  const needsWholeState = kind === "session" || (asked === "steps" && kind !== "langgraph");
+  const limit = Math.max(more, needsWholeState ? ofRun : piece);
   let preview = last?.version.version === version.version && last.version.sha256 === version.sha256 ? last.preview : undefined;
-  const isGraph = version.content_type === checkpointType;
-  // The steps of a graph load their own data, and the node compares all states except checkpoints.
-  if (asked !== (isGraph ? "steps" : "changes") && (!preview || preview.loaded < Math.min(limit, version.size))) {
+  const isComparedByNode = asked === "changes" && kind !== "langgraph";
+  if (!isComparedByNode && (!preview || preview.loaded < Math.min(limit, version.size))) {
     preview = await loadPreview(namespace, version, limit, signal);
   }
   const reading: Reading = {

@@ -15,11 +15,15 @@ import { useHold } from "./hold";
 import { useLoad } from "./hooks";
 import type { Preview } from "./preview";
 import { change, href, type Place } from "./route";
+import { contentKind } from "./status";
 import { Steps } from "./steps";
+import { TimeAxis } from "./time-axis";
 import { Value } from "./value";
 import { hasSteps, type Reading, read } from "./version-data";
+import { workflowScheduleOf } from "./workflow-schedule";
 
 const turnsShown = 30;
+const turnsBesideSteps = 10;
 const turnsBefore = 2; // old messages shown before the new ones
 
 /** The selected version, with its effects and the version to compare with. */
@@ -85,8 +89,11 @@ export function VersionView({ place, chosen, head, isFollowing, hold, actions }:
   const show = data?.reading.show ?? asked;
   const views = { changes: "What changed", conversation: "Conversation", state: "State" };
   const wantMore = (bytes: number) => setWanted({ number: version.version, asked, bytes: Math.min(maxLoad, bytes) });
-  return (
-    <section ref={box} class={isFollowing ? "version-view following" : "version-view"} aria-label={`Version ${version.version}`}>
+  const kind = contentKind(version);
+  const isNewest = isFollowing || number === head;
+  const tabs = hasSteps(version) ? { steps: kind === "langgraph" ? "Overview" : "Steps", ...views } : views;
+  const metadata = (
+    <>
       <div class="top">
         <h2>
           Version {version.version} <span class="muted">{formatTime(version.created_at)}</span>
@@ -95,19 +102,31 @@ export function VersionView({ place, chosen, head, isFollowing, hold, actions }:
       </div>
       <Facts version={version} />
       <Effects effects={shown.effects} />
+    </>
+  );
+  const classes = ["version-view", isFollowing && "following", kind && "content-first"];
+  return (
+    <section ref={box} class={classes.filter(Boolean).join(" ")} aria-label={`Version ${version.version}`}>
+      {!kind && metadata}
       <nav aria-label="Views">
-        {Object.entries(hasSteps(version) ? { steps: "Steps", ...views } : views).map(([view, title]) => (
+        {Object.entries(tabs).map(([view, title]) => (
           <a key={view} href={change(place, { show: view })} aria-current={view === show ? "page" : undefined}>
             {title}
           </a>
         ))}
+        {kind && !isNewest && (
+          <a class="as-of" href={change(place, { at: undefined, from: undefined, end: undefined })}>
+            As of {formatTime(version.created_at)}. Show the newest
+          </a>
+        )}
       </nav>
       {data ? <Failure error={loaded.error} /> : <Pending error={loaded.error} />}
       {data && (
         <ErrorBoundary key={show} data={data}>
-          <Body namespace={namespace} reading={data.reading} isNewest={isFollowing || number === head} more={wantMore} />
+          <Body namespace={namespace} reading={data.reading} isNewest={isNewest} more={wantMore} />
         </ErrorBoundary>
       )}
+      {kind && metadata}
     </section>
   );
 }
@@ -122,12 +141,36 @@ interface BodyProps {
 
 function Body({ namespace, reading, isNewest, more }: BodyProps) {
   const { show, version, preview } = reading;
-  if (show === "steps" && version.content_type === checkpointType)
-    return <ThreadSteps namespace={namespace} version={version} isNewest={isNewest} />;
+  const kind = contentKind(version);
+  if (show === "steps" && kind === "langgraph") {
+    return (
+      <div class="overview">
+        {preview?.turns && (
+          <section aria-label="Conversation">
+            <h2>Conversation</h2>
+            <Conversation reading={reading} limit={turnsBesideSteps} />
+          </section>
+        )}
+        <section aria-label="Steps">
+          <h2>Steps</h2>
+          <ThreadSteps namespace={namespace} version={version} isNewest={isNewest} />
+        </section>
+      </div>
+    );
+  }
   if (show === "changes" || !preview) return <Changes reading={reading} compare={() => more(1)} />;
-  if (show === "conversation") return <Conversation reading={reading} />;
-  if (show === "steps" && preview.value !== undefined)
-    return <Steps run={preview.value} labels={version.labels} isNewest={isNewest} />;
+  if (show === "conversation") return <Conversation reading={reading} limit={turnsShown} />;
+  if (show === "steps" && preview.value !== undefined) {
+    if (kind !== "workflow-sdk") return <Steps namespace={namespace} version={version} run={preview.value} isNewest={isNewest} />;
+    return (
+      <>
+        <p>
+          The run's status is <Name>{version.labels.status ?? "unknown"}</Name>.
+        </p>
+        <TimeAxis schedule={workflowScheduleOf(preview.value)} isLive={isNewest} />
+      </>
+    );
+  }
   if (show === "steps" && preview.loaded < version.size) {
     if (version.size > maxLoad)
       return <p>The run is too large to show its steps. “What changed” shows each step as it is saved.</p>;
@@ -296,13 +339,13 @@ function Changes({ reading, compare }: { reading: Reading; compare: () => void }
 }
 
 /** Shows a conversation, and marks the messages that are new since the previous version. */
-function Conversation({ reading: { preview, fresh } }: { reading: Reading }) {
+function Conversation({ reading: { preview, fresh }, limit }: { reading: Reading; limit: number }) {
   const [shown, setShown] = useState(0); // the number of messages that the user has asked to see
   const turns = preview?.turns;
   if (!turns) return <p>The loaded part of the state contains no messages. “State” shows the raw data.</p>;
   // Start at the new messages, with a few earlier ones for context.
   const first = fresh?.indexOf(true) ?? -1;
-  const few = first < 0 ? turnsShown : Math.min(turnsShown, turns.length - first + turnsBefore);
+  const few = first < 0 ? limit : Math.min(limit, turns.length - first + turnsBefore);
   const hidden = Math.max(0, turns.length - (shown || few));
   return (
     <>

@@ -87,7 +87,7 @@ async function call(hawser: Server, name: string, id: string, fence: string, isK
 }
 
 /** Creates one item of each kind that waits for a person. */
-export async function makeWaiting(hawser: Server): Promise<void> {
+export async function makeWaiting(hawser: Server, runId = "order-17"): Promise<void> {
   const save = (name: string, state: string, labels: Record<string, string> = {}) =>
     hawser.call("PUT", `state/${name}`, {
       headers: { "Hawser-Instance": "host-3", ...labels },
@@ -101,7 +101,7 @@ export async function makeWaiting(hawser: Server): Promise<void> {
     "print label": { failures: 3, last: "TimeoutError: printer-2 does not answer", next: Date.now() / 1000 + 600 },
   };
   const run = { workflow: "order", input: [17], questions: { [question]: { choices: ["yes", "no"] } }, steps };
-  await save("runs/order-17", JSON.stringify(run), { "Hawser-Label": "run=waiting" });
+  await save(`runs/${runId}`, JSON.stringify(run), { "Hawser-Label": "run=waiting" });
 
   const approval = {
     action_requests: [{ name: "book_flight", args: { from: "HAM", to: "LIS", day: "2027-01-14", price_eur: 388 } }],

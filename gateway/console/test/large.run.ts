@@ -5,17 +5,21 @@
 
 import { type Server, startServer } from "../../../sdk/typescript/src/testing";
 import { openBrowser, openConsole } from "./browser";
+import { copyThreads, restoreActivity } from "./recording";
 
 const agents = Number(process.env.AGENTS ?? 100_000);
+const threads = Number(process.env.THREADS ?? 100_000);
 const versions = Number(process.env.VERSIONS ?? 20_000);
 const stateBytes = 50_000_000;
 
 const browser = await openBrowser();
 const hawser = await startServer();
 try {
+  await restoreActivity(hawser);
+  await copyThreads(hawser, "threads", 0, threads);
   await fill(hawser);
   const { page, faults } = await openConsole(browser, hawser.url, "#/");
-  await page.getByRole("table").waitFor();
+  await page.getByRole("table").first().waitFor();
   const time = async (what: string, address: string, ready: string) => {
     const begun = performance.now();
     await page.evaluate((to) => location.assign(to), address);
@@ -26,9 +30,10 @@ try {
         .padStart(6)} ms  ${what}`,
     );
   };
+  await time(`the newest of ${threads} threads`, "#/activity?ns=threads", "text=Where is my order? >> nth=24");
   await time(`the first of ${agents} agents`, "#/agents", ".agents tbody th");
   await time("how many there are, and what they store", "#/agents", ".groups li");
-  await time("what waits for a person at any of them", "#/waiting", "text=Nothing is waiting for you");
+  await time("what waits for a person at any of them", "#/waiting", "text=Ship without a house number");
   await time("one found by a part of its name", "#/agents?find=-099999", "text=agent-099999");
   await time("those that store most", "#/agents?sort=size", "text=long-state");
   await time(`the newest of ${versions} versions`, "#/agent/long-history", `text=Version ${versions}`);

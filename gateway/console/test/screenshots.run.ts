@@ -6,9 +6,10 @@
 import { randomBytes } from "node:crypto";
 import { mkdir } from "node:fs/promises";
 import { startServer } from "../../../sdk/typescript/src/testing";
-import type { Cluster } from "../src/api";
+import type { Agent, Cluster } from "../src/api";
 import { openBrowser, openConsole } from "./browser";
 import { makeCrew, makeWaiting } from "./crew";
+import { restoreActivity } from "./recording";
 import { saveRecordedThreads } from "./threads";
 
 /**
@@ -35,14 +36,18 @@ await mkdir(folder, { recursive: true });
 const browser = await openBrowser();
 const hawser = await startServer({ nodes: 3 });
 try {
+  await restoreActivity(hawser);
   await makeCrew(hawser);
-  await makeWaiting(hawser);
+  await makeWaiting(hawser, "order-18");
   const archive = new TextEncoder().encode(randomBytes(200_000).toString("hex"));
   await hawser.call("PUT", "state/crawler", { query: { namespace: "research" }, body: archive });
   const { members } = (await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as Cluster;
   const url = `http://${members.find(({ leader }) => !leader)?.http_address}`;
+  const { version } = (await hawser.call("GET", "agents/runs/refund-9")).json() as Agent;
+  const recordedAt = Date.parse(version?.created_at ?? "");
   const shots = [
-    { name: "now", address: "", ready: ".charts", viewport: { width: 1180, height: 1180 } },
+    { name: "now", address: "", ready: ".activity", viewport: { width: 1180, height: 1400 } },
+    { name: "activity", address: "#/activity", ready: "text=Hello, ADK", viewport: { width: 1180, height: 1000 } },
     { name: "agents", address: "#/agents", ready: ".agents tbody th" },
     { name: "agent", address: "#/agent/crew/writer?at=14", ready: ".conversation .new", viewport: { width: 1180, height: 1120 } },
     {
@@ -51,8 +56,8 @@ try {
       ready: ".changes dt",
       colorScheme: "dark" as const,
     },
-    { name: "run", address: "#/agent/runs/order-17", ready: ".steps td", viewport: { width: 1180, height: 920 } },
-    { name: "phone", address: "#/agents/crew", ready: ".agents tbody th", viewport: { width: 390, height: 780 } },
+    { name: "run", address: "#/item/runs/order-17", ready: ".axis li", viewport: { width: 1180, height: 1000 } },
+    { name: "phone", address: "#/activity", ready: "text=Where is my order?", viewport: { width: 390, height: 780 } },
     { name: "waiting", address: "#/waiting", ready: ".operation label", viewport: { width: 1180, height: 1090 } },
     // This screenshot kills the leader. It precedes the threads, whose forks would add events to the timeline.
     {
@@ -61,12 +66,12 @@ try {
       ready: ".moments li:has-text('in place of n')",
       viewport: { width: 1180, height: 1140 },
     },
-    { name: "thread", address: "#/agent/langgraph/order", ready: ".nested .task", viewport: { width: 1180, height: 1100 } },
+    { name: "thread", address: "#/item/langgraph/order", ready: ".nested .task", viewport: { width: 1180, height: 1100 } },
     {
       name: "fork",
-      address: "#/agent/langgraph/thrifty",
+      address: "#/item/langgraph/thrifty",
       ready: "[aria-label='The original'] .task",
-      viewport: { width: 1180, height: 1000 },
+      viewport: { width: 1180, height: 560 },
     },
   ];
   for (const { name, address, ready, viewport = { width: 1180, height: 760 }, colorScheme = "light" as const } of shots) {
@@ -75,11 +80,14 @@ try {
     const { page, faults } = await openConsole(browser, url, address, { viewport, colorScheme, reducedMotion: "reduce" });
     if (name === "now") {
       await page.route("**/v1/cluster/trend", (route) => route.fulfill({ json: madeUpDay() }));
+      await page.clock.setFixedTime(recordedAt + 600_000); // the recorded failures must be recent
       await page.reload();
     }
     if (name === "thread") await page.getByText("ran task (researcher)").click();
+    if (name === "run") await page.locator(".axis summary").getByText("pay").click();
     await page.locator(ready).first().waitFor();
     if (name === "thread") await page.getByRole("navigation", { name: "Views" }).evaluate((views) => views.scrollIntoView());
+    if (name === "fork") await page.getByRole("region", { name: "Steps" }).evaluate((steps) => steps.scrollIntoView());
     await page.waitForLoadState("load");
     await page.evaluate(() => document.fonts.ready);
     await page.screenshot({ path: `${folder}/${name}.png` });

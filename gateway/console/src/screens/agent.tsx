@@ -15,7 +15,8 @@ import { columnOf } from "../lanes";
 import type { Past } from "../moments";
 import { Output } from "../output";
 import { change, go, here, href, type Place } from "../route";
-import { isThread } from "../status";
+import { contentKind, isThread } from "../status";
+import { Heading, Members, ServerThread } from "../thread-page";
 import { Timeline, useColumns } from "../timeline";
 import { type Chosen, VersionView } from "../version";
 import { versionAt } from "../versions";
@@ -114,22 +115,20 @@ export function AgentScreen({ place }: { place: Place }) {
       true,
     );
   };
-  return (
+  const newest = agent.data.version;
+  const kind = newest ? contentKind(newest) : "";
+  const owner = (
+    <p class={kind ? "" : "lead"}>
+      <Owner claim={claim.data} />{" "}
+      {newest && (
+        <>
+          Version {newest.version} was saved <Ago at={newest.created_at} />.
+        </>
+      )}
+    </p>
+  );
+  const history = (
     <>
-      <Title name={name} />
-      <p class="lead">
-        <Owner claim={claim.data} />{" "}
-        {agent.data.version && (
-          <>
-            Version {agent.data.version.version} was saved <Ago at={agent.data.version.created_at} />.
-          </>
-        )}
-      </p>
-      {showsWaiting && <Blocked name={name} known={waiting.known} />}
-      <Inbox messages={inbox.data?.messages ?? []} />
-      <AnomalyList found={anomalies.data} />
-      <Output namespace={namespace} name={name} />
-      {isComplete ? <Failure error={agent.error ?? shown.error} /> : <Pending error={agent.error ?? shown.error} />}
       {isComplete && past.data && <RecentEvents place={place} past={past.data} />}
       {isComplete && versions.length > 0 && (
         <Timeline
@@ -142,6 +141,20 @@ export function AgentScreen({ place }: { place: Place }) {
         />
       )}
       {head > columns && <HistorySlider place={place} head={head} end={isLive ? head : end} columns={columns} />}
+    </>
+  );
+  // A conversation or a run opens with its content. Any other agent opens with its history.
+  return (
+    <>
+      {newest && kind ? <Heading namespace={namespace} kind={kind} version={newest} /> : <Title name={name} />}
+      {!kind && owner}
+      {!kind && name.startsWith("server/") && <ServerThread namespace={namespace} name={name} />}
+      {showsWaiting && <Blocked name={name} known={waiting.known} />}
+      <Inbox messages={inbox.data?.messages ?? []} />
+      <AnomalyList found={anomalies.data} />
+      <Output namespace={namespace} name={name} />
+      {isComplete ? <Failure error={agent.error ?? shown.error} /> : <Pending error={agent.error ?? shown.error} />}
+      {!kind && history}
       {isComplete && chosen ? (
         <VersionView
           place={place}
@@ -154,6 +167,9 @@ export function AgentScreen({ place }: { place: Place }) {
       ) : (
         shown.data && asked > 0 && <p>Version {asked} no longer exists.</p>
       )}
+      {kind && isComplete && owner}
+      {kind && history}
+      {isComplete && (kind === "langgraph" || kind === "session") && <Members namespace={namespace} name={name} />}
       {asked > 0 && head > Math.max(asked, firstHead.current) && (
         <p class="newer">
           The agent is at version {head}.{" "}

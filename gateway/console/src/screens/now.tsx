@@ -5,6 +5,8 @@
 
 import { Fragment } from "preact";
 import { useEffect } from "preact/hooks";
+import { type Activity, countActivity, loadActivity } from "../activity";
+import { ActivityTable } from "../activity-table";
 import { AnomalyList, useAnomalies } from "../anomalies";
 import { type Cluster, fetchJSON, type Health, type HealthAnswer, type Member } from "../api";
 import { Charts } from "../charts";
@@ -20,6 +22,7 @@ import { type Known, useWaiting } from "../waiting";
 
 const maxAgents = 20; // unhealthy agents that are listed individually
 const maxNames = 5; // max agents that are named for each process that lost its claims
+const maxFailed = 5; // failed conversations and runs that are listed
 const day = 86_400_000; // ms
 const stalledReason = "service-unavailable"; // prefix of the health reason of an owner that has waited long for a service
 const maxLag = 1000; // log entries that a node may lag and still show as up to date
@@ -35,6 +38,11 @@ export function Now({ place }: { place: Place }) {
   );
   const waiting = useWaiting(namespace, "", 10_000);
   const anomalies = useAnomalies(namespace);
+  const failed = useLoad(
+    (signal) => loadActivity({ namespace, status: "failed", since: new Date(Date.now() - day).toISOString() }, signal),
+    [namespace],
+    10_000,
+  );
   const canReadAll = useCanReadAll(namespace, "");
   const past = useLoad(lastDay, [], 30_000);
   useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // reload, because a new leader or condition adds an entry to the history
@@ -50,22 +58,35 @@ export function Now({ place }: { place: Place }) {
     ...abandoned(left),
   ];
   const needs = [...problems, ...waits(waiting.known)];
-  const total = problems.length + (waiting.known?.all.length ?? 0);
-  const isComplete = waiting.known?.scannedTo === undefined;
-  const isLoaded = waiting.known && health.data && !cluster.error && !health.error && !waiting.error;
+  const asking = new Set(waiting.known?.all.map(({ agent }) => agent)); // a failed durable run asks whether to retry
+  const failures = failed.data?.items.filter(({ version }) => !asking.has(version.agent)) ?? [];
+  const total = problems.length + (waiting.known?.all.length ?? 0) + failures.length;
+  const isComplete = waiting.known?.scannedTo === undefined && !failed.data?.next && failed.data?.complete !== false;
+  const error = cluster.error ?? health.error ?? waiting.error ?? failed.error;
+  const isLoaded = waiting.known && health.data && failed.data && !error;
   const isKnown = canReadAll && isLoaded && isComplete && isFullyReported(cluster.data); // without full read access and complete data, some problems may be hidden
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
   return (
     <>
       <h1 class="sentence" tabIndex={-1}>
-        {nodesSentence(cluster.data)} {agentsSentence(cluster.data.agents, owners)}{" "}
+        {nodesSentence(cluster.data)}{" "}
+        <Contents activity={failed.data} agents={failed.data || failed.error ? cluster.data.agents : 0} owners={owners} />{" "}
         {(total > 0 || isKnown) && <em class={total > 0 ? "needed" : ""}>{needsSentence(total, isComplete)}</em>}
       </h1>
-      <LoadNotice error={cluster.error ?? health.error ?? waiting.error} canReadAll={canReadAll} />
+      <LoadNotice error={error} canReadAll={canReadAll} />
       {needs.length > 0 && (
         <section aria-labelledby="needs">
           <h2 id="needs">Needs attention</h2>
           <AlertList needs={needs} />
+        </section>
+      )}
+      {failed.data && failed.data.items.length > 0 && (
+        <section aria-labelledby="failed">
+          <h2 id="failed">Failed in the last day</h2>
+          <ActivityTable namespace={namespace} items={failed.data.items.slice(0, maxFailed)} />
+          <p>
+            <a href={href("activity", "", { status: "failed" })}>All failed conversations and runs</a>
+          </p>
         </section>
       )}
       <AnomalyList found={anomalies.data} withNames />
@@ -203,6 +224,17 @@ export function nodesSentence({ members, leader }: Pick<Cluster, "members" | "le
   if (!leader) return `${working}, and a leader election is in progress.`;
   if (voters.length === 1) return `${working}; if it fails, agents wait.`;
   return spare === 0 ? `${working}, and another failure would lose the quorum.` : `${working}, and ${inWords(spare)} may fail.`;
+}
+
+/** Counts the conversations and runs, or else the agents. */
+function Contents({ activity, agents, owners }: { activity: Activity | undefined; agents: number; owners: number }) {
+  const counts = activity && countActivity(activity);
+  if (!counts) return <>{agentsSentence(agents, owners)}</>;
+  return (
+    <>
+      <a href={href("activity")}>{counts}</a>.
+    </>
+  );
 }
 
 function agentsSentence(agents: number, owners: number): string {

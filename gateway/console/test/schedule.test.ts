@@ -1,0 +1,75 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Tests the derivation of a run's time axis for histories that the recording lacks.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Version } from "../src/api";
+import { scheduleOf, snapshotOf } from "../src/run-schedule";
+import { type Lane, scaleOf } from "../src/spans";
+
+/** A save: its time in seconds, its epoch, the run's status, and the state. */
+type Save = [number, number, string, object];
+
+/** Describes the spans and takeovers of a history, with times in seconds. */
+function describe(...saves: Save[]): string[] {
+  const { lanes, takeovers } = scheduleOf(
+    saves.map(([at, epoch, run, state], i) => {
+      const labels: Record<string, string> = { run };
+      const version = { version: i + 1, created_at: new Date(1000 * at).toISOString(), epoch, instance: `p${epoch}`, labels };
+      return snapshotOf(version as Version, state);
+    }),
+  );
+  const spans = lanes.flatMap(({ name, spans }) =>
+    spans.map(({ kind, from, to, outcome = "" }) => `${name} ${kind} ${from / 1000}-${to ? to / 1000 : ""} ${outcome}`.trim()),
+  );
+  return [...spans, ...takeovers.map(({ at, by }) => `${by} at ${at / 1000}`)];
+}
+
+const start: Save[] = [
+  [1, 0, "open", {}],
+  [2, 1, "open", {}],
+];
+
+test("a new claim after a sleep or an answer is no takeover", () => {
+  const steps = { "(sleep 9)": { result: null } };
+  const history = describe(
+    ...start,
+    [3, 1, "sleeping", { steps: { "(sleep 9)": { next: 12 } } }],
+    [12, 2, "waiting", { steps, questions: { Go: {} } }],
+    [20, 3, "open", { steps, questions: { Go: { answer: "yes" } } }],
+    [21, 4, "done", { steps, questions: { Go: { answer: "yes" } } }],
+  );
+  assert.deepEqual(history, ["(sleep 9) sleep 3-12", "Go question 12-20"]);
+});
+
+test("a takeover between two steps", () => {
+  const history = describe(
+    ...start,
+    [3, 1, "open", { steps: { a: { result: 1 } } }],
+    [9, 2, "open", { steps: { a: { result: 1 } } }],
+  );
+  assert.deepEqual(history, ["a attempt 2-3", "p2 at 9"]);
+});
+
+test("attempts whose start was not saved, a retry by a person, and a cancel", () => {
+  const history = describe(
+    ...start,
+    [3, 1, "open", { steps: { a: { failures: 1, next: 5 } } }],
+    [6, 1, "open", { steps: { a: { failures: 1, error: {} } } }],
+    [7, 1, "open", { steps: { a: {} } }],
+    [8, 1, "open", { steps: { a: { began: "x" } } }],
+    [9, 2, "cancelled", { steps: { a: { began: "x" } } }],
+  );
+  assert.deepEqual(history, ["a attempt 2-3 failed", "a backoff 3-5", "a attempt 5-6 failed", "a attempt 8-9 cancelled"]);
+});
+
+test("a long wait leaves space for the attempts", () => {
+  const week = 604_800_000;
+  const attempt = (from: number): Lane => ({ id: "", name: "", spans: [{ kind: "attempt", from, to: from + 1000 }] });
+  const scale = scaleOf([attempt(0), attempt(week)], 0, week + 1000);
+  assert.deepEqual([0, 1000, week, week + 1000].map(scale.positionOf), [0, 0.4, 0.6, 1]);
+  assert.equal(scale.timeAt(0.2), 500);
+  assert.deepEqual(scaleOf([attempt(0), attempt(3000)], 0, 4000).folds, []);
+});
