@@ -669,7 +669,7 @@ class AsyncRun:
     ) -> Callable[[], None]:
         """Register a step that runs only if the run is cancelled.
 
-        See :meth:`durable.Run.on_cancel`; it is not awaited.
+        Call this method without ``await``. See :meth:`durable.Run.on_cancel`.
         """
         return self.sync.on_cancel(
             key, call, *args, once=once, retries=retries, pause=pause, timeout=timeout, **kwargs

@@ -311,7 +311,8 @@ class Series:
             return self.schedule.newest(now)
         if self._catch_up or first > now:
             return first
-        # Periods that began while this worker waited for the series' owner do not count as missed.
+        # This worker may have waited for another workflow with the same series to start a run.
+        # The periods that began during that wait do not count as missed.
         newest = self.schedule.newest(self._waiting_since or now)
         return record.first_owed(self.schedule, max(first, newest), self._running_since)
 

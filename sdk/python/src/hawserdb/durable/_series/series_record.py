@@ -68,7 +68,7 @@ class SeriesRecord:
 
     @property
     def has_period(self) -> bool:
-        """Whether ``until`` is a period, and not only the beginning of the series."""
+        """Whether the series has had a period. Until then, ``until`` has microseconds."""
         return not self.until.microsecond
 
     def first_owed(
