@@ -71,7 +71,7 @@ def _may_serve_path(own_app: Starlette | None) -> bool:
 
 @functools.cache
 def _content(name: str) -> bytes:
-    return (importlib.resources.files("hawserdb.langgraph.server") / "_page" / name).read_bytes()
+    return (importlib.resources.files("hawserdb.langgraph.server") / f"_page/{name}").read_bytes()
 
 
 class TryPage:
