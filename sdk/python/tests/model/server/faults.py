@@ -42,13 +42,13 @@ class Faults:
             keys = keys[fault.get("at", 0) % len(keys) :]
             self._targets.append(keys[0])
         self.target: Key | None = None  # the world holds this call
-        self._last_holder: Server | None = None  # earlier holders have lost the run
+        self._holders: list[Server] = []
         self._aim_at_next()
 
     def hold(self, server: Server, call: Part) -> None:
         """Keep a call waiting while it is the target."""
         if key_of(call) == self.target and not server.is_draining:
-            self._last_holder = server
+            self._holders.append(server)
             self._stage.hold(lambda: key_of(call) != self.target or server.is_draining)
 
     def inject(self) -> Iterator[Part]:
@@ -83,14 +83,18 @@ class Faults:
         return all(entry["run_id"] != self.turn.run_id for entry in self._remote.record()["open"])
 
     def _holder(self, other_than: Server | None = None) -> Server | None:
-        server = self._last_holder
-        return server if server in self._deployment.ports and server is not other_than else None
+        """Return the run's worker if its call is held. A former worker can also make that call."""
+        ports = self._deployment.ports
+        for server in self._holders:
+            if server in ports and server is not other_than and self._remote.is_worker(server.pid):
+                return server
+        return None
 
     def _aim_at_next(self) -> None:
         with self._stage.lock:
             target = self._targets.pop(0) if self._targets else None
             if target != self.target:
-                self.target, self._last_holder = target, None
+                self.target, self._holders = target, []
             self._stage.lock.notify_all()
 
     def _crash(self, server: Server, kind: str) -> None:

@@ -57,6 +57,12 @@ class Remote:
         """Return the record that the servers keep in the cluster."""
         return self._hawser.agent(f"server/threads/{self.id}").load()
 
+    def is_worker(self, pid: int) -> bool:
+        """Report whether a process has the claim by which it executes the thread's runs."""
+        work = self._hawser.agent(f"server/work/{self.id}")
+        holders = work._db.call("GET", f"claims/{work.name}").json()["holders"]
+        return any(holder["instance"].split("-")[-2] == str(pid) for holder in holders)
+
     def is_idle(self) -> bool:
         return not self.record()["open"]
 
