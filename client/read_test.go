@@ -313,7 +313,8 @@ func TestDependencies(t *testing.T) {
 		"/internal/async", "/internal/flowcontrol/retryafter",
 		"/internal/auth", "/internal/codec/delta", "/internal/codec/record", "/internal/codec/zframe",
 		"/internal/config", "/internal/config/contexts", "/internal/config/fileurl", "/internal/config/strictjson", "/internal/config/tlsutil",
-		"/internal/flowcontrol", "/internal/oldtext", "/internal/rpc/mux", "/internal/rpc/wire", "/internal/storage/atomicfile",
+		"/internal/flowcontrol", "/internal/oldtext", "/internal/rpc/mux", "/internal/rpc/pagetoken", "/internal/rpc/wire",
+		"/internal/storage/atomicfile",
 	}
 	found := 0
 	for dep := range strings.Lines(string(out)) {
