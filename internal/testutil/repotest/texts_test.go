@@ -31,8 +31,6 @@ var allowedSearches = []string{
 	`"no such table"`, `"no such column"`,
 	// Fixed texts that released programs exchange or store in fields without a code.
 	"errFetching", "SeemsToHang", "inStep", "halt.Diverged.String()",
-	// The fields of a question's stored record, which is no text.
-	`"kind" in question`, `"missing" in question`, `"until" in question`, `"answer" in question`,
 	// Edits of a text for display.
 	"changed.Msg, segment", `"leader "+m.Other`, `reason, "quarantine"`, `reason, "release"`,
 }

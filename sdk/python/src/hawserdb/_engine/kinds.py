@@ -27,16 +27,16 @@ def kind_of(text: str, question: Question) -> str:
     return question.get("kind") or question_kind(text, question)
 
 
-def answered(question: Question, answer: Question) -> Question:
+def answered(stored: Question, answer: Question) -> Question:
     """Return the record that replaces an open question when it gets the fields of an answer.
 
     gateway/answer.go keeps the same fields of the question.
     """
     kept: Question = {}
-    if "kind" in question:
-        kept["kind"] = question["kind"]
-    if "missing" in question:
-        kept["missing"] = question["missing"]
+    if "kind" in stored:
+        kept["kind"] = stored["kind"]
+    if "missing" in stored:
+        kept["missing"] = stored["missing"]
     return kept | answer
 
 
@@ -62,11 +62,11 @@ def advice_for(questions: Questions) -> str:
     return MISMATCH_ADVICE if MISMATCH in open_kinds else ""
 
 
-def reason_of(text: str, question: Question) -> str:
+def reason_of(text: str, stored: Question) -> str:
     """Return why a run has failed, given the open question whether to retry it."""
-    return str(question["reason"]) if "kind" in question else failure_reason(text)
+    return str(stored["reason"]) if "kind" in stored else failure_reason(text)
 
 
-def names_missing(text: str, question: Question, keys: list[str]) -> bool:
+def names_missing(text: str, stored: Question, keys: list[str]) -> bool:
     """Report whether a question asks whether a new step may replace the steps with these keys."""
-    return question.get("missing") == keys if "kind" in question else text_names_missing(text, keys)
+    return stored.get("missing") == keys if "kind" in stored else text_names_missing(text, keys)

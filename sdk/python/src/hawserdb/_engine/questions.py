@@ -118,6 +118,6 @@ def withdraw_unreached(shared: Shared) -> None:
             continue
         has_branch_gone_elsewhere = has_main_stopped and not is_on_side_branch(entry)
         if not stops or has_branch_gone_elsewhere:
-            question = journal.questions[text]
-            journal.note_asked(name, {"until": question["until"]} if "until" in question else {})
+            stored = journal.questions[text]
+            journal.note_asked(name, {"until": stored["until"]} if "until" in stored else {})
             journal.forget(text)

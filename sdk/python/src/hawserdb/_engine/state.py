@@ -148,9 +148,9 @@ class StoredRun(RunState, total=False):
     positions: list[int]  # for each record in progress, how many ended records precede it
 
 
-def has_answer(question: Question) -> bool:
+def has_answer(stored: Question) -> bool:
     """Report whether a question was answered."""
-    return "answer" in question
+    return "answer" in stored
 
 
 def is_done(state: RunState) -> bool:
