@@ -144,5 +144,6 @@ def test_one_worker_resumes_the_subagent_and_stops_at_the_approval(saver, start,
 def test_a_run_that_lacks_its_context_is_listed_with_the_reason(saver, start, tmp_path):  # noqa: F811
     killed(start(crash))
     with saver.resume(buyer(saver, tmp_path)):
-        assert "the run had a context, which is not stored" in until(lambda: crashes(saver))["t"]
+        # Until the saver has tried to resume the run, the list says only that its process died.
+        until(lambda: "the run had a context, which is not stored" in crashes(saver).get("t", ""))
     assert calls(tmp_path, "t") == ["search", "quote"]
