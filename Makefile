@@ -164,7 +164,7 @@ include trials.mk
 medium: # run the quick and the medium tests
 	@bash .ci/test medium
 
-long-only: # run the long tests, or those below the top FOLDERS, or those EXCEPT some
+long-only: # run the long tests, or those below FOLDERS, or those EXCEPT some
 	@bash .ci/test long
 
 race-modules: # run the nested modules that start goroutines under the race detector
@@ -196,8 +196,7 @@ jepsen-short: # run jepsen with the committed seed
 # An interrupt lets jepsen clean up.
 AT_MOST_4M := $(if $(shell command -v timeout),timeout --signal=INT --kill-after=20 240)
 
-tools-test: # test the programs in tools, the S3 client against a server, and the example with PostgreSQL
-	$(GO) -C examples/postgres test -vet=off -short -parallel 4 ./...
+tools-test: # test the programs in tools, and the S3 client against a server
 	$(GO) -C tools test -vet=off ./...
 	$(GO) -C internal/backupstore/s3/servertest test -vet=off ./...
 

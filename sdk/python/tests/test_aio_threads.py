@@ -24,15 +24,16 @@ from hawserdb._tasks import hang as _hang
 from hawserdb._tasks import scheduler as _scheduler
 from hawserdb._transport.http import Transport
 
-AGENTS = 1000
 MAX_THREADS = 2 * _scheduler.MAX_WORKERS + 10
+MANY_AGENTS = 1000
+AGENT_COUNTS = [2 * MAX_THREADS, pytest.param(MANY_AGENTS, marks=pytest.mark.full)]
 TTL = 600  # no claim expires on a busy machine
 
 
 @pytest.fixture(scope="module")
 def node():
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max(limits[0], 4 * AGENTS), limits[1]))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(limits[0], 4 * MANY_AGENTS), limits[1]))
     with testing.server() as server:
         yield server
     resource.setrlimit(resource.RLIMIT_NOFILE, limits)
@@ -129,15 +130,16 @@ async def count_threads(tasks, is_waiting):
 
 
 @pytest.mark.parametrize("kind", WAITS)
-def test_waits_need_no_threads_and_end_when_cancelled(node, waiting, kind, caplog):
+@pytest.mark.parametrize("agents", AGENT_COUNTS)
+def test_waits_need_no_threads_and_end_when_cancelled(node, waiting, kind, agents, caplog):
     async def wait(db, i):
         number.set(i)
         await WAITS[kind](db, i)
 
     async def main():
         async with AsyncHawser(node.url, timeout=120) as db:
-            tasks = [asyncio.ensure_future(wait(db, i)) for i in range(AGENTS)]
-            assert await count_threads(tasks, lambda: len(waiting) == AGENTS) <= MAX_THREADS
+            tasks = [asyncio.ensure_future(wait(db, i)) for i in range(agents)]
+            assert await count_threads(tasks, lambda: len(waiting) == agents) <= MAX_THREADS
 
     never_executed.start("never", hawser=node)
     with contextlib.ExitStack() as held:
@@ -155,7 +157,8 @@ def test_waits_need_no_threads_and_end_when_cancelled(node, waiting, kind, caplo
 
 
 @pytest.mark.parametrize("kind", ["effect", "backoff", "serve", "transaction"])
-def test_steps_need_no_threads(node, kind, caplog):
+@pytest.mark.parametrize("agents", AGENT_COUNTS)
+def test_steps_need_no_threads(node, kind, agents, caplog):
     caplog.set_level(logging.ERROR, "hawserdb")
     entered = set()
 
@@ -178,17 +181,17 @@ def test_steps_need_no_threads(node, kind, caplog):
         async with AsyncHawser(node.url, timeout=120) as db:
             if kind == "serve":
                 await asyncio.gather(
-                    *(db.agent(f"serve/{i}").send("go", create=True) for i in range(AGENTS))
+                    *(db.agent(f"serve/{i}").send("go", create=True) for i in range(agents))
                 )
                 tasks = [
                     asyncio.ensure_future(
-                        db.serve("serve", step, start=0, ttl=TTL, concurrency=AGENTS)
+                        db.serve("serve", step, start=0, ttl=TTL, concurrency=agents)
                     )
                 ]
             else:
                 run = run_with(step, prepare=(lambda *_: None) if kind == "transaction" else None)
-                tasks = [asyncio.ensure_future(run(db, f"{kind}/{i}")) for i in range(AGENTS)]
-            assert await count_threads(tasks, lambda: len(entered) == AGENTS) <= MAX_THREADS
+                tasks = [asyncio.ensure_future(run(db, f"{kind}/{i}")) for i in range(agents)]
+            assert await count_threads(tasks, lambda: len(entered) == agents) <= MAX_THREADS
 
     asyncio.run(main())
 

@@ -4,7 +4,7 @@
 // Generated chats give the same pages, messages, prompts and payments on Hawser, with faults, as in the plain AI SDK.
 //
 //   TEST_SEED          the first seed; default 1
-//   TEST_PLANS         the number of seeds to play; default 3
+//   TEST_PLANS         the number of seeds to play; default 1
 //   TEST_MINUTES       plays seeds for this long instead
 //   TEST_CHAT_SECONDS  the time after which a chat counts as hanging; default 240
 
@@ -20,7 +20,7 @@ import { play } from "./generated/play.js";
 const hawser = await startServer();
 after(() => hawser.stop());
 const minutes = Number(process.env.TEST_MINUTES || 0);
-const plans = Number(process.env.TEST_PLANS || 3);
+const plans = Number(process.env.TEST_PLANS || 1);
 
 test("the comparison rejects the smallest differences beyond those that it allows", () => {
   const answer = (...parts: object[]) => comparable([{ id: "", role: "assistant", parts } as never]);

@@ -133,6 +133,7 @@ def new_version(folder):
     return folder
 
 
+@pytest.mark.full
 def test_refunds_are_paid_once_through_a_deploy_and_a_kill(reader, tmp_path):
     reader.start("mocks:app", "Uvicorn running")
     reader.start("app:app", "Uvicorn running")
