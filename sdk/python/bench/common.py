@@ -27,6 +27,7 @@ import contextlib
 import json
 import os
 import random
+import re
 import shutil
 import signal
 import socket
@@ -48,6 +49,11 @@ START_TIMEOUT = 240.0
 
 _REPLY = "reply "  # Marks a client's replies, because libraries also write to standard output.
 _ports = iter(range(random.randrange(20000, 30000), 32000))
+
+
+def settings(name: str, default: str) -> list[str]:
+    """Return the comma-separated words in the environment variable, or those of the default."""
+    return (os.environ.get(name) or default).split(",")
 
 
 def setting(name: str, default: int) -> int:
@@ -95,6 +101,16 @@ def cpu_seconds(pids: Iterable[int]) -> float:
             # /proc counts ticks.
             total += time.clock_gettime((~pid << 3) | 2)
     return total
+
+
+def megabytes(pids: Iterable[int], file: str, field: str) -> float:
+    """Return the total of a memory figure in the processes' ``/proc/PID/FILE``."""
+    kibibytes = 0
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            text = Path(f"/proc/{pid}/{file}").read_text()
+            kibibytes += sum(map(int, re.findall(rf"^{field}:\s*(\d+) kB", text, re.MULTILINE)))
+    return kibibytes * 1024 / 1e6
 
 
 class Client:
@@ -200,13 +216,13 @@ class System:
         client.call("ready")
         return client
 
-    def start_hawser(self, nodes: int = 1) -> None:
+    def start_hawser(self, nodes: int = 1, binary: str = "") -> None:
         """Start a cluster with default settings, and set ``HAWSER_URL`` for the clients.
 
-        If the environment variable ``PPROF`` contains a port, the first node serves Go's profiles
-        there.
+        ``binary`` replaces ``HAWSER_BINARY``. If the environment variable ``PPROF`` contains a
+        port, the first node serves Go's profiles there.
         """
-        program = Path(os.environ["HAWSER_BINARY"]).resolve()
+        program = Path(binary or os.environ["HAWSER_BINARY"]).resolve()
         subprocess.run(
             [program, "secret", "generate", "-f", self.directory / "secret"],
             env=self.env,
@@ -232,6 +248,12 @@ class System:
         urls = [f"http://{member['http']}" for member in members]
         self.env["HAWSER_URL"] = ",".join(urls)
         self._wait_for_server(lambda: all(_responds(f"{url}/readyz") for url in urls), "Hawser")
+
+    def log_entries(self) -> float:
+        """Return the index of the last log entry that the only node has applied."""
+        with _open(self.env["HAWSER_URL"] + "/metrics") as page:
+            metrics = page.read().decode()
+        return float(re.findall(r"^hawser_applied_index\S* (\S+)", metrics, re.MULTILINE)[0])
 
     def start_postgres(self) -> None:
         """Start PostgreSQL, and set ``POSTGRES_URL`` for the clients.
@@ -344,11 +366,12 @@ class System:
         wait_for(check, what)
 
 
+def _open(url: str) -> Any:
+    return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=10)
+
+
 def _responds(url: str) -> bool:
-    with (
-        contextlib.suppress(OSError),
-        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=10),
-    ):
+    with contextlib.suppress(OSError), _open(url):
         return True
     return False
 
@@ -392,15 +415,21 @@ def medians(results: Sequence[Figures]) -> Figures:
     return {key: statistics.median(result[key] for result in results) for key in results[0]}
 
 
-def print_table(title: str, rows: Mapping[str, Figures], ratio_of: str = "CPU") -> None:
-    """Print the rows as Markdown, with the ratio of one figure to that of the last row."""
+def print_table(
+    title: str, rows: Mapping[str, Figures], ratio_of: str = "CPU", unit: str = " ms"
+) -> None:
+    """Print the rows as Markdown, with the ratio of one figure to that of the last row.
+
+    ``unit`` follows the name of each figure. A figure that a row lacks stays empty.
+    """
+    keys = list(dict.fromkeys(key for row in rows.values() for key in row))
     baseline = list(rows.values())[-1]
-    table = [["", *(f"{key} ms" for key in baseline), f"{ratio_of} ratio"]]
+    table = [["", *(key + unit for key in keys), f"{ratio_of} ratio"]]
     for name, row in rows.items():
         table.append(
             [
                 name,
-                *(f"{row[key]:.2f}" for key in baseline),
+                *(f"{row[key]:.2f}" if key in row else "" for key in keys),
                 f"{row[ratio_of] / baseline[ratio_of]:.2f}",
             ]
         )

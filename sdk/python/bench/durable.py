@@ -20,12 +20,10 @@ import contextlib
 import functools
 import itertools
 import os
-import re
 import statistics
 import sys
 import threading
 import time
-import urllib.request
 import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -184,16 +182,6 @@ def start(system: System, kind: str, workers: int) -> Client:
     return system.start_client(sys.executable, __file__, kind, workers)
 
 
-def log_entries(system: System) -> float:
-    """Return the index of the last log entry that Hawser has applied."""
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
-        system.env["HAWSER_URL"] + "/metrics"
-    ) as page:
-        return float(
-            re.findall(r"^hawser_applied_index\S* (\S+)", page.read().decode(), re.MULTILINE)[0]
-        )
-
-
 def count_calls(workers: int, at_once: int) -> Figures:
     """Return the round trips (with lease renewals) and log entries of a run on a new node."""
     with System("Hawser") as system:
@@ -204,7 +192,7 @@ def count_calls(workers: int, at_once: int) -> Figures:
         def totals() -> Figures:
             return {
                 "round trips": sum(one.call("requests") for one in clients),
-                "log entries": log_entries(system),
+                "log entries": system.log_entries(),
             }
 
         count, before = 6 * RUNS, totals()

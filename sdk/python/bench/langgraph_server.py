@@ -17,7 +17,6 @@ idle threads. 0 skips ``TURNS``, ``STORED`` or ``IDLE``.
 from __future__ import annotations
 
 import contextlib
-import http.client
 import json
 import os
 import statistics
@@ -27,12 +26,20 @@ import uuid
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 import psycopg
-from _streaming_agent import TOKENS
-from common import Figures, System, free_port, measure_idle_rates, medians, print_table, setting
-from langgraph_turns import WARM_UP, earlier_messages, text
+from _chat import Api, Thread
+from common import (
+    Figures,
+    System,
+    free_port,
+    measure_idle_rates,
+    medians,
+    print_table,
+    setting,
+    settings,
+)
+from langgraph_turns import WARM_UP
 
 from hawserdb import Hawser
 
@@ -49,29 +56,33 @@ class Server(System):
 
     def listen(self, *command: object, ready: str) -> None:
         """Start the web server, and wait until the path ``ready`` responds."""
-        self.port = free_port()
+        port = free_port()
+        self.api = Api(port, log=self.directory / "log")
+        self.health_url = f"http://127.0.0.1:{port}{ready}"
         (self.directory / "langgraph.json").write_text(json.dumps(PROJECT))
-        self.start(*command, "--host=127.0.0.1", f"--port={self.port}", server=True)
-        self.wait_for_url(f"http://127.0.0.1:{self.port}{ready}")
+        self.web = self.start(*command, "--host=127.0.0.1", f"--port={port}", server=True)
+        self._command, self._ready = command, ready
+        self.wait_for_url(self.health_url)
 
-    @contextlib.contextmanager
-    def post(self, path: str, body: object) -> Iterator[http.client.HTTPResponse]:
-        """Send a request, and yield its successful response."""
-        with contextlib.closing(
-            http.client.HTTPConnection("127.0.0.1", self.port, timeout=120)
-        ) as connection:
-            connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
-            if (response := connection.getresponse()).status != 200:
-                raise RuntimeError(f"{self.name} has refused {path}: {response.read()!r}")
-            yield response
+    def restart(self) -> None:
+        """Replace the web server by a new process."""
+        self.kill(self.web)
+        self.servers.remove(self.web)
+        self.listen(*self._command, ready=self._ready)
 
 
 @contextlib.contextmanager
-def hawser(name: str = "Hawser") -> Iterator[Server]:
-    """Run Hawser's server and a node during a block."""
+def hawser(name: str = "Hawser", tree: str = "", binary: str = "") -> Iterator[Server]:
+    """Run Hawser's server and a node during a block.
+
+    ``tree`` and ``binary`` name the checkout and the program of another release.
+    """
     server = Server(name)
+    if tree:
+        paths = str(Path(tree, "sdk/python/src").resolve(strict=True)), server.env["PYTHONPATH"]
+        server.env["PYTHONPATH"] = os.pathsep.join(paths)
     with server:
-        server.start_hawser()
+        server.start_hawser(binary=binary)
         server.listen(sys.executable, "-m", "hawserdb.langgraph", "serve", ready="/ok")
         yield server
 
@@ -92,68 +103,35 @@ def aegra() -> Iterator[Server]:
         yield server
 
 
-class Thread:
-    """A new thread, whose first input contains the messages of ``earlier`` turns."""
+def measure_turn(server: Server, thread: Thread, pause: int) -> Figures:
+    """Stream a turn, and return its times with its CPU time."""
+    times: Figures = {}
 
-    def __init__(self, server: Server, earlier: int = 0) -> None:
-        self.server, self._turns = server, earlier
-        self._input = [message.model_dump() for message in earlier_messages(earlier)]
-        with server.post("/threads", {}) as response:
-            self.id: str = json.load(response)["thread_id"]
+    def work() -> None:
+        times.update(thread.talk(pause))
+        time.sleep(SETTLE)
 
-    def talk(self, pause: int = 0) -> Figures:
-        """Stream a turn, check that it is complete, and return its times."""
-        body: dict[str, Any] = {
-            "assistant_id": "agent",
-            "stream_mode": ["values", "messages-tuple"],
-        }
-        body["input"] = {"messages": [*self._input, {"type": "human", "content": text(20)}]}
-        body["config"] = {"configurable": {"pause": pause / 1000}}
-        self._input, self._turns = [], self._turns + 1
-        started, tokens, event, values = time.monotonic(), [], b"", b'{"messages": []}'
-        with self.server.post(f"/threads/{self.id}/runs/stream", body) as response:
-            for line in response:
-                name, _, value = line.rstrip().partition(b": ")
-                if name == b"event":
-                    event = value
-                elif name == b"data" and event == b"values":
-                    values = value
-                elif name == b"data" and event == b"messages" and b'"AIMessageChunk"' in value:
-                    tokens.append(time.monotonic())
-        ended = time.monotonic()
-        if len(tokens) <= TOKENS or len(json.loads(values)["messages"]) != 4 * self._turns:
-            raise RuntimeError(
-                "a turn is incomplete:\n"
-                f"{(self.server.directory / 'log').read_text(errors='replace')[-4000:]}"
-            )
-        return {"first token": 1000 * (tokens[0] - started), "wall": 1000 * (ended - started)}
-
-    def measure(self, pause: int) -> Figures:
-        """Stream a turn, and also return its CPU time."""
-        times: Figures = {}
-
-        def work() -> None:
-            times.update(self.talk(pause))
-            time.sleep(SETTLE)
-
-        return {"CPU": self.server.measure(1, work)["CPU"], **times}
+    return {"CPU": server.measure(1, work)["CPU"], **times}
 
 
-def compare_turns(servers: Sequence[Server], length: int, pause: int) -> None:
+def compare_turns(
+    servers: Sequence[Server], length: int, pause: int, ratio_of: str = "CPU"
+) -> None:
     """Print the mean CPU time and the median latencies of the turns around turn ``length``."""
     steps = setting("STEPS", 8)
     results: dict[str, list[Figures]] = {server.name: [] for server in servers}
     for _ in range(setting("ROUNDS", 3)):
-        threads = [Thread(server, max(length - WARM_UP - steps // 2, 0)) for server in servers]
-        for thread in threads * WARM_UP:
+        earlier = max(length - WARM_UP - steps // 2, 0)
+        threads = [(server, Thread(server.api, earlier)) for server in servers]
+        for _, thread in threads * WARM_UP:
             thread.talk()
-        for thread in threads * steps:
-            results[thread.server.name].append(thread.measure(pause))
+        for server, thread in threads * steps:
+            results[server.name].append(measure_turn(server, thread, pause))
     rows = {
         name: {**medians(turns), "CPU": statistics.mean(turn["CPU"] for turn in turns)}
         for name, turns in results.items()
     }
-    print_table(f"Turn {length}, {pause} ms per token", rows)
+    print_table(f"Turn {length}, {pause} ms per token", rows, ratio_of)
 
 
 def compare_sizes(turns: int) -> None:
@@ -168,7 +146,7 @@ def compare_sizes(turns: int) -> None:
     ):
         query = "SELECT pg_database_size(current_database())"
         empty = database.execute(query).fetchall()[0][0]
-        for thread in [Thread(ours), Thread(theirs)] * turns:
+        for thread in [Thread(ours.api), Thread(theirs.api)] * turns:
             thread.talk()
         baseline = database.execute(query).fetchall()[0][0] - empty
         for process in reversed(ours.servers):  # At its shutdown, the node flushes its store.
@@ -185,7 +163,7 @@ def add_idle_threads(server: Server, count: int) -> None:
 
     The copies have no checkpoints.
     """
-    thread = Thread(server)
+    thread = Thread(server.api)
     thread.talk()
     with Hawser(server.env["HAWSER_URL"]) as db, ThreadPoolExecutor(4) as pool:
         source = db.agent(f"server/threads/{thread.id}")
@@ -208,7 +186,7 @@ def add_idle_threads(server: Server, count: int) -> None:
             )
 
         list(pool.map(add_batch, range(0, count, BATCH)))
-    with server.post("/threads/search", {"status": "idle", "limit": 10}) as response:
+    with server.api.post("/threads/search", {"status": "idle", "limit": 10}) as response:
         if len(json.load(response)) != min(count + 1, 10):
             raise RuntimeError("the server does not list the copied threads")
 
@@ -249,10 +227,10 @@ def compare_idle(count: int) -> None:
 
 def main() -> None:
     """Run the three comparisons."""
-    if any(lengths := [int(word) for word in (os.environ.get("TURNS") or "10,200").split(",")]):
+    if any(lengths := [int(word) for word in settings("TURNS", "10,200")]):
         with hawser() as ours, aegra() as theirs:
             measure_idle_rates([ours, theirs], 6)
-            for pause in map(int, (os.environ.get("PAUSES") or "0,10").split(",")):
+            for pause in map(int, settings("PAUSES", "0,10")):
                 for length in lengths:
                     compare_turns([ours, theirs], length, pause)
     if turns := setting("STORED", 200):
