@@ -11,6 +11,7 @@ import (
 	"iter"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -40,6 +41,10 @@ type Agent struct {
 
 	mu  sync.Mutex
 	pos position // guarded by mu; written only while sem is held
+
+	// absence is the error of the last restore that found the agent deleted, or nil. It is separate
+	// from pos because it must not tie the handle to a generation of the cluster.
+	absence atomic.Pointer[wire.AbsentError]
 }
 
 // position is a handle's view of its agent's version history.
@@ -78,7 +83,17 @@ func (a *Agent) Head() uint64 { return a.position().head }
 // until the handle has observed a version.
 func (a *Agent) Seen() (generation hawser.Generation, number uint64) {
 	p := a.position()
-	return p.generation, p.seen
+	return a.includeAbsence(p.generation, p.seen)
+}
+
+// includeAbsence raises a version number of the given generation to the highest number that a
+// restore of the deleted agent has reported. Generation 0 matches any generation.
+func (a *Agent) includeAbsence(generation hawser.Generation, number uint64) (hawser.Generation, uint64) {
+	absence := a.absence.Load()
+	if absence == nil || generation != 0 && generation != absence.Generation {
+		return generation, number
+	}
+	return absence.Generation, max(number, absence.Highest)
 }
 
 // Copied returns the number of the version that the client has cached, or 0 if there is none. A
@@ -161,6 +176,7 @@ func (a *Agent) newRequestID(kind hawser.RequestKind, o *writeOptions) hawser.Re
 		// and 0 as the highest number seen.
 		id.Generation, id.Seen = latest, 0
 	}
+	id.Generation, id.Seen = a.includeAbsence(id.Generation, id.Seen)
 	switch o.condition {
 	case conditionHandle:
 		id.Expect = &p.head

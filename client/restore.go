@@ -176,6 +176,10 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *cachedState, t *
 	if err == nil {
 		err = in.err
 	}
+	if absence, ok := errors.AsType[*wire.AbsentError](err); ok {
+		a.absence.Store(absence)
+		err = absence.Err
+	}
 	if err != nil {
 		return Checkpoint{}, versionMeta{}, err
 	}

@@ -94,6 +94,16 @@ type problem struct {
 	Seen    string            `json:"seen,omitempty" doc:"outcome_unknown: the Hawser-Seen value for the retry"`
 }
 
+// seenError is an error whose response has the header Hawser-Seen, unless the value is zero. A write
+// that creates a deleted agent again needs that header, so that the cluster recognizes its retry.
+type seenError struct {
+	error
+	seen seen
+}
+
+// Unwrap returns the cause.
+func (e *seenError) Unwrap() error { return e.error }
+
 // describe returns err as a problem.
 func describe(err error) problem {
 	code := hawser.CodeOf(err)
@@ -135,6 +145,9 @@ func fail(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	h.Set("Content-Type", "application/problem+json")
 	h.Set("Hawser-Error", p.Code+"; retry="+p.Retry) // repeat the error in a header, because a response to HEAD has no body
+	if e, ok := errors.AsType[*seenError](err); ok && e.seen != (seen{}) {
+		h.Set("Hawser-Seen", e.seen.String())
+	}
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", "1")
 	}

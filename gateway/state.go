@@ -196,12 +196,11 @@ func (a *stateAnswer) write(w http.ResponseWriter, r *http.Request) {
 
 // find returns the version that a request selects, without its state.
 func (s *Server) find(ctx context.Context, a *client.Agent, in *restoreRequest) (hawser.Version, error) {
+	if !in.hasFilter() && in.Version == 0 {
+		return s.findNewest(ctx, a, in)
+	}
 	if !in.hasFilter() {
-		v, err := a.ShowVersion(ctx, in.Version, in.Consistency.options()...)
-		if err == nil && v.Number == 0 {
-			err = &hawser.Error{Code: hawser.CodeNotFound, Op: "restore", Key: a.ID().String(), Msg: "the agent was deleted"}
-		}
-		return v, err
+		return a.ShowVersion(ctx, in.Version, in.Consistency.options()...)
 	}
 	if in.Version != 0 {
 		return hawser.Version{}, invalid("label", "cannot be combined with version")
@@ -220,6 +219,19 @@ func (s *Server) find(ctx context.Context, a *client.Agent, in *restoreRequest) 
 		}
 	}
 	return hawser.Version{}, &hawser.Error{Code: hawser.CodeNotFound, Op: "restore", Key: a.ID().String(), Msg: "no version has these labels"}
+}
+
+// findNewest returns the agent's newest version, without its state.
+func (s *Server) findNewest(ctx context.Context, a *client.Agent, in *restoreRequest) (hawser.Version, error) {
+	found, err := a.Show(ctx, in.Consistency.options()...)
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	if found.Version == nil {
+		deleted := &hawser.Error{Code: hawser.CodeNotFound, Op: "restore", Key: a.ID().String(), Msg: "the agent was deleted"}
+		return hawser.Version{}, &seenError{deleted, seen{s.client.Generation(), found.Head}}
+	}
+	return *found.Version, nil
 }
 
 func (s *Server) headState(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
@@ -266,7 +278,7 @@ func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base clien
 	}
 	cp, err := a.Restore(ctx, options...)
 	if err != nil {
-		return nil, err
+		return nil, &seenError{err, seenBy(a)}
 	}
 	out, err := s.answerState(a, cp.Version, in) // check the preconditions again, because a concurrent save may have created a newer version
 	if err != nil {

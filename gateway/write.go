@@ -141,7 +141,10 @@ func (w *writing) options(s *Server, kind hawser.RequestKind, a *client.Agent, e
 // id returns the request ID of a write that has an idempotency key.
 func (w *writing) id(s *Server, kind hawser.RequestKind, agent hawser.AgentID, expect *uint64) hawser.RequestID {
 	id := hawser.RequestID{Nonce: hawser.Nonce(*w.Key), Kind: kind, Agent: agent, Generation: s.client.Generation(), Expect: expect}
-	if w.Seen != nil {
+	// The creation of an agent depends on no earlier version, so it remains valid after the cluster
+	// is restored. A fence, however, belongs to one generation.
+	outlivesGeneration := expect != nil && *expect == 0 && w.Fence == 0
+	if w.Seen != nil && (!outlivesGeneration || w.Seen.generation >= id.Generation) {
 		id.Generation, id.Seen = w.Seen.generation, w.Seen.number
 	}
 	if expect != nil {

@@ -65,7 +65,25 @@ func requestedPath(view *fsm.View, agent hawser.AgentID, r *hawserv1.RestoreRequ
 		return view.DeletedPath(agent)
 	}
 	version, path, err := view.Path(agent, r.GetVersion())
-	return version, path, explainPurge(view, agent, r.GetVersion(), err)
+	err = explainPurge(view, agent, r.GetVersion(), err)
+	if r.GetVersion() == 0 {
+		err = explainAbsence(view, agent, err)
+	}
+	return version, path, err
+}
+
+// explainAbsence adds the agent's highest version number to a "not found" error, unless that number
+// is 0.
+func explainAbsence(view *fsm.View, agent hawser.AgentID, err error) error {
+	missing, ok := errors.AsType[*hawser.Error](err)
+	if !ok || missing.Code != hawser.CodeNotFound {
+		return err
+	}
+	found, failure := view.Agent(agent)
+	if failure != nil { // the agent never existed
+		return err
+	}
+	return &wire.AbsentError{Err: missing, Generation: view.Info().Generation, Highest: found.Head}
 }
 
 // explainPurge adds [hawser.ReasonPurged] to the error of a read if a purge has removed the version. A

@@ -1227,7 +1227,8 @@ type ErrorDetail struct {
 	Op      string                 `protobuf:"bytes,2,opt,name=op,proto3" json:"op,omitempty"`
 	Key     string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	Message string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
-	// In a conflict error, this is the agent's actual newest version.
+	// In a conflict error, this is the agent's actual newest version. In the "not found" error of a
+	// restore, it may hold the highest version number that the agent's name has used.
 	Head *Version `protobuf:"bytes,5,opt,name=head,proto3" json:"head,omitempty"`
 	// The id, in string form, of the request whose outcome is unknown. If it is set in a "keyframe
 	// needed" error, an earlier attempt of that request may still be executed.
@@ -1235,7 +1236,8 @@ type ErrorDetail struct {
 	// In a "not the leader" error, these fields hold the leader's id and address.
 	Leader        string `protobuf:"bytes,7,opt,name=leader,proto3" json:"leader,omitempty"`
 	LeaderAddress string `protobuf:"bytes,8,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
-	// In a "wrong generation" error, this is the cluster generation of the responding node.
+	// In a "wrong generation" error, this is the cluster generation of the responding node. In a
+	// "not found" error, it is the generation of the number in head.
 	Generation uint64 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
 	// In a conflict error, this is the version number that the call expected.
 	ExpectVersion *uint64 `protobuf:"varint,10,opt,name=expect_version,json=expectVersion,proto3,oneof" json:"expect_version,omitempty"`

@@ -104,6 +104,9 @@ func ToStatus(err error, hint Leader) error {
 		detail.Head.Agent = AgentToProto(e.Agent)
 		detail.ExpectVersion = e.Expected
 	}
+	if e, ok := errors.AsType[*AbsentError](err); ok {
+		detail.Head, detail.Generation = &hawserv1.Version{Number: e.Highest}, uint64(e.Generation)
+	}
 	if e, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok {
 		detail.RequestId = e.RequestID.String()
 	}
@@ -207,9 +210,13 @@ func FromStatus(err error) error {
 	if detail.ReasonCode == nil {
 		reason = oldtext.Reason(code, detail.GetMessage())
 	}
-	return &hawser.Error{
+	general := &hawser.Error{
 		Code: code, Reason: reason, Op: detail.GetOp(), Key: detail.GetKey(), Msg: detail.GetMessage(), Err: contextCause(code),
 	}
+	if code == hawser.CodeNotFound && detail.GetHead() != nil {
+		return &AbsentError{Err: general, Generation: hawser.Generation(detail.GetGeneration()), Highest: detail.GetHead().GetNumber()}
+	}
+	return general
 }
 
 func bare(s *status.Status) error {

@@ -88,10 +88,12 @@ export class AppendedLines extends Remembered {
   async #refresh(): Promise<void> {
     const headers: Record<string, string> = this.#head > 0 ? { "If-None-Match": `"${this.#head}"` } : {};
     let answer: Answer | undefined;
+    let seenIfDeleted: string | undefined;
     try {
       answer = await patiently(this.#agent, (_, wait) => this.#hawser.call("GET", `state/${this.name}`, { headers, wait }));
     } catch (error) {
       if (!hasCode(error, "not_found")) throw error;
+      seenIfDeleted = error.seen;
     }
     if (answer?.status === 304) return;
     const state = answer?.body ?? new Uint8Array();
@@ -101,7 +103,7 @@ export class AppendedLines extends Remembered {
       throw new WorkflowWorldError(`the state of ${this.name} does not match its SHA-256; ${advice}`, { status: 503 });
     }
     this.#head = Number(answer?.headers.get("ETag")?.replace(/^W\/|"/g, "") ?? 0); // a proxy may make the ETag weak
-    this.#seen = answer?.headers.get("Hawser-Seen") ?? null;
+    this.#seen = answer?.headers.get("Hawser-Seen") ?? seenIfDeleted ?? null;
     this.#lines = new TextDecoder().decode(state).split("\n").slice(0, -1);
     this.#hash = hash;
     this.#chain = parseChain(answer?.headers.get("Hawser-Label") ?? "", state.length);

@@ -89,6 +89,17 @@ test("an append whose response is lost is saved once", async () => {
   assert.deepEqual([relay.lost, await stored("lost")], [3, ["a", "b", "c"]]);
 });
 
+test("an append that recreates a deleted agent survives a lost request", async () => {
+  await using relay = await relayTo(hawser.url);
+  const writer = new AppendedLines(new Hawser(relay.url), "recreated");
+  for (let i = 0; i < 65; i++) await add(writer, "old"); // more than the versions among which a node recognizes a retry
+  await hawser.agent("recreated").delete();
+  await writer.read();
+  relay.faults = ["page"];
+  await add(writer, "new");
+  assert.deepEqual([relay.faults, await stored("recreated")], [[], ["new"]]);
+});
+
 test("a cached run decides no request after a rollback or a delete", async () => {
   const world = worldOf("stale");
   await write(world, await begin(world, "run"), "run_cancelled");

@@ -21,6 +21,7 @@ export interface Problem {
   owner?: string;
   reason?: string;
   attempts?: number;
+  seen?: string | undefined;
 }
 
 const advice: Record<string, string> = {
@@ -64,6 +65,8 @@ export class HawserError extends Error {
   declare readonly reason?: string;
   /** For `call_failed`: the number of attempts. 0 means that nothing was sent. */
   declare readonly attempts?: number;
+  /** For `not_found` of a deleted agent: the `Hawser-Seen` header for a write that creates the agent again. */
+  declare readonly seen?: string;
 
   /** @internal */
   constructor(problem: Problem, options?: ErrorOptions) {
@@ -80,6 +83,7 @@ export class HawserError extends Error {
     if (problem.owner) this.owner = problem.owner;
     if (problem.reason) this.reason = problem.reason;
     if (problem.attempts !== undefined) this.attempts = problem.attempts;
+    if (problem.seen) this.seen = problem.seen;
   }
 }
 

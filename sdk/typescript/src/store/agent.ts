@@ -282,7 +282,7 @@ export class Agent {
     try {
       answer = await this.db.call("GET", `state/${this.name}`, { query, headers, wait: this.loadTime });
     } catch (error) {
-      if (isNewest && hasCode(error, "not_found")) this.setBase(0);
+      if (isNewest && hasCode(error, "not_found")) this.setBase(0, error.seen);
       throw error;
     }
     if (answer.status === 304) return undefined;
@@ -319,7 +319,7 @@ export class Agent {
 
   /** Creates a new version with the state of an older version. */
   async rollback(version: number): Promise<Version> {
-    if (this.#head === 0) this.#head = await this.#newestNumber();
+    if (this.#head === 0) this.#adopt(await this.#newestNumber());
     return this.#recordVersion(
       await this.#change("POST", "rollback", JSON.stringify({ version }), { "Content-Type": json }, this.#condition()),
     );
@@ -357,11 +357,18 @@ export class Agent {
    * is already deleted.
    */
   async delete({ purge = false }: { purge?: boolean } = {}): Promise<void> {
-    if (this.#head === 0) this.#head = purge ? ((await this.newest())?.version ?? 0) : await this.#newestNumber();
+    if (this.#head === 0) this.#adopt(purge ? ((await this.newest())?.version ?? 0) : await this.#newestNumber());
     const condition = this.#head === 0 && purge ? {} : { ...this.#condition(), "Idempotency-Key": random(16) };
     const headers = { ...condition, ...this.fence() };
-    await this.db.call("DELETE", `state/${this.name}`, { query: { purge: purge ? "true" : undefined }, headers, write: true });
-    this.setBase(0);
+    const query = { purge: purge ? "true" : undefined };
+    const answer = await this.db.call("DELETE", `state/${this.name}`, { query, headers, write: true });
+    this.setBase(0, answer.headers.get("Hawser-Seen"));
+  }
+
+  /** Bases the next write on a version that was looked up. An earlier `Hawser-Seen` may predate a restore of the cluster. */
+  #adopt(head: number): void {
+    this.#head = head;
+    this.#seen = undefined;
   }
 
   /** Returns the number of the newest version. After an undelete, `head` is higher: it is the number of the delete. */

@@ -529,7 +529,7 @@ function errorOf(answer: Answer): HawserError {
     const problem = answer.json() as Problem | null;
     if (problem?.code && problem.retry) {
       problem.reason_code ??= oldReasonCode(problem.code, problem.detail ?? "");
-      return new HawserError(problem);
+      return new HawserError({ ...problem, seen: answer.headers.get("Hawser-Seen") ?? undefined });
     }
   } catch {}
   const text = new TextDecoder().decode(answer.body.subarray(0, 200));

@@ -51,6 +51,7 @@ class NotFound(HawserError):
 
     code = "not_found"
     agent: str = ""
+    _seen: str | None = None  # the Hawser-Seen header for a write that recreates a deleted agent
 
 
 class VersionGone(HawserError):
@@ -242,6 +243,7 @@ def from_problem(problem: Mapping[str, Any]) -> HawserError:
         error.version = Version.of(problem["version"]) if problem.get("version") else None
     if isinstance(error, NotFound):
         error.agent = str(problem.get("agent") or "")
+        error._seen = problem.get("seen")
     if isinstance(error, Fenced):
         error.owner = str(problem.get("owner") or "")
     return error

@@ -461,9 +461,9 @@ class Agent:
             answer = self._db.call(
                 "GET", "state/" + self.name, query=query, headers=headers, wait=wait
             )
-        except NotFound:
+        except NotFound as error:
             if not query:
-                self.head, self._seen, self._lost = 0, None, None
+                self.head, self._seen, self._lost = 0, error._seen, None
             raise
         if answer.status == 304:
             generations = {
@@ -532,17 +532,18 @@ class Agent:
             with contextlib.suppress(*[NotFound] if purge else []):
                 info = self.show()
                 self.head = info.version.number if info.version else 0 if purge else info.head
+                self._seen = None  # it may predate a restore of the cluster
         if self.head:
-            self._write("DELETE", None, {}, query={"purge": "true"} if purge else None)
+            answer = self._write("DELETE", None, {}, query={"purge": "true"} if purge else None)
         else:
-            self._db.call(
+            answer = self._db.call(
                 "DELETE",
                 "state/" + self.name,
                 query={"purge": "true"},
                 headers=self._fence(),
                 write=True,
             )
-        self.head, self._seen = 0, None
+        self.head, self._seen = 0, answer._fields.get("hawser-seen")
 
     def undelete(self) -> Version:
         """Restore an agent that was deleted within the last 7 days. Load it before you save.
@@ -591,6 +592,7 @@ class Agent:
         if self.head == 0:
             info = self.show()
             self.head = info.version.number if info.version else info.head
+            self._seen = None  # it may predate a restore of the cluster
         body = json.dumps({"version": version}).encode()
         return self._made(
             self._write("POST", body, {"Hawser-Instance": self._db.instance}, path="rollback/")

@@ -686,7 +686,7 @@ def _error_of(answer: Answer) -> HawserError:
     try:
         problem = json.loads(answer.body)
         if isinstance(problem, dict) and "code" in problem and "retry" in problem:
-            return from_problem(problem)
+            return from_problem({**problem, "seen": answer._fields.get("hawser-seen")})
     except ValueError:
         pass
     code, _, rest = answer._fields.get("hawser-error", "").partition("; retry=")
