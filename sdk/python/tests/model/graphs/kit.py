@@ -27,6 +27,8 @@ SECRET = "ada@example.com"  # only models whose text must stay out of the stream
 KEYS = ("model", "attempts", "tools", "budget", "trace", "user")
 
 IN_REQUEST = contextvars.ContextVar("in request", default=False)  # false in a takeover
+# On the LangGraph server, the fence of the claim under which a process executes the run.
+FENCE = contextvars.ContextVar("fence", default="")
 
 
 class State(MessagesState):
@@ -97,6 +99,7 @@ def _call(name: str, messages: Sequence[BaseMessage], flags: dict[str, bool]) ->
         "input": texts(messages),
         "config": seen,
         "is_takeover": not IN_REQUEST.get(),
+        "fence": FENCE.get(),
     }
     return call | root | innermost | flags
 

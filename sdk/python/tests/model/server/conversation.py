@@ -268,7 +268,8 @@ class Conversation:
         for fault in self.faults.inject():
             self._interfere(fault, encoded)
         deployment.until("the runs do not end", remote.is_idle)
-        if deployment.paused:
+        # A process that the other user's run has paused may still have its claims.
+        if any(server in deployment.paused for server in first.former):
             heads = remote.heads()
             deployment.wake()
             if changed := remote.heads() ^ heads:

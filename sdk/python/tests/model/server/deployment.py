@@ -14,9 +14,12 @@ import signal
 import sys
 import threading
 from collections.abc import Callable
+from typing import Any
 
+from hawserdb import AsyncHawser
 from hawserdb.langgraph.__main__ import main
 from model.graphs.grammar import Part
+from model.graphs.kit import FENCE
 from model.graphs.server import Server
 from model.invariants import Invariant, Violation
 from model.node import HOST, TIMEOUT
@@ -25,8 +28,26 @@ from model.stage import Stage
 TTL = 2  # seconds
 
 
+def _report_fences() -> None:
+    """Make each call of a graph report the claim under which its attempt has begun.
+
+    A pid is not enough: a process can lose a run, keep calling, and then claim the thread again.
+    """
+    serve = AsyncHawser.serve
+
+    async def serve_with_fence(hawser: AsyncHawser, prefix: str, step: Any, **options: Any) -> None:
+        async def step_with_fence(turn: Any) -> object:
+            FENCE.set(turn.agent.hold.fence)
+            return await step(turn)
+
+        await serve(hawser, prefix, step_with_fence, **options)
+
+    AsyncHawser.serve = serve_with_fence
+
+
 def _serve(settings: Part) -> None:
     gc.freeze()  # a collection would copy the memory of the parent
+    _report_fences()
     os.environ.update(settings["environment"])
     sys.argv = ["hawserdb.langgraph", "serve", *settings["flags"]]
     try:
@@ -116,7 +137,10 @@ class Deployment:
             self.until(f"{server.name} does not drain", lambda: "Shutting down" in server.output())
 
     def wake(self) -> None:
-        """Let the paused processes finish their steps and exit."""
+        """Let the paused processes finish their steps and exit.
+
+        Their run must have ended or have another worker, because they get useless responses.
+        """
         with self._stage.lock:
             servers, self.paused = self.paused, []
             self._stage.lock.notify_all()

@@ -42,13 +42,13 @@ class Faults:
             keys = keys[fault.get("at", 0) % len(keys) :]
             self._targets.append(keys[0])
         self.target: Key | None = None  # the world holds this call
-        self._holders: list[Server] = []
+        self._holders: dict[str, Server] = {}  # that wait in the target, by their claim's fence
         self._aim_at_next()
 
     def hold(self, server: Server, call: Part) -> None:
         """Keep a call waiting while it is the target."""
         if key_of(call) == self.target and not server.is_draining:
-            self._holders.append(server)
+            self._holders[call["fence"]] = server
             self._stage.hold(lambda: key_of(call) != self.target or server.is_draining)
 
     def inject(self) -> Iterator[Part]:
@@ -59,10 +59,8 @@ class Faults:
         for fault in self._faults:
             kind, server = fault["kind"], None
             if "at" in fault:
-                self._deployment.until(
-                    "the run does not continue", lambda: self._holder() or self.has_run_ended()
-                )
-                if not (server := self._holder()):
+                server = self._await_holder("the run does not continue")
+                if not server:
                     break
             self._stage.note(f"  {kind} during {self.target[0]}")
             self._stage.count(f"fault {kind}")
@@ -82,19 +80,28 @@ class Faults:
     def has_run_ended(self) -> bool:
         return all(entry["run_id"] != self.turn.run_id for entry in self._remote.record()["open"])
 
-    def _holder(self, other_than: Server | None = None) -> Server | None:
-        """Return the run's worker if its call is held. A former worker can also make that call."""
-        ports = self._deployment.ports
-        for server in self._holders:
-            if server in ports and server is not other_than and self._remote.is_worker(server.pid):
-                return server
-        return None
+    def _await_holder(self, what: str, other_than: Server | None = None) -> Server | None:
+        """Wait until the run's present attempt is held, and return its process.
+
+        Return None if the run ends instead. The calls of earlier attempts do not count.
+        """
+        holder = None
+
+        def is_decided() -> bool:
+            nonlocal holder
+            server = self._holders.get(self._remote.fence()) if self._holders else None
+            if server in self._deployment.ports and server is not other_than:
+                holder = server
+            return bool(holder) or self.has_run_ended()
+
+        self._deployment.until(what, is_decided)
+        return holder
 
     def _aim_at_next(self) -> None:
         with self._stage.lock:
             target = self._targets.pop(0) if self._targets else None
             if target != self.target:
-                self.target, self._holders = target, []
+                self.target, self._holders = target, {}
             self._stage.lock.notify_all()
 
     def _crash(self, server: Server, kind: str) -> None:
@@ -119,8 +126,5 @@ class Faults:
         The checks do not learn of this fault.
         """
         server.signal(signal.SIGSTOP)
-        self._deployment.until(
-            "no process takes the run over",
-            lambda: self._holder(other_than=server) or self.has_run_ended(),
-        )
+        self._await_holder("no process takes the run over", other_than=server)
         server.signal(signal.SIGCONT)

@@ -57,11 +57,11 @@ class Remote:
         """Return the record that the servers keep in the cluster."""
         return self._hawser.agent(f"server/threads/{self.id}").load()
 
-    def is_worker(self, pid: int) -> bool:
-        """Report whether a process has the claim by which it executes the thread's runs."""
+    def fence(self) -> str | None:
+        """Return the fence of the claim under which the thread's runs are executed, or None."""
         work = self._hawser.agent(f"server/work/{self.id}")
         holders = work._db.call("GET", f"claims/{work.name}").json()["holders"]
-        return any(holder["instance"].split("-")[-2] == str(pid) for holder in holders)
+        return holders[0]["fence"] if holders else None
 
     def is_idle(self) -> bool:
         return not self.record()["open"]
