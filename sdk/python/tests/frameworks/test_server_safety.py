@@ -62,6 +62,9 @@ def test_a_second_tab_does_not_pass_a_breakpoint_again(server, stop, is_edited):
         chat.run(checkpoint=shown)
         chat.run(checkpoint=shown)  # goes back, and asks again
         assert len(chat.payments) == approvals
+        # Without this label, a takeover of that run would pass the breakpoint.
+        saved = server.deployment.hawser.agent(f"langgraph/{chat.id}").show().version
+        assert "breakpoint" in saved.labels
         assert (chat.state()["next"], chat.sdk.threads.get(chat.id)["status"]) == (
             ["pay"],
             "interrupted",

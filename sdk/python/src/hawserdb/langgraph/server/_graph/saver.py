@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextvars
 import datetime
 import itertools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from langchain_core.runnables import RunnableConfig
@@ -74,6 +74,17 @@ def _served(config: RunnableConfig) -> ServedRun | None:
     return run if is_subgraph or run.thread_id == where.get("thread_id") else None
 
 
+def _first_read() -> Loop | None:
+    """Return the loop of the graph that reads its first checkpoint by this call, or else None.
+
+    A graph that starts from a named checkpoint also reads the newest one, only to compare the ids.
+    """
+    loop = starting_run()
+    scope = scope_of(loop.config) if loop else None
+    has_read = loop and scope and scope.progress.ref() is loop.ref()
+    return None if has_read else loop
+
+
 def _follow(run: ServedRun, loop: Loop) -> GraphSteps:
     """Pass the steps of a starting graph to the observers of its run."""
     steps, ref = GraphSteps(loop.ref()), loop.ref
@@ -101,9 +112,9 @@ class ServerSaver(HawserSaver):
 
         If a graph starts with this call, prepare its drain, its answers and its untracked values.
         """
-        saved = super().get_tuple(config)
         run = _served(config)
-        loop = starting_run() if run else None
+        loop = _first_read() if run else None
+        saved = super().get_tuple(config)
         if not run or not loop:
             return saved
         scope = scope_of(loop.config)
@@ -123,6 +134,25 @@ class ServerSaver(HawserSaver):
             return saved  # the console has answered before the server adopted the thread
         writes = run.delivery.pending_writes(saved.checkpoint["id"], saved.pending_writes or ())
         return saved._replace(pending_writes=writes)
+
+    def list(
+        self,
+        config: RunnableConfig | None,
+        *,
+        filter: dict[str, Any] | None = None,  # noqa: A002
+        before: RunnableConfig | None = None,
+        limit: int | None = None,
+    ) -> Iterator[CheckpointTuple]:
+        """Yield checkpoints, newest first.
+
+        In a run from a named checkpoint, a subgraph starts with this call instead of ``get_tuple``.
+        It finds only checkpoints of earlier runs, so it has no answers or values to restore.
+        """
+        run = _served(config) if config and before else None
+        loop = _first_read() if run else None
+        if run and loop:
+            _follow(run, loop)
+        return super().list(config, filter=filter, before=before, limit=limit)
 
     def _put(
         self,
