@@ -10,7 +10,7 @@
 // some never complete.
 //
 // If a transaction still lacks other votes, a vote waits briefly to share an entry with those votes
-// or with any other command.
+// or with any other command. The commands of a [Group] wait for each other in the same way.
 //
 // # Pacing
 //

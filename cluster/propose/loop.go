@@ -124,7 +124,7 @@ func (p *Proposer) dueLocked(now time.Time) (due time.Time, ok bool) {
 	case p.mu.pace.waits(now) && q.bytes < p.cfg.maxBatchBytes && p.mu.pauses == 0:
 		return p.mu.pace.until, true
 	case q.delayable == q.count && !full:
-		return q.first.since.Add(voteDelay), true
+		return q.delayEnd(), true
 	}
 	return now, true
 }

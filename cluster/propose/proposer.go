@@ -39,6 +39,7 @@ type Proposer struct {
 	// encoded holds the commands of the entry being built. Only the loop uses it.
 	encoded [][]byte
 	votes   voteTracker
+	groups  groupTracker
 	// bulkSlots is a semaphore that limits the bulk commands, such as parts of large states, that
 	// are in Submit at once.
 	bulkSlots chan struct{}
@@ -133,7 +134,7 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 		note = p.cfg.Note(ctx, c)
 	}
 	waiting := p.encode(c, note, traits.Bytes)
-	waiting.delayable, waiting.agent, waiting.isLast = p.votes.canDelay(c), traits.New.ID, false
+	waiting.delay, waiting.agent, waiting.isLast = p.delayOf(ctx, c), traits.New.ID, false
 	switch c := c.(type) {
 	case *twophase.BeginTxn, *stream.Append:
 		waiting.isLast = true
@@ -160,6 +161,17 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 	result := waiting.result
 	p.reuse(waiting)
 	return result, nil
+}
+
+// delayOf returns the time that c may wait to share a log entry with later commands.
+func (p *Proposer) delayOf(ctx context.Context, c fsm.Command) time.Duration {
+	switch {
+	case p.votes.canDelay(c):
+		return voteDelay
+	case p.groups.awaitsMore(ctx):
+		return groupDelay
+	}
+	return 0
 }
 
 // admit returns an error if the Proposer must reject a command. It performs only the checks that do

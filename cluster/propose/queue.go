@@ -18,9 +18,9 @@ type proposal struct {
 	done   chan struct{}
 	result fsm.Result
 	err    error
-	// delayable is set if the command may wait so that it shares a log entry with later commands;
-	// see voteTracker.
-	delayable bool
+	// delay is the time that the command may wait so that it shares a log entry with later commands;
+	// see voteTracker and groupTracker.
+	delay time.Duration
 	// isLast is set if the caller sends no further command right after the result. That holds for
 	// the begin of a transaction and a vote (see turns), and for an append to an output stream,
 	// whose writer then pauses.
@@ -59,7 +59,7 @@ func (q *queue) push(c *proposal) {
 	}
 	q.last = c
 	q.count++
-	if c.delayable {
+	if c.delay > 0 {
 		q.delayable++
 	}
 	q.bytes += len(c.encoded)
@@ -78,10 +78,21 @@ func (q *queue) remove(c *proposal) {
 	}
 	c.in, c.prev, c.next = nil, nil, nil
 	q.count--
-	if c.delayable {
+	if c.delay > 0 {
 		q.delayable--
 	}
 	q.bytes -= len(c.encoded)
+}
+
+// delayEnd returns the earliest time at which the delay of a proposal ends. q must not be empty.
+func (q *queue) delayEnd() time.Time {
+	earliest := q.first.since.Add(q.first.delay)
+	for c := q.first.next; c != nil; c = c.next {
+		if end := c.since.Add(c.delay); end.Before(earliest) {
+			earliest = end
+		}
+	}
+	return earliest
 }
 
 // drain removes and returns all proposals.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/cluster/propose"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -28,6 +29,7 @@ func (s *Service) AppendStream(ctx context.Context, r *hawserv1.AppendStreamRequ
 	if err != nil {
 		return nil, err
 	}
+	ctx = propose.WithGroup(ctx, propose.Group{ID: r.GetGroup(), Size: r.GetGroupSize()})
 	return routeCommand(ctx, s, command[*hawserv1.AppendStreamResponse]{
 		request: r, op: opAppend, key: c.Agent.String(), Command: c,
 		answer: func(h *hawserv1.Header, result fsm.Result) *hawserv1.AppendStreamResponse {

@@ -94,7 +94,12 @@ type AppendStreamRequest struct {
 	// The time for which the stream keeps each event. The default is one day.
 	Ttl *durationpb.Duration `protobuf:"bytes,6,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// Ends the stream until its next chunk.
-	Close         bool `protobuf:"varint,7,opt,name=close,proto3" json:"close,omitempty"`
+	Close bool `protobuf:"varint,7,opt,name=close,proto3" json:"close,omitempty"`
+	// A caller that appends to several streams at the same moment gives these calls one random group
+	// number, and their count as group_size. The leader then waits up to 5 ms for all of them, so that
+	// they share a log entry. Each call still succeeds or fails on its own.
+	Group         uint64 `protobuf:"fixed64,8,opt,name=group,proto3" json:"group,omitempty"`
+	GroupSize     uint32 `protobuf:"varint,9,opt,name=group_size,json=groupSize,proto3" json:"group_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -176,6 +181,20 @@ func (x *AppendStreamRequest) GetClose() bool {
 		return x.Close
 	}
 	return false
+}
+
+func (x *AppendStreamRequest) GetGroup() uint64 {
+	if x != nil {
+		return x.Group
+	}
+	return 0
+}
+
+func (x *AppendStreamRequest) GetGroupSize() uint32 {
+	if x != nil {
+		return x.GroupSize
+	}
+	return 0
 }
 
 // Exactly one of values, discard and commit must be set.
@@ -703,7 +722,7 @@ var File_hawser_v1_stream_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_stream_proto_rawDesc = "" +
 	"\n" +
-	"\x16hawser/v1/stream.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xfc\x01\n" +
+	"\x16hawser/v1/stream.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xb1\x02\n" +
 	"\x13AppendStreamRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x16\n" +
@@ -711,7 +730,10 @@ const file_hawser_v1_stream_proto_rawDesc = "" +
 	"\bsequence\x18\x04 \x01(\x04R\bsequence\x120\n" +
 	"\aentries\x18\x05 \x03(\v2\x16.hawser.v1.StreamEntryR\aentries\x12+\n" +
 	"\x03ttl\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x14\n" +
-	"\x05close\x18\a \x01(\bR\x05close\"\x85\x01\n" +
+	"\x05close\x18\a \x01(\bR\x05close\x12\x14\n" +
+	"\x05group\x18\b \x01(\x06R\x05group\x12\x1d\n" +
+	"\n" +
+	"group_size\x18\t \x01(\rR\tgroupSize\"\x85\x01\n" +
 	"\vStreamEntry\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\tR\aattempt\x12\x16\n" +
