@@ -82,6 +82,7 @@ func newDocument() object {
 	d.schema(reflect.TypeFor[restoredPart]())
 	d.request(reflect.TypeFor[savePart]())
 	d.request(reflect.TypeFor[eachPart]())
+	d.request(reflect.TypeFor[streamPart]())
 	paths := object{}
 	for _, r := range routes {
 		path := strings.ReplaceAll(r.path, "...", "")

@@ -164,6 +164,8 @@ var routes = []route{
 
 	on("POST", "/v1/streams/{name...}", "AppendStream", http.StatusOK, "Append to an agent's output stream", (*Server).appendStream,
 		hawser.CodeNotFound, hawser.CodeFenced, hawser.CodeRefused, hawser.CodeWrongGeneration, hawser.CodeOutcomeUnknown, hawser.CodeTooLarge, hawser.CodeStorageFull),
+	on("POST", "/v1/stream-appends", "AppendStream", http.StatusOK, "Append to several output streams; each append succeeds or fails on its own",
+		(*Server).appendStreams, hawser.CodeTooLarge),
 	followRoute("GET", "Follow an agent's output stream as server-sent events", hawser.CodeCompacted, hawser.CodeNotFound),
 	followRoute("HEAD", "Return the position of a stream's newest event, in Stream-Next-Offset", hawser.CodeNotFound),
 	on("POST", "/v1/stream-urls/{name...}", "SignStream", http.StatusOK, "Create a signed URL that reads one stream", (*Server).signStream),

@@ -90,15 +90,19 @@ func growStack() {
 	runtime.KeepAlive(&frame)
 }
 
+// recoverPart turns a panic in the goroutine of one part into the part's error. Server.recover covers
+// only the request's own goroutine.
+func (s *Server) recoverPart(method, path string, err *error) {
+	if v := recover(); v != nil {
+		s.cfg.Logger.Error("request panicked", "method", method, "path", path, "panic", v, "stack", string(debug.Stack()))
+		*err = &hawser.Error{Code: hawser.CodeInternal, Op: method, Key: path, Msg: "this is a bug; see the node's log for details"}
+	}
+}
+
 // savePart handles one part as the route PUT /v1/state or POST /v1/append handles a request.
 func (s *Server) savePart(ctx context.Context, all *saveEachRequest, p *eachPart, state []byte) (saved *madeAnswer, err error) {
 	r := &http.Request{Method: http.MethodPut, URL: &url.URL{Path: "/v1/state/" + p.Agent}, Header: make(http.Header, len(p.Headers)+1)}
-	defer func() {
-		if v := recover(); v != nil { // Server.recover covers only the request's own goroutine
-			s.cfg.Logger.Error("request panicked", "method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
-			err = refuse(hawser.CodeInternal, r, "this is a bug; see the node's log for details")
-		}
-	}()
+	defer s.recoverPart(r.Method, r.URL.Path, &err)
 	r.SetPathValue("name", p.Agent)
 	for name, value := range p.Headers {
 		r.Header.Add(name, value)

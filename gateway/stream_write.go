@@ -20,13 +20,16 @@ import (
 type streamAppendRequest struct {
 	named
 	Fence  jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the caller writes"`
-	Append struct {
-		Writer   nonce         `json:"writer" required:"true" doc:"32 random hex digits that identify the writer, which has one request in flight at a time"`
-		Sequence uint64        `json:"sequence" required:"true" doc:"the number of this request, from 1. A number at or below the writer's newest one changes nothing, so retries are safe"`
-		Entries  []streamEntry `json:"entries,omitempty" doc:"up to 1000 entries, with up to 10000 values and 256 KiB in all"`
-		TTL      uint64        `json:"ttl_ms,omitempty" doc:"how long the stream keeps each event: 1 second to 30 days; default: 1 day"`
-		Close    bool          `json:"close,omitempty" doc:"end the stream until its next chunk"`
-	} `body:"json"`
+	Append streamAppend   `body:"json"`
+}
+
+// streamAppend is the body of an append. It is an alias, so that its schema has no name of its own.
+type streamAppend = struct {
+	Writer   nonce         `json:"writer" required:"true" doc:"32 random hex digits that identify the writer, which has one request in flight at a time"`
+	Sequence uint64        `json:"sequence" required:"true" doc:"the number of this request, from 1. A number at or below the writer's newest one changes nothing, so retries are safe"`
+	Entries  []streamEntry `json:"entries,omitempty" doc:"up to 1000 entries, with up to 10000 values and 256 KiB in all"`
+	TTL      uint64        `json:"ttl_ms,omitempty" doc:"how long the stream keeps each event: 1 second to 30 days; default: 1 day"`
+	Close    bool          `json:"close,omitempty" doc:"end the stream until its next chunk"`
 }
 
 type streamEntry struct {
@@ -46,11 +49,17 @@ type streamAppendAnswer struct {
 // retry, because the node itself retries across an election, and the writer must see an overload at
 // once.
 func (s *Server) appendStream(ctx context.Context, in *streamAppendRequest) (*streamAppendAnswer, error) {
-	a := &in.Append
-	req := &hawserv1.AppendStreamRequest{
-		Agent: wire.AgentToProto(in.id), Fence: uint64(in.Fence), Writer: a.Writer[:], Sequence: a.Sequence, Ttl: millisToProto(a.TTL), Close: a.Close,
+	return s.sendAppend(ctx, appendToProto(in.id, in.Fence, &in.Append))
+}
+
+func appendToProto(id hawser.AgentID, fence jsonview.Fence, a *streamAppend) *hawserv1.AppendStreamRequest {
+	return &hawserv1.AppendStreamRequest{
+		Agent: wire.AgentToProto(id), Fence: uint64(fence), Writer: a.Writer[:], Sequence: a.Sequence, Ttl: millisToProto(a.TTL), Close: a.Close,
 		Entries: jsonview.All(a.Entries, func(e streamEntry) *hawserv1.StreamEntry { return wire.StreamEntryToProto(hawser.StreamEntry(e)) }),
 	}
+}
+
+func (s *Server) sendAppend(ctx context.Context, req *hawserv1.AppendStreamRequest) (*streamAppendAnswer, error) {
 	resp, err := hawserv1.NewStreamsClient(s.node).AppendStream(ctx, req)
 	if err != nil {
 		return nil, wire.FromStatus(err)
