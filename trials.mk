@@ -88,6 +88,17 @@ server-oldest: build ## test the LangGraph server with LangGraph 1.2
 	PYTHONPATH=src HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" -m pytest -p no:cacheprovider \
 		tests/frameworks/test_server_{api,factories,faults,results}.py
 
+# Runs Python for examples/clusters, whose tests use the harness of the benchmarks.
+CLUSTERS_PYTHON = source .ci/pythons && \
+	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt) && \
+	PYTHONPATH=sdk/python/src:sdk/python/bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python"
+
+proxy: build ## test the example with several clusters behind HAProxy (needs Debian's package haproxy)
+	$(CLUSTERS_PYTHON) -m pytest -q -p no:cacheprovider examples/clusters/tests
+
+chat-clusters: build ## compare the chat turns of two clusters and of one, whose nodes have equal CPU quotas (as root; needs haproxy)
+	$(CLUSTERS_PYTHON) examples/clusters/tests/measure.py
+
 neighbours: ## measure how much large saves, archives and other work slow the small saves of CLIENTS (1)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \
 		-neighbours.duration=$(or $(DURATION),10s) -neighbours.rounds=$(or $(ROUNDS),3) -neighbours.large=104857600 -neighbours.old=40000
