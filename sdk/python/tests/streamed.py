@@ -8,6 +8,7 @@ import threading
 from hawserdb import Hawser, HawserError
 
 LIMIT = 120  # seconds
+APPENDS = ("streams/", "stream-appends")  # the routes of appends begin like this
 
 
 def read(agent, until="end", count=1, after=None):
@@ -74,7 +75,7 @@ def fill_streams(monkeypatch):
         if (
             is_full.is_set()
             and method == "POST"
-            and path.startswith("streams/")
+            and path.startswith(APPENDS)
             and b'"values"' in options["body"]
         ):
             raise HawserError("the stream is full", code="storage_full")

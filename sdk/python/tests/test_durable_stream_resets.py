@@ -8,7 +8,7 @@ import threading
 
 import pytest
 from runs import advance
-from streamed import remaining
+from streamed import APPENDS, remaining
 from wait import until
 
 from hawserdb import Hawser, HawserError, durable
@@ -77,7 +77,7 @@ def test_a_refused_chunk_resets_the_chunks_of_a_step_that_continues(db, monkeypa
     request = Hawser._request
 
     async def refuse_the_rest(self, method, path, **options):
-        if path.startswith("streams/") and b"NOT approved" in options.get("body", b""):
+        if path.startswith(APPENDS) and b"NOT approved" in options.get("body", b""):
             raise HawserError("the stream is full", code="storage_full")
         return await request(self, method, path, **options)
 

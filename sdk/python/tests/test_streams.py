@@ -14,7 +14,7 @@ import urllib.request
 import pytest
 from relay import Relay
 from runs import advance
-from streamed import fill_streams, read, shown, trace
+from streamed import APPENDS, fill_streams, read, shown, trace
 from wait import until
 
 from hawserdb import (
@@ -38,7 +38,7 @@ def appends(monkeypatch):
     request, bodies = Hawser._request, []
 
     async def record(self, method, path, **options):
-        if method == "POST" and path.startswith("streams/"):
+        if method == "POST" and path.startswith(APPENDS):
             if bodies and isinstance(bodies[0], Exception):
                 raise bodies[0]
             bodies.append(options["body"])
@@ -178,7 +178,7 @@ def test_a_writer_warns_once_while_the_cluster_cannot_append(hawser, agent, monk
     )
 
     async def fail_twice(self, method, path, **options):
-        if path.startswith("streams/") and failures:
+        if path.startswith(APPENDS) and failures:
             raise failures.pop()
         return await request(self, method, path, **options)
 
@@ -236,7 +236,7 @@ def test_a_lost_response_repeats_no_chunk(hawser, agent):
     agent.save({})
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         relay.faults = ["lose", "page"]
-        output = Output(StreamWriter(lambda: client.agent(agent.name)), "ü" * 600)
+        output = Output(StreamWriter(client, lambda: client.agent(agent.name)), "ü" * 600)
         output.add(b'"once"')
         output.commit()
         block(output.writer.flush())
@@ -248,7 +248,7 @@ def test_a_former_owner_cannot_stream(agent):
     with agent.claim(ttl=60) as own:
         own.save({})
         agent.unclaim("test")
-        output = Output(StreamWriter(lambda: own))
+        output = Output(StreamWriter(own._db, lambda: own))
         output.add(b'"late"')
         block(output.writer.flush())
         with pytest.raises(OwnershipLost):
@@ -315,7 +315,7 @@ def test_old_events_expire(hawser, agent):
 
 def test_a_position_in_a_deleted_stream_is_an_error(agent):
     agent.save({})
-    output = Output(StreamWriter(lambda: agent), "step")
+    output = Output(StreamWriter(agent._db, lambda: agent), "step")
     output.add(b"1")
     [first] = read(agent, "chunk")
     agent.delete(purge=True)

@@ -20,9 +20,11 @@ from typing import Any, NamedTuple
 from .._base.errors import Fenced, HawserError, Invalid, TooLarge
 from .._base.monotonic import now
 from .._codec import state as _state
-from .._tasks.scheduler import blocking, spawn_background
+from .._tasks.scheduler import blocking
 from .._tasks.waits import Notifier, Wait, block
+from .._transport.connection import Connection
 from .handle import Handle
+from .stream_sender import Call, Part, sender_of
 
 MAX_VALUE = 64 << 10  # bytes of one value as JSON
 MAX_STEP = 512  # bytes of a step's name
@@ -141,15 +143,41 @@ class _Item(NamedTuple):
     data: bytes
 
 
-class StreamWriter:
-    """Sends the chunks of one agent from a task of the scheduler, with one request in flight.
+class _Append(NamedTuple):
+    """One request of a writer. Its retries have the same fields."""
 
-    ``agent`` returns the handle whose fence the next request uses, and may block. A request is
-    retried until that handle loses its claim, or for ``linger`` seconds.
+    batch: list[_Item]
+    fields: bytes  # empty if all items are discarded
+
+    def body(self, db: Connection) -> bytes:
+        """Return the body of the request."""
+        ttl = db._stream_ttl_ms
+        return b'{%b,"ttl_ms":%d}' % (self.fields, ttl) if ttl else b"{%b}" % self.fields
+
+
+_NO_APPEND = _Append([], b"")
+
+
+class StreamWriter:
+    """Sends the chunks of one agent, with one request in flight.
+
+    The sender of the client ``db`` decides when, and may share the request with other writers.
+
+    ``agent`` returns the handle whose fence the next request uses. If it can block, pass ``peek``
+    too, which returns the same handle at once, or None. A request is retried until that handle
+    loses its claim, or for ``linger`` seconds.
     """
 
-    def __init__(self, agent: Callable[[], Handle], linger: float = math.inf) -> None:
-        self._agent, self._linger = agent, linger
+    def __init__(
+        self,
+        db: Connection,
+        agent: Callable[[], Handle],
+        linger: float = math.inf,
+        *,
+        peek: Callable[[], Handle | None] | None = None,
+    ) -> None:
+        self.db, self._agent, self._peek, self._linger = db, agent, peek or agent, linger
+        self._append = _NO_APPEND  # the append that was taken for a shared request
         self._id, self._sequence = secrets.token_hex(16), 0
         self._changed = Notifier()
         self._lock = threading.Lock()  # guards the fields below
@@ -158,8 +186,7 @@ class StreamWriter:
         # The numbers of items that were queued, and that were sent or have failed.
         self._queued = self._done = 0
         self._urgent = 0  # the items up to this number are sent without a pause
-        self._is_sending = False
-        self._next_request = 0.0  # when the node's pause ends
+        self._is_sending = False  # whether an append is scheduled or in flight
 
     def _queue(self, output: Output, kind: str, data: bytes) -> None:
         with self._lock:
@@ -176,9 +203,14 @@ class StreamWriter:
             output.has_chunks |= kind == VALUES
             was_sending, self._is_sending = self._is_sending, True
         if not was_sending:
-            spawn_background(self._send_all(), "hawserdb stream", is_scheduled=True)
+            sender_of(self.db).add(self)
         elif is_urgent:
-            self._changed.notify()
+            sender_of(self.db).hurry(self)
+
+    @property
+    def is_urgent(self) -> bool:
+        """Whether the next append must be sent without a pause, as the first one is."""
+        return self._urgent > self._done or not self._done
 
     @property
     def is_full(self) -> bool:
@@ -203,38 +235,57 @@ class StreamWriter:
         with self._lock:
             self._urgent = target = self._queued
         if self._done < target:
-            self._changed.notify()
+            sender_of(self.db).hurry(self)
             await self._changed.wait_for(lambda: self._done >= target)
 
-    async def _send_all(self) -> None:
-        while True:
-            await self._changed.wait_for(
-                lambda: self._urgent > self._done, self._next_request - now()
-            )
-            batch = self._take()
-            try:
-                await self._send_or_drop([item for item in batch if not _is_discarded(item)])
-            except Exception as error:
-                for item in batch:
-                    if item.kind == VALUES and not item.output.is_dropped:
-                        item.output.error = item.output.error or error
-                log.debug("cannot append to an output stream: %s", error)
-            with self._lock:
-                self._done += len(batch)
-                self._unsent -= sum(len(item.data) for item in batch)
-                has_more = self._is_sending = bool(self._items)
-            self._changed.notify()
-            if not has_more:
-                return
+    def part(self) -> Part | None:
+        """Return the next append without blocking, or None if it must be sent alone."""
+        try:
+            agent = self._peek()
+            if not agent or agent._db is not self.db:
+                return None
+            fence = agent._fence().get("Hawser-Fence")
+        except Exception:  # send_alone handles the error
+            return None
+        append = self._append = self._prepare(self._take())
+        return Part(agent.name, fence, append.body(self.db)) if append.fields else None
 
-    async def _send_or_drop(self, batch: list[_Item]) -> None:
+    def stored(self) -> None:
+        """Finish the append that :meth:`part` has returned."""
+        self._finish(self._append.batch)
+
+    async def send_alone(self, call: Call) -> None:
+        """Send the next append in a request of its own, and finish it."""
+        append = self._prepare(self._take()) if self._append is _NO_APPEND else self._append
+        try:
+            await self._send_or_drop(append, call)
+        except Exception as error:
+            for item in append.batch:
+                if item.kind == VALUES and not item.output.is_dropped:
+                    item.output.error = item.output.error or error
+            log.debug("cannot append to an output stream: %s", error)
+        self._finish(append.batch)
+
+    def _finish(self, batch: list[_Item]) -> None:
+        """Count a batch as done, and schedule the next one."""
+        self._append = _NO_APPEND
+        with self._lock:
+            self._done += len(batch)
+            self._unsent -= sum(len(item.data) for item in batch)
+            has_more = self._is_sending = bool(self._items)
+        self._changed.notify()
+        if has_more:
+            sender_of(self.db).add(self)
+
+    async def _send_or_drop(self, append: _Append, call: Call) -> None:
         """Send a batch.
 
         If the stream is full, reset the attempts that continue without their chunks.
         """
         try:
-            await self._send(batch)
+            await self._send(append, call)
         except HawserError as error:
+            batch = [item for item in append.batch if not _is_discarded(item)]
             dropped = {
                 item.output: None
                 for item in batch
@@ -246,7 +297,7 @@ class StreamWriter:
             for output in dropped:
                 output.is_dropped = True
             resets = [_Item(output, RESET, b"") for output in dropped]
-            await self._send(resets + [item for item in batch if not _is_discarded(item)])
+            await self._send(self._prepare(resets + batch), call)
 
     def _take(self) -> list[_Item]:
         """Remove and return the oldest items that fit into one request."""
@@ -263,20 +314,26 @@ class StreamWriter:
                 batch.append(self._items.popleft())
         return batch
 
-    async def _send(self, batch: list[_Item]) -> None:
-        if not batch:
-            return
+    def _prepare(self, batch: list[_Item]) -> _Append:
+        """Return the request for a batch, with the next sequence number."""
+        entries = _entries([item for item in batch if not _is_discarded(item)])
+        if not entries:
+            return _Append(batch, b"")
         self._sequence += 1
         fields = b'"writer":"%b","sequence":%d,"entries":[%b]' % (
             self._id.encode(),
             self._sequence,
-            b",".join(_entries(batch)),
+            b",".join(entries),
         )
+        return _Append(batch, fields)
+
+    async def _send(self, append: _Append, call: Call) -> None:
+        if not append.fields:
+            return
         end, has_warned = now() + self._linger, False
         while True:
-            agent, sent_at = self._agent(), now()
-            ttl = agent._db._stream_ttl_ms
-            body = b'{%b,"ttl_ms":%d}' % (fields, ttl) if ttl else b"{%b}" % fields
+            agent = self._agent()
+            body = append.body(agent._db)
             headers = {"Content-Type": _state.JSON, **agent._fence()}
             try:
                 answer = await agent._db._request(
@@ -299,7 +356,7 @@ class StreamWriter:
                     )
                 await Wait(RETRY_DELAY)
             else:
-                self._next_request = sent_at + answer.json().get("pause_ms", 0) / 1000
+                call.answered(answer.json().get("pause_ms", 0))
                 return
 
 

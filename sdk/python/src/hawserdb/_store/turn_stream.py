@@ -47,7 +47,7 @@ class TurnStream:
             effect = None
         data = encode_chunk((effect.halves if effect else self._halves).feed(value))
         with _creating:
-            writer = own._writer = own._writer or StreamWriter(lambda: own)
+            writer = own._writer = own._writer or StreamWriter(own._db, lambda: own)
             if self._is_closed:
                 return writer
             if effect and not effect.has_returned:

@@ -59,7 +59,7 @@ class Reconciler:
 
     def __init__(self, saver: Reader, log: CheckpointLog, channel: object) -> None:
         self._saver, self._log, self._shown, self._channel = saver, log, log.shown, channel
-        self._writer = StreamWriter(lambda: log.agent, LINGER)
+        self._writer = StreamWriter(log.agent._db, lambda: log.agent, LINGER)
         self._outputs: list[Output] = []  # of the current comparison
         # The digests of the thread's first answers, whose events have expired.
         self._expired: list[bytes] = []

@@ -58,7 +58,7 @@ class GraphStream(BaseCallbackHandler):
         self._run, self._log, self._reconciler, self._loop = run, log, reconciler, loop.ref
         self._has_input = loop.input is not None
         self._is_resumed = loop.input is None or isinstance(loop.input, Command)
-        self._writer = StreamWriter(self._agent, LINGER)
+        self._writer = StreamWriter(log.agent._db, self._agent, LINGER, peek=self._peek_agent)
         self._first: str | None = None  # the thread's newest checkpoint when the run began
         self._is_paused = False  # whether a task has stopped, and a later run will continue it
         self._has_ended = threading.Event()
@@ -84,6 +84,12 @@ class GraphStream(BaseCallbackHandler):
     def _calls_of(self, metadata: Mapping[str, Any]) -> ModelCalls | None:
         task = self._tasks.get(metadata.get(NAMESPACE, ""))
         return task.calls if task else None
+
+    def _peek_agent(self) -> Agent | None:
+        """Return the handle for the next append, unless :meth:`_agent` would wait or raise."""
+        log = self._log
+        is_ready = log.agent.head and not log.status.is_in_doubt and not self._run.is_superseded
+        return log.agent if is_ready else None
 
     def _agent(self) -> Agent:
         """Return the handle for the next append.

@@ -25,7 +25,8 @@ class RunStream:
 
     def __init__(self, journal: Journal) -> None:
         self._journal = journal
-        self.writer = StreamWriter(self._owner, journal.claim.linger)
+        claim = journal.claim
+        self.writer = StreamWriter(claim.own._db, self._owner, claim.linger, peek=self._peek_owner)
         # The number of values, stored or queued, that the workflow has streamed outside of steps.
         self._count = journal.about.get(STREAMED, 0)
         # Queued values that flush has not yet checked for write errors.
@@ -35,6 +36,10 @@ class RunStream:
 
         The journal's lock guards the list.
         """
+
+    def _peek_owner(self) -> Agent | None:
+        claim = self._journal.claim
+        return claim.own if claim.is_certain else None
 
     def _owner(self) -> Agent:
         with blocking():

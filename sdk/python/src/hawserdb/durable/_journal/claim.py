@@ -114,9 +114,14 @@ class Claim:
             and now() < self.proved_at + BEGIN_WINDOW
         )
 
+    @property
+    def is_certain(self) -> bool:
+        """Whether this process surely owns the run."""
+        return not self.over.done() and self.own.hold.left > 0
+
     def confirm(self) -> None:
         """Return when this process surely owns the run, or raise OwnershipLost."""
-        if self.over.done() or self.own.hold.left <= 0:
+        if not self.is_certain:
             with self._lock:
                 self._retry(None, {}, NO_MESSAGES)
 
