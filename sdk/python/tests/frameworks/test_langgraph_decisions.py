@@ -5,6 +5,7 @@
 
 import asyncio
 import operator
+import threading
 import uuid
 from typing import Annotated, TypedDict
 
@@ -17,6 +18,7 @@ from hawserdb.langgraph import saver as saver_module
 from hawserdb.langgraph.compat import NULL_TASK
 
 THREAD = {"configurable": {"thread_id": "t"}}
+DELAY = 0.3  # seconds; the test passes with any delay
 
 
 class State(TypedDict):
@@ -65,5 +67,35 @@ def test_slow_writes_of_an_answer_are_saved_before_the_next_checkpoint(
         return await graph.ainvoke(Command(resume="yes"), THREAD, durability="sync")
 
     assert asyncio.run(main()) == {"answers": ["yes"]}
+    assert (NULL_TASK, "__resume__", "yes") in stored
+    assert ("__resume__", ["yes"]) in [write[1:] for write in stored]
+
+
+@pytest.mark.parametrize("late", ["command", "use"])
+@pytest.mark.parametrize("threads", [1, 8])
+def test_a_sync_graph_waits_for_an_answer_whose_thread_is_late(hawser, late, threads):
+    prefix, stored, is_checked = f"decisions-{uuid.uuid4()}", [], threading.Event()
+    config = {**THREAD, "max_concurrency": threads}
+
+    class LateSaver(HawserSaver):
+        def put_writes(self, config, writes, task_id, task_path=""):
+            kind = "command" if task_id == NULL_TASK else "use"
+            if kind == late and "__resume__" in dict(writes):
+                is_checked.wait(DELAY)
+            super().put_writes(config, writes, task_id, task_path)
+
+    def check(_):
+        """Read what another process would find if this one died now."""
+        for saved in HawserSaver(hawser, prefix=prefix).list(THREAD):
+            stored.extend(saved.pending_writes)
+        is_checked.set()
+
+    inner = StateGraph(State).add_node("ask", lambda _: {"answers": [interrupt("sure?")]})
+    inner.add_node(check).set_entry_point("ask").add_edge("ask", "check")
+    outer = StateGraph(State).add_node("inner", inner.compile()).set_entry_point("inner")
+    graph = outer.compile(LateSaver(hawser, prefix=prefix))
+
+    graph.invoke({"answers": []}, config)
+    assert graph.invoke(Command(resume="yes"), config, durability="sync") == {"answers": ["yes"]}
     assert (NULL_TASK, "__resume__", "yes") in stored
     assert ("__resume__", ["yes"]) in [write[1:] for write in stored]

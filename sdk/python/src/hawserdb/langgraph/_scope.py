@@ -11,6 +11,7 @@ and none of its own.
 
 from __future__ import annotations
 
+import functools
 import threading
 from typing import cast
 
@@ -43,6 +44,7 @@ class Scope:
         # Whether the request has saved the first checkpoint.
         self._is_unapproved: bool = bool(parent and parent._is_unapproved)
         self.progress = Progress(loop)
+        self.progress.on_submit(functools.partial(run.decisions.on_submit, place.ns))
         self.newest = ""
         """The id of the last checkpoint that this call has passed to the saver."""
         self.held: HeldWrites | None = None

@@ -88,6 +88,7 @@ _LOOP_FIELDS = (
         "interrupt_after",
         "interrupt_before",
         "manager",
+        "put_writes",
     ),
     *("nodes", "specs", "status", "step", "stop", "tasks", "__init__.trigger_to_nodes"),
 )
@@ -319,6 +320,25 @@ class Loop:
         return line, getattr(self._loop, "step", 0), first
 
 
+class LoopHook:
+    """Replaces a method of one loop.
+
+    LangGraph needs a bound method, and the saver needs the loop to be freed at once.
+    """
+
+    def __init__(self, loop: Any, name: str, function: Callable[..., Any]) -> None:
+        self._loop = weakref.ref(loop)
+        self._name = name
+        self._function = function
+        self._earlier = vars(loop).get(name)  # the hook that this one wraps
+        setattr(loop, name, self._call)
+
+    def _call(self, *args: Any, **options: Any) -> Any:
+        loop = self._loop()
+        proceed = self._earlier or functools.partial(getattr(type(loop), self._name), loop)
+        return self._function(functools.partial(proceed, **options), *args)
+
+
 class Progress:
     """Observes the steps of a graph.
 
@@ -344,6 +364,20 @@ class Progress:
             if has_breakpoint:
                 self.stops_after = loop.step
         type(loop).after_tick(loop)
+
+    def on_submit(self, observe: Callable[[str, str, Sequence[tuple[str, Any]]], None]) -> None:
+        """Call ``observe`` before the graph passes writes to the background, to be saved.
+
+        The arguments are the id of the checkpoint, the id of the task, and the writes.
+        """
+        ref = self.ref
+
+        def put_writes(proceed: Callable[..., None], task: str, writes: Any) -> None:
+            if writes and ref().durability != "exit":
+                observe(ref().checkpoint["id"], task, writes)
+            proceed(task, writes)
+
+        LoopHook(ref(), "put_writes", put_writes)
 
     def ends_step(self, task: str, channels: Iterable[str]) -> bool:
         """Report whether a task is the only one of its step, and has succeeded.

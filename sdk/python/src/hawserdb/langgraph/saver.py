@@ -323,6 +323,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
         """Save a checkpoint after the one in the config, and return a config that names it."""
+        if metadata.get("source") != "update":
+            self._wait_for_decisions(config, checkpoint["id"])
         scope = scope_of(config) if metadata.get("source") == "loop" else None
         if scope:
             scope.wait_for_writes(get_checkpoint_id(config))
@@ -332,6 +334,16 @@ class HawserSaver(BaseCheckpointSaver[str]):
         if reconcile:
             reconcile()
         return new_config
+
+    def _wait_for_decisions(self, config: RunnableConfig, checkpoint_id: str) -> None:
+        """Wait for the decisions that precede a change, but are still on another thread.
+
+        An async graph needs no wait, because its saves begin in their order.
+        """
+        place = place_of(config)
+        scope = _scope(config, self._log(place))
+        if scope and scope.place == place:
+            scope.run.decisions.wait_until_queued(place.ns, checkpoint_id)
 
     def _reconciliation(
         self,
@@ -515,6 +527,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         task_path: str = "",
     ) -> None:
         """Save a task's writes for the checkpoint in the config."""
+        self._wait_for_decisions(config, config["configurable"]["checkpoint_id"])
         log, change = self._enqueue_writes(config, writes, task_id, task_path)
         log.wait(change)
 

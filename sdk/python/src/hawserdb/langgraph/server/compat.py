@@ -13,7 +13,6 @@ import dataclasses
 import functools
 import os
 import types
-import weakref
 from collections.abc import Callable, Generator, Iterator, Mapping
 from typing import Any
 
@@ -43,7 +42,7 @@ _LANGGRAPH_PARTS = {
     },
     **{
         f"{_LOOP}.{name}": ""
-        for name in ("put_writes", PUT_CHECKPOINT, "checkpoint_metadata", "updated_channels")
+        for name in (PUT_CHECKPOINT, "checkpoint_metadata", "updated_channels")
     },
     "langgraph._internal._constants.NO_WRITES": "=" + NO_WRITES,
     **{f"{_NODE}.{name}": "" for name in ("bound", "channels", "copy", "mapper", "subgraphs")},
@@ -171,25 +170,6 @@ def copy_of(graph: Any, **changes: object) -> Any:
     copy = graph.copy(changes)
     copy._serde_allowlist = graph._serde_allowlist
     return copy
-
-
-class LoopHook:
-    """Replaces a method of one loop.
-
-    LangGraph needs a bound method, and the saver needs the loop to be freed at once.
-    """
-
-    def __init__(self, loop: Any, name: str, function: Callable[..., Any]) -> None:
-        self._loop = weakref.ref(loop)
-        self._name = name
-        self._function = function
-        self._earlier = vars(loop).get(name)  # the hook that this one wraps
-        setattr(loop, name, self._call)
-
-    def _call(self, *args: Any, **options: Any) -> Any:
-        loop = self._loop()
-        proceed = self._earlier or functools.partial(getattr(type(loop), self._name), loop)
-        return self._function(functools.partial(proceed, **options), *args)
 
 
 class _RootControl(RunControl):

@@ -20,8 +20,9 @@ from langgraph.checkpoint.base import copy_checkpoint
 from langgraph.pregel import Pregel
 from pydantic import BaseModel
 
+from ...compat import LoopHook
 from .._common.wire import Json
-from ..compat import PUT_CHECKPOINT, SNAPSHOTS, LoopHook
+from ..compat import PUT_CHECKPOINT, SNAPSHOTS
 
 Writes = Sequence[tuple[str, Any]]
 
