@@ -18,6 +18,7 @@ import { loadAll, saveAll } from "../store/batch.js";
 import { type Message, Sender } from "../store/message.js";
 import { type RetentionOptions, rulesOf } from "../store/retention.js";
 import { checkedTtl } from "../store/stream-reader.js";
+import { StreamSender } from "../store/stream-sender.js";
 import { Transaction } from "../store/transaction.js";
 import { Watch, type WatchOptions } from "../store/watch.js";
 import { CallPolicy, type CallPolicyOptions } from "../tasks/calls.js";
@@ -78,6 +79,8 @@ export class Hawser {
   readonly keeper: LeaseKeeper;
   /** @internal */
   readonly sender = new Sender(this);
+  /** @internal */
+  readonly streamSender = new StreamSender(this);
   /** @internal Whether large states are saved as deltas. */
   sendsDeltas: boolean;
   /** @internal Whether all nodes are on this machine. */

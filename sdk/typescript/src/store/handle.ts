@@ -7,12 +7,14 @@
 import type { Bytes } from "../base/bytes.js";
 import type { Hold, LeaseConnection } from "../leases/lease.js";
 import type { Sender } from "./message.js";
+import type { StreamSender } from "./stream-sender.js";
 
 /** A connection through which agents are read and written. */
 export interface StoreConnection extends LeaseConnection {
   readonly sender: Sender;
   readonly sendsDeltas: boolean;
   readonly isLocal: boolean;
+  readonly streamSender: StreamSender;
   readonly streamTtl: number | undefined;
 }
 

@@ -61,7 +61,8 @@ export class Halves {
 
 /**
  * Appends items exactly once and in order, under a claim. It batches items for as long as the node
- * requests, unless `hurry` or `flush` is called.
+ * requests, unless `hurry` or `flush` is called. The writers of a client share that pause, and their
+ * requests.
  *
  * It retries until the node rejects an append or the claim ends. It then drops all unsent items, and
  * `check`, `drain` and `flush` throw that error.
@@ -79,8 +80,6 @@ export class StreamWriter {
   #stored = 0;
   /** The number of items that had been queued when `hurry` was last called. */
   #hurried = 0;
-  /** The earliest time for the next append. */
-  #next = 0;
   #isSending = false;
   #failure: { error: unknown } | undefined;
   /** Ends the pause before the next append. */
@@ -145,15 +144,15 @@ export class StreamWriter {
   /** Sends batches until no item is unsent. */
   async #run(): Promise<void> {
     this.#isSending = true;
+    const { rounds } = this.#own.db.streamSender;
     while (this.#unsent.length > 0) {
-      const pause = this.#next - performance.now();
-      if (pause > 0 && !this.#isUrgent) {
+      if (rounds.remaining > 0 && !this.#isUrgent) {
         this.#endPause = new AbortController();
-        await sleep(pause, this.#endPause.signal).catch(() => {});
+        await rounds.wait(this.#endPause.signal);
       }
       try {
-        const [items, sent] = [this.#takeBatch(), performance.now()];
-        this.#next = sent + (await this.#append(items));
+        const items = this.#takeBatch();
+        await this.#append(items);
         this.#stored += items.length;
       } catch (error) {
         if (hasCode(error, "fenced", "wrong_generation")) this.#own.hold.lose(error.detail);
@@ -177,11 +176,18 @@ export class StreamWriter {
     return this.#unsent.splice(0, count).map(({ item }) => item);
   }
 
-  /** Stores items, and returns the pause in ms that the node requests. The sequence number makes retries safe. */
-  async #append(items: Item[]): Promise<number> {
+  /** Stores items. The sequence number makes retries safe. */
+  #append(items: Item[]): Promise<void> {
     const own = this.#own;
     const head = JSON.stringify({ writer: this.#id, sequence: ++this.#sequence, ttl_ms: own.db.streamTtl });
     const body = `${head.slice(0, -1)},"entries":[${entriesOf(items)}]}`;
+    const fence = own.fence()["Hawser-Fence"];
+    return own.db.streamSender.send({ agent: own.name, fence, body, signal: own.signal, sendAlone: () => this.#sendAlone(body) });
+  }
+
+  /** Stores an append with a request of its own, and returns the pause in ms that the node requests. */
+  async #sendAlone(body: string): Promise<number> {
+    const own = this.#own;
     for (let isFirst = true; ; isFirst = false) {
       const headers = { "Content-Type": json, ...own.fence() };
       try {
