@@ -360,3 +360,18 @@ def test_bulk_cancellation_reaches_stateless_runs(server, is_from_0_4_0):
         record.save(record.load(), tags=["stateless"])
     server.sdk.runs.cancel_many(status="pending")
     until(lambda: server.sdk.runs.get(run["thread_id"], run["run_id"])["status"] == "interrupted")
+
+
+def test_the_console_lists_a_failed_stateless_run(server):
+    run = server.sdk.runs.create(None, "sync_exit", input={"name": "Fault"})
+
+    def failed():
+        url = server.deployment.env["HAWSER_URL"].split(",")[0] + "/v1/activity"
+        query = {"namespace": server.deployment.hawser.namespace, "status": "failed"}
+        items = httpx.get(url, params=query, timeout=60).json()["items"]
+        return {item["version"]["agent"]: item["version"]["tags"] for item in items}
+
+    record = f"server/threads/{run['thread_id']}"
+    until(lambda: "stateless-status:error" in failed().get(record, []))
+    found = server.sdk.threads.search(status="error", limit=1000)
+    assert run["thread_id"] not in [thread["thread_id"] for thread in found]

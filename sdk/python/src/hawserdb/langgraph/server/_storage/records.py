@@ -53,6 +53,8 @@ LISTED = "listed:"  # with the kind, the tag of each record that a search can re
 DUE = "due"  # the tag of a timer, and the folder of the timers' agents
 STATELESS = "stateless"  # the tag of the temporary thread of a stateless run
 IDLE = "stateless:idle"  # the additional tag of such a thread without an open run
+# With the status, the tag of such a thread for the console. A search by status must not find it.
+STATELESS_STATUS = "stateless-status:"
 MAX_ORDER = 2**53 - 1
 MAX_CONFLICTS = 50
 KEEP_LARGE = datetime.timedelta(hours=25)  # a stream keeps its events for 24 hours
@@ -449,7 +451,8 @@ class ServerRecords:
 
     def _tags(self, name: str, record: Searchable) -> list[str]:
         if _is_thread(record) and record.get("is_stateless"):
-            return [STATELESS] if record["open"] else [STATELESS, IDLE]
+            status = STATELESS_STATUS + record["status"]
+            return [STATELESS, status] if record["open"] else [STATELESS, IDLE, status]
         kind = name.split("/")[1]
         tags = [LISTED + kind, *metadata_tags(record["metadata"], self._filter_keys)]
         if _is_thread(record):
