@@ -96,7 +96,7 @@ type agentsRequest struct {
 	Prefix   string     `query:"prefix" doc:"name prefix, in whole path segments"`
 	Tags     wantedTags `query:"tag" doc:"only agents with this tag, sorted by their order, highest first; up to 4, which must all match. Needs feature level 5"`
 	Contains string     `query:"contains" doc:"only names that contain this text, ignoring case; a page may then be short or empty even if more pages follow"`
-	Detail   bool       `query:"detail" doc:"if true, include inbox and sizes; a page then has at most 100 agents"`
+	Detail   bool       `query:"detail" doc:"if true, include inbox, sizes and status; a page then has at most 100 agents"`
 }
 
 type agentsAnswer struct {
@@ -129,7 +129,7 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 				return nil, err
 			}
 			if strings.Contains(strings.ToLower(a.ID.Name), strings.ToLower(in.Contains)) {
-				found = append(found, listedAgent{agent: jsonview.OfAgent(a)})
+				found = append(found, listedAgent{agent: jsonview.OfAgent(a), found: a})
 			}
 		}
 		if len(out.Agents)+len(found) > in.size() { // these agents do not fit into this page, so leave them for the next page
@@ -147,10 +147,15 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 			break
 		}
 	}
-	if in.Detail {
-		return out, s.detail(ctx, in.client, out.Agents)
+	if !in.Detail {
+		return out, nil
 	}
-	return out, nil
+	if in.Consistency == (consistency{}) { // a status needs the leader, unlike a stale read
+		if err := addStatuses(ctx, in.client, out.Agents); err != nil {
+			return nil, err
+		}
+	}
+	return out, s.detail(ctx, in.client, out.Agents)
 }
 
 func (r reading) listOptions(p paged, next *string) []client.ListOption {

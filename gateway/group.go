@@ -107,8 +107,11 @@ func groupOf(name, prefix string) string {
 // listedAgent is an agent in a list, with optional details.
 type listedAgent struct {
 	agent
-	Inbox *uint64 `json:"inbox,omitempty" doc:"number of messages in the agent's inbox"`
-	Sizes []int64 `json:"sizes,omitempty" doc:"sizes of the agent's newest states, up to 24, oldest first"`
+	Inbox  *uint64 `json:"inbox,omitempty" doc:"number of messages in the agent's inbox"`
+	Sizes  []int64 `json:"sizes,omitempty" doc:"sizes of the agent's newest states, up to 24, oldest first"`
+	Status string  `json:"status,omitempty" doc:"the status of the agent's conversation or run, as in /v1/activity; omitted for other agents, and with Hawser-Consistency"`
+
+	found hawser.Agent
 }
 
 // detail adds the sizes and inbox length to each agent. It uses stale reads, so the values may lag

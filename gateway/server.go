@@ -26,6 +26,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	clienttracing "github.com/hawserdb/hawser/client/tracing"
 	"github.com/hawserdb/hawser/gateway/console"
+	"github.com/hawserdb/hawser/internal/activity"
 	"github.com/hawserdb/hawser/internal/rpc/feed"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -95,6 +96,7 @@ type Server struct {
 	mux          *http.ServeMux
 	states       *stateLimiter
 	rangeCache   stateCache
+	activity     *activity.Lister
 	// tracked maps the Progress-Id of each request in flight to its *progress.
 	tracked sync.Map
 
@@ -140,6 +142,7 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg, client: c, node: node, coordination: hawserv1.NewCoordinationClient(node), messages: hawserv1.NewMessagesClient(node),
 		queues:       hawserv1.NewQueuesClient(node),
+		activity:     activity.NewLister(),
 		transactions: hawserv1.NewTransactionsClient(node),
 		mux:          http.NewServeMux(), states: newStateLimiter(maxStates, maxStateBytes), idle: make(chan struct{}),
 	}
@@ -166,6 +169,7 @@ func (s *Server) Close(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	s.rangeCache.clear()
+	s.activity.Close()
 	return errors.Join(s.client.Close(), s.node.Close())
 }
 

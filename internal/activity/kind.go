@@ -24,6 +24,7 @@ const (
 	ADK        Kind = "adk"
 	PydanticAI Kind = "pydantic-ai"
 	Mastra     Kind = "mastra"
+	Eino       Kind = "eino"
 )
 
 // The kinds of runs.
@@ -52,13 +53,17 @@ var sessions = []struct {
 	{PydanticAI, "conversation-0", "conversations/*", layout.LinesType},
 	{MastraRun, "", "mastra/runs/*", layout.LinesType},
 	{A2A, "a2a.state", "", ""},
+	{Eino, "", "eino/*", ""},
 }
 
-// identify returns the kind of an agent with a version, and the name of the root of its conversation or
+// identify returns the kind of an agent, and the name of the root of its conversation or
 // run. The kind is empty for any other agent. A LangGraph checkpoint is its own root, because only the
 // other agents show whether it is a subgraph or belongs to the server.
 func identify(a hawser.Agent) (kind Kind, root string) {
 	name, v := a.ID.Name, a.Version
+	if v == nil {
+		return "", ""
+	}
 	if v.ContentType == layout.CheckpointType {
 		return LangGraph, name
 	}
@@ -75,8 +80,13 @@ func identify(a hawser.Agent) (kind Kind, root string) {
 	if strings.HasPrefix(name, "runs/") && hasLabel(v, "run") {
 		return Durable, name
 	}
-	if v.ContentType == layout.LinesType && hasLabel(v, "workflow") && strings.HasSuffix(path.Dir(name), "/runs") {
-		return WorkflowSDK, name
+	if v.ContentType == layout.LinesType && strings.HasSuffix(path.Dir(name), "/runs") {
+		if hasLabel(v, "workflow") {
+			return WorkflowSDK, name
+		}
+		if mastraStatus(v) != "" {
+			return MastraRun, name
+		}
 	}
 	for _, s := range sessions {
 		hasDefaultName, _ := path.Match(s.pattern, name) // the patterns are valid

@@ -3,8 +3,9 @@
 
 // Package activity lists the conversations and runs of a namespace by their last activity.
 //
-// No index has that order for all kinds, so each page scans the names, labels and tags of the
-// namespace's agents. It reads no state. Package thread/layout defines the agents of a conversation.
+// No index has that order for all kinds, so a [Lister] scans the names, labels and tags of the namespace's
+// agents, and caches the result if the namespace is large. Package thread/layout defines the agents of a
+// conversation.
 package activity
 
 import (
@@ -64,16 +65,18 @@ type Query struct {
 	After Position
 	// Limit is the maximum number of items, and must be positive.
 	Limit int
+	// AllowPreview lets a first page return only the server's threads instead of waiting for a long scan.
+	AllowPreview bool
 }
 
-// mayMatch reports whether an entry matches, or may match once its process has been checked.
-func (q Query) mayMatch(e *entry) bool {
-	hasStatus := q.Status == "" || q.Status == e.status || q.Status == Crashed && e.mayHaveCrashed()
+// mayMatch reports whether an entry matches, or may match once [Reader.StatusOf] has checked it.
+func (q Query) mayMatch(e entry) bool {
+	mayHaveCrashed := q.Status == Crashed && e.kind == LangGraph && e.status == Running
+	lacksTag := e.kind == Server && e.status == ""
+	hasStatus := q.Status == "" || q.Status == e.status || mayHaveCrashed || lacksTag
 	isAfter := q.After.Name == "" || e.compare(q.After) > 0
 	return hasStatus && isAfter && !e.ActiveAt.Before(q.Since)
 }
-
-func (e *entry) mayHaveCrashed() bool { return e.kind == LangGraph && e.status == Running }
 
 // Item is a conversation or a run.
 type Item struct {
@@ -93,76 +96,68 @@ type Page struct {
 	Next Position
 	// Conversations and Runs count the whole namespace, regardless of the query.
 	Conversations, Runs int
-	// IsComplete is false if the namespace has more agents than a scan reads.
+	// IsComplete is false if the namespace has more agents than a scan reads, and for a preview.
 	IsComplete bool
+	// IsPreview is set if the page has only the server's threads, and no Next.
+	IsPreview bool
 }
 
-// List returns a page of the conversations and runs that the client may read. After the scan, it makes
-// at most two calls for each item.
-func List(ctx context.Context, c *client.Client, q Query) (Page, error) {
-	found, isComplete, err := scan(ctx, c)
+// List returns a page of the conversations and runs that the client may read. The client must be
+// connected to a single node.
+func (l *Lister) List(ctx context.Context, c *client.Client, q Query) (Page, error) {
+	r, err := NewReader(ctx, c)
 	if err != nil {
 		return Page{}, err
 	}
-	page := Page{IsComplete: isComplete}
-	var matches []*entry
-	for _, e := range found {
+	found, err := l.load(ctx, r, q)
+	if err != nil {
+		return Page{}, err
+	}
+	page := Page{IsComplete: found.isComplete, IsPreview: found.isPreview}
+	var newest []Position // one more than the limit, which shows whether another page follows
+	for _, e := range found.entries {
 		if e.kind.IsRun() {
 			page.Runs++
 		} else {
 			page.Conversations++
 		}
 		if q.mayMatch(e) {
-			matches = append(matches, e)
+			i, _ := slices.BinarySearchFunc(newest, e.Position, Position.compare)
+			newest = slices.Insert(newest, i, e.Position)
+			newest = newest[:min(len(newest), q.Limit+1)]
 		}
 	}
-	slices.SortFunc(matches, func(a, b *entry) int { return a.compare(b.Position) })
-	if len(matches) > q.Limit {
-		matches = matches[:q.Limit]
-		page.Next = matches[q.Limit-1].Position
+	if len(newest) > q.Limit && !page.IsPreview {
+		page.Next = newest[q.Limit-1]
 	}
-	for _, e := range matches {
-		item, err := describe(ctx, c, e)
+	for _, position := range newest[:min(len(newest), q.Limit)] {
+		item, exists, err := r.describe(ctx, position)
 		if err != nil {
 			return Page{}, err
 		}
-		if item != nil && (q.Status == "" || q.Status == item.Status) {
-			page.Items = append(page.Items, *item)
+		if exists && (q.Status == "" || q.Status == item.Status) {
+			page.Items = append(page.Items, item)
 		}
 	}
 	return page, nil
 }
 
-// describe returns the item of an entry, or nil if the root has been deleted since the scan.
-func describe(ctx context.Context, c *client.Client, e *entry) (*Item, error) {
-	root, err := newest(ctx, c, e.Name)
-	if root == nil {
-		return nil, err
+// describe returns the item at a position, unless its root has been deleted or replaced since the scan.
+func (r *Reader) describe(ctx context.Context, position Position) (item Item, exists bool, _ error) {
+	root, err := r.show(ctx, position.Name)
+	kind, _ := identify(root)
+	if err != nil || kind == "" {
+		return Item{}, false, err
 	}
-	item := &Item{Position: e.Position, Kind: e.kind, Status: e.status, Version: *root}
-	if e.kind == Server {
-		t, _ := layout.Of(e.Name)
-		item.Checkpoints, err = newest(ctx, c, t.Checkpoints())
-		return item, err
-	}
-	if e.mayHaveCrashed() {
-		for w, err := range c.Waiting(ctx, e.Name, client.Limit(hawser.DefaultPage)) {
-			if err != nil {
-				return nil, err
-			}
-			if w.Kind == hawser.WaitingCrash && w.Agent.Name == e.Name {
-				item.Status = Crashed
-			}
+	item = Item{Position: position, Kind: kind, Version: *root.Version}
+	if kind == Server {
+		t, _ := layout.Of(position.Name)
+		checkpoints, err := r.show(ctx, t.Checkpoints())
+		if err != nil {
+			return Item{}, false, err
 		}
+		item.Checkpoints = checkpoints.Version
 	}
-	return item, nil
-}
-
-// newest returns an agent's newest version, or nil if the client can see none.
-func newest(ctx context.Context, c *client.Client, name string) (*hawser.Version, error) {
-	a, err := c.Agent(name).Show(ctx)
-	if errors.Is(err, hawser.ErrNotFound) || errors.Is(err, hawser.ErrPermissionDenied) {
-		return nil, nil //nolint:nilnil // an agent without a version is no error
-	}
-	return a.Version, err
+	item.Status, err = r.StatusOf(ctx, root)
+	return item, true, err
 }

@@ -39,11 +39,18 @@ func save(t *testing.T, c *client.Client, name string, options ...client.SaveOpt
 	}
 }
 
+func newLister(t *testing.T) *activity.Lister {
+	t.Helper()
+	l := activity.NewLister()
+	t.Cleanup(l.Close)
+	return l
+}
+
 // listAll follows the pages of a query, and describes each item in one string.
-func listAll(t *testing.T, c *client.Client, q activity.Query) (items []string) {
+func listAll(t *testing.T, l *activity.Lister, c *client.Client, q activity.Query) (items []string) {
 	t.Helper()
 	for {
-		page, err := activity.List(t.Context(), c, q)
+		page, err := l.List(t.Context(), c, q)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,6 +73,8 @@ func TestList(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
 		simtest.AwaitLevel(t, c)
 		served, bare := uuid(1), uuid(2)
+		save(t, c, "eino/ticket-7")
+		save(t, c, "shop/runs/7", lines, client.Label("status.canceled", "yes"))
 		save(t, c, "server/threads/"+served, client.Tags("status:error"))
 		save(t, c, "langgraph/"+served, checkpoint)
 		save(t, c, "claude/shop/1", lines)
@@ -100,6 +109,8 @@ func TestList(t *testing.T) {
 			"runs/old durable failed",
 			"langgraph/dead langgraph crashed",
 			"langgraph/" + bare + " langgraph waiting",
+			"shop/runs/7 mastra-run cancelled",
+			"eino/ticket-7 eino ",
 		}
 		for _, test := range []struct {
 			query activity.Query
@@ -112,13 +123,13 @@ func TestList(t *testing.T) {
 			{activity.Query{Limit: 1, Status: activity.Running}, nil},
 			{activity.Query{Limit: 100, Since: since}, all[:4]},
 		} {
-			if got := listAll(t, c, test.query); !slices.Equal(got, test.want) {
+			if got := listAll(t, newLister(t), c, test.query); !slices.Equal(got, test.want) {
 				t.Errorf("%+v:\n got %q\nwant %q", test.query, got, test.want)
 			}
 		}
 
-		page, err := activity.List(t.Context(), c, activity.Query{Limit: len(parts)})
-		if err != nil || page.Conversations != 7 || page.Runs != 4 || !page.IsComplete || page.Items[0].Checkpoints == nil {
+		page, err := newLister(t).List(t.Context(), c, activity.Query{Limit: len(parts)})
+		if err != nil || page.Conversations != 8 || page.Runs != 5 || !page.IsComplete || page.Items[0].Checkpoints == nil {
 			t.Fatalf("the first page is %+v, %v", page, err)
 		}
 		for i, item := range page.Items {
@@ -151,7 +162,7 @@ func TestList_SkipsTheServersRuns(t *testing.T) {
 
 		counted, lists := countLists(t, cluster)
 		want := []string{"sessions/1 openai ", "server/threads/" + uuid(0) + " langgraph-server done"}
-		if got := listAll(t, counted, activity.Query{Limit: 10}); !slices.Equal(got, want) || lists.Load() != 2 {
+		if got := listAll(t, newLister(t), counted, activity.Query{Limit: 10}); !slices.Equal(got, want) || lists.Load() != 2 {
 			t.Errorf("got %q with %d lists, want %q with 2", got, lists.Load(), want)
 		}
 	})
@@ -161,16 +172,22 @@ func TestList_SkipsTheServersRuns(t *testing.T) {
 func countLists(t *testing.T, cluster *hawsertest.Cluster) (*client.Client, *atomic.Int64) {
 	t.Helper()
 	var lists atomic.Int64
-	count := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	return beforeLists(t, cluster, func() { lists.Add(1) }), &lists
+}
+
+// beforeLists returns a client that calls before ahead of each call of Agents.
+func beforeLists(t *testing.T, cluster *hawsertest.Cluster, before func()) *client.Client {
+	t.Helper()
+	intercept := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		if method == hawserv1.State_Agents_FullMethodName {
-			lists.Add(1)
+			before()
 		}
 		return invoke(ctx, method, req, reply, cc, opts...)
 	}
-	c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(count)}})
+	c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(intercept)}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	return c, &lists
+	return c
 }
