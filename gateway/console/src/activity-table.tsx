@@ -9,6 +9,7 @@ import { Ago, Name } from "./components";
 import { useLoad } from "./hooks";
 import { href } from "./route";
 import { idIn, knownSummary, loadSummary, type Summary } from "./summary";
+import { headline } from "./waiting";
 
 /** Shows one row for each item. */
 export function ActivityTable({ namespace, items }: { namespace: string | undefined; items: readonly Item[] }) {
@@ -47,7 +48,8 @@ function Row({ namespace, item }: { namespace: string | undefined; item: Item })
   const { title, graph, user } = useSummary(namespace, item);
   const { agent, labels } = item.checkpoints ?? item.version;
   const id = item.kind === "durable" ? agent.slice("runs/".length) : idIn(agent);
-  const question = item.kind === "durable" ? labels.question : labels["hawser.asks"];
+  const asked = (item.kind === "durable" ? labels.question : labels["hawser.asks"]) ?? "";
+  const question = item.status === "running" ? "" : headline(asked); // the label outlasts the answer
   const heading = item.kind === "langgraph-server" && !item.checkpoints ? "No messages" : title;
   const needsAttention = item.status === "failed" || item.status === "crashed";
   return (

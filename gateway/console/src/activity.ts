@@ -6,12 +6,15 @@
 import { type Call, fetchJSON, type Version } from "./api";
 import { capitalize, count } from "./format";
 
-export const activityStatuses = ["running", "waiting", "failed", "crashed", "cancelled", "done"] as const;
+/** The statuses of conversations and runs. The node derives them, in internal/activity. */
+export const statuses = ["running", "waiting", "failed", "crashed", "cancelled", "done"] as const;
+
+export type Status = (typeof statuses)[number];
 
 /** A conversation or a run. */
 export interface Item {
   kind: string;
-  status?: (typeof activityStatuses)[number];
+  status?: Status;
   active_at: string;
   /** The newest version of the root agent. */
   version: Version;
@@ -26,6 +29,8 @@ export interface Activity {
   conversations: number;
   runs: number;
   complete: boolean;
+  /** Whether the node is still scanning, so that the page has only the threads of the LangGraph server. */
+  preview?: boolean;
 }
 
 /** The name of each kind's program. */
@@ -38,6 +43,7 @@ export const programs = new Map([
   ["adk", "ADK"],
   ["pydantic-ai", "Pydantic AI"],
   ["mastra", "Mastra"],
+  ["eino", "Eino"],
   ["durable", "Durable run"],
   ["workflow-sdk", "Workflow SDK"],
   ["mastra-run", "Mastra workflow"],
@@ -46,7 +52,7 @@ export const programs = new Map([
 
 /** Loads a page with one request. */
 export function loadActivity(query: NonNullable<Call["query"]>, signal: AbortSignal): Promise<Activity> {
-  return fetchJSON<Activity>("activity", { query, signal });
+  return fetchJSON<Activity>("activity", { query: { ...query, preview: true }, signal });
 }
 
 /** Returns a phrase such as "Four conversations and two runs", or "" if there are none. */

@@ -122,6 +122,11 @@ export function isForbidden(error: Error | undefined): boolean {
   return error instanceof Problem && error.status === 403;
 }
 
+/** Reports whether a request has failed because the node or its cluster is unavailable for now. */
+export function isTransient(error: Error): boolean {
+  return error instanceof Problem ? [0, 429, 502, 503, 504].includes(error.status) : error.name === "TimeoutError";
+}
+
 // The API's response types, with only the fields that the console uses. openapi.json has the full
 // schemas.
 

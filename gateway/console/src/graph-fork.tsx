@@ -7,8 +7,8 @@ import { useState } from "preact/hooks";
 import { Action } from "./actions";
 import { fetchJSON, Problem, path, type Version } from "./api";
 import { command, targetArgs } from "./format";
+import { subgraphPrefix } from "./kinds";
 import { go, href } from "./route";
-import { subgraphPrefix } from "./status";
 
 const maxIdLength = 200; // the savers hash a longer segment
 

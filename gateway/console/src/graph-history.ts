@@ -7,7 +7,7 @@ import { type Agent, fetchJSON, path, type Ref, type Version } from "./api";
 import { isField } from "./channels";
 import { type Checkpoint, checkpointType, openCheckpoint, rangesOf, withCarried } from "./checkpoint";
 import { emptyTask, loadSnapshot, type Snapshot, type Task } from "./graph-tasks";
-import { subgraphPrefix } from "./status";
+import { subgraphPrefix } from "./kinds";
 
 const pageSize = 1000;
 const maxPages = 10; // max pages of versions, and of subgraphs

@@ -23,8 +23,8 @@ import {
 } from "./graph-history";
 import { type Task, type ToolCall, tokensOf } from "./graph-tasks";
 import { useLoad } from "./hooks";
+import { parentOf } from "./kinds";
 import { href } from "./route";
-import { parentOf } from "./status";
 import { Value } from "./value";
 
 const listed = 30; // steps that are loaded at first

@@ -4,12 +4,18 @@
 // Hooks that load data for screens.
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { isForbidden } from "./api";
+import { isForbidden, isTransient } from "./api";
 import { follow, type Interest, type LiveEvent, shown } from "./events";
 
 const rest = 500; // minimum ms between reloads that events trigger
+const retryInterval = 3000; // ms
 const share = 20; // the pause between periodic loads, as a multiple of the last load's duration
 const longest = 15_000; // max ms between periodic loads, so that one slow response, as during an election, does not stop updates; only a scan of a million agents takes longer
+
+/** Returns the min pause after a load that took this many ms. */
+function pauseAfter(took: number): number {
+  return Math.min(share * took, took > longest ? 3 * took : longest);
+}
 
 /** The result of `useLoad`: the loaded data, the last error, and a function to reload. */
 export interface Loaded<T> {
@@ -24,7 +30,7 @@ export interface Loaded<T> {
 /**
  * Loads data when the screen mounts, when a value in `needs` changes, and every `every` ms if that
  * is given. Slow loads repeat less often, so that open consoles do not slow down the node. The old
- * data stays until the new data arrives.
+ * data stays until the new data arrives. A load is retried while the node is unavailable.
  */
 export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, needs: readonly unknown[], every = 0): Loaded<T> {
   const [state, setState] = useState<{ data?: T; error?: Error }>({});
@@ -39,6 +45,7 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, needs: rea
       isLoading = true;
       isWanted = false;
       let isRefused = false;
+      let interval = every;
       await shown(end.signal);
       const begun = performance.now();
       try {
@@ -46,13 +53,14 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, needs: rea
         if (!end.signal.aborted) setState({ data });
       } catch (error) {
         isRefused = isForbidden(error as Error); // do not retry: the audit log records each denied attempt
+        if (isTransient(error as Error)) interval ||= retryInterval;
         if (!end.signal.aborted) setState((before) => ({ ...before, error: error as Error }));
       }
       isLoading = false;
       if (end.signal.aborted || isRefused) return;
       const took = performance.now() - begun;
       if (isWanted) timer = setTimeout(run, Math.max(rest, took));
-      else if (every > 0) timer = setTimeout(run, Math.max(every, Math.min(share * took, took > longest ? 3 * took : longest)));
+      else if (interval > 0) timer = setTimeout(run, Math.max(interval, pauseAfter(took)));
     };
     reload.current = () => {
       if (isWanted) return;

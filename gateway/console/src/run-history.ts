@@ -5,9 +5,10 @@
 
 import { type Agent, fetchJSON, path, request, type Version } from "./api";
 import { parse } from "./decode";
+import { parentOf } from "./kinds";
+import { hasFailed } from "./run-records";
 import { type Snapshot, scheduleOf, snapshotOf } from "./run-schedule";
 import type { Lane, Schedule } from "./spans";
-import { parentOf, statusOf } from "./status";
 
 const maxVersions = 1000; // the limit of one request
 
@@ -92,11 +93,11 @@ async function addChildren(namespace: string | undefined, lanes: readonly Lane[]
   for (const child of agents) {
     const span = starters.get(child.agent)?.spans.at(-1);
     if (!child.version || span?.to === undefined || span.outcome) continue;
-    const status = statusOf(child);
+    const { run } = child.version.labels;
     const savedAt = Date.parse(child.version.created_at);
-    if (status !== "done" && status !== "failed") delete span.to;
-    else span.to = Math.max(span.to, savedAt);
-    if (status === "failed") span.outcome = child.version.labels.run === "cancelled" ? "cancelled" : "failed";
+    span.outcome = run === "cancelled" ? "cancelled" : hasFailed(child.version) ? "failed" : undefined;
+    if (run === "done" || span.outcome) span.to = Math.max(span.to, savedAt);
+    else delete span.to;
     ends.push(savedAt);
   }
   return ends;

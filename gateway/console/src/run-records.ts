@@ -4,7 +4,9 @@
 // Reads the records in the state of a durable run, which may be malformed. See
 // sdk/python/src/hawserdb/_engine/journal.py for their fields.
 
+import type { Version } from "./api";
 import { type Fields, isFields, word } from "./decode";
+import { oldQuestionKind } from "./old-texts";
 
 /** Returns a number unchanged, and 0 for any other value. */
 export function numberOf(value: unknown): number {
@@ -25,6 +27,11 @@ export function recordsOf(run: unknown): Map<string, Fields> {
       for (const [inner, record] of Object.entries(page)) if (!Object.hasOwn(stored, inner)) records.set(inner, Object(record));
   }
   return records;
+}
+
+/** Reports whether a run has failed, and asks whether to retry. */
+export function hasFailed({ labels }: Version): boolean {
+  return labels.run === "waiting" && (labels.question_kind ?? oldQuestionKind(labels.question)) === "failed";
 }
 
 /** Describes the error with which a step has ended. */

@@ -22,6 +22,7 @@ interface Phase {
   /** The id of the attempt in progress. */
   attempt: string;
   failures: number;
+  attempts: number;
   error: string;
   /** The start of a wait and the time of the next attempt, or 0. */
   since: number;
@@ -42,6 +43,7 @@ const idle: Phase = {
   outcome: undefined,
   attempt: "",
   failures: 0,
+  attempts: 0,
   error: "",
   since: 0,
   next: 0,
@@ -61,12 +63,16 @@ function phaseOf(key: string, record: Fields): Phase {
   const hasResult = "result" in record || "unkept" in record;
   const outcome = "error" in record ? "failed" : "cancelled" in record && !hasResult ? "cancelled" : undefined;
   const hasEnded = hasResult || outcome !== undefined;
+  const kind = kindOf(key, record, hasEnded);
+  const failures = numberOf(record.failures);
+  const hasLastAttempt = kind === "attempt" && outcome !== "cancelled";
   return {
-    kind: kindOf(key, record, hasEnded),
+    kind,
     hasEnded,
     outcome,
     attempt: word(record.began),
-    failures: numberOf(record.failures),
+    failures,
+    attempts: failures + Number(hasLastAttempt),
     error: errorOf(record) || word(record.last),
     since: 1000 * numberOf(record.since),
     next: 1000 * numberOf(record.next),
@@ -74,10 +80,20 @@ function phaseOf(key: string, record: Fields): Phase {
   };
 }
 
+/** Returns the number of attempts that a step's record counts. A wait or a child run makes none. */
+export function recordedAttempts(key: string, record: Fields): number {
+  return phaseOf(key, record).attempts;
+}
+
+/** Returns the id of a step's lane. */
+export function laneId(key: string): string {
+  return `step ${key}`;
+}
+
 /** Reduces the state of a version to its phases. */
 export function snapshotOf(version: Version, run: unknown): Snapshot {
   const phases = new Map<string, Phase>();
-  for (const [key, record] of recordsOf(run)) phases.set(`step ${key}`, phaseOf(key, record));
+  for (const [key, record] of recordsOf(run)) phases.set(laneId(key), phaseOf(key, record));
   for (const [text, record] of Object.entries(Object(Object(run).questions))) {
     phases.set(`asks ${text}`, { ...idle, kind: "question", hasEnded: "answer" in Object(record) });
   }
@@ -121,6 +137,7 @@ export function scheduleOf(snapshots: readonly Snapshot[]): Schedule {
       if (isSame(old, phase) || (!before && phase.hasEnded)) continue;
       const lane = lanes.get(id) ?? { id, name: nameOf(id), spans: [] };
       lane.child = phase.child ? `runs/${phase.child}` : lane.child;
+      lane.recorded = phase.attempts;
       advance(lane, old, phase, save);
       if (lane.spans.length > 0) lanes.set(id, lane);
     }

@@ -21,6 +21,8 @@ export interface Lane {
   id: string;
   name: string;
   spans: Span[];
+  /** The attempts that the step's record counts, including those before the loaded versions. */
+  recorded?: number;
   /** The agent of the child run. */
   child?: string | undefined;
 }
@@ -39,6 +41,11 @@ export interface Schedule {
   from: number;
   /** The time of the last event. */
   to: number;
+}
+
+/** Returns the number of a lane's attempts. A record omits interrupted attempts, and the spans omit unloaded ones. */
+export function countAttempts({ spans, recorded = 0 }: Lane): number {
+  return Math.max(recorded, spans.filter(({ kind }) => kind === "attempt").length);
 }
 
 /** Ends the open span of a lane, if there is one. */

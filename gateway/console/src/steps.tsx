@@ -9,10 +9,11 @@ import { Name } from "./components";
 import { word } from "./decode";
 import { capitalize, count, digits, duration, formatTime } from "./format";
 import { useNow } from "./hooks";
-import { oldQuestionKind } from "./old-texts";
 import { href } from "./route";
-import { errorOf, numberOf, recordsOf } from "./run-records";
-import { RunAxis } from "./time-axis";
+import { errorOf, hasFailed, numberOf, recordsOf } from "./run-records";
+import { laneId, recordedAttempts } from "./run-schedule";
+import { countAttempts, type Lane } from "./spans";
+import { RunAxis, useRunHistory } from "./time-axis";
 import { Value } from "./value";
 
 const listed = 100;
@@ -42,21 +43,23 @@ export interface Step {
 
 /**
  * Returns the steps in a durable run's state, which may be malformed. Unfinished steps come first,
- * followed by the finished steps in the order in which they ended.
+ * followed by the finished steps in the order in which they ended. The lanes of the time axis add the
+ * attempts that a record omits.
  */
-export function stepsOf(run: unknown): Step[] {
+export function stepsOf(run: unknown, lanes: readonly Lane[] = []): Step[] {
+  const onAxis = new Map(lanes.map((lane) => [lane.id, countAttempts(lane)]));
   const isCancelled = "cancelled" in Object(run);
   const steps = [...recordsOf(run)].map(([key, record]): Step => {
-    const step = { key, attempts: numberOf(record.failures) + 1, error: "", result: record.result };
+    const attempts = Math.max(recordedAttempts(key, record), onAxis.get(laneId(key)) ?? 0);
+    const step = { key, attempts, error: "", result: record.result };
     if ("result" in record) return { ...step, state: "done" };
     if ("error" in record) return { ...step, state: "failed", error: errorOf(record) };
     if ("unkept" in record) return { ...step, state: "is in doubt", error: word(record.unkept) };
     if ("began" in record) return { ...step, state: "begun" };
-    const attempts = numberOf(record.failures);
-    const waiting = { ...step, attempts, error: word(record.last) };
+    const waiting = { ...step, error: word(record.last) };
     if (isCancelled || "cancelled" in record) return { ...waiting, state: "was cancelled" };
     if ("child" in record) return { ...waiting, state: "waits for a child" };
-    const state = "receives" in record ? "waits for a message" : attempts > 0 ? "retries" : "sleeps";
+    const state = "receives" in record ? "waits for a message" : numberOf(record.failures) > 0 ? "retries" : "sleeps";
     return { ...waiting, state, next: 1000 * numberOf(record.next) };
   });
   const hasEnded = ({ state }: Step) => Number(state === "done" || state === "failed");
@@ -82,15 +85,15 @@ interface Props {
 /** Shows a run's status, its time axis and its steps. Only the newest version shows a countdown. */
 export function Steps({ namespace, version, run, isNewest }: Props) {
   const { labels } = version;
-  const hasFailed = (labels.question_kind ?? oldQuestionKind(labels.question)) === "failed";
+  const history = useRunHistory(namespace, version, isNewest);
   const [limit, setLimit] = useState(listed);
-  const steps = stepsOf(run);
+  const steps = stepsOf(run, history.data?.lanes);
   const done = steps.filter(({ state }) => state === "done").length;
   const questions = Object.entries(Object(Object(run).questions)).filter(([, asked]) => !("answer" in Object(asked)));
   return (
     <>
       <p>
-        The run {hasFailed ? "has failed" : (statuses.get(labels.run ?? "") ?? "has an unknown status")}.{" "}
+        The run {hasFailed(version) ? "has failed" : (statuses.get(labels.run ?? "") ?? "has an unknown status")}.{" "}
         {capitalize(count(done, "step"))} {done === 1 ? "is" : "are"} done.
       </p>
       {labels.run === "waiting" &&
@@ -99,7 +102,7 @@ export function Steps({ namespace, version, run, isNewest }: Props) {
             Question: <Name>{question}</Name> {isNewest && <a href={href("waiting", "runs")}>Answer</a>}
           </p>
         ))}
-      <RunAxis namespace={namespace} version={version} isNewest={isNewest} />
+      <RunAxis history={history} isNewest={isNewest} />
       {steps.length > 0 && (
         <table class="steps">
           <thead>

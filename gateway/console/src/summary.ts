@@ -13,6 +13,7 @@ import { type Fields, isFields, parse, piece, readText, word } from "./decode";
 
 const maxTitle = 200; // characters
 const maxLines = 100; // lines of a session that are searched for the first message
+const kindsWithoutMessages = ["durable", "workflow-sdk", "eino"]; // a checkpoint of Eino is opaque
 /** The keys of tags and metadata that name a user, in the order of precedence. */
 const userKeys = ["langgraph_auth_user_id", "user", "user_id", "userId", "owner", "resourceId"];
 
@@ -72,7 +73,7 @@ export async function loadSummary(
 ): Promise<Summary> {
   const summary = knownSummary(item);
   const newest = item.kind === "langgraph-server" ? item.checkpoints : item.version;
-  if (!newest || item.kind === "durable" || item.kind === "workflow-sdk") return summary;
+  if (!newest || kindsWithoutMessages.includes(item.kind)) return summary;
   // A graph may trim or summarize its messages, but its first checkpoint contains the first input.
   const isGraph = newest.content_type === checkpointType;
   for (const number of new Set(isGraph ? [1, newest.version] : [newest.version, 1])) {

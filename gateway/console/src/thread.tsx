@@ -4,6 +4,7 @@
 // The questions of a LangGraph thread, and the form that answers them.
 
 import { useState } from "preact/hooks";
+import { type Agent, fetchJSON, path } from "./api";
 import { type Interrupt, loadThread, type Thread } from "./checkpoint";
 import { Commands, Name, Pending } from "./components";
 import { Fields, SubmitOperation, TextField } from "./forms";
@@ -21,12 +22,16 @@ interface Props {
 /** Shows a thread's questions, with a form for the answer if the console can submit it. */
 export function ThreadForm({ namespace, one, done }: Props) {
   const found = useLoad(
-    async (signal) => ({ thread: await loadThread(namespace, one.agent, signal) }),
+    async (signal) => {
+      const { version } = await fetchJSON<Agent>(path("agents", one.agent), { query: { namespace }, signal });
+      return { thread: await loadThread(namespace, one.agent, signal), isServed: "served" in (version?.labels ?? {}) };
+    },
     [namespace, one.agent, one.number],
   );
   if (!found.data) return <Pending error={found.error} />;
-  const { thread } = found.data;
+  const { thread, isServed } = found.data;
   if (!thread) return <p>This question can be answered only through the program that asked it.</p>;
+  if (isServed) return <ServedQuestions thread={thread} />;
   if (!thread.interrupts) {
     return (
       <div class="operation">
@@ -48,20 +53,42 @@ export function ThreadForm({ namespace, one, done }: Props) {
  * from the program.
  */
 function MultipleQuestions({ thread, interrupts }: { thread: Thread; interrupts: readonly Interrupt[] }) {
-  const answers = interrupts.map(({ id }) => `${JSON.stringify(id)}: ANSWER`);
   return (
     <div class="operation">
-      <ul>
-        {interrupts.map(({ id, value }) => (
-          <li key={id}>
-            <Value value={value} />
-          </li>
-        ))}
-      </ul>
+      <Questions interrupts={interrupts} />
       <p>These questions must be answered together. Only the thread's program can resume with the answers:</p>
-      <Commands lines={[resumption(thread, `{${answers.join(", ")}}`)]} />
+      <Commands lines={[resumption(thread, placeholders(interrupts))]} />
     </div>
   );
+}
+
+/** Shows the questions of the LangGraph server's thread. The node rejects an answer, because it would start no run. */
+function ServedQuestions({ thread: { id, interrupts = [] } }: { thread: Thread }) {
+  const call = `client.runs.wait(${JSON.stringify(id)}, ASSISTANT_ID, command={"resume": ${placeholders(interrupts)}})`;
+  return (
+    <div class="operation">
+      <Questions interrupts={interrupts} />
+      <p>This thread belongs to a LangGraph server. Answer in your frontend, on the server's page, or with LangGraph's client:</p>
+      <Commands lines={[call]} />
+    </div>
+  );
+}
+
+function Questions({ interrupts }: { interrupts: readonly Interrupt[] }) {
+  return (
+    <ul>
+      {interrupts.map(({ id, value }) => (
+        <li key={id}>
+          <Value value={value} />
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** Returns the code of a resume value, with a placeholder for each answer. */
+function placeholders(interrupts: readonly Interrupt[]): string {
+  return interrupts.length > 1 ? `{${interrupts.map(({ id }) => `${JSON.stringify(id)}: ANSWER`).join(", ")}}` : "ANSWER";
 }
 
 interface FormProps {

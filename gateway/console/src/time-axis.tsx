@@ -7,10 +7,10 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { Version } from "./api";
 import { AgentLink, Failure, Name, Pending } from "./components";
 import { count, digits, displayName, duration, formatTime } from "./format";
-import { useLoad, useNow } from "./hooks";
-import { loadRunHistory } from "./run-history";
+import { type Loaded, useLoad, useNow } from "./hooks";
+import { loadRunHistory, type RunHistory } from "./run-history";
 import type { Snapshot } from "./run-schedule";
-import { type Lane, type Scale, type Schedule, type Span, scaleOf } from "./spans";
+import { countAttempts, type Lane, type Scale, type Schedule, type Span, scaleOf } from "./spans";
 
 const listed = 50; // lanes that are shown at first
 const firstBudget = 16_000_000; // bytes of states that are loaded without asking the user
@@ -29,16 +29,13 @@ const waits: Record<Exclude<Span["kind"], "attempt">, string> = {
 
 const outcomes = { failed: "failed", lost: "was interrupted", cancelled: "was cancelled" };
 
-/** Loads the time axis of a durable run up to a version. */
-export function RunAxis({
-  namespace,
-  version,
-  isNewest,
-}: {
-  namespace: string | undefined;
-  version: Version;
-  isNewest: boolean;
-}) {
+/** The history of a run while it loads. `loadEarlier` is undefined if no more may be loaded. */
+interface LoadedHistory extends Omit<Loaded<RunHistory>, "reload"> {
+  loadEarlier: (() => void) | undefined;
+}
+
+/** Loads the history of a durable run up to a version. */
+export function useRunHistory(namespace: string | undefined, version: Version, isNewest: boolean): LoadedHistory {
   const [budget, setBudget] = useState(firstBudget);
   const cache = useRef(new Map<number, Snapshot>()).current;
   const query = useRef({ namespace, last: version, withChildren: isNewest });
@@ -59,6 +56,11 @@ export function RunAxis({
     const timer = isNewest && hasOpenChild ? setTimeout(reload, childInterval) : undefined;
     return () => clearTimeout(timer);
   }, [data]);
+  return { data, error, loadEarlier: budget < maxBudget ? () => setBudget(4 * budget) : undefined };
+}
+
+/** Shows the time axis of a durable run. */
+export function RunAxis({ history: { data, error, loadEarlier }, isNewest }: { history: LoadedHistory; isNewest: boolean }) {
   if (!data) return <Pending error={error} />;
   return (
     <>
@@ -68,8 +70,8 @@ export function RunAxis({
       {data.hasEarlier && (
         <p class="muted">
           The axis omits the steps before {formatTime(data.from)}.{" "}
-          {budget < maxBudget && (
-            <button type="button" onClick={() => setBudget(4 * budget)}>
+          {loadEarlier && (
+            <button type="button" onClick={loadEarlier}>
               Load earlier steps
             </button>
           )}
@@ -133,7 +135,8 @@ interface LaneProps {
   takeovers: Schedule["takeovers"];
 }
 
-function LaneView({ lane: { name, spans, child }, scale, end, takeovers }: LaneProps) {
+function LaneView({ lane, scale, end, takeovers }: LaneProps) {
+  const { name, spans, child } = lane;
   const [isOpen, setOpen] = useState(false);
   const place = (from: number, to: number) => ({
     left: percent(scale.positionOf(from)),
@@ -141,9 +144,11 @@ function LaneView({ lane: { name, spans, child }, scale, end, takeovers }: LaneP
   });
   const [first, last] = [spans[0], spans.at(-1)] as [Span, Span];
   const attempts = spans.filter(({ kind }) => kind === "attempt");
+  const total = countAttempts(lane);
+  const numberOf = (attempt: Span) => total - attempts.length + attempts.indexOf(attempt) + 1;
   const facts = [
     length((last.to ?? end) - first.from),
-    attempts.length > 1 && count(attempts.length, "attempt"),
+    total > 1 && count(total, "attempt"),
     last.to === undefined ? "so far" : last.outcome && outcomes[last.outcome],
   ];
   return (
@@ -169,7 +174,7 @@ function LaneView({ lane: { name, spans, child }, scale, end, takeovers }: LaneP
         <ul>
           {spans.map((span, i) => (
             <li key={i}>
-              {span.kind === "attempt" ? `Attempt ${attempts.indexOf(span) + 1}` : waits[span.kind]}
+              {span.kind === "attempt" ? `Attempt ${numberOf(span)}` : waits[span.kind]}
               {span.kind === "child" && child && (
                 <>
                   {" "}

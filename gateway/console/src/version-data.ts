@@ -8,8 +8,8 @@ import { type Difference, fetchJSON, path, type Version } from "./api";
 import { newTurns } from "./conversation";
 import { piece } from "./decode";
 import { compareGraphStates } from "./graph-diff";
+import { contentKind } from "./kinds";
 import { load as loadPreview, type Preview } from "./preview";
-import { contentKind } from "./status";
 
 const compared = 8_000_000; // max total bytes of two states that are compared without asking the user
 const ofRun = 4_000_000; // max bytes of a run or a session that are loaded without asking the user; its steps or messages need the whole state

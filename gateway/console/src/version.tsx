@@ -13,9 +13,9 @@ import { bytes, capitalize, command, count, digits, displayName, formatTime, tar
 import { ThreadSteps } from "./graph-steps";
 import { useHold } from "./hold";
 import { useLoad } from "./hooks";
+import { contentKind } from "./kinds";
 import type { Preview } from "./preview";
 import { change, href, type Place } from "./route";
-import { contentKind } from "./status";
 import { Steps } from "./steps";
 import { TimeAxis } from "./time-axis";
 import { Value } from "./value";

@@ -15,7 +15,7 @@ import { Hawser } from "../../../sdk/typescript/src/client/client";
 import { type Server, startServer } from "../../../sdk/typescript/src/testing";
 import type { Activity } from "../src/activity";
 import type { Agent } from "../src/api";
-import { statusOf } from "../src/status";
+import { checkpointType } from "../src/checkpoint";
 import { openBrowser, openConsole } from "./browser";
 import { copyThreads, released, restoreActivity, saveReleased, threadId } from "./recording";
 
@@ -184,6 +184,8 @@ test("a run's time axis", async () => {
     "Attempt 3 on worker-1 took",
   ]);
   assert.deepEqual(await linesOf("ship"), ["Attempt 1 on worker-1 was interrupted after", "Attempt 2 on worker-2 took"]);
+  const attempts = await page.locator(".steps tbody td:nth-child(2)").allTextContents();
+  assert.deepEqual(attempts, ["1", "3", "", "", "2"]);
   const bar = async (name: string) =>
     (await lane(name).locator("i:not(.takeover)").last().boundingBox()) ?? assert.fail(`${name} has no bar`);
   const [pay, sleep] = [await bar("pay"), await bar("(sleep 1)")];
@@ -237,12 +239,45 @@ test("the data of 0.4.0", async (t) => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: the node and the list of agents derive the same status.
-test("one status", async () => {
-  const others = (await hawser.call("GET", "activity", { query: { namespace: "released" } })).json() as Activity;
-  for (const { kind, status, version } of [...recorded.items, ...others.items]) {
-    if (kind === "langgraph-server") continue; // only the node reads the status of the server's record
-    assert.equal(statusOf({ agent: version.agent, owner: "", version } as Agent), status, version.agent);
+// Claim: the list of agents shows the status of the server's thread for its checkpoints, and notices the
+// end of a run although no checkpoint is saved.
+test("the status in the list of agents", async () => {
+  const status = (number: number, text: string) =>
+    page.getByRole("row", { name: new RegExp(`^langgraph/ ?${threadId(number)} ${text},`) }).waitFor();
+  await visit("agents/langgraph");
+  await Promise.all([status(1, "done"), status(2, "waiting"), status(3, "failed")]);
+
+  const other = new Hawser({ url: hawser.url, namespace: "live" });
+  const record = other.agent(`server/threads/${threadId(1)}`);
+  await record.save({}, { tags: ["status:busy"] });
+  await other.call("PUT", `state/langgraph/${threadId(1)}`, { headers: { "Content-Type": checkpointType } });
+  await visit("agents/langgraph?ns=live");
+  await status(1, "running");
+  await record.save({}, { tags: ["status:error"] });
+  await status(1, "failed");
+  assert.deepEqual(faults, []);
+});
+
+// Claim: the question of the server's thread has no form, because the node would reject the answer.
+test("a question of the server's thread", async () => {
+  await visit("waiting/langgraph");
+  await page.getByText(`client.runs.wait("${threadId(2)}", ASSISTANT_ID, command={"resume": ANSWER})`).waitFor();
+  await page.locator(".operation").getByText("Refund 388 EUR?").waitFor();
+  assert.equal(await page.getByLabel("Your answer").count(), 0);
+});
+
+// Claim: requests that fail while a node is down are repeated without a reload.
+test("a node that is down for a while", async () => {
+  for (const [address, route, text] of [
+    ["activity", "**/v1/state/**", "Where is my order?"],
+    ["item/runs/order-17", "**/v1/states*", "worker-2 took over"],
+  ] as const) {
+    await page.route(route, (request) => request.abort("connectionrefused"));
+    const failed = page.waitForEvent("requestfailed", (request) => request.failure()?.errorText.includes("REFUSED") ?? false);
+    await visit(address);
+    await failed;
+    await page.unroute(route);
+    await page.getByText(text).waitFor();
   }
 });
 
@@ -281,6 +316,7 @@ test("the requests of a page", async () => {
 test("untrusted text", async () => {
   await visit("activity?ns=hostile");
   await page.getByRole("heading", { name: "There are no conversations or runs yet." }).waitFor();
+  await page.getByText("A session with a custom name prefix may be missing here.").waitFor();
   const markup = `<img src=x onerror=alert(1)>${"W".repeat(80)}`;
   const chat = new Hawser({ url: hawser.url, namespace: "hostile" }).agent("chats/1");
   await chat.save({ messages: [] }, { tags: [`user=${markup}`] });

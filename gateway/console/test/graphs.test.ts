@@ -10,7 +10,6 @@ import { type Server, startServer } from "../../../sdk/typescript/src/testing";
 import type { Agent } from "../src/api";
 import { replay } from "../src/channels";
 import { segmentOf } from "../src/graph-fork";
-import { statusOf } from "../src/status";
 import { openBrowser, openConsole } from "./browser";
 import { saveThread } from "./crew";
 import { recordedSaves, type Save, saveRecordedThreads, saveVersion } from "./threads";
@@ -226,33 +225,6 @@ test("a crashed thread and a waiting thread are marked", async () => {
   await page.getByRole("link", { name: "Resume or dismiss it" }).click();
   await page.getByRole("heading", { name: "given-up/thread has crashed" }).waitFor();
   assert.deepEqual(faults, []);
-});
-
-test("the status of a durable run", () => {
-  const status = (labels: Record<string, string>, owner = "", epoch = 0) =>
-    statusOf({ agent: "runs/1", owner, version: { labels, epoch } } as Agent);
-  assert.equal(status({ run: "open" }), "running");
-  assert.equal(status({ run: "open" }, "worker", 1), "running");
-  assert.equal(status({ run: "open" }, "", 1), "crashed");
-  assert.equal(status({ run: "waiting", question: "The run was set aside: 5 processes" }), "crashed");
-  assert.equal(status({ run: "waiting", question: "Retry?", question_kind: "crashed" }), "crashed");
-  assert.equal(status({ run: "waiting", question: "The run has failed: no", question_kind: "program" }), "waiting");
-  assert.equal(status({ run: "waiting", question: "Ship it?" }), "waiting");
-  assert.equal(status({ run: "done" }), "done");
-  assert.equal(status({}), undefined);
-});
-
-test("the status of a run of the Workflow SDK", () => {
-  const status = (labels: Record<string, string>, agent = "shop/runs/wrun_1") => {
-    const all: Record<string, string> = { workflow: "order", ...labels };
-    return statusOf({ agent, version: { labels: all, content_type: "application/jsonl" } } as Agent);
-  };
-  assert.deepEqual(
-    ["pending", "running", "completed", "failed", "cancelled"].map((name) => status({ status: name })),
-    ["running", "running", "done", "failed", "failed"],
-  );
-  assert.equal(status({ status: "running", waiting: "true" }), "waiting");
-  assert.equal(status({ status: "running" }, "shop/sessions/1"), undefined);
 });
 
 // Claim: an approval has a readable headline, also if a saver of 0.2.0 has stored cut-off JSON.

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Version } from "../src/api";
 import { scheduleOf, snapshotOf } from "../src/run-schedule";
-import { type Lane, scaleOf } from "../src/spans";
+import { countAttempts, type Lane, scaleOf } from "../src/spans";
 
 /** A save: its time in seconds, its epoch, the run's status, and the state. */
 type Save = [number, number, string, object];
@@ -63,6 +63,12 @@ test("attempts whose start was not saved, a retry by a person, and a cancel", ()
     [9, 2, "cancelled", { steps: { a: { began: "x" } } }],
   );
   assert.deepEqual(history, ["a attempt 2-3 failed", "a backoff 3-5", "a attempt 5-6 failed", "a attempt 8-9 cancelled"]);
+});
+
+test("the attempts before the loaded versions are counted", () => {
+  const version = { version: 9, created_at: new Date(0).toISOString(), labels: {} } as Version;
+  const { lanes } = scheduleOf([snapshotOf(version, { steps: { a: { began: "x", failures: 3 } } })]);
+  assert.deepEqual(lanes.map(countAttempts), [4]);
 });
 
 test("a long wait leaves space for the attempts", () => {

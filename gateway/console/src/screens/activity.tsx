@@ -3,7 +3,7 @@
 
 // The list of conversations and runs, with the most recent activity first.
 
-import { activityStatuses, countActivity, loadActivity } from "../activity";
+import { countActivity, loadActivity, statuses } from "../activity";
 import { ActivityTable } from "../activity-table";
 import { LoadNotice, Pending, useCanReadAll } from "../components";
 import { useLoad } from "../hooks";
@@ -15,7 +15,7 @@ const pollInterval = 2000; // min ms between loads
 /** The "Conversations and runs" screen. */
 export function ActivityScreen({ place }: { place: Place }) {
   const { ns: namespace, page } = place.query;
-  const status = activityStatuses.find((known) => known === place.query.status);
+  const status = statuses.find((known) => known === place.query.status);
   const { data, error } = useLoad(
     async (signal) => ({ ...(await loadActivity({ namespace, status, page, limit: pageSize }, signal)), status, page }),
     [status, page],
@@ -33,7 +33,12 @@ export function ActivityScreen({ place }: { place: Place }) {
         {data ? `${countActivity(data) || "There are no conversations or runs yet"}.` : "Conversations and runs"}
       </h1>
       <LoadNotice error={error} canReadAll={canReadAll} />
-      {data?.complete === false && (
+      {data?.preview && (
+        <p class="muted" role="status">
+          The node is still searching this namespace. Until it has finished, the list has only threads of the LangGraph server.
+        </p>
+      )}
+      {data?.complete === false && !data.preview && (
         <p class="failure">This namespace has more than a million agents. The list covers only the first million by name.</p>
       )}
       <form class="filter" onSubmit={(event) => event.preventDefault()}>
@@ -44,7 +49,7 @@ export function ActivityScreen({ place }: { place: Place }) {
             onChange={(event) => go(change(place, { status: event.currentTarget.value, page: undefined }), true)}
           >
             <option value="">any</option>
-            {activityStatuses.map((name) => (
+            {statuses.map((name) => (
               <option key={name}>{name}</option>
             ))}
           </select>
@@ -64,8 +69,11 @@ export function ActivityScreen({ place }: { place: Place }) {
             Older
           </a>
         )}
-        <a href={href("agents")}>All agents, including internal ones</a>
       </nav>
+      <p class="muted">
+        A session with a custom name prefix may be missing here. <a href={href("agents")}>Agents</a> lists it under that prefix,
+        and also shows the internal agents.
+      </p>
     </>
   );
 }

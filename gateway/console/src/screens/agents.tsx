@@ -4,28 +4,30 @@
 // The list of all agents, by name or by tag.
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { type Agent, fetchJSON, type HealthAnswer, type HealthState, isForbidden, path } from "../api";
+import { type Status, statuses } from "../activity";
+import { type Agent, fetchJSON, type HealthAnswer, type HealthState, isForbidden } from "../api";
 import { AgentLink, Ago, Breadcrumbs, Commands, Failure, Find, LoadNotice, Name, Pending, useCanReadAll } from "../components";
 import type { LiveEvent } from "../events";
 import { bytes, capitalize, command, count, digits, targetArgs } from "../format";
 import { useEvents, useLoad } from "../hooks";
+import { isThread, parentOf } from "../kinds";
 import { LargestNamespace } from "../namespaces";
 import { change, go, href, type Place } from "../route";
 import { Rows } from "../rows";
-import { isThread, parentOf, type Status, statuses, statusOf } from "../status";
 import { Undo } from "../undo";
-import { useWaiting } from "../waiting";
 
 const pageSize = 100;
 const groupsShown = 12;
 const sizesShown = 24;
 const maxPages = 100; // max pages of agent groups to load, which is enough for two million agents
 const maxRefreshed = 20; // max rows whose status is reloaded at a time
+const runningInterval = 5000; // ms between reloads of the running rows
 const kinds = ["VERSION_SAVED", "AGENT_DELETED", "CLAIM_GRANTED", "CLAIM_ENDED", "MESSAGE_SENT", "MESSAGE_CONSUMED"];
 
 interface Listed extends Agent {
   inbox?: number;
   sizes?: number[];
+  status?: Status;
 }
 
 /** An agent as the table shows it. */
@@ -39,7 +41,7 @@ export interface Row {
   /** The sizes of the newest states, oldest first. */
   sizes: readonly number[];
   stored: number;
-  /** The status of a thread or a durable run. */
+  /** The status of a conversation or a run. */
   status?: Status | undefined;
 }
 
@@ -250,24 +252,31 @@ function List({ namespace, prefix, find, tag, status, states, begun }: ListProps
   const threads = useRef(new Set<string>()).current;
   const others = useRef(new Set<string>()).current; // agents below a thread that are not subgraphs
   const isSubgraph = (name: string) => parentOf(name) !== prefix && threads.has(parentOf(name)) && !others.has(name);
-  const waiting = useWaiting(namespace, prefix, 5000, threads.size > 0).known?.all;
-  const crashed = new Set(waiting?.filter(({ kind }) => kind === "crash").map(({ agent }) => agent));
-  const shown = rows
-    .map((row): Row => (crashed.has(row.agent) ? { ...row, status: "crashed" } : row))
-    .filter((row) => !isSubgraph(row.agent) && (!status || row.status === status));
+  const shown = rows.filter((row) => !isSubgraph(row.agent) && (!status || row.status === status));
 
-  // Events do not contain labels, so the rows that may have a new status are loaded again.
+  // Events do not contain labels, so the rows that may have a new status are loaded again. A running
+  // row is also polled: a crash, or the end of a run of the LangGraph server, causes no event for it.
   const stale = useRef(new Set<string>()).current;
-  const refresh = useLoad(async (signal) => {
-    for (const name of [...stale].slice(0, maxRefreshed)) {
-      stale.delete(name);
-      const agent = await fetchJSON<Agent>(path("agents", name), { query: { namespace }, signal }).catch(() => undefined);
-      if (!agent) continue;
-      if (isThread(agent)) threads.add(name);
-      setRows((before) => before.map((row) => (row.agent === name ? { ...row, status: statusOf(agent) } : row)));
-    }
-    if (stale.size > 0) refresh.reload();
-  }, []);
+  const running = useRef<string[]>([]);
+  running.current = rows.filter((row) => row.status === "running").map((row) => row.agent);
+  const refresh = useLoad(
+    async (signal) => {
+      if (stale.size === 0) for (const name of running.current) stale.add(name);
+      for (const name of [...stale].slice(0, maxRefreshed)) {
+        stale.delete(name);
+        const agent = await loadListed(namespace, name, signal).catch((cause) => {
+          stale.add(name);
+          throw cause;
+        });
+        if (!agent) continue;
+        if (isThread(agent)) threads.add(name);
+        setRows((before) => before.map((row) => (row.agent === name ? { ...row, status: agent.status } : row)));
+      }
+      if (stale.size > 0) refresh.reload();
+    },
+    [],
+    runningInterval,
+  );
 
   const more = async () => {
     const now = loading.current;
@@ -310,7 +319,8 @@ function List({ namespace, prefix, find, tag, status, states, begun }: ListProps
       const own = events.filter(({ name }) => !isSubgraph(name) && (!tag || known.has(name))); // events do not contain tags
       const after = update(rows, own, loading.current.next === undefined, find ?? "");
       const changed = new Set(own.map(({ name }) => name));
-      for (const row of after) if (changed.has(row.agent) && (row.status || !known.has(row.agent))) stale.add(row.agent);
+      const mayHaveStatus = (row: Row) => row.status || threads.has(row.agent) || !known.has(row.agent);
+      for (const row of after) if (changed.has(row.agent) && mayHaveStatus(row)) stale.add(row.agent);
       if (stale.size > 0) refresh.reload();
       setRows((before) => update(before, own, loading.current.next === undefined, find ?? ""));
     },
@@ -324,6 +334,13 @@ function List({ namespace, prefix, find, tag, status, states, begun }: ListProps
       {isLoaded && shown.length === 0 && <None namespace={namespace} prefix={prefix} find={find} tag={tag} status={status} />}
     </>
   );
+}
+
+/** Loads one agent with its status, or returns undefined if it is gone. */
+async function loadListed(namespace: string | undefined, name: string, signal: AbortSignal): Promise<Listed | undefined> {
+  const query = { namespace, prefix: name, detail: true, limit: 1 };
+  const { agents } = await fetchJSON<{ agents: Listed[] }>("agents", { query, signal });
+  return agents.find(({ agent }) => agent === name);
 }
 
 /** The placeholder for an empty table. */
@@ -361,7 +378,7 @@ function rowOf(agent: Listed): Row {
     inbox: agent.inbox,
     sizes: agent.sizes ?? (agent.version ? [agent.version.size] : []),
     stored: agent.stored_size,
-    status: statusOf(agent),
+    status: agent.status,
   };
 }
 
