@@ -62,9 +62,9 @@ func TestProposer_GroupSharesAnEntry(t *testing.T) {
 				}
 				tt.submit(r, WithGroup(t.Context(), Group{ID: 7, Size: tt.size}), t.Context())
 				if tt.wait > 0 {
-					time.Sleep(tt.wait - 1)
+					time.Sleep(tt.wait - time.Nanosecond)
 					check(tt.want[:len(tt.want)-1])
-					time.Sleep(1)
+					time.Sleep(time.Nanosecond)
 				}
 				check(tt.want)
 			})
