@@ -44,6 +44,7 @@ from .._store.stream_writer import StreamWriter
 from .._store.streams import StreamEvent, StreamReader
 from .._store.transaction import Transaction
 from .._store.watch import Event, Watch
+from .._tasks import on_loop as _on_loop
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import MAX_WORKERS as MAX_WORKERS
 from .._tasks.scheduler import Task, blocking, scheduler
@@ -675,11 +676,17 @@ class AsyncStreamReader:
         return self
 
     async def __anext__(self) -> StreamEvent:
-        if not self.sync._events:
-            await _poll(self.sync._fill(), leave=False)
-        if not self.sync._events:
+        reader = self.sync
+        while not (reader._events or reader._closed):
+            if not reader._stream:
+                await _poll(reader._connect(), leave=False)
+            elif _on_loop.IS_AVAILABLE:
+                await _on_loop.run(reader._read())
+            else:
+                await _poll(reader._read(), leave=False)
+        if not reader._events:
             raise StopAsyncIteration
-        return self.sync._events.popleft()
+        return reader._events.popleft()
 
 
 class AsyncTransaction:

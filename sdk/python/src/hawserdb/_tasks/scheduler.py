@@ -4,7 +4,8 @@
 """Runs the work of the asyncio API on bounded thread pools.
 
 The module _tasks.waits describes the coroutines that it runs. No work runs on the program's event
-loop. A blocked loop therefore stops only the program's own steps, and hang detection notices that.
+loop, except for reading the events that the program awaits (see _tasks.on_loop). A blocked loop
+therefore stops only the program's own steps, and hang detection notices that.
 """
 
 from __future__ import annotations
