@@ -188,19 +188,25 @@ class Feed:
 
     async def _chunks(self, position: str) -> AsyncGenerator[EventChunk | None]:
         """Yield the stream's chunks, and None when the missing events count as lost."""
-        queue = asyncio.Queue[EventChunk](1)
+        queue = asyncio.Queue[EventChunk | None](1)
+
+        def wake(*_: object) -> None:
+            if queue.empty():
+                queue.put_nowait(None)
+
         check_at = time.monotonic() + PERIOD
         async with background(self._read(position, queue)) as reading:
-            while True:
+            reading.add_done_callback(wake)
+            while not (reading.done() and queue.empty()):
                 timeout = LATE if self._ended_runs() else check_at - time.monotonic()
-                async with background(queue.get()) as getting:
-                    await asyncio.wait(
-                        [getting, reading], timeout=timeout, return_when=asyncio.FIRST_COMPLETED
-                    )
-                if getting.cancelled() and reading.done():
-                    reading.result()
-                    return
-                yield None if getting.cancelled() else getting.result()
+                timer = asyncio.get_running_loop().call_later(timeout, wake)
+                try:
+                    chunk = await queue.get()
+                finally:
+                    timer.cancel()
+                if not chunk and reading.done():
+                    continue
+                yield chunk
                 if time.monotonic() >= check_at:
                     # A run that was cancelled in the queue has no events.
                     if self._only and not self._seq:
@@ -210,8 +216,9 @@ class Feed:
                     except HTTPException:
                         return
                     check_at = time.monotonic() + PERIOD
+            reading.result()
 
-    async def _read(self, position: str, queue: asyncio.Queue[EventChunk]) -> None:
+    async def _read(self, position: str, queue: asyncio.Queue[EventChunk | None]) -> None:
         work = self._call.records.agent("work", self._thread_id)
         try:
             async with work.follow_stream(after=position) as reader:

@@ -15,7 +15,6 @@ stream after a seq.
 from __future__ import annotations
 
 import asyncio
-import bisect
 import contextlib
 import json
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -27,6 +26,7 @@ from .._common.log import log
 from .._common.tasks import background, is_set_within
 from .._common.wire import Json, encode
 from .._schema.run import RunProtocol, StoredRun
+from .periods import periods
 from .records import LargeEvents, ServerRecords, retried
 
 START, END = "start", "end"  # the modes of an attempt's first event, and of a run's last event
@@ -40,9 +40,7 @@ MAX_INLINE, MAX_CHUNK = 8 << 10, 56 << 10  # bytes
 # The seconds that the first batch waits for a token. The cluster paces all appends except the
 # first.
 FIRST_DELAY = 0.25
-# The min seconds between two batches that are not full. A batch costs as much CPU time as several
-# tokens.
-PERIOD = 0.1
+MAX_TOKEN = 24  # characters of a difference that is not worth minimizing
 
 # An event's JSON in a chunk: either the number of a version of the mode's large agent, or the list
 # [length of the common prefix, differing text, length of the common suffix].
@@ -103,15 +101,32 @@ def is_takeover(event: RunEvent) -> bool:
 
 
 def _common_ends(old: str, new: str) -> tuple[int, int]:
-    """Return the lengths of the common prefix and suffix, which do not overlap."""
+    """Return the lengths of the common prefix and suffix, which do not overlap.
 
-    def longest(limit: int, is_common: Callable[[int], bool]) -> int:
-        return bisect.bisect(range(1, limit + 1), False, key=lambda length: not is_common(length))
-
+    Both searches are binary, and compare only the part that is not yet known to be common.
+    """
     size = min(len(old), len(new))
-    head = longest(size, lambda length: new.startswith(old[:length]))
-    tail = longest(size - head, lambda length: new.endswith(old[-length:]))
+    head, most = 0, size
+    while head < most:
+        length = (head + most + 1) // 2
+        if new.startswith(old[head:length], head):
+            head = length
+        else:
+            most = length - 1
+    tail, most = 0, size - head
+    while tail < most:
+        length = (tail + most + 1) // 2
+        if new.startswith(old[-length : len(old) - tail], len(new) - length):
+            tail = length
+        else:
+            most = length - 1
     return head, tail
+
+
+def _has_ends(old: str, new: str, head: int, tail: int) -> bool:
+    """Report whether two texts share a prefix and a suffix, with a short text between them."""
+    fits = head + tail <= len(old) and 0 <= len(new) - head - tail <= MAX_TOKEN
+    return fits and new.startswith(old[:head]) and new.endswith(old[len(old) - tail :])
 
 
 class EventWriter:
@@ -130,8 +145,11 @@ class EventWriter:
         self._protocol = run["protocol"]
         self._attempt = attempt
         self._previous: dict[str, str] = {}  # the JSON of the last event, by mode
+        self._ends = 0, 0  # the last common prefix and suffix, which most tokens repeat
         self._large = records.large_events[run["run_id"], attempt] = LargeEvents()
         self._large_agents: dict[str, AsyncAgent] = {}  # by mode
+        self._first_large: asyncio.Task[None] | None = None  # the save of the first large event
+        self._tasks = contextlib.AsyncExitStack()
         self._batch: list[ChunkItem] = []
         self._number = self._size = 0
         self._has_failed = False
@@ -140,9 +158,10 @@ class EventWriter:
     @contextlib.asynccontextmanager
     async def sending(self) -> AsyncIterator[None]:
         """Send batches during a block, and the last batch at its end."""
-        async with background(self._send_batches()):
-            yield
-        await self._send()
+        async with self._tasks:
+            async with background(self._send_batches()):
+                yield
+            await self._send()
 
     async def add(self, part: Part) -> None:
         """Add an event to the next batch."""
@@ -151,14 +170,16 @@ class EventWriter:
             return
         data = encode(part.data)
         text = data.decode()
-        head, tail = _common_ends(self._previous.get(part.mode, ""), text)
+        previous = self._previous.get(part.mode, "")
+        if not _has_ends(previous, text, *self._ends):
+            self._ends = _common_ends(previous, text)
+        head, tail = self._ends
         middle = text[head : len(text) - tail]
-        content: Content = [head, middle, tail]
-        if len(middle) > MAX_INLINE or len(json.dumps(middle)) > MAX_INLINE:
-            content = await self._save_large(part.mode, data)
+        item = [self._number, part.mode, list(part.namespace), part.node, [head, middle, tail]]
+        if len(middle) > MAX_INLINE or len(encode(middle)) > MAX_INLINE:
+            await self._add_large(item, part.mode, data)
             self._large[part.mode] = self._number, text
-        item = [self._number, part.mode, list(part.namespace), part.node, content]
-        size = len(json.dumps(item))
+        size = len(encode(item)) + 1  # with its comma
         if self._size + size > MAX_CHUNK:
             await self._send()
         self._batch.append(item)
@@ -168,6 +189,28 @@ class EventWriter:
         if part.is_token and not self._has_token.is_set():
             self._has_token.set()
             await self._send()
+
+    async def _add_large(self, item: ChunkItem, mode: str, data: bytes) -> None:
+        """Replace an item's content by the version that stores its JSON.
+
+        The first large event is usually the state before the model's call, so the graph continues
+        during its save.
+        """
+
+        async def save() -> None:
+            item[-1] = await self._save_large(mode, data)
+
+        self._turn.check()
+        item[-1] = 0
+        if self._first_large:
+            await self._await_first_large()
+            await save()
+        else:
+            self._first_large = await self._tasks.enter_async_context(background(save()))
+
+    async def _await_first_large(self) -> None:
+        if self._first_large:
+            await asyncio.shield(self._first_large)
 
     async def _save_large(self, mode: str, data: bytes) -> int:
         async def change() -> int:
@@ -179,7 +222,6 @@ class EventWriter:
             self._large_agents[mode] = agent
             return version.number
 
-        self._turn.check()
         try:
             return await retried(change)
         except HawserError as error:
@@ -188,12 +230,13 @@ class EventWriter:
 
     async def _send_batches(self) -> None:
         if await is_set_within(self._has_token, FIRST_DELAY):
-            await asyncio.sleep(PERIOD)
+            await periods.wait()
         while await self._has_events.wait():
             await self._send()
-            await asyncio.sleep(PERIOD)
+            await periods.wait()
 
     async def _send(self) -> None:
+        await self._await_first_large()
         batch = self._batch
         self._batch = []
         self._size = 0
