@@ -132,6 +132,7 @@ def read_history(server: Server) -> Figures:
     pids, is_done = [server.web.pid], threading.Event()
     Path(f"/proc/{server.web.pid}/clear_refs").write_text("5")  # resets the peak
     before, started = megabytes(pids, "status", "VmRSS"), time.monotonic()
+    cpu = totals(server)["CPU ms"]
     with ThreadPoolExecutor(1) as pool:
         health = pool.submit(slowest_health_check, server, is_done)
         try:
@@ -149,6 +150,7 @@ def read_history(server: Server) -> Figures:
         "response MB": len(body) / 1e6,
         "growth MB": growth,
         "growth / response": growth * 1e6 / len(body),
+        "CPU ms": totals(server)["CPU ms"] - cpu,
         "wall ms": 1000 * wall,
         "slowest health check ms": health.result(),
     }

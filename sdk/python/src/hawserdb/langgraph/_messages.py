@@ -32,6 +32,7 @@ MAX_BYTES = 64 << 20  # memory of the cache, which all savers in the process sha
 # Bytes per message; a larger one is mostly text, which serializes as fast as it is compared.
 MAX_FINGERPRINT = 32 << 10
 OVERHEAD = 256  # approximate bytes of memory for an entry, without its contents
+MAX_SHORT = 15  # items of a msgpack list whose header is one byte
 
 _MSGPACK = "msgpack"
 # With these options, ormsgpack rejects the values that it would otherwise convert to another type.
@@ -234,10 +235,13 @@ def _list_header(count: int) -> bytes:
 def _split(data: bytes) -> list[bytes]:
     """Return the items of a msgpack list of extension values, such as messages.
 
-    Return no items for any other data.
+    Return no items for any other data, or if the average item is too large for the cache.
     """
     start = at = {_ARRAY16: 3, _ARRAY32: 5}.get(data[0], 1) if data else 0
     parts, size = [], len(data)
+    count = int.from_bytes(data[1:start], "big") if start > 1 else MAX_SHORT
+    if size > count * MAX_FINGERPRINT:
+        return []
     while at + 2 < size:
         code = data[at]
         if code == _EXT16:

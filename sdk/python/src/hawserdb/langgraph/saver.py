@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import asyncio
+import collections
 import contextlib
 import functools
 import heapq
@@ -64,7 +65,7 @@ from .errors import ConcurrentRun as ConcurrentRun
 from .labels import Filter, label_of, labels_of
 from .listed import Listed
 from .place import HASHED, Place, many, place_at, place_of, thread_of
-from .record import CARRIED, ChannelVersion, History, Record, Value, Write, unpack
+from .record import CARRIED, ChannelVersion, History, Record, Unpacked, Value, Write, unpack
 from .resumer import Resumer
 from .transcript import KIND as TRANSCRIPT
 from .transcript import dump_transcript, is_transcript, load_transcript, ref_to
@@ -75,6 +76,7 @@ if TYPE_CHECKING:
 
 CONCURRENCY = 8  # the default of resume
 BATCH = 16  # checkpoints that are read together
+BATCH_SIZE = 16 << 20  # bytes after which a listing adds no further checkpoint to a read
 # Seconds that a run waits for another run; the lock of a crashed process expires in that time.
 WAIT = TTL + 1
 # The lowest max_concurrency that suffices for held writes, their checkpoint, and the reader of a
@@ -90,6 +92,9 @@ SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # the format of earlier rele
 FOLLOWS = "__hawser_follows"
 CHILD = "__hawser_child"  # in a parent's config during a walk over ancestors: the child's record
 RESUMED = "resumed"  # the label of a checkpoint that a resumed run has saved
+
+# The writes that checkpoints carry for their parents, by agent and version.
+Carried = dict[tuple[str, int], tuple[Write, ...]]
 
 
 class HawserSaver(BaseCheckpointSaver[str]):
@@ -632,24 +637,22 @@ class HawserSaver(BaseCheckpointSaver[str]):
             if (not end or entry.id < end) and wanted.check_labels(entry.labels) is not False
         )
         left = limit
-        while (left is None or left > 0) and (
-            batch := list(itertools.islice(candidates, min(left or BATCH, BATCH)))
-        ):
-            for name, state, carrier in self._states(batch):
-                stored = unpack(state, with_values=False)
+        carried: Carried = {}
+
+        def load_matches(batch: Sequence[RecordVersion]) -> Iterator[Listed]:
+            for name, state, stored in self._states(batch, carried):
                 if not stored.record.checkpoint:
                     continue
-                about = self._tuple_fields(
-                    places[name].resolve(given).resolve(stored.place),
-                    _complete(stored.record, carrier),
-                )
-                if not wanted.matches(about["metadata"]):
-                    continue
-                yield Listed.of(functools.partial(self._unpack, state), **about)
-                if left is not None:
-                    left -= 1
-                    if left == 0:
-                        return
+                place = places[name].resolve(given).resolve(stored.place)
+                about = self._tuple_fields(place, stored.record)
+                if wanted.matches(about["metadata"]):
+                    yield Listed.of(functools.partial(self._unpack, state), **about)
+
+        while (left is None or left > 0) and (batch := _next_batch(candidates, left or BATCH)):
+            found = collections.deque(load_matches(batch))
+            left = None if left is None else left - len(found)
+            while found:  # only the caller keeps a checkpoint in memory
+                yield found.popleft()
         # A subgraph with its own memory looks up its state as of an old checkpoint of its thread.
         if config and end and left == limit and starting_run():
             log = self._log(place_of(config))
@@ -681,30 +684,35 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def _unpack(self, state: bytes) -> Checkpoint:
         return self._checkpoint(unpack(state).record)
 
-    def _states(self, wanted: Sequence[RecordVersion]) -> Sequence[tuple[str, bytes, bytes | None]]:
-        """Return the agent's name, the state, and the carrier's state of each existing version."""
-        versions = {
-            (entry.agent, version)
-            for entry in wanted
-            for version in (entry.version, entry.carrier)
-            if version
-        }
-        wait = time_for(max((entry.size for entry in wanted), default=0))
+    def _states(
+        self, wanted: Sequence[RecordVersion], carried: Carried
+    ) -> Iterator[tuple[str, bytes, Unpacked]]:
+        """Yield the agent's name, the state and the contents of each existing version.
+
+        The contents lack the channels' values, and include the writes that a child carries.
+        ``carried`` keeps such writes for the next call, which then need not load the child again.
+        """
+        own = {(entry.agent, entry.version) for entry in wanted}
+        carriers = {(entry.agent, entry.carrier) for entry in wanted if entry.carrier}
+        for key in carried.keys() - carriers:
+            del carried[key]
         # Request the versions in ascending order, so that the node can send each as a delta against
         # the previous one.
-        states = {
-            (name, version): state
-            for name, version, state in load_all(self.hawser, sorted(versions), wait)
-        }
-        found = (entry for entry in wanted if (entry.agent, entry.version) in states)
-        return [
-            (
-                entry.agent,
-                states[entry.agent, entry.version],
-                states.get((entry.agent, entry.carrier)),
-            )
-            for entry in found
-        ]
+        versions = sorted(own | (carriers - carried.keys()))
+        wait = time_for(max((entry.size for entry in wanted), default=0))
+        loaded = {}
+        for name, version, state in load_all(self.hawser, versions, wait):
+            stored = unpack(state, with_values=False)
+            carried[name, version] = stored.record.carried
+            loaded[name, version] = state, stored
+        for entry in wanted:
+            if (entry.agent, entry.version) not in loaded:
+                continue
+            state, stored = loaded[entry.agent, entry.version]
+            writes = carried.get((entry.agent, entry.carrier))
+            if writes and not stored.record.writes:
+                stored = replace(stored, record=stored.record.add(writes))
+            yield entry.agent, state, stored
 
     def _places(self, names: Iterable[str]) -> dict[str, Place]:
         """Return the places of agents by name, without the agents that no thread id maps to."""
@@ -921,7 +929,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
             head = self.hawser.agent(name).show().version
             tags = head.tags if head else ()
             for i in range(0, len(versions), BATCH):
-                for _, state, _ in self._states(versions[i : i + BATCH]):
+                for _, state, _ in self._states(versions[i : i + BATCH], {}):
                     stored = unpack(state)
                     self._log(Place(target, place.resolve(stored.place).ns)).copy(
                         stored.record, tags
@@ -1097,13 +1105,15 @@ async def _await_saved(log: CheckpointLog, change: Change) -> None:
         await _call(log.save, change, always=True)
 
 
-def _complete(record: Record, carrier: bytes | None) -> Record:
-    """Return a record with the writes that the state of its child carries."""
-    return (
-        record.add(unpack(carrier, with_values=False).record.carried)
-        if carrier and not record.writes
-        else record
-    )
+def _next_batch(candidates: Iterator[RecordVersion], limit: int) -> list[RecordVersion]:
+    """Return the next versions that a listing reads together."""
+    batch, size = [], 0
+    for entry in itertools.islice(candidates, min(limit, BATCH)):
+        batch.append(entry)
+        size += entry.size
+        if size >= BATCH_SIZE:
+            break
+    return batch
 
 
 def _early_record(id: str, newest: Record | None) -> Record:  # noqa: A002

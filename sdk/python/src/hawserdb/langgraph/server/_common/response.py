@@ -11,7 +11,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 
 from starlette.exceptions import HTTPException
 from starlette.responses import Response
-from starlette.types import Receive, Scope, Send
+from starlette.types import Message, Receive, Scope, Send
 
 from ....errors import HawserError
 from .log import log
@@ -20,6 +20,8 @@ from .wire import encode
 
 SSE, JSON = "text/event-stream", "application/json"
 HEARTBEAT = 5.0  # seconds
+MAX_BUFFERED = 8 << 20  # bytes of a list that are encoded before its response begins
+MAX_WRITE = 1 << 20  # bytes; the ASGI server copies each write
 FILLERS = {SSE: ": heartbeat\n\n", JSON: "\n"}
 
 
@@ -38,6 +40,63 @@ def error_response(error: HTTPException) -> Response:
 def frame(name: str, text: str, seq: int) -> str:
     """Return a server-sent event with one line of JSON."""
     return f"event: {' '.join(name.splitlines())}\ndata: {text}\nid: {seq}\n\n"
+
+
+class ListResponse(Response):
+    """A JSON list whose items are produced while it is sent.
+
+    An error in a short list becomes an error response. After MAX_BUFFERED bytes the response has
+    begun, so an error leaves both the body and the JSON incomplete.
+    """
+
+    def __init__(self, items: AsyncGenerator[object]) -> None:
+        self.status_code = 200
+        self.media_type = JSON
+        self._items = items
+        self.init_headers()
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Send the response."""
+        unsent = [b"["]
+        size = 0
+        has_begun = False
+
+        async def flush() -> None:
+            while unsent:
+                data = unsent.pop(0)
+                for start in range(0, len(data), MAX_WRITE):
+                    body = data[start : start + MAX_WRITE]
+                    await send({"type": "http.response.body", "body": body, "more_body": True})
+
+        try:
+            async with contextlib.aclosing(self._items):
+                async for item in self._items:
+                    unsent += [b"," if size else b"", encode(item)]
+                    size += len(unsent[-1])
+                    del item  # it can be large
+                    if size <= MAX_BUFFERED:
+                        continue
+                    if not has_begun:
+                        has_begun = True
+                        await send(_start_of(self))
+                    await flush()
+        except (HawserError, HTTPException) as error:
+            if not has_begun:
+                raise
+            _log_early_end(scope, error)
+            return
+        if has_begun:
+            await send({"type": "http.response.body", "body": b"]"})
+        else:
+            await Response(b"".join([*unsent, b"]"]), media_type=JSON)(scope, receive, send)
+
+
+def _start_of(response: Response) -> Message:
+    return {"type": "http.response.start", "status": 200, "headers": response.raw_headers}
+
+
+def _log_early_end(scope: Scope, error: Exception) -> None:
+    log.warning("the response to %r has ended early: %s", scope["path"], error)
 
 
 class OpenResponse(Response):
@@ -81,7 +140,7 @@ class OpenResponse(Response):
             while (await receive())["type"] != "http.disconnect":
                 pass
 
-        await send({"type": "http.response.start", "status": 200, "headers": self.raw_headers})
+        await send(_start_of(self))
         async with (
             background(write_all()) as body,
             background(await_disconnect()) as gone,
@@ -101,4 +160,4 @@ class OpenResponse(Response):
             elif stop.cancelled() and self._on_disconnect:
                 await self._on_disconnect()
         except (HawserError, HTTPException) as error:
-            log.warning("the response to %r has ended early: %s", scope["path"], error)
+            _log_early_end(scope, error)

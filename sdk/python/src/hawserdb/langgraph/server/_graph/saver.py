@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextvars
 import datetime
 import itertools
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from langchain_core.runnables import RunnableConfig
@@ -29,6 +29,7 @@ from ..compat import drain_only_root, next_interrupt_id
 from .delivery import Delivery
 from .last_valid import keep_last_valid
 from .loop import GraphSteps, Writes
+from .stepwise import current_listing
 from .untracked import Untracked
 
 # With this in ``configurable``, the input None continues the stored request: it passes no
@@ -153,6 +154,14 @@ class ServerSaver(HawserSaver):
         if run and loop:
             _follow(run, loop)
         return super().list(config, filter=filter, before=before, limit=limit)
+
+    def alist(
+        self, config: RunnableConfig | None, **options: Any
+    ) -> AsyncIterator[CheckpointTuple]:
+        """Yield checkpoints, or only the next checkpoint of a history that is read stepwise."""
+        if listing := current_listing.get():
+            return listing.advance(self.list(config, **options))
+        return super().alist(config, **options)
 
     def _put(
         self,

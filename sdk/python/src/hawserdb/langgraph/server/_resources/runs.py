@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import itertools
 from collections.abc import Iterator
+from typing import Any
 
 from starlette.exceptions import HTTPException
 
@@ -101,14 +102,12 @@ async def read(call: ApiCall) -> Json:
     return view(run, thread)
 
 
-async def _open_runs(records: ServerRecords, thread: StoredThread) -> Iterator[StoredRun]:
-    """Return the records of a thread's open runs, newest first."""
-    runs = []
+def _open_runs(records: ServerRecords, thread: StoredThread) -> Iterator[StoredRun]:
+    """Yield the records of a thread's open runs, newest first. This blocks."""
     for entry in reversed(thread["open"]):
-        _, run = await records.find_run(thread["thread_id"], entry["run_id"])
-        if run:
-            runs.append(run)
-    return iter(runs)
+        agent: Any = records.agent("runs", thread["thread_id"], entry["run_id"]).sync
+        if run := agent.load(default=None):
+            yield run
 
 
 async def search(call: ApiCall) -> list[Json]:
@@ -119,7 +118,7 @@ async def search(call: ApiCall) -> list[Json]:
     stop = start + call.options.get("limit", 10)
     status = call.options.get("status")
     if status in ("pending", "running"):
-        runs = await _open_runs(call.records, thread)
+        runs = _open_runs(call.records, thread)
     else:
         runs = call.records.runs_of(thread["thread_id"])
     views = (view(run, thread) for run in runs)

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import json
-from collections.abc import AsyncIterator, Sequence
+import time
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from typing import Any, cast
 
 from langgraph.types import StateSnapshot
@@ -17,7 +19,9 @@ from starlette.exceptions import HTTPException
 from ....aio import AsyncOwned
 from ....errors import HawserError
 from .._access.auth import AuthFilter, Caller
+from .._common.response import ListResponse
 from .._common.wire import PAGE, Fields, Json, checked, pick, selected
+from .._graph.stepwise import states_of
 from .._project.factory import Factory
 from .._schema.thread import StoredThread, ThreadStatus, has_graph
 from .._storage.records import retried
@@ -40,6 +44,7 @@ HISTORY: Fields = {
     "select": [str],
 }
 OWN_TIMEOUT = 30.0  # seconds
+RECHECK = 1.0  # seconds between two checks of a thread whose history is being sent
 MAX_GRAPHS = 20  # graphs that one listing builds at a time
 BREAKPOINT = "breakpoint"  # replaces the id of an interrupt among the answers of a run
 
@@ -297,21 +302,39 @@ def _before(given: str | Json) -> Json:
     }
 
 
-async def history(call: ApiCall) -> list[Json]:
+async def history(call: ApiCall) -> ListResponse:
     """Return the states of a thread, newest first."""
-    thread, _ = await call.thread()
+    thread, allowed = await call.thread()
+    return ListResponse(_history(call, thread, allowed))
+
+
+async def _history(
+    call: ApiCall, thread: StoredThread, allowed: AuthFilter
+) -> AsyncGenerator[Json]:
     options = call.options
     before = options.get("before")
     if before:
         before = _before(before)
     config = _config(call.backend, thread, call.caller, checkpoint_in(options))
     if not config:
-        return []
+        return
     async with call.backend.graph(config, call.caller, "threads.read") as graph:
-        states = without_validation(graph).aget_state_history(
-            config, filter=options.get("metadata"), before=before, limit=options.get("limit", 10)
+        read = functools.partial(
+            without_validation(graph).aget_state_history,
+            config,
+            filter=options.get("metadata"),
+            before=before,
+            limit=options.get("limit", 10),
         )
-        return [selected(view(state), options) async for state in states]
+        check_at = time.monotonic() + RECHECK
+        async with contextlib.aclosing(states_of(read)) as steps:
+            async for states in steps:
+                # While a slow client reads, the thread may be deleted, and its id may be reused.
+                if time.monotonic() >= check_at:
+                    await call.records.get_thread(thread["thread_id"], allowed)
+                    check_at = time.monotonic() + RECHECK
+                while states:  # a state that was sent must not stay in memory
+                    yield selected(view(states.pop(0)), options)
 
 
 @contextlib.asynccontextmanager

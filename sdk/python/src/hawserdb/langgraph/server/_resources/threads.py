@@ -18,6 +18,7 @@ from ....errors import Conflict, Fenced, HawserError, NotFound
 from ..._recovery import is_expiry_paused
 from .._access.auth import ANY, AuthFilter, Caller
 from .._common.log import log
+from .._common.response import ListResponse
 from .._common.wire import (
     IF_EXISTS,
     SORTED,
@@ -248,7 +249,7 @@ async def _with_ids(call: ApiCall, allowed: AuthFilter, options: Json) -> Iterat
     return iter(sorted(found, key=lambda thread: thread["updated_at"], reverse=True))
 
 
-async def search(call: ApiCall) -> list[Json]:
+async def search(call: ApiCall) -> ListResponse:
     """Return a page of threads."""
     options = {"metadata": {}, **call.options}
     allowed = await call.authorize(options)
@@ -259,7 +260,9 @@ async def search(call: ApiCall) -> list[Json]:
     page = await page_of(found, options)
     with_state = [thread for thread in page if await _shows_state(call, thread)]
     states = await snapshots(call.backend, with_state, call.caller)
-    return [await _view_with(call, thread, states.get(thread["thread_id"])) for thread in page]
+    return ListResponse(
+        await _view_with(call, thread, states.pop(thread["thread_id"], None)) for thread in page
+    )
 
 
 async def count(call: ApiCall) -> int:
