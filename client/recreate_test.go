@@ -39,6 +39,8 @@ func TestSave_RetryRecreatesADeletedAgent(t *testing.T) {
 		}
 		dropFirstSave := func(ctx context.Context, method string, req, resp any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 			if method == hawserv1.State_Save_FullMethodName && saves.Add(1) == 1 {
+				// Reach the node with a method that it rejects, so that the client must assume that the save was sent.
+				_ = invoke(ctx, method+"Unknown", req, resp, conn, options...)
 				return status.Error(codes.Unavailable, "connection reset by peer")
 			}
 			return invoke(ctx, method, req, resp, conn, options...)
