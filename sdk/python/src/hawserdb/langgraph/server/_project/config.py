@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import difflib
 import json
+import math
 import pathlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -73,6 +74,10 @@ HEADERS: Fields = {name: [str] for name in ("includes", "excludes", "include", "
 GRAPH: Fields = {"path": str, "description": str}
 AUTH: Fields = {"path": str, "disable_studio_auth": bool, "openapi": dict, "cache": dict}
 STORE: Fields = {"index": dict, "ttl": dict, "scopes": dict}
+STORE_TTL: Fields = {
+    **dict.fromkeys(("default_ttl", "sweep_interval_minutes"), (int, float)),
+    **dict.fromkeys(("refresh_on_read", "omit_expired"), bool),
+}
 CHECKPOINTER: Fields = {"ttl": dict, "serde": dict, "durability": {"sync", "async", "exit"}}
 THREAD_TTL: Fields = {
     "strategy": STRATEGIES,
@@ -379,7 +384,23 @@ class _Parser:
                 "store.scopes is not supported; "
                 "remove the key, and add the prefixes in an @auth.on.store handler"
             )
+        if "ttl" in store:
+            store["ttl"] = self._store_ttl(store["ttl"])
         return store
+
+    def _store_ttl(self, given: Json) -> Json:
+        ttl = self._section("store.ttl", given, STORE_TTL)
+        if not 0 <= ttl.get("default_ttl", 0) < math.inf:
+            self._refuse(
+                "store.ttl.default_ttl must be a non-negative number of minutes; "
+                "remove the key to keep items indefinitely"
+            )
+        if not 0 <= ttl.get("sweep_interval_minutes", 0) <= MAX_TTL:
+            self._refuse(
+                f"store.ttl.sweep_interval_minutes must be from 0 to {MAX_TTL}; "
+                "remove the key to use the default interval"
+            )
+        return ttl
 
     def _thread_ttl(self, given: Json) -> ThreadTtl | None:
         ttl = self._section("checkpointer.ttl", given, THREAD_TTL)
