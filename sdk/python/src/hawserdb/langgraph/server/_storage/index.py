@@ -8,14 +8,17 @@ Each value in the metadata, and each item of a list, becomes a tag.
 A record with too many values is partial. It has tags for the keys of authorization filters first,
 so that only its own users read it in their searches. ``server/index`` lists those keys, and only
 grows. A partial record has a tag with the length of that list. If even the lists under those keys
-are too long, the record is also wide, and each search by an item of a list reads it.
+are too long, the record is also wide, and each search by an item of a list finds it in the
+listing. A wide record has a summary: a tag with a Bloom filter of the values under those keys. The
+search loads the record only if the summary may contain the required values.
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Iterable, Sequence
+import re
+from collections.abc import Callable, Collection, Iterable, Sequence
 
 from .._access.auth import AuthFilter
 from .._common.wire import Json, listed
@@ -27,6 +30,9 @@ MAX_INDEXED = 12  # metadata values with a tag
 MAX_TAG = 100  # bytes of a readable tag
 MAX_KEYS = 8  # keys of filters
 MAX_QUERY = 3  # tags in one query, besides the status
+SUMMARY = re.compile("summary:([0-9a-f]+)")  # a readable tag of metadata always contains "="
+SUMMARY_BITS = 432  # their hexadecimal digits fit into one tag
+BITS_PER_VALUE = 3
 
 
 def required_by(allowed: AuthFilter) -> Json:
@@ -74,6 +80,17 @@ def _without_lists(metadata: Json) -> Json:
     return {key: value for key, value in metadata.items() if not isinstance(value, list)}
 
 
+def _bits_of(tags: Iterable[str]) -> int:
+    """Return the Bloom filter of some tags."""
+    bits = 0
+    for tag in tags:
+        number = int(_digest(tag), 16)
+        for _ in range(BITS_PER_VALUE):
+            number, position = divmod(number, SUMMARY_BITS)
+            bits |= 1 << position
+    return bits
+
+
 def is_partial(metadata: Json) -> bool:
     """Report whether the tags of a record depend on the keys of filters."""
     return len(_tags(metadata, metadata)) > MAX_INDEXED
@@ -85,8 +102,9 @@ def metadata_tags(metadata: Json, filter_keys: Sequence[str]) -> list[str]:
     if not is_partial(metadata):
         return [ALL_VALUES, *_tags(metadata, keys)]
     marks = [ALL_VALUES, PARTIAL, f"{PARTIAL}:{len(filter_keys)}"]
-    if len(_tags(metadata, filter_keys)) >= MAX_INDEXED:
-        marks.append(WIDE)
+    for_filters = _tags(metadata, filter_keys)
+    if len(for_filters) >= MAX_INDEXED:
+        marks += [WIDE, f"summary:{_bits_of(for_filters):x}"]
         metadata = _without_lists(metadata)
     return [*marks, *_tags(metadata, keys)][: MAX_INDEXED + 2]
 
@@ -97,6 +115,20 @@ def outdated_tags(required: Json, filter_keys: Sequence[str]) -> list[str]:
         (number + 1 for number, key in enumerate(filter_keys) if key in required), default=0
     )
     return [OVERFLOW, *(f"{PARTIAL}:{number}" for number in range(known))]
+
+
+def summary_check(required: Json, filter_keys: Sequence[str]) -> Callable[[Collection[str]], bool]:
+    """Return a function that reports whether a record with some tags may have required values."""
+    wanted = _bits_of(_tags(required, filter_keys))
+    outdated = set(outdated_tags(required, filter_keys))
+
+    def may_match(tags: Collection[str]) -> bool:
+        if WIDE not in tags or not outdated.isdisjoint(tags):
+            return True
+        summaries = (int(found[1], 16) for found in map(SUMMARY.fullmatch, tags) if found)
+        return all(bits & wanted == wanted for bits in summaries)
+
+    return may_match
 
 
 def queries_for(required: Json, wanted: Json, filter_keys: Sequence[str]) -> list[list[str]]:

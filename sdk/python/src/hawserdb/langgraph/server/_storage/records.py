@@ -42,6 +42,7 @@ from .index import (
     outdated_tags,
     queries_for,
     required_by,
+    summary_check,
 )
 from .reindex import reindex
 from .run_tags import run_tags
@@ -349,7 +350,7 @@ class ServerRecords:
         by_metadata = queries_for(required, options.get("metadata", {}), self._filter_keys)
         queries = [[*tags, *status] for tags in by_metadata] or [status or [LISTED + kind]]
         outdated = [*outdated_tags(required, self._filter_keys), WIDE] if required else []
-        found = self._tagged(kind, queries, outdated)
+        found = self._tagged(kind, queries, outdated, summary_check(required, self._filter_keys))
         return (record for record in found if matches(record, allowed, options))
 
     def runs_of(self, thread_id: str) -> Iterator[StoredRun]:
@@ -357,11 +358,16 @@ class ServerRecords:
         return self._tagged("runs", [[f"thread:{thread_id}"]])
 
     def _tagged(
-        self, kind: str, queries: list[list[str]], outdated: Collection[str] = ()
+        self,
+        kind: str,
+        queries: list[list[str]],
+        outdated: Collection[str] = (),
+        may_match: Callable[[Collection[str]], bool] = lambda _: True,
     ) -> Iterator[Any]:
         """Yield the decoded records that have all tags of any query. This blocks.
 
         A record with a tag in ``outdated`` is saved again with the tags that it should have.
+        A record is skipped if ``may_match`` returns false for its tags.
         """
         hawser = self.hawser.sync
         seen = set[str]()
@@ -372,6 +378,8 @@ class ServerRecords:
                 continue
             seen.add(info.name)
             tags = set(info.version.tags if info.version else ())
+            if not may_match(tags):
+                continue
             is_outdated = not tags.isdisjoint(outdated)
             # An outdated record may belong to another user, but only one search reads it.
             if not is_outdated:
