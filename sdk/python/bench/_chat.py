@@ -69,6 +69,8 @@ class Thread:
         self._input = [message.model_dump() for message in earlier_messages(earlier)]
         self.delays: list[float] = []
         """The milliseconds from the model to the client, for each token of the answers."""
+        self.arrivals: list[float] = []
+        """The times at which those tokens have arrived."""
         with api.post("/threads", {}) as response:
             self.id: str = json.load(response)["thread_id"]
 
@@ -99,6 +101,7 @@ class Thread:
             raise RuntimeError(f"a turn is incomplete:\n{log}")
         began = float(answer[0].text)
         self.delays += [1000 * (each.time - began) - n * pause for n, each in enumerate(answer)]
+        self.arrivals += [each.time for each in answer]
         return {"first token": 1000 * (chunks[0].time - started), "wall": 1000 * (ended - started)}
 
 
@@ -109,11 +112,15 @@ def chat_at_once(threads: Sequence[Thread], turns: int) -> Figures:
         time.sleep(LONG_SECONDS * number / len(threads))  # real users do not start together
         return [threads[number].talk(LONG_PAUSE, LONG_TOKENS) for _ in range(turns)]
 
+    # The rate counts only the time in which all users are active.
+    start = time.monotonic() + LONG_SECONDS * (len(threads) - 1) / len(threads)
     with ThreadPoolExecutor(len(threads)) as pool:
         times = [turn for of_user in pool.map(talk, range(len(threads))) for turn in of_user]
+    end = min(thread.arrivals[-1] for thread in threads)
+    tokens = sum(start <= arrival <= end for thread in threads for arrival in thread.arrivals)
     delays = [delay for thread in threads for delay in thread.delays]
     return {
-        "turns per second": 1000 * len(threads) / statistics.mean(turn["wall"] for turn in times),
+        "turns per second": tokens / LONG_TOKENS / (end - start),
         "first token ms": statistics.median(turn["first token"] for turn in times),
         "p99 delay ms": statistics.quantiles(delays, n=100)[-1],
     }
