@@ -107,27 +107,6 @@ func TestThreads_PartialPurge(t *testing.T) {
 	o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --tag owner=anna")
 }
 
-// Claim: a purge of a run of the Workflow SDK fails, and names the run's streams, until they are purged.
-func TestThreads_WorkflowStreams(t *testing.T) {
-	testutil.Medium(t)
-	t.Parallel()
-	o := operator{t, startAtMaxLevel(t)}
-	for _, run := range []string{"r1", "r10"} {
-		o.types(cmdutil.ExitOK, "{}", "state save app/runs/"+run)
-		for _, name := range []string{"app/streams/" + run, "app/chunks/of-" + run + "/0"} {
-			o.types(cmdutil.ExitOK, "{}", "state save "+name+" --label hawser.parent=app/runs/"+run)
-		}
-	}
-	got := o.types(cmdutil.ExitConflict, "", "agent delete --purge -o json app/runs/r1")
-	want := []string{"app/chunks/of-r1/0", "app/streams/r1"}
-	if report := decode[struct{ Streams []string }](t, got.stdout); !slices.Equal(report.Streams, want) {
-		t.Errorf("the streams are %q, want %q", report.Streams, want)
-	}
-	for _, name := range append(want, "app/runs/r1") {
-		o.types(cmdutil.ExitOK, "", "agent delete --purge "+name)
-	}
-}
-
 // Claim: a restore or rollback of a part succeeds with a warning, returns a record's tags, and wakes the worker.
 func TestThreads_RestoreAndRollback(t *testing.T) {
 	testutil.Medium(t)

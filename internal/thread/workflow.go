@@ -4,35 +4,202 @@
 package thread
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
+	"maps"
+	"net/url"
 	"path"
+	"slices"
+	"sync"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 )
 
-// runLabel is the label in which the agents of a stream of the Workflow SDK name their run.
-const runLabel = "hawser.parent"
+// The labels of the Workflow SDK's agents.
+const (
+	// runLabel names the run of a stream, or the parent of a run that has ended.
+	runLabel = "hawser.parent"
+	// workflowLabel marks a run.
+	workflowLabel = "workflow"
+	finishedLabel = "hawser.finished"
+)
 
-// WorkflowStreams returns the live agents that store the streams of the Workflow SDK's run with this
-// name, or nil for any other agent. They are no [Members], because several runs can write to one stream.
-func WorkflowStreams(ctx context.Context, c *client.Client, name string) ([]string, error) {
-	runs := path.Dir(name)
-	if path.Base(runs) != "runs" {
-		return nil, nil
+// runPart is a kind of agent that the Workflow SDK stores for a run. Its value is the segment after the
+// World's prefix.
+type runPart string
+
+const (
+	childRuns   runPart = "runs"
+	hookTokens  runPart = "hooks"
+	queuedJobs  runPart = "queue"
+	streamPages runPart = "chunks"
+	streamLists runPart = "streams"
+)
+
+// IsWorkflowRun reports whether a live or deleted agent is a run of the Workflow SDK.
+func IsWorkflowRun(ctx context.Context, c *client.Client, name string) (bool, error) {
+	if _, ok := worldOf(name); !ok {
+		return false, nil
 	}
-	isOfRun := func(a hawser.Agent) bool { return a.Version != nil && a.Version.Labels[runLabel] == name }
-	prefix := path.Dir(runs)
-	index, err := show(ctx, c.Agent(path.Join(prefix, "streams", path.Base(name))))
-	if err != nil || !isOfRun(index) {
-		return nil, err
+	info, err := show(ctx, c.Agent(name))
+	if err != nil || info.Version != nil {
+		return err == nil && info.Version.Labels[workflowLabel] != "", err
 	}
-	pages, err := listServer(ctx, c, path.Join(prefix, "chunks"), onlyLive)
-	var names []string
-	for _, page := range pages {
-		if isOfRun(*page.Live) {
-			names = append(names, page.Name)
+	deleted, err := c.Agent(name).RestoreDeleted(ctx)
+	if isHidden(err) {
+		return false, nil
+	}
+	return deleted.Version.Labels[workflowLabel] != "", err
+}
+
+// RestOfRuns returns the live and deleted agents with the child runs, hooks, queued messages and streams
+// of the Workflow SDK's runs. It also finds the agents of a run that was purged, and it ignores the names
+// of other agents. These agents are no [Members], because several runs can use one stream or hook token.
+func RestOfRuns(ctx context.Context, c *client.Client, names []string) (rest []string, _ error) {
+	worlds := map[string]world{}
+	for _, name := range names {
+		if prefix, ok := worldOf(name); ok {
+			if _, isKnown := worlds[prefix]; !isKnown {
+				worlds[prefix] = world{c: c, prefix: prefix, ids: map[string]bool{}}
+			}
+			worlds[prefix].ids[idOfRun(name)] = true
 		}
 	}
-	return append(names, index.ID.Name), err
+	for _, prefix := range slices.Sorted(maps.Keys(worlds)) {
+		for _, part := range []runPart{childRuns, hookTokens, queuedJobs, streamPages, streamLists} {
+			found, err := worlds[prefix].find(ctx, part)
+			if err != nil {
+				return nil, err
+			}
+			rest = append(rest, found...)
+		}
+	}
+	return rest, nil
+}
+
+// worldOf returns the prefix of the World in which name would be a run.
+func worldOf(name string) (prefix string, ok bool) {
+	runs := path.Dir(name)
+	return path.Dir(runs), path.Base(runs) == string(childRuns) && runs != string(childRuns)
+}
+
+// idOfRun returns the id of the run with an agent's name.
+func idOfRun(name string) string {
+	id, err := url.PathUnescape(path.Base(name))
+	if err != nil { // the segment is the hash of a long id
+		return path.Base(name)
+	}
+	return id
+}
+
+// world searches one prefix of the Workflow SDK for the agents of the runs with the ids.
+type world struct {
+	c      *client.Client
+	prefix string
+	ids    map[string]bool
+}
+
+// find returns the sorted names of the runs' agents of one kind.
+func (w world) find(ctx context.Context, part runPart) (names []string, _ error) {
+	candidates, err := w.list(ctx, part)
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex // guards names
+	err = each(ctx, candidates, func(ctx context.Context, m Member) error {
+		versions := []Member{{Name: m.Name, Live: m.Live}, {Name: m.Name, Deleted: m.Deleted}}
+		for _, version := range slices.DeleteFunc(versions, func(m Member) bool { return m.Live == nil && m.Deleted == nil }) {
+			id, err := w.runOf(ctx, part, version)
+			if err != nil {
+				return err
+			}
+			if w.ids[id] {
+				mu.Lock()
+				names = append(names, m.Name)
+				mu.Unlock()
+			}
+		}
+		return nil
+	})
+	slices.Sort(names)
+	return slices.Compact(names), err
+}
+
+// list returns the agents of one kind that may belong to the runs. It finds messages by their tag, because
+// the trash contains every delivered message. Release 0.4.0 wrote no tags, so list adds the live messages without tags.
+func (w world) list(ctx context.Context, part runPart) ([]Member, error) {
+	prefix := w.prefix + "/" + string(part)
+	if part != queuedJobs {
+		return listServer(ctx, w.c, prefix, withTrash)
+	}
+	jobs, err := listServer(ctx, w.c, prefix, onlyLive)
+	if err != nil {
+		return nil, err
+	}
+	jobs = slices.DeleteFunc(jobs, func(m Member) bool { return len(m.Live.Version.Tags) > 0 })
+	var mu sync.Mutex // guards jobs
+	err = each(ctx, slices.Collect(maps.Keys(w.ids)), func(ctx context.Context, id string) error {
+		tagged, err := listBelow(ctx, w.c, prefix, withTrash, client.HasTags("run="+id))
+		if isHidden(err) || hawser.ReasonOf(err) == hawser.ReasonFeatureLevel { // the id does not fit into a tag, or no agent has tags
+			return nil
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		jobs = append(jobs, tagged...)
+		return err
+	})
+	return jobs, err
+}
+
+// runOf returns the id of the run that the live or else the deleted agent of m belongs to, or "".
+func (w world) runOf(ctx context.Context, part runPart, m Member) (string, error) {
+	var record client.Checkpoint
+	if m.Live != nil {
+		record.Version = *m.Live.Version
+	}
+	if m.Live == nil || part.needsState(record.Version) {
+		var err error
+		if record, err = readRecord(ctx, w.c, m); isHidden(err) {
+			return "", nil
+		} else if err != nil {
+			return "", err
+		}
+	}
+	labels := record.Version.Labels
+	switch prefix, isRun := worldOf(labels[runLabel]); {
+	case part == childRuns && labels[workflowLabel] == "":
+		return "", nil
+	case isRun && prefix == w.prefix:
+		return idOfRun(labels[runLabel]), nil
+	}
+	return part.runIn(record.State), nil
+}
+
+// needsState reports whether only the state of a version can name its run.
+func (p runPart) needsState(v hawser.Version) bool {
+	isUnfinishedRun := p == childRuns && v.Labels[workflowLabel] != "" && v.Labels[finishedLabel] == ""
+	return isUnfinishedRun || p == hookTokens || p == queuedJobs
+}
+
+// runIn returns the id of the run that the first line of a state names, or "".
+func (p runPart) runIn(state []byte) string {
+	var row struct {
+		RunID, HookID string
+		Payload       struct{ Message struct{ RunID string } }
+		EventData     struct{ Attributes map[string]any }
+	}
+	line, _, _ := bytes.Cut(state, []byte("\n"))
+	_ = json.Unmarshal(line, &row) // the state of another program names no run
+	switch {
+	case p == childRuns:
+		parent, _ := row.EventData.Attributes["$parentRunId"].(string)
+		return parent
+	case p == hookTokens && row.HookID != "":
+		return row.RunID
+	case p == queuedJobs:
+		return row.Payload.Message.RunID
+	}
+	return ""
 }

@@ -17,12 +17,20 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 const flagPurge = "purge"
 
 // purgeLevel is the first feature level at which a cluster removes purged agents from its archives.
 const purgeLevel = 2
+
+// These notices describe agents that only backups contain. No node can list those agents.
+const (
+	archivedSubgraphsNotice = "if the agent is a LangGraph thread with a custom prefix, its expired subgraphs stay in the backups; " +
+		"\"hawser snapshot purge LOCATION AGENT\" removes or names them"
+	archivedAgentsNotice = "--prefix does not find agents that exist only in backups, such as agents that expired or were deleted over 7 days ago; purge those by name"
+)
 
 // DeleteCommand returns the "hawser agent delete" command.
 func DeleteCommand(env *cmdutil.Env) *cli.Command {
@@ -92,15 +100,18 @@ Examples:
 func purgeAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client) error {
 	agent := conn.Agent(c.Args().First())
 	_, unknown := agent.Show(ctx)
-	rest, err := restOfAgent(ctx, conn, agent.ID().Name)
+	rest, err := thread.RestOf(ctx, conn, agent.ID().Name)
 	if err != nil {
 		return err
 	}
-	streams, err := thread.WorkflowStreams(ctx, conn, agent.ID().Name)
+	hasCustomPrefix, err := thread.HasCustomPrefix(ctx, conn, agent.ID().Name)
 	if err != nil {
 		return err
 	}
-	left := leftovers{RestOfThreads: thread.Names(rest), Streams: streams}
+	left := leftovers{RestOfThreads: thread.Names(rest)}
+	if err := left.checkAdapters(ctx, conn, []string{agent.ID().Name}); err != nil {
+		return err
+	}
 	if err := deleteAgent(ctx, env, c, conn, &left); err != nil {
 		return err
 	}
@@ -108,6 +119,9 @@ func purgeAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cli
 		cmdutil.Notef(env.Stderr, "hawser: %s was not found in the cluster; if the name is correct, only archives can still contain the agent\n", cmdutil.Escape(agent.ID().String()))
 	}
 	printArchiveNotice(ctx, env, conn)
+	if hasCustomPrefix || errors.Is(unknown, hawser.ErrNotFound) && layout.Parent(agent.ID().Name) != layout.Checkpoints {
+		cmdutil.Notef(env.Stderr, "hawser: %s\n", archivedSubgraphsNotice)
+	}
 	warnAboutAgentsBelow(ctx, env, conn, agent.ID().Name)
 	left.print(env)
 	return left.incomplete(agent.ID().String())
@@ -183,6 +197,7 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 		return deleteItem(ctx, conn.Agent(item.Agent), item.head, c.Bool(cmdutil.FlagForce), options)
 	}
 	if c.Bool(flagPurge) {
+		cmdutil.Notef(env.Stderr, "hawser: %s\n", archivedAgentsNotice)
 		b.left.RestOfThreads = thread.Names(rest)
 		return executePurge(env, c, conn, call, b)
 	}
@@ -196,6 +211,13 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 func executePurge(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller, b batch) error {
 	b.isErasure = true
 	_ = call(func(ctx context.Context) error { b.left.checkBackups(ctx, conn); return nil })
+	purgedPrefix := c.String(cmdutil.FlagPrefix)
+	if c.IsSet(cmdutil.FlagTag) {
+		purgedPrefix = ""
+	}
+	if err := b.left.checkSelection(c.Context, conn, b.names(), purgedPrefix); err != nil {
+		return cmdutil.Explain(err, cmdutil.Endpoints(c))
+	}
 	changed, err := executeBatch(env, c, call, b)
 	if changed > 0 {
 		_ = call(func(ctx context.Context) error { printArchiveNotice(ctx, env, conn); return nil })
@@ -311,7 +333,7 @@ Examples:
 				if err != nil {
 					return err
 				}
-				if rest, err := restOfAgent(ctx, conn, v.Agent.Name); err == nil { // the warning is optional
+				if rest, err := thread.RestOf(ctx, conn, v.Agent.Name); err == nil { // the warning is optional
 					left := leftovers{RestOfThreads: deletedNames(rest)}
 					left.print(env)
 				}

@@ -24,14 +24,6 @@ func restOfPrefix(c *cli.Context, conn *client.Client, b batch) ([]thread.Member
 	return rest, cmdutil.Explain(err, cmdutil.Endpoints(c))
 }
 
-// restOfAgent returns the other agents of a thread if name is only a part of it.
-func restOfAgent(ctx context.Context, conn *client.Client, name string) ([]thread.Member, error) {
-	if t, ok := layout.Of(name); ok && t.IsNamedBy(name) {
-		return nil, nil
-	}
-	return thread.Rest(ctx, conn, []string{name}, func(other string) bool { return other == name || layout.IsSubgraph(name, other) })
-}
-
 // warnAboutAgentsBelow names the agents that a purge has left below a name. An adapter with a custom
 // prefix may store parts of a conversation there.
 func warnAboutAgentsBelow(ctx context.Context, env *cmdutil.Env, conn *client.Client, name string) {

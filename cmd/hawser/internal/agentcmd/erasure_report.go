@@ -13,14 +13,17 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 // leftovers describes what a delete, purge or undelete has not reached. It is part of the JSON output.
 type leftovers struct {
 	// RestOfThreads names the unchanged agents of the threads that the command has changed in part.
 	RestOfThreads []string `json:"rest_of_threads,omitempty"`
-	// Streams names the agents that store the streams of a purged run of the Workflow SDK.
-	Streams []string `json:"streams,omitempty"`
+	// RestOfRuns names the child runs, hooks, messages and streams of the purged runs of the Workflow SDK.
+	RestOfRuns []string `json:"rest_of_runs,omitempty"`
+	// SharedPrefixes names the prefixes of the agents that the purged threads of Mastra shared with other threads.
+	SharedPrefixes []string `json:"shared_prefixes,omitempty"`
 	// Orphans names the server's threads that have no record, and that may thus belong to any person.
 	Orphans []string `json:"orphans,omitempty"`
 	// Unread names the deleted records of the server that could not be compared with the tags.
@@ -45,6 +48,37 @@ func (l *leftovers) checkBackups(ctx context.Context, conn *client.Client) {
 	}
 }
 
+// checkAdapters finds the agents that the Workflow SDK and Mastra keep after a purge of names.
+func (l *leftovers) checkAdapters(ctx context.Context, conn *client.Client, names []string) (err error) {
+	if l.RestOfRuns, err = thread.RestOfRuns(ctx, conn, names); err != nil {
+		return err
+	}
+	l.SharedPrefixes, err = thread.SharedPrefixes(ctx, conn, names)
+	return err
+}
+
+// checkSelection is like checkAdapters for the agents that a prefix or tags select. It omits the agents that
+// the same command purges. purgedPrefix is the prefix that the command empties, or "".
+func (l *leftovers) checkSelection(ctx context.Context, conn *client.Client, names []string, purgedPrefix string) error {
+	observations, err := thread.Observations(ctx, conn, names)
+	if err != nil {
+		return err
+	}
+	if err := l.checkAdapters(ctx, conn, names); err != nil {
+		return err
+	}
+	selected := slices.Sorted(slices.Values(names))
+	isSelected := func(name string) bool { _, ok := slices.BinarySearch(selected, name); return ok }
+	isPurged := func(name string) bool { // a purge by tags includes the parts of a thread
+		return isSelected(name) || purgedPrefix == "" && slices.ContainsFunc(layout.RootsOf(name), isSelected)
+	}
+	rest := slices.Concat(l.RestOfThreads, slices.DeleteFunc(thread.Names(observations), isPurged))
+	l.RestOfThreads = slices.Compact(slices.Sorted(slices.Values(rest)))
+	l.RestOfRuns = slices.DeleteFunc(l.RestOfRuns, isPurged)
+	l.SharedPrefixes = slices.DeleteFunc(l.SharedPrefixes, func(prefix string) bool { return purgedPrefix != "" && thread.IsBelow(prefix, purgedPrefix) })
+	return nil
+}
+
 // print writes a warning for each kind of leftover.
 func (l *leftovers) print(env *cmdutil.Env) {
 	warn := func(names []string, format string) {
@@ -53,7 +87,8 @@ func (l *leftovers) print(env *cmdutil.Env) {
 		}
 	}
 	warn(l.RestOfThreads, "the command reaches only a part of a thread, which also has these agents: %s; to change a whole thread, name its root as AGENT")
-	warn(l.Streams, "these agents still have the output that the run has streamed: %s; purge them by name, in this order (-o json lists all)")
+	warn(l.RestOfRuns, "these agents still contain child runs, hooks, messages or streams of the purged runs: %s; purge them by name (-o json lists all)")
+	warn(l.SharedPrefixes, "Mastra's indexes keep the ids of a purged thread and its messages, and a resource keeps its memory; these prefixes are not erased: %s")
 	warn(l.Orphans, "these threads of the LangGraph server have lost their record, but still have their conversation, which may be this person's: %s; "+
 		`purge them with "hawser agent delete --orphans --purge"`)
 	warn(l.Unread, "these deleted records of the LangGraph server may be this person's, but reading them needs the role write and nodes of 0.5.0 or later: %s")
@@ -69,7 +104,7 @@ func (l *leftovers) print(env *cmdutil.Env) {
 
 // incomplete returns the error of a purge that may have left a conversation, or nil. key names the selection.
 func (l *leftovers) incomplete(key string) error {
-	left := slices.Concat(l.RestOfThreads, l.Streams, l.Orphans, l.Unread)
+	left := slices.Concat(l.RestOfThreads, l.RestOfRuns, l.Orphans, l.Unread)
 	if len(left) == 0 {
 		return nil
 	}

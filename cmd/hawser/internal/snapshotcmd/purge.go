@@ -70,6 +70,8 @@ Examples:
 					return err
 				}
 			}
+			unfinished, err := unfinishedCopies(path)
+			warnAboutUnfinished(env, unfinished, err)
 			file, err := purgeArchive(c.Context, env, path, secrets, set)
 			if err != nil {
 				return err
@@ -84,10 +86,11 @@ Examples:
 			defer closeFile()
 			left := a.Summary()
 			err = env.Result(c, struct {
-				File   string `json:"file"`
-				Purged int    `json:"purged"`
-				Agents uint64 `json:"agents"`
-			}{file, len(set.purged), left.Agents}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
+				File       string   `json:"file"`
+				Purged     int      `json:"purged"`
+				Agents     uint64   `json:"agents"`
+				Unfinished []string `json:"unfinished,omitempty"`
+			}{file, len(set.purged), left.Agents, unfinished}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
 			return cmp.Or(err, set.incomplete(file))
 		},
 	}
@@ -113,6 +116,8 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 	if err != nil {
 		return err
 	}
+	unfinished, err := unfinishedIn(c.Context, store, cluster)
+	warnAboutUnfinished(env, unfinished, err)
 	if err := result.Failed; err != nil {
 		return cmdutil.WithHint(err, "these files may still contain the agents: fix the errors and repeat the command, or remove the files;\n"+
 			"all other backups in %s are purged", store)
@@ -122,13 +127,14 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 		if len(set.purged) > 0 {
 			msg += "; purged only " + cmdutil.Plural(len(set.purged), "agent")
 		}
-		return &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: hawser.AgentID{Namespace: set.namespace, Name: name}.String(), Msg: msg}
+		return set.withRest(&hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: hawser.AgentID{Namespace: set.namespace, Name: name}.String(), Msg: msg})
 	}
 	err = env.Result(c, struct {
-		File      string `json:"file"`
-		Purged    int    `json:"purged"`
-		Rewritten int    `json:"rewritten"`
-	}{store.String(), len(set.purged), result.Rewritten}, "purged %s from %s in %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
+		File       string   `json:"file"`
+		Purged     int      `json:"purged"`
+		Rewritten  int      `json:"rewritten"`
+		Unfinished []string `json:"unfinished,omitempty"`
+	}{store.String(), len(set.purged), result.Rewritten, unfinished}, "purged %s from %s in %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
 	return cmp.Or(err, set.incomplete(store.String()))
 }
 
@@ -153,7 +159,7 @@ func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets en
 	}
 	if name := set.missing(); name != "" {
 		_, err := a.Agent(hawser.AgentID{Namespace: set.namespace, Name: name})
-		return "", inFile(path, err)
+		return "", set.withRest(inFile(path, err))
 	}
 	if strings.HasPrefix(path, s3.Scheme) {
 		return purgeInBucket(ctx, path, purgeOf(set, secrets))

@@ -6,6 +6,7 @@ package snapshotcmd
 import (
 	"context"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -32,6 +33,9 @@ type purgeSet struct {
 	// purged and kept are the agents for which isPurged has returned true, and the other agents of their
 	// threads. isFound is set for the names that have selected an agent.
 	purged, kept, isFound map[string]bool
+	// hasIncrements is set if an agent of unknown type may have versions, because it was created and
+	// deleted within one chain of increments.
+	hasIncrements bool
 }
 
 func newPurgeSet(namespace string, names []string) *purgeSet {
@@ -62,7 +66,7 @@ func (s *purgeSet) inspect(a *snapshot.Archive) {
 	for _, name := range s.names {
 		readType(a.Agent(hawser.AgentID{Namespace: s.namespace, Name: name}))
 		readType(a.Agent(hawser.AgentID{Namespace: s.namespace, Name: layout.Parent(name)}))
-		if s.types[name] == layout.CheckpointType || s.types[name] == layout.LinesType {
+		if s.mayHaveType(name, layout.CheckpointType) || s.types[name] == layout.LinesType {
 			for e, err := range a.Agents(s.namespace, strings.TrimSuffix(layout.SubgraphPrefix(name), "/")) {
 				readType(e, err)
 			}
@@ -93,6 +97,7 @@ func (s *purgeSet) inspectLocation(ctx context.Context, store backupstore.Place,
 	if err != nil {
 		return err
 	}
+	s.hasIncrements = len(l.Increments) > 0
 	for _, f := range l.Archives {
 		if a, closeFile, err := backupstore.Open(ctx, store, f.Name, secrets); err == nil {
 			s.inspect(a)
@@ -144,11 +149,24 @@ func (s *purgeSet) includes(name, other string) bool {
 
 // isPartOfThreadWith reports whether name is a part of the thread that another agent belongs to.
 func (s *purgeSet) isPartOfThreadWith(name, other string) bool {
-	if t, ok := layout.Of(name); ok {
-		return s.inThread(t, name) && s.inThread(t, other)
+	if t, ok := layout.Of(name); ok && s.inThread(t, name) && s.inThread(t, other) {
+		return true
 	}
 	root := layout.Parent(name)
-	return s.types[name] == layout.CheckpointType && s.types[root] == layout.CheckpointType && s.includes(root, other)
+	return s.types[name] == layout.CheckpointType && s.types[root] == layout.CheckpointType && s.includes(root, other) || s.mayBePartOf(name, other)
+}
+
+// mayBePartOf reports whether another agent may belong to a thread with a custom prefix. A purge does not
+// remove such an agent, because the backups do not prove that name is a thread.
+func (s *purgeSet) mayBePartOf(name, other string) bool {
+	mayContain := func(contentType string) bool {
+		_, isKnown := s.types[other]
+		return s.mayHaveType(name, contentType) && s.mayHaveType(other, contentType) && (isKnown || s.hasIncrements)
+	}
+	if prefix, ok := layout.MastraPrefix(name); ok && other == layout.ObservationsOf(prefix, path.Base(name)) {
+		return s.mayHaveType(name, layout.LinesType)
+	}
+	return layout.IsSubgraph(name, other) && mayContain(layout.CheckpointType) || thread.IsBelow(other, layout.SubagentsOf(name)) && mayContain(layout.LinesType)
 }
 
 func (s *purgeSet) inThread(t layout.Thread, name string) bool {
@@ -175,11 +193,19 @@ func (s *purgeSet) missing() string {
 	return ""
 }
 
+// withRest adds the remaining agents of the threads to the error for a name that no backup contains.
+func (s *purgeSet) withRest(err error) error {
+	if len(s.kept) == 0 || err == nil {
+		return err
+	}
+	return cmdutil.WithHint(err, "these agents may belong to the same thread, and are not purged: %s", thread.List(slices.Sorted(maps.Keys(s.kept))))
+}
+
 // incomplete returns an error if the purge has removed only a part of a thread from a file or location.
 func (s *purgeSet) incomplete(where string) error {
 	if len(s.kept) == 0 {
 		return nil
 	}
 	err := hawser.Errorf(hawser.CodeConflict, "purge", where, "the erasure is incomplete, because the thread also has the agents %s", thread.List(slices.Sorted(maps.Keys(s.kept))))
-	return cmdutil.WithHint(err, "to purge a whole thread, specify its root as AGENT")
+	return cmdutil.WithHint(err, "to purge a whole thread, specify its root or these agents as AGENT")
 }

@@ -1,0 +1,126 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/thread/layout"
+)
+
+// startRun stores a run as the Workflow SDK does, and returns the names of its other agents in the order
+// of the report.
+func (o operator) startRun(id string) []string {
+	o.t.Helper()
+	const workflow = " --label workflow=order"
+	ofRun := " --label hawser.finished=true --label hawser.parent=app/runs/" + id
+	hook, job := `{"runId":"`+id+`","hookId":"h"}`, `{"payload":{"message":{"runId":"`+id+`"}}}`
+	o.types(cmdutil.ExitOK, "{}", "state save app/runs/"+id+workflow)
+	var names []string
+	for _, part := range []struct {
+		name, state, flags string
+		isDeleted          bool
+	}{
+		{name: "runs/" + id + "-ended", state: "{}", flags: workflow + ofRun},
+		{name: "runs/" + id + "-running", state: `{"eventData":{"attributes":{"$parentRunId":"` + id + `"}}}` + "\n{}\n", flags: workflow},
+		{name: "hooks/" + id + "-open", state: hook},
+		{name: "hooks/" + id + "-released", state: hook, isDeleted: true},
+		{name: "queue/" + id + "-delivered", state: job, flags: " --tag run=" + id, isDeleted: true},
+		{name: "queue/" + id + "-tagged", state: job, flags: " --tag run=" + id},
+		{name: "queue/" + id + "-untagged", state: job},
+		{name: "chunks/of-" + id + "/0", state: "{}", flags: ofRun},
+		{name: "streams/" + id, state: "{}", flags: ofRun, isDeleted: true},
+	} {
+		names = append(names, "app/"+part.name)
+		o.types(cmdutil.ExitOK, part.state, "state save app/"+part.name+part.flags)
+		if part.isDeleted {
+			o.types(cmdutil.ExitOK, "", "agent delete app/"+part.name)
+		}
+	}
+	return names
+}
+
+// Claim: a purge of a run of the Workflow SDK fails, and names the run's other agents, until they are purged.
+func TestRemains_WorkflowRun(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	want := o.startRun("r1")
+	o.startRun("r10")
+	for range 2 {
+		got := o.types(cmdutil.ExitConflict, "", "agent delete --purge -o json app/runs/r1")
+		report := decode[struct {
+			Rest []string `json:"rest_of_runs"`
+		}](t, got.stdout)
+		if !slices.Equal(report.Rest, want) {
+			t.Fatalf("the run's other agents are %q, want %q", report.Rest, want)
+		}
+	}
+	for _, name := range append(want, "app/runs/r1") {
+		o.types(cmdutil.ExitOK, "", "agent delete --purge "+name)
+	}
+	o.types(cmdutil.ExitConflict, "", "agent delete --purge --yes --prefix app/runs", "app/hooks/r10-open")
+	o.startRun("r2")
+	o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --prefix app", "only in backups")
+}
+
+// Claim: a purge names the parts that Claude and Mastra store below a custom prefix, and Mastra's shared agents.
+func TestRemains_OtherAdapters(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o, file := operator{t, startAtMaxLevel(t)}, filepath.Join(t.TempDir(), "a.hawser")
+	parts := map[string]string{"app/threads/1": "app/observations/thread:1", "app/p/s": "app/p/s/subagents/a"}
+	for _, name := range []string{
+		"app/threads/1", "app/observations/thread:1", "app/threads/2", "app/observations/thread:2", "app/p/s", "app/p/s/subagents/a",
+		"mastra/threads/1", "mastra/observations/thread:1", "mastra/index/messages/m",
+	} {
+		o.types(cmdutil.ExitOK, "{}", "state save "+name+" --content-type "+layout.LinesType)
+	}
+	o.types(cmdutil.ExitOK, "", "snapshot save "+file)
+	for root, part := range parts {
+		for _, purge := range []string{"agent delete --purge ", "snapshot purge " + file + " "} {
+			o.types(cmdutil.ExitConflict, "", purge+root, part)
+			o.types(cmdutil.ExitOK, "", purge+part)
+		}
+	}
+	o.types(cmdutil.ExitConflict, "", "agent delete --purge --yes --prefix app/threads", "app/observations/thread:2")
+	o.types(cmdutil.ExitOK, "", "agent delete --purge mastra/threads/1", "not erased: mastra/index/messages")
+}
+
+// Claim: a purge reports the subgraphs with a custom prefix that only backups contain, and the files that
+// an interrupted command has left.
+func TestRemains_InBackups(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o, dir, file := operator{t, startAtMaxLevel(t)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
+	graph := " --content-type " + layout.CheckpointType
+	o.types(cmdutil.ExitOK, "{}", "state save chats/rootless/sub"+graph)
+	o.types(cmdutil.ExitOK, "", "backup now --backup-to "+dir)
+	o.types(cmdutil.ExitOK, "", "snapshot save "+file)
+	for _, name := range []string{"chats/brief", "chats/brief/sub"} {
+		o.types(cmdutil.ExitOK, "{}", "state save "+name+graph)
+	}
+	o.types(cmdutil.ExitOK, "", "backup now --incremental --backup-to "+dir, "increment 1")
+	o.types(cmdutil.ExitOK, "", "agent delete --purge chats/brief", "expired subgraphs stay in the backups")
+	o.types(cmdutil.ExitOK, "", "backup now --incremental --backup-to "+dir, "increment 2")
+	o.types(cmdutil.ExitConflict, "", "snapshot purge "+dir+" chats/brief", "chats/brief/sub")
+
+	for where, archive := range map[string]string{file: file, dir: filepath.Join(dir, backupstore.Name("0badc0de", time.Now()))} {
+		o.types(cmdutil.ExitNotFound, "", "snapshot purge "+where+" chats/rootless", "not purged: chats/rootless/sub")
+		partial := archive + ".partial-1"
+		cmdtest.NoError(t, os.WriteFile(partial, nil, 0o600))
+		got := o.types(cmdutil.ExitOK, "", "snapshot purge -o json "+where+" chats/rootless/sub", "unfinished files")
+		if report := decode[struct{ Unfinished []string }](t, got.stdout); !slices.Equal(report.Unfinished, []string{filepath.Base(partial)}) {
+			t.Errorf("the unfinished files of %s are %q", where, report.Unfinished)
+		}
+	}
+}
