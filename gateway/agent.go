@@ -215,12 +215,17 @@ type removeRequest struct {
 
 type removeAnswer struct {
 	Seen seen `json:"-" header:"Hawser-Seen"`
+	remaining
 }
 
 func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, error) {
 	a := in.agent()
 	if _, isOne := in.Match.one(); in.Key != nil && !isOne {
 		return nil, invalid("Idempotency-Key", "a delete with a key needs If-Match with one version: otherwise a retry could delete an agent that was created in between")
+	}
+	var rest remaining
+	if in.Purge {
+		rest = remainingAfter(ctx, in.client, in.named.id.Name)
 	}
 	err := in.performExpecting(ctx, s, hawser.RequestDelete, a, func(options []client.WriteOption, expect *uint64) error {
 		deletes := make([]client.DeleteOption, len(options))
@@ -233,7 +238,7 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 		cond := thread.Condition{Expect: expect, Fence: uint64(in.Fence)}
 		return thread.DeleteForAdapter(ctx, in.client, in.Name, cond, in.Purge, func() error { return a.Delete(ctx, deletes...) })
 	})
-	return &removeAnswer{seenBy(a)}, err
+	return &removeAnswer{seenBy(a), rest}, err
 }
 
 func (s *Server) undelete(ctx context.Context, in *named) (*jsonview.Version, error) {
