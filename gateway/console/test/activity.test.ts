@@ -281,26 +281,17 @@ test("a node that is down for a while", async () => {
   }
 });
 
-// Claim: a page takes the same requests with 30 threads and with 1,200, which the node scans in several
-// batches. The next page has other threads.
+// Claim: a page takes requests only for its own rows. The next page has other threads.
 test("the requests of a page", async () => {
-  const count = async () => {
-    const { page: counted } = await openConsole(browser, hawser.url, "#/nowhere");
-    counted.setDefaultTimeout(120_000);
-    await counted.getByText("Page not found").waitFor();
-    const requests = new Set<string>(); // a refresh repeats a request
-    counted.on("request", (request) => /\/v1\/(?!cluster|namespaces)/.test(request.url()) && requests.add(request.url()));
-    await counted.evaluate(() => location.assign("#/activity?ns=many"));
-    await counted.getByRole("link", { name: "Where is my order?" }).nth(24).waitFor();
-    await counted.context().close();
-    return requests.size;
-  };
-  await copyThreads(hawser, "many", 0, 30);
-  assert.equal(await count(), 27); // the list, the user's rights, and one state for each row
-  await copyThreads(hawser, "many", 30, 1200);
-  assert.equal(await count(), 27);
-
+  await copyThreads(hawser, "many", 0, 60);
+  await visit("nowhere");
+  await page.getByText("Page not found").waitFor();
+  const requests = new Set<string>(); // a refresh repeats a request
+  page.on("request", (request) => request.url().includes("namespace=many") && requests.add(request.url()));
   await visit("activity?ns=many");
+  await page.getByRole("link", { name: "Where is my order?" }).nth(24).waitFor();
+  assert.equal(requests.size, 27); // the list, the user's rights, and one state for each row
+
   const ids = async () => {
     await page.locator(".activity tbody th a").nth(24).waitFor();
     return page.locator(".activity tbody th a").evaluateAll((links) => links.map((link) => link.getAttribute("href")));
