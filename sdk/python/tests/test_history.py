@@ -212,6 +212,17 @@ def test_undeletes_and_purges(hawser: testing.Server, agent: Agent) -> None:
         assert agent.load(default=None) is None
 
 
+def test_purge_of_a_part_warns(hawser: testing.Server, caplog: pytest.LogCaptureFixture) -> None:
+    checkpoint = {"Content-Type": "application/vnd.langgraph.checkpoint"}
+    for name in ("chats/jörg", "chats/jörg/tools"):
+        hawser.call("PUT", f"state/{name}", body=b"{}", headers=checkpoint)
+    for name in ("chats/jörg/tools", "chats/jörg"):
+        hawser.agent(name).delete(purge=True)
+    assert [text for text in caplog.messages if "purge" in text] == [
+        "the purge of chats/jörg/tools has not reached all related agents: chats/jörg (1 in total)"
+    ]
+
+
 def test_sets_retention(hawser: testing.Server, agent: Agent) -> None:
     for step in range(5):
         agent.save(step)

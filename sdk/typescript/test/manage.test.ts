@@ -17,6 +17,19 @@ const limit = (saves: number) =>
   hawser.call("PUT", "limits", { query: { namespace: "limited" }, body: JSON.stringify({ saves }) });
 await until(() => limit(1).then(Boolean, () => false));
 
+test("a purge of a part of a conversation warns", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const names = ["chats/jörg/tools", "chats/jörg"];
+  for (const name of names) {
+    await hawser.agent(name).save(new Uint8Array([1]), { contentType: "application/vnd.langgraph.checkpoint" });
+  }
+  for (const name of names) await hawser.agent(name).delete({ purge: true });
+  assert.deepEqual(
+    warn.mock.calls.map((call) => call.arguments[0]),
+    ["hawserdb: the purge of chats/jörg/tools has not reached all related agents: chats/jörg (1 in total)"],
+  );
+});
+
 test("a deleted agent comes back, unless it was purged", async () => {
   const agent = hawser.agent("gone");
   await agent.save("mine");

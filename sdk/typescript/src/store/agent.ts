@@ -24,6 +24,7 @@ import {
 } from "./effect.js";
 import type { StoreConnection } from "./handle.js";
 import { answers, Message } from "./message.js";
+import { warnAboutRemaining } from "./remaining.js";
 import { type FollowStreamOptions, followStream, type StreamEvent, type StreamURL, signStream } from "./stream-reader.js";
 
 // A save searches the previous state for matching bytes to build a delta only if the state has at
@@ -363,6 +364,7 @@ export class Agent {
     const query = { purge: purge ? "true" : undefined };
     const answer = await this.db.call("DELETE", `state/${this.name}`, { query, headers, write: true });
     this.setBase(0, answer.headers.get("Hawser-Seen"));
+    warnAboutRemaining(this.name, answer);
   }
 
   /** Bases the next write on a version that was looked up. An earlier `Hawser-Seen` may predate a restore of the cluster. */

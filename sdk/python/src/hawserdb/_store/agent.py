@@ -17,6 +17,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, Protocol, SupportsFloat, TypeVar, cast, overload
+from urllib.parse import unquote
 
 from .._base.errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
 from .._base.monotonic import now
@@ -45,6 +46,8 @@ log = logging.getLogger("hawserdb")
 # takes about 1 ms per MiB. A delta that follows from the encoding of a JSON state needs no search,
 # so the handle sends it to every node.
 MIN_DELTA = 64 << 10
+
+_UNLISTED_REST = "`hawser agent delete NAME --purge` reports any that remain"
 
 
 def time_for(size: int) -> float:
@@ -544,6 +547,10 @@ class Agent:
                 write=True,
             )
         self.head, self._seen = 0, answer._fields.get("hawser-seen")
+        if count := answer._fields.get("hawser-remaining"):
+            names = unquote(answer._fields.get("hawser-remaining-agents", ""))
+            rest = f"{names} ({count} in total)" if names else _UNLISTED_REST
+            log.warning("the purge of %s has not reached all related agents: %s", self.name, rest)
 
     def undelete(self) -> Version:
         """Restore an agent that was deleted within the last 7 days. Load it before you save.
