@@ -22,7 +22,7 @@ const common = {
 };
 
 if (tests) {
-  const entryPoints = (await readdir("test")).filter((name) => /\.(test|run)\.ts$/.test(name)).map((name) => `test/${name}`);
+  const entryPoints = (await readdir("test")).filter((name) => /\.(test|long|run)\.ts$/.test(name)).map((name) => `test/${name}`);
   await build({ ...common, entryPoints, platform: "node", target: "node20", packages: "external", sourcemap: "inline" });
 } else {
   await build({

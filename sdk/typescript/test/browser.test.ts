@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The reader for browsers, with a scripted EventSource and virtual time. gateway/console/test/page.test.ts runs it in
+// The reader for browsers, with a scripted EventSource and virtual time. gateway/console/test/page.long.ts runs it in
 // Chromium against real nodes.
 
 import assert from "node:assert/strict";
