@@ -4,7 +4,7 @@
 """Finds equal operations of tasks or threads that a replay cannot distinguish.
 
 Such *unnumbered* branches get their recorded outcomes in their order of arrival, so they may get
-each other's outcomes.
+each other's outcomes. So may *rivals*: the equal model requests of parallel agents with one key.
 """
 
 from __future__ import annotations
@@ -13,8 +13,17 @@ import collections
 from collections.abc import Hashable, Sequence
 
 from .calls import identity_of_call
-from .labels import UNNUMBERED, label_of
-from .records import Records, StepRecord, is_keyless_call, is_keyless_wait, is_receive, only
+from .labels import ANY, UNNUMBERED, label_of
+from .operation import Operation
+from .records import (
+    Records,
+    StepRecord,
+    has_outcome,
+    is_keyless_call,
+    is_keyless_wait,
+    is_receive,
+    only,
+)
 from .waits import identity_of
 
 
@@ -57,6 +66,36 @@ class Exchanges:
         if is_allowed or not keys:
             self._groups.pop(identity, None)
         return keys
+
+
+class Rivals:
+    """Detects that an agent gets the model's response that a parallel agent has recorded."""
+
+    def __init__(self, records: Records) -> None:
+        self._records = records
+        groups: dict[str, list[str]] = {}
+        for key, record in records.items():
+            if (first := record.get("rival", "")) in records:
+                groups.setdefault(first, [first]).append(key)
+        # For each record of a group with different outcomes, the group's first key.
+        self._contested: dict[str, str] = {}
+        for first, keys in groups.items():
+            outcomes = [only(records[key], "result", "error") for key in keys]
+            if is_ambiguous(keys, outcomes):
+                self._contested |= dict.fromkeys(keys, first)
+        self._foreign: set[str] = set()  # the outcomes that went to a task other than their writer
+
+    def exchanged(self, key: str, op: Operation) -> str:
+        """Note that ``op`` uses a key. If rivals exchange outcomes, return their first key."""
+        record = self._records.get(key, {})
+        is_foreign = bool(record) and label_of(record) not in (op.branch.label, ANY)
+        if is_foreign and key in self._contested:
+            return self._contested[key]
+        if not has_outcome(record):
+            return op.rival if op.rival in self._foreign else ""
+        if is_foreign:
+            self._foreign.add(key)
+        return ""
 
 
 def _identity_of(key: str, record: StepRecord) -> Hashable:

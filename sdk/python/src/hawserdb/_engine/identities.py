@@ -109,6 +109,8 @@ class Identities:
             base["call"] = True
         if op.once:
             base["once"] = True
+        if op.rival:
+            base["rival"] = op.rival
         if len(op.origin.namesakes) > 1:
             others = (name for name in op.origin.namesakes if name != op.function)
             base["others"] = [short_digest(name) for name in others]

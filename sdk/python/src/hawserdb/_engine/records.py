@@ -67,6 +67,8 @@ class StepRecord(_Nesting, Location, Result, total=False):
     call: bool  # the workflow gave the step no key, so its function and its arguments identify it
     # The workflow reused a key, so the engine appended " #n"; 0.4.0 did not write this flag.
     repeat: bool
+    # The key of an equal model request that an agent with the same key made in a parallel branch.
+    rival: str
     # Digests of the values in the objects that a decorated step uses, such as self: Origin.owner
     # and Origin.state.
     state: list[str]
@@ -153,7 +155,7 @@ Field = Literal[
     "handles", "began", "once", "timed", "failures", "last", "next", "since", "receives", "child",
     "started", "again", "abandoned", "error", "inner", "streamed", "unkept", "timed_out",
     "attached", "cancelled", "unseen", "after", "at", "timers", "optional", "bypassed", "lent",
-    "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children",
+    "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children", "rival",
 ]  # fmt: skip
 
 Records = Mapping[str, StepRecord]

@@ -81,6 +81,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         stream: bool = False,
     ) -> None:
         self._run, self._ask, self._key, self._stream = run, ask, key, stream
+        self._model_policy = Policy(agent=key)
         self._counts: collections.Counter[str] = collections.Counter()
         # Whether each call that needs an approval may run.
         self._decisions: dict[tuple[int, str, str], bool] = {}
@@ -106,7 +107,8 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
 
         self._is_replaying = True
         step = self._tracked(self._sync, MODEL, request)
-        return _answer(request, step.call(self._next("answer"), ask, [self._asked(request)]))
+        key, asked = self._next("answer"), [self._asked(request)]
+        return _answer(request, step.call(key, ask, asked, self._model_policy))
 
     async def awrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[..., Awaitable[ModelResponse[Any]]]
@@ -120,7 +122,8 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
 
         self._is_replaying = True
         step = self._tracked(self._async, MODEL, request)
-        return _answer(request, await step.acall(self._next("answer"), ask, [self._asked(request)]))
+        key, asked = self._next("answer"), [self._asked(request)]
+        return _answer(request, await step.acall(key, ask, asked, self._model_policy))
 
     def wrap_tool_call(self, request: ToolCallRequest, handler: Callable[..., Result]) -> Result:
         """Return the recorded result, or call the tool."""

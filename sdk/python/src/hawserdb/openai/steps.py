@@ -40,6 +40,7 @@ class Steps:
     def __init__(self, run: AsyncRun, key: str, outer: str = "", *, stream: bool = False) -> None:
         self.run, self.outer, self._key = run, outer, outer + key
         self.stream = stream  # whether the text of responses goes to the run's output stream
+        self.model_policy = Policy(agent=self._key)
         self._counts: collections.Counter[str] = collections.Counter()
         self.context: Any = None  # the ``context`` argument of the runner
         # The names of the agents that are used as tools, by the name of the tool.
@@ -149,7 +150,10 @@ def recorded_model(steps: Steps, model: Model) -> Model:
 
         steps.overrides.restore()
         record = await steps.run._step(
-            steps.next("answer"), ask, steps.compared(system_instructions, input), Policy()
+            steps.next("answer"),
+            ask,
+            steps.compared(system_instructions, input),
+            steps.model_policy,
         )
         steps.overrides.apply(_tools_in(args, kwargs), record["output"])
         answer = ANSWER.validate_python({**record, "output": []})
@@ -184,7 +188,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
                 steps.next("streamed answer"),
                 ask,
                 steps.compared(system_instructions, input),
-                Policy(),
+                steps.model_policy,
             )
         )
         step.add_done_callback(lambda _: live.put_nowait(None))

@@ -120,14 +120,13 @@ class HawserDurability(compat._Durability):
     def _begin(self, agent: Any) -> Steps:
         name = self._key or (agent and agent.name) or "agent"
         if self._run:
-            return Steps(self, self._run, name, self._counts)
+            return Steps(self, self._run, name, self._counts, name)
         run = current.get()
         assert run  # noqa: S101
         begun = _begun.setdefault(run.sync._execution.scope(), collections.Counter())
         begun[name] += 1
-        return Steps(
-            self, run, f"{name} #{begun[name]}" if begun[name] > 1 else name, collections.Counter()
-        )
+        numbered = f"{name} #{begun[name]}" if begun[name] > 1 else name
+        return Steps(self, run, numbered, collections.Counter(), name)
 
     def _current(self) -> Steps:
         steps = _steps.get()

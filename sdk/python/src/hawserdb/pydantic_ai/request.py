@@ -11,6 +11,7 @@ AI's handler, and applies the recorded changes of each phase instead of running 
 from __future__ import annotations
 
 import contextvars
+import dataclasses
 from typing import Any
 
 from pydantic import TypeAdapter
@@ -23,7 +24,7 @@ from ..durable._driver.policy import Policy
 from . import compat
 from .changes import Changes, History, replay, stable_parts, without_instructions
 from .order import asked_last, result_ids, sort_results
-from .steps import Steps, outcome_of, raise_recorded
+from .steps import HANDLER, Steps, outcome_of, raise_recorded
 
 ANSWER = TypeAdapter(ModelResponse)
 
@@ -104,10 +105,11 @@ class Request:
                 outcome["order"] = self._order
             return {**outcome, "phases": self._phases}
 
+        policy = dataclasses.replace(HANDLER, agent=self.steps.agent)
         token = _request.set(self)
         try:
             outcome, is_replayed = await self.steps.step(
-                self.ctx, self.tracked, self._key, call, self.asked
+                self.ctx, self.tracked, self._key, call, self.asked, policy
             )
             if is_replayed:
                 return await self._replay(outcome)

@@ -61,6 +61,7 @@ class Steps:
     run: AsyncRun
     name: str
     counts: collections.Counter[tuple[str, str]]
+    agent: str  # the name without the number that distinguishes runs of one agent
     deps: Any = None  # for steps that get no RunContext
     # The text of the latest model request, if that request streams and is not replayed.
     text: StepText | None = None

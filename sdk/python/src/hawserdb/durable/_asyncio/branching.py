@@ -272,6 +272,8 @@ def _wrap_submit() -> None:
                 labels.pop(thread, None)
                 if parent:
                     parent.labels.unordered.pop(thread, None)
+                    # The future wakes its waiters before it calls its callbacks.
+                    parent.labels.end(label)
 
         future = submit(pool, call_in_run)
         if parent:

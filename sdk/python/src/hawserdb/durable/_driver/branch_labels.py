@@ -14,12 +14,15 @@ import asyncio
 import collections
 import functools
 import itertools
+import math
 import threading
 import weakref
 from collections.abc import Callable, Hashable
+from typing import NamedTuple
 
 from ..._engine.journal import short_digest
 from ..._engine.labels import MAIN, UNNUMBERED
+from ..._engine.operation import Operation
 from .._journal.claim import log
 from .._journal.functions import place_of_caller
 
@@ -31,6 +34,14 @@ def task_or_thread() -> object:
     """Return the current task, or else the current thread."""
     loop = asyncio._get_running_loop()
     return (loop and asyncio.current_task(loop)) or threading.current_thread()
+
+
+class _Request(NamedTuple):
+    """A model request of an agent."""
+
+    label: str  # the task or thread that made the request
+    tick: int
+    first_key: str  # the key of the earliest of the equal requests that ran in parallel branches
 
 
 class BranchLabels:
@@ -61,6 +72,12 @@ class BranchLabels:
         # For each distinct step call, the label of the first task or thread that made the call,
         # among those whose labels are not stable across replays.
         self._first_callers: dict[Hashable, str] = {}
+        # Ticks order the starts and ends of branches, and the model requests.
+        self._ticks = itertools.count()
+        self._began_at: dict[str, int] = {}
+        self._ended_at: dict[str, int] = {}
+        # The newest model request for each agent key and digest of arguments.
+        self._requests: dict[tuple[str, str], _Request] = {}
 
     def __contains__(self, label: object) -> bool:
         """Report whether the task or thread with this label has started and not yet ended."""
@@ -73,12 +90,14 @@ class BranchLabels:
         self._sizes[group] += 1
         self._parents[group] = parent
         self._running.add(label)
+        self._began_at[label] = next(self._ticks)
         return label
 
     def end(self, label: str) -> None:
         """Record that the task or thread pool call with this label has ended."""
         self._running.discard(label)
         self.ended.add(label)
+        self._ended_at.setdefault(label, next(self._ticks))
 
     def new_unnumbered(self) -> str:
         """Return a new label for a task or thread whose start order may differ in a replay."""
@@ -111,16 +130,47 @@ class BranchLabels:
         """
         if self._first_callers.setdefault(identity, label) == label:
             return
-        text = (
+        _warn(
             f"{place_of_caller()}: parallel branches make equal calls of {name!r}, "
             "and a replay cannot tell these branches apart; give each call its own key, "
             "with run.step(key, ...), @durable.step(key=...) or another argument, "
             "or start one branch for each item of a list, "
             "with asyncio.gather, a task group, asyncio.as_completed or a ThreadPoolExecutor"
         )
-        _warn_once(text)
-        for listener in ambiguity_listeners.copy():
-            listener(text)
+
+    def check_model_request(self, agent: str, op: Operation) -> str:
+        """Warn if an agent with the same key has made an equal request in a parallel branch.
+
+        Return the key of the first such request, or an empty string. An adapter's steps get their
+        records in the order of arrival, which may differ in a replay.
+        """
+        earlier = self._requests.get((agent, op.args))
+        if not (earlier and self._is_parallel_to(earlier, op.branch.name)):
+            return ""
+        _warn(
+            f"parallel agents with the key {agent!r} send the same messages to the model, "
+            "and a replay cannot tell these agents apart; "
+            "give each agent its own key=, or run each agent inside run.step with its own key"
+        )
+        return earlier.first_key
+
+    def note_model_request(self, agent: str, op: Operation, key: str) -> None:
+        """Record a model request and the key of its record, for :meth:`check_model_request`."""
+        request = _Request(op.branch.name, next(self._ticks), op.rival or key)
+        self._requests[agent, op.args] = request
+
+    def _is_parallel_to(self, earlier: _Request, label: str) -> bool:
+        """Report whether the branch ``label`` began before an earlier request's branch ended."""
+        earlier_labels, later_labels = self.lineage(earlier.label), self.lineage(label)
+        ends = [self._ended_at.get(each, math.inf) for each in earlier_labels - later_labels]
+        starts = [self._began_at[each] for each in later_labels - earlier_labels]
+        return min([next(self._ticks), *starts]) < max([earlier.tick, *ends])
+
+
+def _warn(text: str) -> None:
+    _warn_once(text)
+    for listener in ambiguity_listeners.copy():
+        listener(text)
 
 
 @functools.lru_cache(maxsize=1000)

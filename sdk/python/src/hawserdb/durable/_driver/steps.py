@@ -139,7 +139,17 @@ class Step:
                 op.name, _identity_of(op), op.branch.name
             )
         self._state = StepState(self._scope, op)
+        if call.policy.agent and op.branch.label != UNNUMBERED:
+            self._reach_model_request(call.policy.agent, op)
+        else:
+            self._feed(events.Reached())
+
+    def _reach_model_request(self, agent: str, op: Operation) -> None:
+        """Report a model request to the engine, with its equal request in a parallel branch."""
+        labels = self._execution.labels_of_caller()
+        op.rival = labels.check_model_request(agent, op)
         self._feed(events.Reached())
+        labels.note_model_request(agent, op, self._state.key)
 
     def _operation(self) -> Operation:
         """Describe the step, and the task or thread that calls it, for the replay engine."""
