@@ -22,7 +22,7 @@ from langgraph.store.base import (
 from langgraph.store.memory import InMemoryStore
 
 from hawserdb import Invalid, testing
-from hawserdb.langgraph import HawserStore, _namespace
+from hawserdb.langgraph import HawserStore
 
 prefixes = (f"store-{n}/below" for n in itertools.count())
 
@@ -274,7 +274,7 @@ def test_expired_items_are_not_shown_and_few_reads_save(
     store: HawserStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clock = [1e9]
-    monkeypatch.setattr(_namespace, "time", lambda: clock[0])
+    monkeypatch.setattr(store, "_clock", lambda: clock[0])
     long = ("订单" * 40,)  # this long name is stored only in labels, which each save must keep
     store.put(long, "read", {}, ttl=10)
     store.put(long, "left", {}, ttl=10)

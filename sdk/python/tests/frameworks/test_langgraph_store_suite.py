@@ -28,7 +28,8 @@ from upstream import source
 from wait import until
 
 from hawserdb import Hawser, testing
-from hawserdb.langgraph import HawserStore, _namespace
+from hawserdb._transport.clock import ClusterClock
+from hawserdb.langgraph import HawserStore
 
 pytestmark = pytest.mark.filterwarnings("ignore:HawserStore does not support semantic search")
 
@@ -206,7 +207,7 @@ def check_ttl(hawser: Hawser) -> None:
         "time": types.SimpleNamespace(sleep=sleep),
         "asyncio": types.SimpleNamespace(sleep=mock.AsyncMock(side_effect=sleep)),
     }
-    with mock.patch.object(_namespace, "time", side_effect=lambda: clock[0]):
+    with mock.patch.object(ClusterClock, "recent", side_effect=lambda: clock[0]):
         for test, case in cases(suite):
             call(test, case, {"temp_db_file": str})
     assert len(stores) == 11

@@ -13,15 +13,18 @@ import threading
 import time
 import weakref
 from collections.abc import Callable
+from typing import Any
 
 from .._base.errors import HawserError
 from .._base.monotonic import now
+from .._base.version import moment
 
 # The response header of a node with a test clock: its time in ms since 1970.
 TEST_CLOCK = "test-clock"
 RESOLUTION = 0.001  # seconds; nodes truncate the times that they report
 READ_TIMEOUT = 5.0  # seconds for one read of a test clock
 POLL = 0.2  # seconds between two reads of a test clock during a wait
+MAX_AGE = 60.0  # seconds after the last report for which an estimate is recent
 MAX_SKEW = 60.0  # seconds by which the clocks may differ without a warning
 
 log = logging.getLogger("hawserdb")
@@ -47,13 +50,13 @@ class ClusterClock:
     they make none.
     """
 
-    def __init__(self, call: Callable[[float], object]) -> None:
+    def __init__(self, call: Callable[[float | None], Any]) -> None:
         self.is_test = False
         """Whether the node that responded last has a test clock."""
         self._call = weakref.WeakMethod(call)  # a method of the transport, which owns the clock
         # The cluster's time minus now(), and when a report last raised it.
         self._estimate: tuple[float, float] | None = None
-        self._poll_at = -math.inf
+        self._reported_at = self._poll_at = -math.inf
         self._is_skewed = False
 
     def __call__(self) -> float:
@@ -77,7 +80,7 @@ class ClusterClock:
             # A report that began earlier may precede a jump that another report has shown.
             elif raised_at <= since:
                 offset = min(offset, time_ms / 1000 + RESOLUTION - since)
-            self._estimate = offset, raised_at
+            self._estimate, self._reported_at = (offset, raised_at), local
             skew = offset + local - time.time()
             was_skewed, self._is_skewed = self._is_skewed, abs(skew) > MAX_SKEW and not self.is_test
         if self._is_skewed and not was_skewed:
@@ -106,6 +109,20 @@ class ClusterClock:
         if call:
             with contextlib.suppress(HawserError):
                 call(READ_TIMEOUT)
+        return self()
+
+    def recent(self) -> float:
+        """Return the time for a client that may make no claims.
+
+        Request the time if no node has reported it within MAX_AGE, or if the node has a test clock.
+        """
+        call, since = self._call(), now()
+        if call is None or since - self._reported_at < MAX_AGE:
+            return self.read()
+        status = call(None).json()
+        # Without the leader's response, a follower knows only the time of the last write.
+        if status["leader"] and status["leader"] not in (status.get("unreported") or ()):
+            self.observe(1000 * moment(status["machine_time"]).timestamp(), since)
         return self()
 
     def poll(self) -> None:

@@ -180,9 +180,9 @@ class Transport:
                 close()
         self._disconnect()
 
-    def _read_clock(self, timeout: float) -> None:
-        """Make a request, because each response reports the time of a test clock."""
-        self.call("GET", "cluster", timeout=timeout)
+    def _read_clock(self, timeout: float | None) -> Answer:
+        """Request the node's status, which reports the cluster's time."""
+        return self.call("GET", "cluster", timeout=timeout)
 
     def on_close(self, close: Callable[[], None]) -> None:
         """Make :meth:`close` call a method of a reader, without keeping that reader alive."""

@@ -9,12 +9,11 @@ An item has ``value``, ``created_at`` and ``updated_at``, as in TypeScript. It m
 
 from __future__ import annotations
 
-import datetime
+import functools
 import json
 import math
 import threading
 from collections.abc import Callable, Collection, Mapping
-from time import time
 from typing import Any
 
 from .._base.errors import Conflict, HawserError, NotFound
@@ -26,26 +25,27 @@ EXPIRES = "expires"  # the label with the time at which the first item expires; 
 SLACK = 1.01  # a refresh adds slightly more than the TTL, so that most reads need no save
 
 Stored = dict[str, Any]
+# Returns the cluster's time in seconds since 1970. It may make a request, so it is called only for
+# items that have a TTL.
+Clock = Callable[[], float]
 
 
-def host_time() -> float:
-    """Return the time of this host in seconds since 1970."""
-    return time()
-
-
-def is_expired(item: Stored, now: float) -> bool:
+def is_expired(item: Stored, now: Clock) -> bool:
     """Report whether an item has expired."""
-    return bool(item.get("expires", math.inf) <= now)
+    return "expires" in item and item["expires"] <= now()
 
 
-def is_stale(item: Stored, now: float) -> bool:
+def is_stale(item: Stored, now: Clock) -> bool:
     """Report whether an item has less than its TTL left."""
-    return "ttl" in item and item["expires"] < now + 60 * item["ttl"]
+    return "ttl" in item and item["expires"] < now() + 60 * item["ttl"]
 
 
-def may_have_expired(labels: Mapping[str, str], now: float) -> bool:
+def may_have_expired(labels: Mapping[str, str], now: Clock) -> bool:
     """Report whether the version with these labels may have expired items."""
-    return float(labels.get(EXPIRES, 0)) <= now
+    if EXPIRES not in labels:
+        return True
+    first = float(labels[EXPIRES])
+    return first < math.inf and first <= now()
 
 
 class NamespaceItems:
@@ -54,8 +54,8 @@ class NamespaceItems:
     Each save stores ``labels``.
     """
 
-    def __init__(self, agent: Agent, clock: Callable[[], float]) -> None:
-        self._agent, self._clock = agent, clock
+    def __init__(self, agent: Agent, clock: Clock, timestamp: Callable[[], str]) -> None:
+        self._agent, self._clock, self._timestamp = agent, clock, timestamp
         self._agent._saves_often = True
         self.size = 0
         """The size of the items in bytes."""
@@ -79,36 +79,26 @@ class NamespaceItems:
         """Store items and add their timestamps. A value of None removes the item."""
 
         def edit(items: dict[str, Stored]) -> int:
-            seconds = self._clock()
-            now = self._timestamp(seconds)
+            now, timestamp = functools.cache(self._clock), self._timestamp()
             for key, item in new.items():
                 old = items.pop(key, None)  # the newest items come last, which keeps deltas small
                 if item is not None:
-                    expiry = {"expires": seconds + 60 * item["ttl"]} if "ttl" in item else {}
-                    created = old["created_at"] if old and not is_expired(old, seconds) else now
-                    items[key] = {**item, **expiry, "created_at": created, "updated_at": now}
+                    expiry = {"expires": now() + 60 * item["ttl"]} if "ttl" in item else {}
+                    created = old["created_at"] if old and not is_expired(old, now) else timestamp
+                    items[key] = {**item, **expiry, "created_at": created, "updated_at": timestamp}
             return len(new)
 
         self._change(edit, labels)
-
-    def _timestamp(self, seconds: float) -> str:
-        """Return the current time as text. ``seconds`` is the time of the store's clock."""
-        utc = datetime.timezone.utc
-        moment = (
-            datetime.datetime.now(utc)
-            if self._clock is host_time
-            else datetime.datetime.fromtimestamp(seconds, utc)
-        )
-        return moment.isoformat()
 
     def refresh(self, keys: Collection[str], labels: Mapping[str, str]) -> None:
         """Restart the TTL of items."""
 
         def edit(items: dict[str, Stored]) -> int:
-            stale = [key for key in keys if is_stale(items.get(key, {}), self._clock())]
+            now = functools.cache(self._clock)
+            stale = [key for key in keys if is_stale(items.get(key, {}), now)]
             items.update(
                 {
-                    key: {**items[key], "expires": self._clock() + 60 * items[key]["ttl"] * SLACK}
+                    key: {**items[key], "expires": now() + 60 * items[key]["ttl"] * SLACK}
                     for key in stale
                 }
             )
@@ -118,7 +108,7 @@ class NamespaceItems:
 
     def sweep(self, labels: Mapping[str, str]) -> int:
         """Remove the expired items, and return their number."""
-        now = self._clock()
+        now = functools.cache(self._clock)
         return self._change(
             lambda items: len(
                 [items.pop(key) for key in list(items) if is_expired(items[key], now)]

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import copy
+import datetime
 import functools
 import hashlib
 import heapq
@@ -15,7 +16,7 @@ import logging
 import math
 import threading
 import warnings
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -48,7 +49,6 @@ from ._namespace import (
     EXPIRES,
     NamespaceItems,
     Stored,
-    host_time,
     is_expired,
     is_stale,
     may_have_expired,
@@ -108,9 +108,9 @@ class HawserStore(BaseStore):
         self.embeddings = ensure_embeddings(index.get("embed")) if index else None
         self._prefix = prefix
         self._omits = (ttl or {}).get("omit_expired", True)
-        clock = self._clock = self._new_clock()
+        self._clock = self.hawser._clock.recent
         self._namespace_cache = LRUCache(
-            lambda name: NamespaceItems(self.hawser.agent(name), clock)
+            lambda name: NamespaceItems(self.hawser.agent(name), self._clock, self._timestamp)
         )
         self._sweeper: tuple[threading.Thread, Future[None]] | None = None
 
@@ -143,9 +143,9 @@ class HawserStore(BaseStore):
         store = cls(connect(conn_string), **options)
         return Connection(store, store._close)
 
-    def _new_clock(self) -> Callable[[], float]:
-        """Return the clock for timestamps and expiry. The server's store overrides this method."""
-        return host_time
+    def _timestamp(self) -> str:
+        """Return the time for created_at and updated_at. The server's store overrides it."""
+        return datetime.datetime.now(datetime.timezone.utc).isoformat()
 
     def _close(self) -> None:
         self.stop_ttl_sweeper()
@@ -282,7 +282,7 @@ class HawserStore(BaseStore):
     def _get(self, op: GetOp) -> Item | None:
         name, key = self._name(op.namespace), sanitize(str(op.key))
         item = self._namespace_cache[name].read().get(key)
-        is_omitted = item and self._omits and is_expired(item, self._clock())
+        is_omitted = item and self._omits and is_expired(item, self._clock)
         if not item or (is_omitted and not is_expiry_paused(self.hawser, name)):
             return None
         if op.refresh_ttl:
@@ -291,7 +291,8 @@ class HawserStore(BaseStore):
 
     def _refresh(self, read: Sequence[LocatedItem]) -> None:
         """Restart the TTL of items, with one save per namespace."""
-        stale = [entry for entry in read if is_stale(entry.item, self._clock())]
+        now = functools.cache(self._clock)
+        stale = [entry for entry in read if is_stale(entry.item, now)]
         for name, namespace in {entry.name: entry.namespace for entry in stale}.items():
             self._namespace_cache[name].refresh(
                 [entry.key for entry in stale if entry.name == name], self._labels(name, namespace)
@@ -321,6 +322,7 @@ class HawserStore(BaseStore):
         candidates = {version.agent: (namespace, version.size) for namespace, version in namespaces}
         small = [(name, 0) for name, (_, size) in candidates.items() if size <= SMALL]
         loaded = (load_all(self.hawser, small[i : i + BATCH]) for i in range(0, len(small), BATCH))
+        now = functools.cache(self._clock)
         is_paused = functools.cache(lambda: is_expiry_paused(self.hawser, next(iter(candidates))))
         for name, items in itertools.chain(
             ((name, json.loads(state)) for batch in loaded for name, _, state in batch),
@@ -333,7 +335,7 @@ class HawserStore(BaseStore):
             yield from (
                 LocatedItem(name, candidates[name][0], key, item)
                 for key, item in items.items()
-                if not (self._omits and is_expired(item, self._clock()) and not is_paused())
+                if not (self._omits and is_expired(item, now) and not is_paused())
             )
 
     def _search(self, op: SearchOp, queries: Mapping[str, Vector]) -> list[SearchItem]:
@@ -382,10 +384,11 @@ class HawserStore(BaseStore):
             for namespace, version in below
             if all(fits(c, namespace) for c in conditions)
         ]
+        now = functools.cache(self._clock)
         unsure = {
             namespace: version
             for namespace, version in candidates
-            if EXPIRES in version.labels and may_have_expired(version.labels, self._clock())
+            if EXPIRES in version.labels and may_have_expired(version.labels, now)
         }
         nonempty = [namespace for namespace, _ in candidates if namespace not in unsure] + [
             entry.namespace for entry in self._items(unsure.items())
@@ -399,10 +402,11 @@ class HawserStore(BaseStore):
 
         No item expires while retention is paused after a restore.
         """
+        now = functools.cache(self._clock)
         due = [
             (version.agent, namespace)
             for namespace, version in self._namespaces()
-            if may_have_expired(version.labels, self._clock())
+            if may_have_expired(version.labels, now)
         ]
         if due and is_expiry_paused(self.hawser, due[0][0]):
             return 0

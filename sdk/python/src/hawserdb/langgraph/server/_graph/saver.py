@@ -265,8 +265,9 @@ class ServerStore(HawserStore):
     def _check_write(self) -> None:
         check_run.get()()
 
-    def _new_clock(self) -> Callable[[], float]:
-        return cluster_clock(self.hawser)
+    def _timestamp(self) -> str:
+        seconds = cluster_clock(self.hawser)()
+        return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat()
 
 
 def cluster_clock(hawser: Any) -> Callable[[], float]:
