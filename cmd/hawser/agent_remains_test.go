@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -123,4 +124,56 @@ func TestRemains_InBackups(t *testing.T) {
 			t.Errorf("the unfinished files of %s are %q", where, report.Unfinished)
 		}
 	}
+}
+
+// Claim: a purge names the push configurations of an A2A task, and the data that ADK and Mastra share.
+func TestRemains_BesideAConversation(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o, file := operator{t, startAtMaxLevel(t)}, filepath.Join(t.TempDir(), "a.hawser")
+	for _, name := range []string{"a2a/anna/t1", "a2a/anna/t2", "adk/app/anna"} {
+		o.types(cmdutil.ExitOK, "{}", "state save "+name+" --content-type application/json")
+	}
+	for _, name := range []string{
+		"a2a-push/t1/anna", "a2a-push/t10/ben", "a2a-push/t2/anna", "adk/app/anna/s1", "adk/app/anna/s2", "adk/app/ben/s1", "adk/app/ben/s2",
+		"mastra/threads/1", "mastra/resources/anna",
+	} {
+		o.types(cmdutil.ExitOK, "{}", "state save "+name+" --content-type "+layout.LinesType)
+	}
+	o.types(cmdutil.ExitOK, "", "snapshot save "+file)
+	for _, purge := range []string{"agent delete --purge -o json ", "snapshot purge -o json " + file + " "} {
+		if got := o.types(cmdutil.ExitConflict, "", purge+"a2a/anna/t1", "a2a-push/t1/anna"); strings.Contains(got.stderr, "t10") {
+			t.Errorf("%s names the configuration of another task: %s", purge, got.stderr)
+		}
+		o.types(cmdutil.ExitOK, "", purge+"a2a-push/t1/anna")
+		for name, want := range map[string][]string{"adk/app/anna/s1": {"adk/app/anna"}, "adk/app/ben/s1": nil, "mastra/threads/1": {"mastra/resources"}} {
+			report := decode[struct {
+				Shared []string `json:"shared_prefixes"`
+			}](t, o.types(cmdutil.ExitOK, "", purge+name).stdout)
+			if !slices.Equal(report.Shared, want) {
+				t.Errorf("%s%s reports the shared prefixes %q, want %q", purge, name, report.Shared, want)
+			}
+		}
+	}
+	o.types(cmdutil.ExitConflict, "", "agent delete --purge --yes --prefix a2a/anna", "a2a-push/t2/anna")
+	if got := o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --prefix adk/app/anna"); strings.Contains(got.stderr, "not erased") {
+		t.Errorf("the purge of a user reports the user's state: %s", got.stderr)
+	}
+}
+
+// Claim: a purge of a run of the Workflow SDK from backups fails, and names the run's other agents.
+func TestRemains_WorkflowRunInBackups(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o, dir, file := operator{t, startAtMaxLevel(t)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
+	o.startRun("r10")
+	o.types(cmdutil.ExitOK, "", "backup now --backup-to "+dir)
+	o.startRun("r1")
+	o.types(cmdutil.ExitOK, "", "backup now --incremental --backup-to "+dir, "increment 1")
+	o.types(cmdutil.ExitOK, "", "snapshot save "+file)
+	live := []string{"app/chunks/of-r1/0", "app/hooks/r1-open", "app/queue/r1-tagged", "app/queue/r1-untagged", "app/runs/r1-ended", "app/runs/r1-running"}
+	rest := "has the agents " + strings.Join(live, ", ") + "\n"
+	o.types(cmdutil.ExitConflict, "", "snapshot purge "+dir+" app/runs/r1", rest, "delivered messages")
+	o.types(cmdutil.ExitConflict, "", "snapshot purge "+file+" app/runs/r1", rest)
+	o.types(cmdutil.ExitOK, "", "snapshot purge "+file+" "+strings.Join(live, " "))
 }

@@ -5,7 +5,7 @@ package thread
 
 import (
 	"context"
-	"path"
+	"maps"
 	"slices"
 	"sync"
 
@@ -30,20 +30,20 @@ func RestOf(ctx context.Context, c *client.Client, name string) ([]Member, error
 	if err != nil {
 		return nil, err
 	}
-	observations, err := Observations(ctx, c, []string{name})
-	return append(transcripts, observations...), err
+	companions, err := Companions(ctx, c, []string{name})
+	return append(transcripts, companions...), err
 }
 
-// Observations returns the agents with the observations of Mastra's threads, below any prefix. It ignores
-// the names of other agents.
-func Observations(ctx context.Context, c *client.Client, names []string) (found []Member, _ error) {
+// Companions returns the agents with the observations of Mastra's threads, below any prefix, and with the
+// push configurations of A2A's tasks. It ignores the names of other agents.
+func Companions(ctx context.Context, c *client.Client, names []string) (found []Member, _ error) {
 	var mu sync.Mutex // guards found
 	err := each(ctx, names, func(ctx context.Context, name string) error {
-		prefix, ok := layout.MastraPrefix(name)
+		prefix, ok := layout.CompanionsOf(name)
 		if !ok {
 			return nil
 		}
-		members, err := listLines(ctx, c, layout.ObservationsOf(prefix, path.Base(name)))
+		members, err := listLines(ctx, c, prefix)
 		mu.Lock()
 		defer mu.Unlock()
 		found = append(found, members...)
@@ -53,25 +53,40 @@ func Observations(ctx context.Context, c *client.Client, names []string) (found 
 	return found, err
 }
 
-// SharedPrefixes returns the prefixes of the agents that Mastra's threads share with other threads: the
-// indexes, which contain ids, and the memory of resources. It ignores the names of other agents.
-func SharedPrefixes(ctx context.Context, c *client.Client, names []string) (shared []string, _ error) {
-	var candidates []string
+// SharedWarning is the format of the warning about the result of [SharedPrefixes].
+const SharedWarning = "conversations share data, such as the user: state of ADK and the indexes and working memory of Mastra; " +
+	"these prefixes are not erased: %s"
+
+// SharedPrefixes returns the sorted prefixes of the data that the named conversations share with other
+// conversations, as [layout.SharedBy] defines it. It ignores the names of other agents.
+func SharedPrefixes(ctx context.Context, c *client.Client, names []string) (prefixes []string, _ error) {
+	candidates := map[layout.Shared]bool{}
 	for _, name := range names {
-		if prefix, ok := layout.MastraPrefix(name); ok && !slices.Contains(candidates, prefix+"/resources") {
-			candidates = append(candidates, prefix+"/index/messages", prefix+"/index/resources", prefix+"/resources")
+		for _, shared := range layout.SharedBy(name) {
+			candidates[shared] = true
 		}
 	}
-	for _, prefix := range candidates {
-		sample, err := listLines(ctx, c, prefix, client.Limit(1))
-		if err != nil {
-			return nil, err
+	var mu sync.Mutex // guards prefixes
+	err := each(ctx, slices.Collect(maps.Keys(candidates)), func(ctx context.Context, shared layout.Shared) error {
+		exists, err := isStored(ctx, c, shared)
+		mu.Lock()
+		defer mu.Unlock()
+		if exists {
+			prefixes = append(prefixes, shared.Name)
 		}
-		if len(sample) > 0 {
-			shared = append(shared, prefix)
-		}
+		return err
+	})
+	slices.Sort(prefixes)
+	return prefixes, err
+}
+
+// isStored reports whether a live or deleted agent stores shared data.
+func isStored(ctx context.Context, c *client.Client, shared layout.Shared) (bool, error) {
+	if !shared.IsPrefix {
+		return hasType(ctx, c, shared.Name, "application/json")
 	}
-	return shared, nil
+	sample, err := listLines(ctx, c, shared.Name, client.Limit(1))
+	return len(sample) > 0, err
 }
 
 // HasCustomPrefix reports whether a live or deleted agent is a LangGraph thread outside of the default

@@ -58,25 +58,33 @@ func IsWorkflowRun(ctx context.Context, c *client.Client, name string) (bool, er
 // of the Workflow SDK's runs. It also finds the agents of a run that was purged, and it ignores the names
 // of other agents. These agents are no [Members], because several runs can use one stream or hook token.
 func RestOfRuns(ctx context.Context, c *client.Client, names []string) (rest []string, _ error) {
-	worlds := map[string]world{}
-	for _, name := range names {
-		if prefix, ok := worldOf(name); ok {
-			if _, isKnown := worlds[prefix]; !isKnown {
-				worlds[prefix] = world{c: c, prefix: prefix, ids: map[string]bool{}}
-			}
-			worlds[prefix].ids[idOfRun(name)] = true
+	for _, search := range RunSearches(names) {
+		found, err := search.find(ctx, c)
+		if err != nil {
+			return nil, err
 		}
-	}
-	for _, prefix := range slices.Sorted(maps.Keys(worlds)) {
-		for _, part := range []runPart{childRuns, hookTokens, queuedJobs, streamPages, streamLists} {
-			found, err := worlds[prefix].find(ctx, part)
-			if err != nil {
-				return nil, err
-			}
-			rest = append(rest, found...)
-		}
+		rest = append(rest, found...)
 	}
 	return rest, nil
+}
+
+// RunSearches returns the searches for the agents of the named runs. It ignores the names of other agents.
+func RunSearches(names []string) (searches []RunSearch) {
+	ids := map[string]map[string]bool{} // by the World's prefix
+	for _, name := range names {
+		if prefix, ok := worldOf(name); ok {
+			if ids[prefix] == nil {
+				ids[prefix] = map[string]bool{}
+			}
+			ids[prefix][idOfRun(name)] = true
+		}
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(ids)) {
+		for _, part := range []runPart{childRuns, hookTokens, queuedJobs, streamPages, streamLists} {
+			searches = append(searches, RunSearch{world: prefix, part: part, ids: ids[prefix]})
+		}
+	}
+	return searches
 }
 
 // worldOf returns the prefix of the World in which name would be a run.
@@ -94,16 +102,19 @@ func idOfRun(name string) string {
 	return id
 }
 
-// world searches one prefix of the Workflow SDK for the agents of the runs with the ids.
-type world struct {
-	c      *client.Client
-	prefix string
-	ids    map[string]bool
+// RunSearch selects the agents of one kind that belong to some runs of one World.
+type RunSearch struct {
+	world string
+	part  runPart
+	ids   map[string]bool
 }
 
-// find returns the sorted names of the runs' agents of one kind.
-func (w world) find(ctx context.Context, part runPart) (names []string, _ error) {
-	candidates, err := w.list(ctx, part)
+// Prefix returns the prefix of the agents to search.
+func (s RunSearch) Prefix() string { return s.world + "/" + string(s.part) }
+
+// find returns the sorted names of the selected agents.
+func (s RunSearch) find(ctx context.Context, c *client.Client) (names []string, _ error) {
+	candidates, err := s.list(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -111,11 +122,11 @@ func (w world) find(ctx context.Context, part runPart) (names []string, _ error)
 	err = each(ctx, candidates, func(ctx context.Context, m Member) error {
 		versions := []Member{{Name: m.Name, Live: m.Live}, {Name: m.Name, Deleted: m.Deleted}}
 		for _, version := range slices.DeleteFunc(versions, func(m Member) bool { return m.Live == nil && m.Deleted == nil }) {
-			id, err := w.runOf(ctx, part, version)
+			isMatch, err := s.check(ctx, c, version)
 			if err != nil {
 				return err
 			}
-			if w.ids[id] {
+			if isMatch {
 				mu.Lock()
 				names = append(names, m.Name)
 				mu.Unlock()
@@ -129,19 +140,19 @@ func (w world) find(ctx context.Context, part runPart) (names []string, _ error)
 
 // list returns the agents of one kind that may belong to the runs. It finds messages by their tag, because
 // the trash contains every delivered message. Release 0.4.0 wrote no tags, so list adds the live messages without tags.
-func (w world) list(ctx context.Context, part runPart) ([]Member, error) {
-	prefix := w.prefix + "/" + string(part)
-	if part != queuedJobs {
-		return listServer(ctx, w.c, prefix, withTrash)
+func (s RunSearch) list(ctx context.Context, c *client.Client) ([]Member, error) {
+	prefix := s.Prefix()
+	if s.part != queuedJobs {
+		return listServer(ctx, c, prefix, withTrash)
 	}
-	jobs, err := listServer(ctx, w.c, prefix, onlyLive)
+	jobs, err := listServer(ctx, c, prefix, onlyLive)
 	if err != nil {
 		return nil, err
 	}
 	jobs = slices.DeleteFunc(jobs, func(m Member) bool { return len(m.Live.Version.Tags) > 0 })
 	var mu sync.Mutex // guards jobs
-	err = each(ctx, slices.Collect(maps.Keys(w.ids)), func(ctx context.Context, id string) error {
-		tagged, err := listBelow(ctx, w.c, prefix, withTrash, client.HasTags("run="+id))
+	err = each(ctx, slices.Collect(maps.Keys(s.ids)), func(ctx context.Context, id string) error {
+		tagged, err := listBelow(ctx, c, prefix, withTrash, client.HasTags("run="+id))
 		if isHidden(err) || hawser.ReasonOf(err) == hawser.ReasonFeatureLevel { // the id does not fit into a tag, or no agent has tags
 			return nil
 		}
@@ -153,34 +164,39 @@ func (w world) list(ctx context.Context, part runPart) ([]Member, error) {
 	return jobs, err
 }
 
-// runOf returns the id of the run that the live or else the deleted agent of m belongs to, or "".
-func (w world) runOf(ctx context.Context, part runPart, m Member) (string, error) {
+// check reports whether the live or else the deleted agent of m belongs to one of the runs.
+func (s RunSearch) check(ctx context.Context, c *client.Client, m Member) (bool, error) {
 	var record client.Checkpoint
 	if m.Live != nil {
 		record.Version = *m.Live.Version
 	}
-	if m.Live == nil || part.needsState(record.Version) {
+	if m.Live == nil || s.NeedsState(record.Version) {
 		var err error
-		if record, err = readRecord(ctx, w.c, m); isHidden(err) {
-			return "", nil
+		if record, err = readRecord(ctx, c, m); isHidden(err) {
+			return false, nil
 		} else if err != nil {
-			return "", err
+			return false, err
 		}
 	}
-	labels := record.Version.Labels
-	switch prefix, isRun := worldOf(labels[runLabel]); {
-	case part == childRuns && labels[workflowLabel] == "":
-		return "", nil
-	case isRun && prefix == w.prefix:
-		return idOfRun(labels[runLabel]), nil
-	}
-	return part.runIn(record.State), nil
+	return s.Matches(record.Version, record.State), nil
 }
 
-// needsState reports whether only the state of a version can name its run.
-func (p runPart) needsState(v hawser.Version) bool {
-	isUnfinishedRun := p == childRuns && v.Labels[workflowLabel] != "" && v.Labels[finishedLabel] == ""
-	return isUnfinishedRun || p == hookTokens || p == queuedJobs
+// Matches reports whether a version of an agent below the prefix belongs to one of the runs. state may be
+// nil unless [RunSearch.NeedsState] is true.
+func (s RunSearch) Matches(v hawser.Version, state []byte) bool {
+	switch prefix, isRun := worldOf(v.Labels[runLabel]); {
+	case s.part == childRuns && v.Labels[workflowLabel] == "":
+		return false
+	case isRun && prefix == s.world:
+		return s.ids[idOfRun(v.Labels[runLabel])]
+	}
+	return s.ids[s.part.runIn(state)]
+}
+
+// NeedsState reports whether only the state of a version can name its run.
+func (s RunSearch) NeedsState(v hawser.Version) bool {
+	isUnfinishedRun := s.part == childRuns && v.Labels[workflowLabel] != "" && v.Labels[finishedLabel] == ""
+	return isUnfinishedRun || s.part == hookTokens || s.part == queuedJobs
 }
 
 // runIn returns the id of the run that the first line of a state names, or "".

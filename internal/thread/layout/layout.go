@@ -163,15 +163,6 @@ func RootsOf(name string) (roots []string) {
 // SubagentsOf returns the prefix of the transcripts of a Claude session's subagents, below any prefix.
 func SubagentsOf(session string) string { return SubgraphPrefix(session) + claudeSubagents }
 
-// MastraPrefix returns the prefix of the Mastra store in which name would be a thread.
-func MastraPrefix(name string) (prefix string, ok bool) {
-	prefix, ok = strings.CutSuffix(Parent(name), "/threads")
-	return prefix, ok && prefix != ServerPrefix
-}
-
-// ObservationsOf returns the name of the agent with the observations of a thread in a Mastra store.
-func ObservationsOf(prefix, id string) string { return prefix + "/observations/thread:" + id }
-
 // SubgraphPrefix returns the name prefix of a LangGraph thread's subgraphs, with a trailing slash. The
 // savers encode a trailing space only at the end of a whole name.
 func SubgraphPrefix(thread string) string {

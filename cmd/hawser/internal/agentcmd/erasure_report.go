@@ -22,7 +22,7 @@ type leftovers struct {
 	RestOfThreads []string `json:"rest_of_threads,omitempty"`
 	// RestOfRuns names the child runs, hooks, messages and streams of the purged runs of the Workflow SDK.
 	RestOfRuns []string `json:"rest_of_runs,omitempty"`
-	// SharedPrefixes names the prefixes of the agents that the purged threads of Mastra shared with other threads.
+	// SharedPrefixes names the prefixes of the agents that the purged conversations shared with other conversations.
 	SharedPrefixes []string `json:"shared_prefixes,omitempty"`
 	// Orphans names the server's threads that have no record, and that may thus belong to any person.
 	Orphans []string `json:"orphans,omitempty"`
@@ -48,7 +48,7 @@ func (l *leftovers) checkBackups(ctx context.Context, conn *client.Client) {
 	}
 }
 
-// checkAdapters finds the agents that the Workflow SDK and Mastra keep after a purge of names.
+// checkAdapters finds the agents that the Workflow SDK, Mastra and ADK keep after a purge of names.
 func (l *leftovers) checkAdapters(ctx context.Context, conn *client.Client, names []string) (err error) {
 	if l.RestOfRuns, err = thread.RestOfRuns(ctx, conn, names); err != nil {
 		return err
@@ -60,7 +60,7 @@ func (l *leftovers) checkAdapters(ctx context.Context, conn *client.Client, name
 // checkSelection is like checkAdapters for the agents that a prefix or tags select. It omits the agents that
 // the same command purges. purgedPrefix is the prefix that the command empties, or "".
 func (l *leftovers) checkSelection(ctx context.Context, conn *client.Client, names []string, purgedPrefix string) error {
-	observations, err := thread.Observations(ctx, conn, names)
+	companions, err := thread.Companions(ctx, conn, names)
 	if err != nil {
 		return err
 	}
@@ -72,10 +72,12 @@ func (l *leftovers) checkSelection(ctx context.Context, conn *client.Client, nam
 	isPurged := func(name string) bool { // a purge by tags includes the parts of a thread
 		return isSelected(name) || purgedPrefix == "" && slices.ContainsFunc(layout.RootsOf(name), isSelected)
 	}
-	rest := slices.Concat(l.RestOfThreads, slices.DeleteFunc(thread.Names(observations), isPurged))
+	rest := slices.Concat(l.RestOfThreads, slices.DeleteFunc(thread.Names(companions), isPurged))
 	l.RestOfThreads = slices.Compact(slices.Sorted(slices.Values(rest)))
 	l.RestOfRuns = slices.DeleteFunc(l.RestOfRuns, isPurged)
-	l.SharedPrefixes = slices.DeleteFunc(l.SharedPrefixes, func(prefix string) bool { return purgedPrefix != "" && thread.IsBelow(prefix, purgedPrefix) })
+	l.SharedPrefixes = slices.DeleteFunc(l.SharedPrefixes, func(prefix string) bool {
+		return isSelected(prefix) || purgedPrefix != "" && thread.IsBelow(prefix, purgedPrefix)
+	})
 	return nil
 }
 
@@ -86,9 +88,9 @@ func (l *leftovers) print(env *cmdutil.Env) {
 			cmdutil.Notef(env.Stderr, "hawser: "+format+"\n", cmdutil.Escape(thread.List(names)))
 		}
 	}
-	warn(l.RestOfThreads, "the command reaches only a part of a thread, which also has these agents: %s; to change a whole thread, name its root as AGENT")
+	warn(l.RestOfThreads, "the command reaches only a part of a thread, which also has these agents: %s; to change a whole thread, name its root as AGENT, or else each of these agents")
 	warn(l.RestOfRuns, "these agents still contain child runs, hooks, messages or streams of the purged runs: %s; purge them by name (-o json lists all)")
-	warn(l.SharedPrefixes, "Mastra's indexes keep the ids of a purged thread and its messages, and a resource keeps its memory; these prefixes are not erased: %s")
+	warn(l.SharedPrefixes, thread.SharedWarning)
 	warn(l.Orphans, "these threads of the LangGraph server have lost their record, but still have their conversation, which may be this person's: %s; "+
 		`purge them with "hawser agent delete --orphans --purge"`)
 	warn(l.Unread, "these deleted records of the LangGraph server may be this person's, but reading them needs the role write and nodes of 0.5.0 or later: %s")

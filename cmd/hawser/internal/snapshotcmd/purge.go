@@ -84,13 +84,14 @@ Examples:
 				return err
 			}
 			defer closeFile()
-			left := a.Summary()
+			left, shared := a.Summary(), set.warnAboutRemains(env)
 			err = env.Result(c, struct {
 				File       string   `json:"file"`
 				Purged     int      `json:"purged"`
 				Agents     uint64   `json:"agents"`
 				Unfinished []string `json:"unfinished,omitempty"`
-			}{file, len(set.purged), left.Agents, unfinished}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
+				Shared     []string `json:"shared_prefixes,omitempty"`
+			}{file, len(set.purged), left.Agents, unfinished, shared}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
 			return cmp.Or(err, set.incomplete(file))
 		},
 	}
@@ -129,12 +130,14 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 		}
 		return set.withRest(&hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: hawser.AgentID{Namespace: set.namespace, Name: name}.String(), Msg: msg})
 	}
+	shared := set.warnAboutRemains(env)
 	err = env.Result(c, struct {
 		File       string   `json:"file"`
 		Purged     int      `json:"purged"`
 		Rewritten  int      `json:"rewritten"`
 		Unfinished []string `json:"unfinished,omitempty"`
-	}{store.String(), len(set.purged), result.Rewritten, unfinished}, "purged %s from %s in %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
+		Shared     []string `json:"shared_prefixes,omitempty"`
+	}{store.String(), len(set.purged), result.Rewritten, unfinished, shared}, "purged %s from %s in %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
 	return cmp.Or(err, set.incomplete(store.String()))
 }
 

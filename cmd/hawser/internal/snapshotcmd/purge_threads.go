@@ -6,7 +6,6 @@ package snapshotcmd
 import (
 	"context"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -33,15 +32,29 @@ type purgeSet struct {
 	// purged and kept are the agents for which isPurged has returned true, and the other agents of their
 	// threads. isFound is set for the names that have selected an agent.
 	purged, kept, isFound map[string]bool
+	// runSearches selects the agents of the named runs of the Workflow SDK, and isOfRun is set for those agents.
+	runSearches []thread.RunSearch
+	isOfRun     map[string]bool
+	// sharedBy maps shared data to one of the names that may share it. keptShared has the prefixes of the
+	// shared data that the backups keep.
+	sharedBy   map[layout.Shared]string
+	keptShared map[string]bool
 	// hasIncrements is set if an agent of unknown type may have versions, because it was created and
 	// deleted within one chain of increments.
 	hasIncrements bool
 }
 
 func newPurgeSet(namespace string, names []string) *purgeSet {
+	sharedBy := map[layout.Shared]string{}
+	for _, name := range names {
+		for _, shared := range layout.SharedBy(name) {
+			sharedBy[shared] = name
+		}
+	}
 	return &purgeSet{
 		namespace: namespace, names: names, types: map[string]string{}, crons: map[string][]string{},
 		purged: map[string]bool{}, kept: map[string]bool{}, isFound: map[string]bool{},
+		runSearches: thread.RunSearches(names), isOfRun: map[string]bool{}, sharedBy: sharedBy, keptShared: map[string]bool{},
 	}
 }
 
@@ -72,6 +85,7 @@ func (s *purgeSet) inspect(a *snapshot.Archive) {
 			}
 		}
 	}
+	s.inspectRuns(a)
 	if !slices.ContainsFunc(s.names, isOfServer) {
 		return
 	}
@@ -104,7 +118,8 @@ func (s *purgeSet) inspectLocation(ctx context.Context, store backupstore.Place,
 			_ = closeFile() // the file was only read
 		}
 	}
-	if !slices.ContainsFunc(s.names, func(name string) bool { _, isKnown := s.types[name]; return !isKnown || isOfServer(name) }) {
+	needsIncrements := func(name string) bool { _, isKnown := s.types[name]; return !isKnown || isOfServer(name) }
+	if len(s.runSearches) == 0 && !slices.ContainsFunc(s.names, needsIncrements) {
 		return ctx.Err()
 	}
 	for _, cluster := range l.Clusters() {
@@ -132,10 +147,14 @@ func (s *purgeSet) isPurged(id hawser.AgentID) bool {
 			s.purged[id.Name], s.isFound[name] = true, true
 		}
 	}
-	if !s.purged[id.Name] && slices.ContainsFunc(s.names, func(name string) bool { return s.isPartOfThreadWith(name, id.Name) }) {
+	if s.purged[id.Name] {
+		return true
+	}
+	if s.isOfRun[id.Name] || slices.ContainsFunc(s.names, func(name string) bool { return s.isPartOfThreadWith(name, id.Name) }) {
 		s.kept[id.Name] = true
 	}
-	return s.purged[id.Name]
+	s.recordShared(id.Name)
+	return false
 }
 
 // includes reports whether the purge of a name includes another agent.
@@ -156,15 +175,15 @@ func (s *purgeSet) isPartOfThreadWith(name, other string) bool {
 	return s.types[name] == layout.CheckpointType && s.types[root] == layout.CheckpointType && s.includes(root, other) || s.mayBePartOf(name, other)
 }
 
-// mayBePartOf reports whether another agent may belong to a thread with a custom prefix. A purge does not
+// mayBePartOf reports whether another agent may belong to an A2A task, or to a thread with a custom prefix. A purge does not
 // remove such an agent, because the backups do not prove that name is a thread.
 func (s *purgeSet) mayBePartOf(name, other string) bool {
 	mayContain := func(contentType string) bool {
 		_, isKnown := s.types[other]
 		return s.mayHaveType(name, contentType) && s.mayHaveType(other, contentType) && (isKnown || s.hasIncrements)
 	}
-	if prefix, ok := layout.MastraPrefix(name); ok && other == layout.ObservationsOf(prefix, path.Base(name)) {
-		return s.mayHaveType(name, layout.LinesType)
+	if prefix, ok := layout.CompanionsOf(name); ok && thread.IsBelow(other, prefix) {
+		return s.mayHaveType(name, layout.LinesType) || layout.IsA2ATask(name)
 	}
 	return layout.IsSubgraph(name, other) && mayContain(layout.CheckpointType) || thread.IsBelow(other, layout.SubagentsOf(name)) && mayContain(layout.LinesType)
 }
