@@ -42,7 +42,7 @@ test("the guide's workflow waits for its approval while no worker lives", async 
   await resumeHook("order-17", "approved");
   await worker();
   expect(await run.returnValue).toBe("order-17 is approved");
-  expect(printed.filter((line) => line.startsWith("charged order-17 with the key step_"))).toHaveLength(1);
+  expect(printed.filter((line) => line.startsWith("charged order-17 with the key charge-order-17"))).toHaveLength(1);
 });
 
 test("with a key file no payload is readable, and a worker without the key leaves the run waiting", async () => {
