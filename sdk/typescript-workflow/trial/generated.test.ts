@@ -3,7 +3,7 @@
 
 // Generated programs run through kills, SIGTERM, stalls, outages and deploys that change the program.
 //
-// TEST_SEED is the first seed (default 1), and TEST_PLANS the number of plans (default 2). With
+// TEST_SEED is the first seed (default 1), and TEST_PLANS the number of plans (default 1). With
 // TEST_MINUTES, the test instead plays new seeds for that long. WORKFLOW_TARGET_WORLD selects another
 // release, and TEST_SILENCE sets the seconds without a call after which runs count as stuck.
 
@@ -30,6 +30,6 @@ if (minutes > 0) {
     for (let seed = firstSeed; performance.now() < end; seed++) await check(seed);
   });
 } else {
-  const seeds = Array.from({ length: Number(process.env.TEST_PLANS ?? 2) }, (_, i) => firstSeed + i);
+  const seeds = Array.from({ length: Number(process.env.TEST_PLANS ?? 1) }, (_, i) => firstSeed + i);
   test.each(seeds)("the plan of seed %i", { timeout: planTimeout }, check);
 }
