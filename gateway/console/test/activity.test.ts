@@ -36,7 +36,6 @@ before(async () => {
   await saveReleased(hawser, "released");
   recorded = (await hawser.call("GET", "activity")).json() as Activity;
   ({ page, faults } = await openConsole(browser, hawser.url, "#/waiting"));
-  page.setDefaultTimeout(120_000);
   await setClock(hour);
 });
 after(async () => {

@@ -65,6 +65,7 @@ export async function openConsole(
 
 async function watch(context: BrowserContext, url: string, address: string): Promise<Watched> {
   const page = await context.newPage();
+  page.setDefaultTimeout(180_000); // on a busy machine, the layout of a long state alone can take a minute
   const faults: string[] = [];
   page.on("pageerror", (error) => faults.push(`error: ${error.message}`));
   page.on("console", (message) => {

@@ -149,7 +149,7 @@ test("a leader is killed while somebody looks", async () => {
   const orphan = await openConsole(browser, `http://${leader.http_address}`, "#/agents");
   await orphan.page.getByRole("link", { name: "buyer" }).first().waitFor();
   await hawser.killLeader();
-  await page.getByText(`in place of ${leader.name}`).first().waitFor({ timeout: 30_000 });
+  await page.getByText(`in place of ${leader.name}`).first().waitFor();
 
   await orphan.page.getByRole("alert").getByRole("link").first().click();
   await orphan.page.waitForURL((url) => url.host !== leader.http_address && url.hash === "#/agents");

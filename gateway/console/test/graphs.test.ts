@@ -24,7 +24,6 @@ before(async () => {
   hawser = await startServer();
   await saveRecordedThreads(hawser);
   ({ page, faults } = await openConsole(browser, hawser.url));
-  page.setDefaultTimeout(120_000); // a thread takes many requests, which are slow on a busy machine
 });
 after(async () => {
   await browser?.close();

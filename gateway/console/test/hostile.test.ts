@@ -123,7 +123,6 @@ test("strangers' text does no harm", async () => {
     { width: 360, height: 740 },
   ]) {
     const { page, faults } = await openConsole(browser, hawser.url, "", { viewport });
-    page.setDefaultTimeout(10_000);
     for (const place of places) {
       await page.evaluate((to) => location.assign(to || "#/"), place);
       await page.locator(".screen h1").waitFor();

@@ -20,7 +20,6 @@ try {
   await restoreActivity(hawser);
   await copyThreads(hawser, "threads", 0, threads);
   const { page, faults } = await openConsole(browser, hawser.url, "#/nowhere");
-  page.setDefaultTimeout(120_000);
   await page.getByText("Page not found").waitFor();
   await measureThreads(page);
   if (agents > 0) await measureAgents(page);

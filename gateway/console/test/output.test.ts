@@ -21,7 +21,6 @@ test("the agent's screen follows its stream, applies resets, and keeps chunks as
   };
   await agent.save({});
   const { page, faults } = await openConsole(browser, hawser.url, "#/agent/chats/ada");
-  page.setDefaultTimeout(120_000);
   const output = page.getByRole("region", { name: "Output stream" });
   const paragraphs = () => output.locator("p").allTextContents();
 
