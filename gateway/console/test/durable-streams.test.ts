@@ -10,7 +10,7 @@ import { startServer } from "../../../sdk/typescript/src/testing";
 import { append, sampleBelow } from "./manual";
 
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
-const sample = sampleBelow("Read with the Durable Streams client").replace(/^import .*$/m, "");
+const sample = sampleBelow("Read with the Durable Streams client", "docs/reference/streams.md").replace(/^import .*$/m, "");
 
 /** Returns a promise, and the function that resolves it. */
 function signal(): [Promise<void>, () => void] {

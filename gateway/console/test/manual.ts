@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The samples of docs/streams.md, and a writer for the streams that they read.
+// The manual's samples for streams, and a writer for the streams that they read.
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -11,12 +11,12 @@ import type { Hawser } from "../../../sdk/typescript/src/client/client";
 
 const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8");
 
-/** Returns the first JavaScript sample below a heading of docs/streams.md. */
-export function sampleBelow(heading: string): string {
-  const sample = read("docs/streams.md")
+/** Returns the first JavaScript sample below a heading of a page. */
+export function sampleBelow(heading: string, page = "docs/streams.md"): string {
+  const sample = read(page)
     .split(`## ${heading}\n`)[1]
     ?.match(/```js\n(.*?)```/s)?.[1];
-  assert.ok(sample, `docs/streams.md has no sample below "${heading}"`);
+  assert.ok(sample, `${page} has no sample below "${heading}"`);
   return sample;
 }
 
