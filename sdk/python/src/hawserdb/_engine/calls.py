@@ -319,9 +319,9 @@ class Calls:
     def _names_of(self, op: Operation) -> list[str]:
         """Return the full name of a call's function, and its former name if it has surely moved."""
         former = self._former_names(op)
-        rivals = (name for name in op.origin.namesakes if name != op.function)
+        namesakes = (name for name in op.origin.namesakes if name != op.function)
         is_moved = len(former) == 1 and all(
-            short_digest(name) in self._others[former[0]] for name in rivals
+            short_digest(name) in self._others[former[0]] for name in namesakes
         )
         return [op.function, *former] if is_moved else [op.function]
 

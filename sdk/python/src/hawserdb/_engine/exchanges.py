@@ -4,7 +4,7 @@
 """Finds equal operations of tasks or threads that a replay cannot distinguish.
 
 Such *unnumbered* branches get their recorded outcomes in their order of arrival, so they may get
-each other's outcomes. So may *rivals*: the equal model requests of parallel agents with one key.
+each other's outcomes. So may the equal model requests of parallel agents with one key.
 """
 
 from __future__ import annotations
@@ -68,14 +68,14 @@ class Exchanges:
         return keys
 
 
-class Rivals:
+class EqualRequests:
     """Detects that an agent gets the model's response that a parallel agent has recorded."""
 
     def __init__(self, records: Records) -> None:
         self._records = records
         groups: dict[str, list[str]] = {}
         for key, record in records.items():
-            if (first := record.get("rival", "")) in records:
+            if (first := record.get("equal_request", "")) in records:
                 groups.setdefault(first, [first]).append(key)
         # For each record of a group with different outcomes, the group's first key.
         self._contested: dict[str, str] = {}
@@ -86,13 +86,13 @@ class Rivals:
         self._foreign: set[str] = set()  # the outcomes that went to a task other than their writer
 
     def exchanged(self, key: str, op: Operation) -> str:
-        """Note that ``op`` uses a key. If rivals exchange outcomes, return their first key."""
+        """Note that ``op`` uses a key. If equal requests swap outcomes, return their first key."""
         record = self._records.get(key, {})
         is_foreign = bool(record) and label_of(record) not in (op.branch.label, ANY)
         if is_foreign and key in self._contested:
             return self._contested[key]
         if not has_outcome(record):
-            return op.rival if op.rival in self._foreign else ""
+            return op.equal_request if op.equal_request in self._foreign else ""
         if is_foreign:
             self._foreign.add(key)
         return ""

@@ -109,8 +109,8 @@ class Identities:
             base["call"] = True
         if op.once:
             base["once"] = True
-        if op.rival:
-            base["rival"] = op.rival
+        if op.equal_request:
+            base["equal_request"] = op.equal_request
         if len(op.origin.namesakes) > 1:
             others = (name for name in op.origin.namesakes if name != op.function)
             base["others"] = [short_digest(name) for name in others]

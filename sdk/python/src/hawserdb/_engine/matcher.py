@@ -13,7 +13,7 @@ from typing import NamedTuple
 from . import kinds
 from .commands import AdvanceTimers, Ask, Command
 from .events import Answer, Asked, Flow
-from .exchanges import Exchanges, Rivals, exchange_question
+from .exchanges import EqualRequests, Exchanges, exchange_question
 from .identities import Identities
 from .journal import (
     KEEP_OR_AGAIN,
@@ -75,7 +75,7 @@ class Matcher(Scope):
         self._identities = Identities(self, own, stale_handlers)
         self._order = Order(own, self._unexpected)
         self._exchanges = Exchanges(own)
-        self._rivals = Rivals(own)
+        self._equal_requests = EqualRequests(own)
         # The last operation of the task or thread that runs the workflow's or outer step's
         # function.
         self._main: StepState | None = None
@@ -317,7 +317,7 @@ class Matcher(Scope):
             self.journal.put(step.key, record, last=True)
         if op.branch.label == UNNUMBERED and step.key in self.records:
             yield from self._allow_exchange(step)
-        if op.is_exclusive and (first := self._rivals.exchanged(step.key, op)):
+        if op.is_exclusive and (first := self._equal_requests.exchanged(step.key, op)):
             yield ask_to_continue(exchange_question(first))
         loan = step.plain_key and self._identities.keys.pop_loan(step.plain_key, op.branch)
         if loan:

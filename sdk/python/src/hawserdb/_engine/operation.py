@@ -72,7 +72,7 @@ class Operation:
     is_timed: bool = False
     # A framework adapter chose the key, and parallel tasks must not use it at the same time.
     is_exclusive: bool = False
-    rival: str = ""  # as in StepRecord.rival
+    equal_request: str = ""  # as in StepRecord.equal_request
     deadline: Deadline | None = None
     default: StepRecord | None = None  # the outcome of a receive that times out
     child: str = ""  # the id of the awaited child run, if an earlier operation has started it

@@ -68,7 +68,7 @@ class StepRecord(_Nesting, Location, Result, total=False):
     # The workflow reused a key, so the engine appended " #n"; 0.4.0 did not write this flag.
     repeat: bool
     # The key of an equal model request that an agent with the same key made in a parallel branch.
-    rival: str
+    equal_request: str
     # Digests of the values in the objects that a decorated step uses, such as self: Origin.owner
     # and Origin.state.
     state: list[str]
@@ -155,7 +155,8 @@ Field = Literal[
     "handles", "began", "once", "timed", "failures", "last", "next", "since", "receives", "child",
     "started", "again", "abandoned", "error", "inner", "streamed", "unkept", "timed_out",
     "attached", "cancelled", "unseen", "after", "at", "timers", "optional", "bypassed", "lent",
-    "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children", "rival",
+    "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children",
+    "equal_request",
 ]  # fmt: skip
 
 Records = Mapping[str, StepRecord]

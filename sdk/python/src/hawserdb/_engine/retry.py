@@ -13,7 +13,7 @@ from .state import has_streamed
 # The fields that the record of a failed operation keeps when the run is retried.
 KEPT_FOR_RETRY: tuple[Field, ...] = (
     "args", "lead", "in", "origin", "fn", "call", "repeat", "state", "portable", "others", "code",
-    "anchor", "place", "side", "branch", "wait", "line", "child", "started", "rival",
+    "anchor", "place", "side", "branch", "wait", "line", "child", "started", "equal_request",
 )  # fmt: skip
 
 

@@ -156,7 +156,7 @@ class BranchLabels:
 
     def note_model_request(self, agent: str, op: Operation, key: str) -> None:
         """Record a model request and the key of its record, for :meth:`check_model_request`."""
-        request = _Request(op.branch.name, next(self._ticks), op.rival or key)
+        request = _Request(op.branch.name, next(self._ticks), op.equal_request or key)
         self._requests[agent, op.args] = request
 
     def _is_parallel_to(self, earlier: _Request, label: str) -> bool:

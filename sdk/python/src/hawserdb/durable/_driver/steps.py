@@ -147,7 +147,7 @@ class Step:
     def _reach_model_request(self, agent: str, op: Operation) -> None:
         """Report a model request to the engine, with its equal request in a parallel branch."""
         labels = self._execution.labels_of_caller()
-        op.rival = labels.check_model_request(agent, op)
+        op.equal_request = labels.check_model_request(agent, op)
         self._feed(events.Reached())
         labels.note_model_request(agent, op, self._state.key)
 

@@ -370,7 +370,7 @@ class Series:
     def _has_own_length(self, record: SeriesRecord) -> bool:
         return record.length in (None, self.schedule.length_at(record.until))
 
-    def _report_conflict(self, hawser: Hawser, period: datetime.datetime, rival: str) -> None:
+    def _report_conflict(self, hawser: Hawser, period: datetime.datetime, other: str) -> None:
         """Ask a person, because another series with this name has just handled a period.
 
         The worker cannot simply start its own run too. A deploy that renames the workflow or
@@ -380,7 +380,7 @@ class Series:
         agent = hawser.agent(CONFLICTS + self.name)
         question = (
             f"The series {self.name!r} of workflow {self._workflow!r} may lose periods, "
-            f"because {rival} uses the same name. "
+            f"because {other} uses the same name. "
             "Rename one series, unless a deploy has replaced the other. Then delete the agent "
             f"{agent.name!r}."
         )

@@ -156,12 +156,12 @@ class Capacity:
         """
         with self._changed:
             room, own = self._room(), job.workflow
-            rivals: list[AnyWorkflow] = []  # the workflows that could start a run if the job left
+            blocked: list[AnyWorkflow] = []  # the workflows that could start a run if the job left
             if self._free() <= 0 and not job.waits:
-                rivals += room
+                blocked += room
             if own not in room:
-                rivals.append(own)
-            if not (rivals or own._limit):
+                blocked.append(own)
+            if not (blocked or own._limit):
                 return False
             if now() >= self._asked_at + REFRESH:
                 self._asked_at = math.inf
@@ -172,7 +172,7 @@ class Capacity:
             sharing = queues if own._limit.name else own._names
             if any(queues.get(name, {}).get("limited") for name in sharing):
                 return True
-        return any(queues.get(name, {}).get("due") for one in rivals for name in one._names)
+        return any(queues.get(name, {}).get("due") for one in blocked for name in one._names)
 
     def _read_queues(self) -> None:
         with contextlib.suppress(HawserError):
