@@ -10,7 +10,6 @@ import dataclasses
 import functools
 import inspect
 import logging
-import random
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any, Generic, TypeVar, overload
 
@@ -26,6 +25,7 @@ from .._base.errors import (
     VersionGone,
 )
 from .._base.errors import Done as Done
+from .._base.jitter import with_jitter
 from .._base.monotonic import now
 from .._base.scrub import scrub
 from .._base.transient import is_transient as is_transient
@@ -812,7 +812,7 @@ class Runner(Generic[S]):
 
     def _next_pause(self) -> float:
         pause, self._pause = self._pause, min(2 * self._pause, MAX_BACKOFF)
-        return pause * random.SystemRandom().uniform(0.5, 1)
+        return with_jitter(pause)
 
     async def _sleep(self, seconds: float, own: Owned | None) -> bool:
         """Wait, and report whether the time passed without a stop or the loss of the claim."""

@@ -9,10 +9,10 @@ import contextlib
 import datetime
 import functools
 import math
-import random
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
+from .._base.jitter import with_jitter
 from .._base.monotonic import now
 from .._base.version import FINISHED, Version
 from .._base.wake import QUEUE, WAKE, finite_seconds, millis
@@ -45,8 +45,7 @@ RETRIES = "hawser.retries"
 
 def retry_delay(failures: int) -> float:
     """Return the seconds before the next attempt, after a number of earlier failures."""
-    jitter = random.SystemRandom().uniform(0.5, 1)
-    return float(min(MIN_DELAY * 2 ** min(failures, 10), MAX_DELAY) * jitter)
+    return with_jitter(min(MIN_DELAY * 2 ** min(failures, 10), MAX_DELAY))
 
 
 def _number(label: str | None) -> float | None:

@@ -81,7 +81,7 @@ PHRASES = re.compile(
     r"|rate limit (exceeded|reached)"
     r"|(is|are|currently|server|model|service) overloaded"
 )
-MAX_CAUSES = 20
+MAX_CAUSES = 20  # chained exceptions that are examined
 MAX_TEXT = 20_000  # characters of an error message that are searched
 # Matches Google's RetryInfo.
 RETRY_DELAY = re.compile(r"retryDelay\W{1,12}?(-?[\d.]+)s|retry_delay \{\s*seconds: (\d+)")

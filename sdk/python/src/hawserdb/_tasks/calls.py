@@ -16,13 +16,13 @@ import contextvars
 import functools
 import inspect
 import math
-import random
 import threading
 import time
 from collections.abc import Callable, Collection, Generator
 from typing import Any, TypeVar, cast
 
 from .._base.errors import CallFailed, Done, Invalid, NotDone
+from .._base.jitter import with_jitter
 from .._base.transient import BUSY, NOT_EXECUTED, causes, field, retry_after, status_of, verdict
 from . import hang as _hang
 
@@ -187,8 +187,7 @@ class CallPolicy:
                 self._leave(is_trial, is_healthy)
             if attempts >= self._attempts or not self._may_repeat(last):
                 raise self._failure(attempts, last) from last
-            jitter = random.SystemRandom().uniform(0.5, 1.5)
-            backoff = self._pause * min(attempts, MAX_BACKOFF_FACTOR) * jitter
+            backoff = with_jitter(self._pause * min(attempts, MAX_BACKOFF_FACTOR), high=1.5)
             yield from _sleep(max(backoff, min(retry_after(last), MAX_RETRY_AFTER)))
 
     def _may_repeat(self, error: BaseException) -> bool:

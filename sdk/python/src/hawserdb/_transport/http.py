@@ -11,7 +11,6 @@ import http.client
 import json
 import math
 import os
-import random
 import re
 import socket
 import ssl
@@ -24,6 +23,7 @@ from typing import Any
 from urllib.parse import quote, quote_plus, urlencode
 
 from .._base.errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
+from .._base.jitter import with_jitter
 from .._base.monotonic import now
 from .._base.retry_after import delay_in
 from .._base.setting import variable
@@ -349,7 +349,7 @@ class Transport:
                 self._preferred = (index + 1) % len(self._endpoints)
             has_tried_all = attempts % len(self._endpoints) == 0 and not is_shortcut
             if has_tried_all or (error.retry == "backoff" and exchange.sent):
-                sleep = pause * random.SystemRandom().uniform(0.5, 1)
+                sleep = with_jitter(pause)
                 pause = min(2 * pause, MAX_BACKOFF)
             else:
                 sleep = 0

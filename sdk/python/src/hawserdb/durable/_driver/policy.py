@@ -8,12 +8,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-import random
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from ..._base.errors import Invalid, NotDone
+from ..._base.jitter import with_jitter
 from ..._base.transient import MAX_CAUSES, field, is_transient, retry_after
 from .._journal.failure import members_of
 
@@ -64,9 +64,7 @@ class Policy:
     def pause_after(self, failures: int, error: BaseException | None = None) -> float:
         """Return the seconds until the next attempt: the backoff, or a longer ``Retry-After``."""
         doubled = self.pause * 2.0 ** min(failures - 1, 30)
-        # The workflow may have seeded the module's generator, and a replay makes no pause.
-        jitter = random.SystemRandom().uniform(0.75, 1)
-        backoff = min(doubled, max(self.pause, MAX_PAUSE)) * jitter
+        backoff = with_jitter(min(doubled, max(self.pause, MAX_PAUSE)), low=0.75)
         return max(backoff, 0 if error is None else retry_after(error))
 
 

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import logging
 import math
-import random
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, wait
 
 from ..._base.errors import Busy, Conflict, Fenced, HawserError, OwnershipLost
+from ..._base.jitter import with_jitter
 from ..._base.monotonic import now
 from ..._base.version import Version
 from ..._client.client import client_of
@@ -158,7 +158,7 @@ class Claim:
                 if is_permanent or now() >= began + self.linger:
                     raise
                 log.warning("cannot save run %r, retrying shortly: %s", self.own.name, error)
-            wait([self.over], pause * random.SystemRandom().uniform(0.5, 1))
+            wait([self.over], with_jitter(pause))
             pause = min(2 * pause, MAX_PAUSE)
         raise OwnershipLost(f"{self.own.name!r} is no longer owned by this process")
 

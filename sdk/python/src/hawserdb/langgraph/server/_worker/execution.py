@@ -13,6 +13,7 @@ from typing import Any
 
 from langgraph.errors import GraphDrained, is_invalid_resume
 
+from ...._base.transient import MAX_CAUSES
 from ....errors import Fenced, HawserError, OwnershipLost
 from .._access.auth import Caller
 from .._access.local import run_caller
@@ -33,7 +34,6 @@ from .repair import Inspection, continue_from
 from .run_parts import PAUSED
 
 MAX_MESSAGE = 4000  # characters of an error
-MAX_CAUSES = 20  # chained exceptions that are examined
 UNUSED = (
     "no interrupt has received the answer, because its node has not asked again; "
     "check the thread's state"
