@@ -87,7 +87,7 @@ func (n *Node) electionReason() string {
 	}
 	heard := fromRaft(n.replica, (*consensus.Replica).ElectionState).Contact // the last contact with a leader, or the time when this node stepped down
 	if gap := time.Since(heard); !heard.IsZero() && gap >= minReportedGap {
-		known = append(known, fmt.Sprintf("nobody led for %v", gap.Round(minReportedGap)))
+		known = append(known, fmt.Sprintf("there was no leader for %v", gap.Round(minReportedGap)))
 	}
 	return strings.Join(known, "; ")
 }

@@ -93,7 +93,7 @@ func TestRun_LongEffectsAreNoHang(t *testing.T) {
 			t.Errorf("the takeover came %v after the hang", took)
 		}
 		eventually(t, "the first process logs the reason", func() bool { return first.has("ownership lost", "seems to hang") })
-		if !second.has("taken over", "seems to hang") {
+		if !second.has("is taking over", "seems to hang") {
 			t.Error("the second process did not log the reason")
 		}
 	})

@@ -35,7 +35,8 @@ func (r *runner[S]) logTakeover(ctx context.Context, claim *client.Claim) {
 		m, ok = r.firstOwnerChange(ctx, client.HistoryQuery{Since: m.Since, Before: granted})
 	}
 	if ok {
-		r.cfg.Logger.WarnContext(ctx, "agent: taken over", "agent", r.cfg.Name, "reason", m.Text)
+		r.cfg.Logger.WarnContext(ctx, "agent: this process is taking over, and continues from the last save; if you did not stop the previous owner, check its log",
+			"agent", r.cfg.Name, "reason", m.Text)
 	}
 }
 

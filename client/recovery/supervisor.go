@@ -322,7 +322,7 @@ func (s *supervisor) verify(ctx context.Context, before incarnation) string {
 func (s *supervisor) quarantine(ctx context.Context, kind Failure, d agent.Decision) error {
 	d.Action = Stop.String()
 	stopErr := s.Subject.Act(ctx, Stop, d)
-	if d.Outcome = "nobody is to run it"; stopErr != nil {
+	if d.Outcome = "will not be started"; stopErr != nil {
 		d.Outcome += "; it could not be ended: " + stopErr.Error()
 	}
 	if kind == Forbidden { // already quarantined, so there is nothing to record

@@ -123,7 +123,7 @@ test("a step that hangs fails the probes, stays visible without its claim, and l
   );
   const logged = warn.mock.calls.map((call) => call.arguments[0]).join("\n");
   assert.match(logged, /no longer owned by this process: .*no progress/);
-  assert.match(logged, /this process is taking over: .*no progress/);
+  assert.match(logged, /this process is taking over, .*no progress/);
   wake();
   assert.deepEqual(await first, { by: "second" });
 });
@@ -148,7 +148,7 @@ for (const hasStandby of [true, false]) {
     isTaken = true;
     await first;
     assert.match(lines.join("\n"), /no longer owned by this process: .*no progress/);
-    assert.match(lines.join("\n"), /this process is taking over: .*no progress/);
+    assert.match(lines.join("\n"), /this process is taking over, .*no progress/);
   });
 }
 

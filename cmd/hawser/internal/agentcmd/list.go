@@ -149,7 +149,10 @@ func ShowCommand(env *cmdutil.Env) *cli.Command {
 // PrintAgent prints one line for each scalar key of the agent's JSON form, followed by details of
 // its head.
 func PrintAgent(env *cmdutil.Env, a hawser.Agent) error {
-	pairs := append([]string{"agent", a.ID.String()}, scalarFields(jsonview.OfAgent(a), "namespace", "agent")...)
+	pairs := append([]string{"agent", a.ID.String()}, scalarFields(jsonview.OfAgent(a), "namespace", "agent", "fenced")...)
+	if a.Fenced {
+		pairs = append(pairs, "fenced", "yes (only the process that owns the agent can write to it)")
+	}
 	v := a.Version
 	if v == nil {
 		return cmdutil.WriteFields(env.Stdout, append(pairs, "state", "deleted")...)

@@ -337,7 +337,7 @@ func (d *drill) report(asJSON bool) error {
 	if len(d.results) == 0 {
 		return nil
 	}
-	t := cmdutil.NewTable("AGENT", "PROCESS", "WAS", "WENT ON AFTER")
+	t := cmdutil.NewTable("AGENT", "PROCESS", "WAS", "RESUMED AFTER")
 	for _, w := range d.results {
 		after := fmt.Sprintf("%.1f s", w.Seconds)
 		if !w.WentOn {

@@ -232,8 +232,11 @@ def test_a_stream_survives_a_restart_on_the_default_folder(tmp_path):
         server.kill()
         server.wait()
         hold.release()
-        deployment.start("--port", server.url.rpartition(":")[2])
+        restarted = deployment.start("--port", server.url.rpartition(":")[2])
         assert texts(list(parts)[-1].data) == turns(hold.text)
+        warning = "was interrupted, and continues from its last checkpoint"
+        assert warning in restarted.log.read_text()
+        assert warning not in server.log.read_text()
         assert (tmp_path / "langgraph.hawser").is_dir()
 
 

@@ -45,6 +45,9 @@ export function logLoss({ hold, signal }: Owner, log: (message: string) => void)
   });
 }
 
+const takingOver =
+  "this process is taking over, and continues from the last save; if you did not stop the previous owner, check its log.";
+
 /** Logs why the previous owner lost the agent, unless that owner released it. */
 export async function logTakeover({ db, hold, name, stop }: Owner, log: (message: string) => void): Promise<void> {
   if (hold.epoch <= 1 || !hold.lease) return;
@@ -66,7 +69,7 @@ export async function logTakeover({ db, hold, name, stop }: Owner, log: (message
     for (const { since } of (claim.json() as { holders: { since: string }[] }).holders) {
       let moment = await firstOwnerChange(since);
       if (moment?.kind === "TAKEN_OVER") moment = await firstOwnerChange(moment.since, since); // the previous owner lost its claim earlier, so look up that loss
-      if (moment) log(`this process is taking over: ${moment.text}${await lastProblem(moment)}`);
+      if (moment) log(`${takingOver} Cause: ${moment.text}${await lastProblem(moment)}`);
     }
   } catch {} // ignore errors, because the log message is optional
 }

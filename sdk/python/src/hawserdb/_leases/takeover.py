@@ -43,7 +43,8 @@ def log_takeover(hold: Hold) -> None:
                 event = _first_owner_change(hold, since=event["since"], until=holder["since"])
             if event:
                 log.warning(
-                    "this process is taking over agent %r: %s%s",
+                    "this process is taking over agent %r, and continues from its last save; "
+                    "if you did not stop the previous owner, check its log. Cause: %s%s",
                     hold.name,
                     event["text"],
                     _last_problem(hold, event),

@@ -279,6 +279,12 @@ class RunAttempt:
             return Result({"status": "interrupted"})
         if message := crash_message(entry):
             return Result(failure("RunCrashed", message))
+        if count_crashes(entry):
+            log.warning(
+                "run %s of thread %s was interrupted, and continues from its last checkpoint",
+                self._run["run_id"],
+                self._thread_id,
+            )
         check_run.set(self._check_graph)
         execution = GraphExecution(
             backend=self._backend,
