@@ -21,6 +21,7 @@ import {
 import { type Agent, Hawser, hasCode } from "hawserdb";
 import { optionsOf, Recent, Remembered, savable, segmentOf, textOfSegment } from "hawserdb/adapter";
 import { connect } from "./connection.js";
+import { ClusterClock, Expiry } from "./expiry.js";
 import { maxConflicts } from "./limits.js";
 
 const batch = 100; // max namespaces that are loaded in one request
@@ -28,6 +29,7 @@ const maxLength = 512; // max bytes of an agent's name
 const maxStem = 400; // max bytes of the readable part of an agent name that ends in a hash
 const hashed = "%-"; // marks the last segment of a name as a hash; no segment from segmentOf begins like this
 const pathLabels = Array.from({ length: 8 }, (_, i) => `namespace-${i}`); // these labels store the full namespace if the agent's name contains only its hash
+const expiresLabel = "expires"; // the time at which the first item of a namespace expires, or "inf"
 const warned = new Set<string>();
 
 /** An item as it is stored, under its key. */
@@ -35,6 +37,18 @@ interface Stored {
   value: unknown;
   created_at: string;
   updated_at: string;
+  /** The end of the item's time to live, in seconds since 1970. */
+  expires?: number;
+}
+
+type Located = [namespace: string[], key: string, item: Stored];
+
+/** A namespace that has items, which may have expired. */
+interface Listed {
+  agent: string;
+  namespace: string[];
+  /** The time at which the first item expires. It is NaN if no item expires, or if the time is unknown. */
+  expires: number;
 }
 
 /**
@@ -66,18 +80,21 @@ class NamespaceItems extends Remembered {
   }
 
   /** Sets and removes items, retrying after conflicts with other writers. */
-  write(values: ReadonlyMap<string, unknown>, labels: { [label: string]: string }): Promise<void> {
+  write(values: ReadonlyMap<string, unknown>, labels: { [label: string]: string }, expiry: Expiry): Promise<void> {
     return this.inTurn(async () => {
       for (let attempt = 1; ; attempt++) {
         const items = new Map(await this.#refresh());
         const now = time();
         for (const [key, value] of values) {
-          const created = items.get(key)?.created_at ?? now;
+          const old = items.get(key);
           items.delete(key); // move a changed item to the end of the map, which keeps deltas small
-          if (value !== null && value !== undefined) items.set(key, { value, created_at: created, updated_at: now });
+          if (value === null || value === undefined) continue;
+          const isNew = !old || (await expiry.hasExpired(this.#agent.name, old.expires));
+          items.set(key, { value, created_at: isNew ? now : old.created_at, updated_at: now });
         }
+        const options = { labels: { ...labels, [expiresLabel]: firstExpiry(items.values()) } };
         try {
-          if (items.size > 0) this.size = (await this.#agent.save(Object.fromEntries(items), { labels })).size;
+          if (items.size > 0) this.size = (await this.#agent.save(Object.fromEntries(items), options)).size;
           else if (this.#agent.head > 0) await this.#agent.delete();
           this.#items = items;
           return;
@@ -102,12 +119,14 @@ export interface HawserStoreOptions {
  *
  * Each namespace is an agent: the items of `["users", "42"]` are the JSON state of
  * `langgraph-store/users/42`. It suits up to about 10,000 items per namespace. Semantic search is
- * not supported: a `query` or an `index` is ignored with a warning.
+ * not supported: a `query` or an `index` is ignored with a warning. Reads omit the items whose time
+ * to live has ended, and do not renew that time.
  */
 export class HawserStore extends BaseStore {
   /** The client of the cluster. */
   readonly hawser: Hawser;
   readonly #prefix: string;
+  readonly #clock: ClusterClock;
   readonly #namespaceCache: Recent<NamespaceItems>;
 
   constructor(options: HawserStoreOptions = {}) {
@@ -116,6 +135,7 @@ export class HawserStore extends BaseStore {
     if (!prefix) throw new TypeError('the prefix must not be empty: use a name such as "langgraph-store"');
     this.hawser = hawser;
     this.#prefix = prefix;
+    this.#clock = new ClusterClock(hawser);
     this.#namespaceCache = new Recent((name) => new NamespaceItems(hawser.agent(name)));
   }
 
@@ -156,10 +176,11 @@ export class HawserStore extends BaseStore {
   /** Runs a batch of operations: first all reads, then all writes, with one save per namespace. */
   override async batch<Op extends Operation[]>(operations: Op): Promise<OperationResults<Op>> {
     const puts = new Map<string, Map<string, unknown>>();
+    const expiry = new Expiry(this.hawser, this.#clock);
     const results = operations.map(async (operation) => {
-      if ("namespacePrefix" in operation) return this.#search(operation);
-      if (!("namespace" in operation)) return this.#list(operation);
-      if (!("value" in operation)) return this.#get(operation);
+      if ("namespacePrefix" in operation) return this.#search(operation, expiry);
+      if (!("namespace" in operation)) return this.#list(operation, expiry);
+      if (!("value" in operation)) return this.#get(operation, expiry);
       if (operation.index) warn("put() ignores index");
       const path = pathOf(operation.namespace);
       const values = puts.get(path) ?? new Map();
@@ -167,26 +188,28 @@ export class HawserStore extends BaseStore {
       return null;
     });
     const found = await Promise.all(results);
-    await Promise.all(Array.from(puts, ([path, values]) => this.#put(path, values)));
+    await Promise.all(Array.from(puts, ([path, values]) => this.#put(path, values, expiry)));
     return found as OperationResults<Op>;
   }
 
-  async #put(path: string, values: ReadonlyMap<string, unknown>): Promise<void> {
+  async #put(path: string, values: ReadonlyMap<string, unknown>, expiry: Expiry): Promise<void> {
     const name = await this.#name(namespaceOf(path));
     const parts = name.includes(`/${hashed}`, this.#prefix.length) ? (path.match(/.{1,512}/g) ?? []) : [];
     if (parts.length > pathLabels.length) {
       throw new InvalidNamespaceError("the namespace exceeds 4,096 bytes when percent-encoded: shorten it");
     }
-    await this.#namespaceCache.get(name).write(values, Object.fromEntries(parts.map((part, i) => [pathLabels[i], part])));
+    const labels = Object.fromEntries(parts.map((part, i) => [pathLabels[i], part]));
+    await this.#namespaceCache.get(name).write(values, labels, expiry);
   }
 
-  async #get({ namespace, key }: GetOperation): Promise<Item | null> {
-    const found = (await this.#namespaceCache.get(await this.#name(namespace)).read()).get(String(key).toWellFormed());
-    return found ? itemOf(namespace, key, found) : null;
+  async #get({ namespace, key }: GetOperation, expiry: Expiry): Promise<Item | null> {
+    const name = await this.#name(namespace);
+    const found = (await this.#namespaceCache.get(name).read()).get(String(key).toWellFormed());
+    return found && !(await expiry.hasExpired(name, found.expires)) ? itemOf(namespace, key, found) : null;
   }
 
   /** Returns the namespaces below a prefix that have items, with the names of their agents. */
-  async #namespaces(prefix: string[] = []): Promise<{ agent: string; namespace: string[] }[]> {
+  async #namespaces(prefix: string[] = []): Promise<Listed[]> {
     const found = [];
     const stem = this.#stem(pathOf(prefix).endsWith(" ") ? prefix.slice(0, -1) : prefix);
     for await (const { agent, version } of this.hawser.agents({ prefix: stem })) {
@@ -197,40 +220,59 @@ export class HawserStore extends BaseStore {
       if (!prefix.every((part, i) => part === namespace[i])) continue;
       // Skip an agent whose name does not match its namespace. This happens to a copied agent,
       // whose labels still contain the namespace of the original.
-      if ((await this.#name(namespace)) === agent) found.push({ agent, namespace });
+      if ((await this.#name(namespace)) === agent)
+        found.push({ agent, namespace, expires: Number(version.labels[expiresLabel]) });
     }
     return found;
   }
 
-  /** Returns the items below a prefix that match, the newest first. */
-  async #search({ namespacePrefix, filter, query, limit = 10, offset = 0 }: SearchOperation): Promise<SearchItem[]> {
-    if (query) warn("search() ignores the query, and returns the newest items that match the filter");
-    const found: [namespace: string[], key: string, Stored][] = [];
-    const namespaces = await this.#namespaces(namespacePrefix);
+  /** Yields the items of namespaces, except those that have expired. */
+  async *#items(namespaces: Listed[], expiry: Expiry): AsyncGenerator<Located> {
     for (let i = 0; i < namespaces.length; i += batch) {
       const some = namespaces.slice(i, i + batch);
       const states = await this.hawser.loadAll(some.map(({ agent }) => ({ agent, version: 0 })));
-      for (const [j, items] of states.entries()) {
-        for (const [key, item] of Object.entries((items ?? {}) as { [key: string]: Stored })) {
-          if (matches(item.value, filter ?? {})) found.push([some[j]?.namespace as string[], key, item]);
+      for (const [j, { agent, namespace }] of some.entries()) {
+        for (const [key, item] of Object.entries((states[j] ?? {}) as { [key: string]: Stored })) {
+          if (!(await expiry.hasExpired(agent, item.expires))) yield [namespace, key, item];
         }
       }
+    }
+  }
+
+  /** Returns the items below a prefix that match, the newest first. */
+  async #search(
+    { namespacePrefix, filter, query, limit = 10, offset = 0 }: SearchOperation,
+    expiry: Expiry,
+  ): Promise<SearchItem[]> {
+    if (query) warn("search() ignores the query, and returns the newest items that match the filter");
+    const found: Located[] = [];
+    for await (const [namespace, key, item] of this.#items(await this.#namespaces(namespacePrefix), expiry)) {
+      if (matches(item.value, filter ?? {})) found.push([namespace, key, item]);
     }
     found.sort(([, , a], [, , b]) => (a.updated_at < b.updated_at ? 1 : -1));
     return found.slice(offset, offset + limit).map((item) => itemOf(...item));
   }
 
   /** Returns the matching namespaces, truncated to `maxDepth`. */
-  async #list({ matchConditions = [], maxDepth, limit = 100, offset = 0 }: ListNamespacesOperation): Promise<string[][]> {
+  async #list(
+    { matchConditions = [], maxDepth, limit = 100, offset = 0 }: ListNamespacesOperation,
+    expiry: Expiry,
+  ): Promise<string[][]> {
     for (const { path } of matchConditions) segmentsOf(path);
     const found = new Map<string, string[]>();
     const prefix = matchConditions.find(({ matchType }) => matchType === "prefix")?.path ?? [];
     const literal = prefix.includes("*") ? prefix.slice(0, prefix.indexOf("*")) : prefix;
-    for (const { namespace } of await this.#namespaces(literal)) {
-      if (!matchConditions.every((condition) => fits(condition, namespace))) continue;
+    const add = (namespace: string[]) => {
       const cut = namespace.slice(0, maxDepth);
       found.set(cut.join("\0"), cut);
+    };
+    const withExpired: Listed[] = []; // these namespaces count only if another item remains
+    for (const listed of await this.#namespaces(literal)) {
+      if (!matchConditions.every((condition) => fits(condition, listed.namespace))) continue;
+      if (await expiry.hasExpired(listed.agent, listed.expires)) withExpired.push(listed);
+      else add(listed.namespace);
     }
+    for await (const [namespace] of this.#items(withExpired, expiry)) add(namespace);
     const sorted = Array.from(found.keys()).sort();
     return sorted.slice(offset, offset + limit).map((key) => found.get(key) as string[]);
   }
@@ -259,6 +301,13 @@ function pathOf(namespace: string[]): string {
 
 function namespaceOf(path: string): string[] {
   return path ? path.split("/").map(textOfSegment) : [];
+}
+
+/** Returns the value of the label `expires`, in a form that Python parses. */
+function firstExpiry(items: Iterable<Stored>): string {
+  let first = Number.POSITIVE_INFINITY;
+  for (const { expires = first } of items) first = Math.min(first, expires);
+  return Number.isFinite(first) ? String(first) : "inf";
 }
 
 let last = 0; // the last timestamp returned, in microseconds
