@@ -184,16 +184,24 @@ func (r *Registration) claim(ctx context.Context, c *client.Client, reporter *cl
 	return c.Agent(agentOf(r.Service, c.Instance())).Claim(ctx, client.TTL(r.TTL), client.Reports(reporter))
 }
 
-// sweep deletes the old records of instances that died without deregistering.
+// sweep deletes the old records of instances that died without deregistering. It measures
+// their age by the cluster's clock, and deletes nothing while retention is paused.
 func (r *Registration) sweep(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
-	before := time.Now().Add(-sweepAfter)
+	clusterStatus := sync.OnceValues(func() (client.Status, error) { return c.Cluster().Status(ctx) })
 	for a, err := range c.Agents(ctx, strings.TrimSuffix(r.Service, "/")+"/", client.Stale()) {
 		if err != nil {
 			return // give up; the next instance that registers tries again to delete old records
 		}
-		if a.Version == nil || a.Version.Schema != schema || a.Version.CreatedAt.After(before) || a.Owner != "" {
+		if a.Version == nil || a.Version.Schema != schema || a.Owner != "" {
+			continue
+		}
+		status, err := clusterStatus()
+		if err != nil || !status.RetentionPausedUntil.IsZero() {
+			return
+		}
+		if status.MachineTime.Sub(a.Version.CreatedAt) < sweepAfter {
 			continue
 		}
 		claim, err := c.Agent(a.ID.Name).Claim(ctx, client.NoWait())

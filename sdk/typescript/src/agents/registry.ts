@@ -170,10 +170,14 @@ function reporter(db: StoreConnection, agent: string, { load, check }: RegisterO
   };
 }
 
-/** Deletes the records of instances that were killed more than a day ago. */
+/** Deletes the records of killed instances that are over a day old, unless retention is paused. */
 async function sweep(db: StoreConnection, prefix: string): Promise<void> {
+  let status: ClusterStatus | undefined;
   for await (const { agent, version, owner } of db.pages<AgentInfo>("agents", "agents", { prefix })) {
-    if (version?.schema !== schema || owner || Date.parse(version.created_at) > Date.now() - day) continue;
+    if (version?.schema !== schema || owner) continue;
+    status ??= (await db.call("GET", "cluster", { query: { namespace: undefined } })).json() as ClusterStatus;
+    if (status.retention_paused_until) return;
+    if (Date.parse(version.created_at) > Date.parse(status.machine_time) - day) continue;
     await new Agent(db, agent).claim((own) => own.delete(), { timeout: 0 });
   }
 }
@@ -187,6 +191,7 @@ function segmentOf(name: string): string {
 
 const shedOf = (value: unknown) => Math.min(Math.max(Math.trunc(Number(value)) || 0, 0), maxShed);
 
+type ClusterStatus = { machine_time: string; retention_paused_until?: string };
 type Holding = { name: string; holders: { fence: string; ending: boolean; health: string }[] };
 type Report = { agent: string; role: string; state: string; metrics?: { load?: number } };
 type Outcome<T> = { instance: Instance; began: number } & ({ result: T } | { error: unknown });

@@ -37,6 +37,7 @@ from .._base.errors import (
     Unavailable,
     VersionGone,
 )
+from .._base.version import moment
 from .._leases.hold import Hold, held
 from .._store.agent import Client, Owned
 from .._tasks.calls import (
@@ -58,6 +59,7 @@ SCHEMA = "hawser.registry/1"
 MAX_ADDRESS, MAX_LABELS, MAX_SHED, MAX_PROBLEM = 1 << 10, 16 << 10, 10, 64
 # Seconds between two reports of an instance, and between two refreshes of a caller's list.
 REFRESH_INTERVAL = 1.0
+SWEEP_AFTER = datetime.timedelta(days=1)  # the age at which a dead instance's record is deleted
 CHECK_TIMEOUT = 10.0  # seconds after which a check that has not returned counts as failed
 REFRESH_WAIT = 0.25  # seconds that a call waits for a refresh before it uses the cached list
 MIN_EJECTION, MAX_EJECTION = 1.0, 30.0
@@ -207,12 +209,15 @@ class Registration:
         return {"steps": 0, "waiting": True, **measured, **late}
 
     def _sweep(self) -> None:
-        """Delete the records of instances that were killed more than a day ago."""
-        before = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=1)
+        """Delete the old records of killed instances, unless retention is paused."""
+        status = functools.cache(lambda: self._db._transport.call("GET", "cluster").json())
         for info in self._db.agents(self._service + "/"):
             version = info.version
-            is_old_record = version and version.schema == SCHEMA and version.created_at < before
-            if is_old_record and not info.owner:
+            if not version or version.schema != SCHEMA or info.owner:
+                continue
+            if "retention_paused_until" in status():
+                return
+            if moment(status()["machine_time"]) - version.created_at > SWEEP_AFTER:
                 with (
                     contextlib.suppress(HawserError),
                     self._db.agent(info.name).claim(timeout=0) as own,
