@@ -274,6 +274,7 @@ def test_expired_items_are_not_shown_and_few_reads_save(
     store: HawserStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clock = [1e9]
+    store.hawser._clock.recent()  # a sweep needs a node's report of the time
     monkeypatch.setattr(store, "_clock", lambda: clock[0])
     long = ("订单" * 40,)  # this long name is stored only in labels, which each save must keep
     store.put(long, "read", {}, ttl=10)
@@ -291,7 +292,7 @@ def test_expired_items_are_not_shown_and_few_reads_save(
     assert [item.key for item in store.search((), refresh_ttl=False)] == ["kept", "read"]
     assert store.list_namespaces() == [("for ever",), long]
     short = store.hawser.agent(store._name(("short",)))
-    short.save(short.load())  # without labels, as TypeScript saves
+    short.save(short.load())  # without labels, as TypeScript's 0.4.0 saves
     assert (store.sweep_ttl(), store.sweep_ttl()) == (2, 0)
     assert store.list_namespaces() == [("for ever",), long]
 

@@ -71,9 +71,37 @@ def test_items_follow_a_test_clock(tmp_path):
         assert store.list_namespaces() == [("after",)]
 
 
-@pytest.mark.parametrize("leader", ["", "silent"])
+def test_an_item_keeps_its_creation_time_during_the_pause(tmp_path):
+    with contextlib.closing(Node(tmp_path)) as node, Hawser(node.url, timeout=SLACK) as db:
+        store = HawserStore(db)
+        store.put(("notes",), "a", {}, ttl=60)
+        created = store.get(("notes",), "a").created_at
+        node.restore(node.backup())
+        node.advance(2 * HOUR)
+        assert store.sweep_ttl() == 0
+        store.put(("notes",), "a", {"n": 2}, ttl=60)
+        assert store.get(("notes",), "a").created_at == created
+
+
+def test_nothing_is_swept_until_a_node_has_reported_the_time(db, monkeypatch):
+    HawserStore(db).put(("notes",), "a", {}, ttl=60)
+    true_time = time.time
+    monkeypatch.setattr(time, "time", lambda: true_time() + 5 * HOUR)
+    monkeypatch.setattr(clock, "_has_leader_time", lambda _: False)
+    with Hawser() as other:
+        assert HawserStore(other).sweep_ttl() == 0
+    assert list(db.agent("langgraph-store/notes").load()) == ["a"]
+
+
+@pytest.mark.parametrize("leader", ["", "silent", "suspect"])
 def test_the_time_of_a_follower_without_its_leader_is_ignored(leader):
-    status = {"leader": leader, "unreported": ["silent"], "machine_time": "2020-01-01T00:00:00Z"}
+    status = {
+        "node": "follower",
+        "leader": leader,
+        "members": [{"leader": True, "liveness": "suspect" if leader == "suspect" else "alive"}],
+        "unreported": ["silent"],
+        "machine_time": "2020-01-01T00:00:00Z",
+    }
 
     class Follower:
         def status(self, timeout):

@@ -207,7 +207,7 @@ def check_ttl(hawser: Hawser) -> None:
         "time": types.SimpleNamespace(sleep=sleep),
         "asyncio": types.SimpleNamespace(sleep=mock.AsyncMock(side_effect=sleep)),
     }
-    with mock.patch.object(ClusterClock, "recent", side_effect=lambda: clock[0]):
+    with mock.patch.multiple(ClusterClock, recent=lambda _: clock[0], is_known=True):
         for test, case in cases(suite):
             call(test, case, {"temp_db_file": str})
     assert len(stores) == 11

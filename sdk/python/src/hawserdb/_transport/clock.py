@@ -41,6 +41,20 @@ if hasattr(os, "register_at_fork"):  # a thread of the parent may have held the 
     os.register_at_fork(after_in_child=_reset_lock)
 
 
+def _has_leader_time(status: dict[str, Any]) -> bool:
+    """Report whether a node's status has the leader's time.
+
+    A follower asks the leader only if it is alive. Without a response, the follower reports the
+    time of the last write.
+    """
+    leader = status["leader"]
+    if not leader or leader in (status.get("unreported") or ()):
+        return False
+    return leader == status["node"] or any(
+        member["leader"] and member["liveness"] == "alive" for member in status["members"]
+    )
+
+
 class ClusterClock:
     """Returns the cluster's time in seconds since 1970, without a request. Any thread may use it.
 
@@ -63,6 +77,11 @@ class ClusterClock:
         """Return the estimate."""
         estimate = self._estimate
         return estimate[0] + now() if estimate else time.time()
+
+    @property
+    def is_known(self) -> bool:
+        """Whether a node has reported the time. Until then, nothing may be deleted by its age."""
+        return self._estimate is not None
 
     def observe(self, time_ms: float | None, since: float) -> None:
         """Correct the estimate with a time that a node has read after the local time ``since``.
@@ -120,8 +139,7 @@ class ClusterClock:
         if call is None or since - self._reported_at < MAX_AGE:
             return self.read()
         status = call(None).json()
-        # Without the leader's response, a follower knows only the time of the last write.
-        if status["leader"] and status["leader"] not in (status.get("unreported") or ()):
+        if _has_leader_time(status):
             self.observe(1000 * moment(status["machine_time"]).timestamp(), since)
         return self()
 

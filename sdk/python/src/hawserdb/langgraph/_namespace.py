@@ -17,11 +17,13 @@ from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
 from .._base.errors import Conflict, HawserError, NotFound
+from .._client.client import Hawser
 from .._codec.state import JSON
-from .._store.agent import Agent, Unchanged
+from .._store.agent import Unchanged
+from ._recovery import is_expiry_paused
 from ._thread import MAX_CONFLICTS
 
-EXPIRES = "expires"  # the label with the time at which the first item expires; TypeScript drops it
+EXPIRES = "expires"  # the label with the time at which the first item expires
 SLACK = 1.01  # a refresh adds slightly more than the TTL, so that most reads need no save
 
 Stored = dict[str, Any]
@@ -54,8 +56,11 @@ class NamespaceItems:
     Each save stores ``labels``.
     """
 
-    def __init__(self, agent: Agent, clock: Clock, timestamp: Callable[[], str]) -> None:
-        self._agent, self._clock, self._timestamp = agent, clock, timestamp
+    def __init__(
+        self, hawser: Hawser, name: str, clock: Clock, timestamp: Callable[[], str]
+    ) -> None:
+        self._hawser, self._clock, self._timestamp = hawser, clock, timestamp
+        self._agent = hawser.agent(name)
         self._agent._saves_often = True
         self.size = 0
         """The size of the items in bytes."""
@@ -77,6 +82,7 @@ class NamespaceItems:
 
     def write(self, new: Mapping[str, Stored | None], labels: Mapping[str, str]) -> None:
         """Store items and add their timestamps. A value of None removes the item."""
+        is_paused = functools.cache(lambda: is_expiry_paused(self._hawser, self._agent.name))
 
         def edit(items: dict[str, Stored]) -> int:
             now, timestamp = functools.cache(self._clock), self._timestamp()
@@ -84,7 +90,10 @@ class NamespaceItems:
                 old = items.pop(key, None)  # the newest items come last, which keeps deltas small
                 if item is not None:
                     expiry = {"expires": now() + 60 * item["ttl"]} if "ttl" in item else {}
-                    created = old["created_at"] if old and not is_expired(old, now) else timestamp
+                    if old and (not is_expired(old, now) or is_paused()):
+                        created = old["created_at"]
+                    else:
+                        created = timestamp
                     items[key] = {**item, **expiry, "created_at": created, "updated_at": timestamp}
             return len(new)
 
@@ -106,9 +115,8 @@ class NamespaceItems:
 
         self._change(edit, labels)
 
-    def sweep(self, labels: Mapping[str, str]) -> int:
+    def sweep(self, now: Clock, labels: Mapping[str, str]) -> int:
         """Remove the expired items, and return their number."""
-        now = functools.cache(self._clock)
         return self._change(
             lambda items: len(
                 [items.pop(key) for key in list(items) if is_expired(items[key], now)]

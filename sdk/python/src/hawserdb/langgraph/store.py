@@ -110,7 +110,7 @@ class HawserStore(BaseStore):
         self._omits = (ttl or {}).get("omit_expired", True)
         self._clock = self.hawser._clock.recent
         self._namespace_cache = LRUCache(
-            lambda name: NamespaceItems(self.hawser.agent(name), self._clock, self._timestamp)
+            lambda name: NamespaceItems(self.hawser, name, self._clock, self._timestamp)
         )
         self._sweeper: tuple[threading.Thread, Future[None]] | None = None
 
@@ -402,18 +402,23 @@ class HawserStore(BaseStore):
 
         No item expires while retention is paused after a restore.
         """
-        now = functools.cache(self._clock)
+        now = functools.cache(self._time_for_deletion)
         due = [
             (version.agent, namespace)
             for namespace, version in self._namespaces()
             if may_have_expired(version.labels, now)
         ]
-        if due and is_expiry_paused(self.hawser, due[0][0]):
+        if not due or is_expiry_paused(self.hawser, due[0][0]):
             return 0
         return sum(
-            self._namespace_cache[name].sweep(self._labels(name, namespace))
+            self._namespace_cache[name].sweep(now, self._labels(name, namespace))
             for name, namespace in due
         )
+
+    def _time_for_deletion(self) -> float:
+        """Return the cluster's time, or a time before every expiry if no node has reported it."""
+        now = self._clock()
+        return now if self.hawser._clock.is_known else -math.inf
 
     def start_ttl_sweeper(self, sweep_interval_minutes: float | None = None) -> Future[None]:
         """Call :meth:`sweep_ttl` on a thread until the returned future is cancelled.
