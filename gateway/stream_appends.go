@@ -4,6 +4,7 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -95,12 +96,26 @@ func (in *streamAppendsRequest) decode() ([]partAppend, error) {
 			return nil, fmt.Errorf("part %d: %w", len(appends)+1, err)
 		}
 		request, err := p.toProto(in.Namespace, body)
+		if err == nil {
+			err = checkNewWriter(appends, request)
+		}
 		appends, rest = append(appends, partAppend{request: request, err: err}), after
 	}
 	if len(appends) == 0 || len(appends) > maxStreamParts {
 		return nil, invalid("parts", "the body must have 1 to 64 parts")
 	}
 	return appends, nil
+}
+
+// checkNewWriter returns an error if an earlier append has the same stream and writer as r. The
+// appends of a request run in any order, and the node would drop the lower sequence number as a retry.
+func checkNewWriter(earlier []partAppend, r *hawserv1.AppendStreamRequest) error {
+	for _, a := range earlier {
+		if bytes.Equal(a.request.GetWriter(), r.GetWriter()) && a.request.GetAgent().GetName() == r.GetAgent().GetName() {
+			return invalid("parts", "an earlier part has the same agent and writer; send a writer's appends one at a time")
+		}
+	}
+	return nil
 }
 
 func (p *streamPart) toProto(namespace string, body []byte) (*hawserv1.AppendStreamRequest, error) {

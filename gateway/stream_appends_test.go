@@ -90,6 +90,26 @@ func TestStreamAppends_AreIndependent(t *testing.T) {
 	})
 }
 
+// Claim: a request cannot reorder the appends of one writer, which would lose the earlier one.
+func TestStreamAppends_RejectASecondPartOfAWriter(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1, simtest.InMemory)
+		simtest.AwaitLevel(t, c.Client())
+		a := serve(t, c, 0)
+		a.call("PUT", "/v1/state/a", "1").want(t, 201, "")
+		a.call("PUT", "/v1/state/b", "1").want(t, 201, "")
+		first := appendBody("1", "")
+		second := strings.Replace(first, `"sequence": 1`, `"sequence": 2`, 1)
+		body := part(`"agent":"a"`, first) + part(`"agent":"a"`, second) + part(`"agent":"b"`, first)
+		if got, want := a.appendAll(body), "ok invalid ok"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		a.wantChunks("a", 1)
+		a.call("POST", "/v1/streams/a", second).want(t, 200, "")
+		a.wantChunks("a", 2)
+	})
+}
+
 // Claim: the appends of a request share one log entry, at the leader and through a follower.
 func TestStreamAppends_ShareAnEntry(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
