@@ -189,6 +189,33 @@ def test_writers_append_alone_for_a_while_after_a_shared_request_fails(
         assert chunks == ["a", "b"]
 
 
+@pytest.mark.parametrize(("fault", "requests"), [("lose", 3), ("refuse", 2)])
+def test_writers_keep_sharing_after_an_outage_but_not_after_a_downgrade(
+    client, wire, monkeypatch, fault, requests
+):
+    monkeypatch.setattr(stream_sender, "ALONE_TIME", 10 * LIMIT)
+    wire.fault = iter([None, fault, None]).__next__
+    agents = [new_agent(client) for _ in range(2)]
+    for value in (b'"a"', b'"b"', b'"c"'):
+        outputs = [output_of(agent) for agent in agents]
+        send_together(client, wire, outputs, value)
+        flush(outputs)
+    assert wire.shared == [2] * requests
+    for agent in agents:
+        chunks = [event.value for event in read(agent, "commit", 3) if event.type == "chunk"]
+        assert chunks == ["a", "b", "c"]
+
+
+def test_the_limit_of_a_part_includes_the_name_of_its_agent(client, wire):
+    agents = [client.agent(f"{'é' * 250}/{next(names)}") for _ in range(2)]
+    for agent in agents:
+        agent.save({})
+    outputs = [output_of(agent) for agent in agents]
+    send_together(client, wire, outputs, b'"%b"' % (b"x" * 15_000))
+    flush(outputs)
+    assert (wire.shared, [output.error for output in outputs]) == ([], [None, None])
+
+
 def test_parallel_runs_keep_their_order_through_faults(db, wire, monkeypatch):
     monkeypatch.setattr(stream_sender, "ALONE_TIME", 0)
     monkeypatch.setattr(stream_sender, "MAX_DELAY", LIMIT)

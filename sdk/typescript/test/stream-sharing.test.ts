@@ -163,6 +163,28 @@ for (const [name, fail] of Object.entries(failures)) {
   });
 }
 
+for (const [name, sharesAgain] of [
+  ["a lost response", true],
+  ["a node without the route", false],
+] as const) {
+  test(`writers that have shared a request ${sharesAgain ? "keep" : "stop"} sharing after ${name}`, async (t) => {
+    const db = new Observed();
+    await withOutputs(db, `later/${name}`, 2, async (...outputs) => {
+      const alone = outputs.map(({ own }) => `streams/${own.name}`);
+      const began = performance.now();
+      const clock = t.mock.method(performance, "now", () => began);
+      await sendAll(outputs, 1);
+      db.around = (path, send) => (path === shared ? failures[name](send) : send());
+      await sendAll(outputs, 2);
+      db.around = (_, send) => send();
+      await sendAll(outputs, 3);
+      clock.mock.restore();
+      assert.deepEqual(db.paths, [shared, shared, ...alone, ...(sharesAgain ? [shared] : alone)]);
+      for (const output of outputs) assert.deepEqual(await output.values(), [1, 2, 3]);
+    });
+  });
+}
+
 test("a stalled request holds no other stream, and ends with the last claim of its writers", async () => {
   const db = new Observed();
   let stalled: AbortSignal | undefined;

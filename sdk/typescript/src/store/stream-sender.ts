@@ -8,6 +8,7 @@
 // sequence number.
 
 import { type Bytes, join } from "../base/bytes.js";
+import { HawserError } from "../base/errors.js";
 import { unlessAborted } from "../tasks/waits.js";
 import type { Connection } from "../transport/connection.js";
 import { type OnPause, Rounds } from "./stream-rounds.js";
@@ -15,7 +16,7 @@ import { type OnPause, Rounds } from "./stream-rounds.js";
 const maxParts = 64; // appends in a shared request
 const maxPartBytes = 16 << 10; // a node accepts 1 MiB in a shared request
 const maxDelay = 20; // ms for which the requests in flight delay the next requests
-const aloneTime = 30_000; // ms without shared requests after one has failed, as on a node of 0.4.0
+const aloneTime = 30_000; // ms without shared requests after a refusal, as by a node of 0.4.0
 
 const encoder = new TextEncoder();
 
@@ -57,6 +58,8 @@ export class StreamSender {
   #isSending = false;
   /** The time until which each append gets a request of its own. */
   #aloneUntil = 0;
+  /** Whether a node has ever answered a shared request. */
+  #hasShared = false;
 
   constructor(db: Connection) {
     this.#db = db;
@@ -107,11 +110,22 @@ export class StreamSender {
     const headers = { "Content-Type": "application/vnd.hawser.parts" };
     try {
       const body = join(parts.map(({ bytes }) => bytes));
-      return (await this.#db.call("POST", "stream-appends", { headers, body, signal })).json() as SharedAnswer;
-    } catch {
-      if (!signal.aborted) this.#aloneUntil = performance.now() + aloneTime;
+      const answer = await this.#db.call("POST", "stream-appends", { headers, body, signal });
+      this.#hasShared = true;
+      return answer.json() as SharedAnswer;
+    } catch (error) {
+      if (!signal.aborted && !this.#isOutage(error)) this.#aloneUntil = performance.now() + aloneTime;
       return undefined;
     }
+  }
+
+  /**
+   * Reports whether a shared request has failed for a reason that affects all requests. The writers
+   * then keep sharing, so that a recovering cluster gets no extra load. Before the first response, a
+   * temporary error can also come from a proxy that blocks the route.
+   */
+  #isOutage(error: unknown): boolean {
+    return this.#hasShared && error instanceof HawserError && error.retry !== "never";
   }
 }
 

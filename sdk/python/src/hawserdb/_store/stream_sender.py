@@ -23,14 +23,15 @@ import weakref
 from collections.abc import Iterable
 from typing import NamedTuple, Protocol
 
+from .._base.errors import HawserError
 from .._base.monotonic import now
 from .._tasks.scheduler import spawn_background
 from .._tasks.waits import Notifier
 from .._transport.connection import Connection
 
-MAX_PARTS, MAX_PART = 64, 15 << 10  # appends in a request, and bytes of each; a node accepts 1 MiB
+MAX_PARTS, MAX_PART = 64, 16 << 10  # appends in a request, and bytes of each; a node accepts 1 MiB
 MAX_DELAY = 0.02  # seconds for which a request in flight delays the next one
-ALONE_TIME = 30.0  # seconds without shared requests after one has failed, as on a node of 0.4.0
+ALONE_TIME = 30.0  # seconds without shared requests after a refusal, as by a node of 0.4.0
 
 log = logging.getLogger("hawserdb")
 
@@ -92,6 +93,7 @@ class StreamSender:
     def __init__(self) -> None:
         self._changed = Notifier()
         self._alone_until = 0.0
+        self._has_shared = False  # whether a node has ever answered a shared request
         self._lock = threading.Lock()  # guards the fields below
         # The writers that wait for the next round, and for the next call. Both sets are ordered.
         self._pausing: dict[Writer, None] = {}
@@ -183,11 +185,11 @@ class StreamSender:
 
     async def _share(self, writers: list[Writer], call: Call) -> None:
         """Send the appends of several writers, as many as possible in one request."""
-        parts: dict[Writer, Part] = {}
+        parts: dict[Writer, bytes] = {}
         for writer in writers:
             part = writer.part()
-            if part and len(part.body) <= MAX_PART:
-                parts[writer] = part
+            if part and len(encoded := part.encode()) <= MAX_PART:
+                parts[writer] = encoded
             else:
                 _send_each([writer], call)
         stored = await self._request(parts, call) if len(parts) > 1 else set()
@@ -196,20 +198,30 @@ class StreamSender:
             if writer in stored:
                 writer.stored()
 
-    async def _request(self, parts: dict[Writer, Part], call: Call) -> set[Writer]:
+    async def _request(self, parts: dict[Writer, bytes], call: Call) -> set[Writer]:
         """Send a shared request, and return the writers whose appends the node has stored."""
-        db, body = next(iter(parts)).db, b"".join(part.encode() for part in parts.values())
+        db, body = next(iter(parts)).db, b"".join(parts.values())
         try:
             answer = (await db._request("POST", "stream-appends", body=body)).json()
             results = dict(zip(parts, answer["results"], strict=True))
         except Exception as error:
             log.debug("cannot append to several output streams in one request: %s", error)
-            self._alone_until = now() + ALONE_TIME
+            if not self._is_outage(error):
+                self._alone_until = now() + ALONE_TIME
             return set()
+        self._has_shared = True
         stored = {writer for writer, result in results.items() if "last" in result}
         if stored:
             call.answered(answer.get("pause_ms", 0))
         return stored
+
+    def _is_outage(self, error: Exception) -> bool:
+        """Report whether a shared request has failed for a reason that affects all requests.
+
+        The writers then keep sharing, so that a recovering cluster gets no extra load. Before the
+        first response, a temporary error can also come from a proxy that blocks the route.
+        """
+        return self._has_shared and isinstance(error, HawserError) and error.retry != "never"
 
 
 def _send_each(writers: Iterable[Writer], call: Call) -> None:
