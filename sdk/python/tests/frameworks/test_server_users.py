@@ -210,6 +210,27 @@ def test_a_denial_of_the_store_fails_the_run(server):
     assert result["__error__"]["error"] == "PermissionError"
 
 
+def test_a_user_whose_name_is_the_wildcard_lists_no_namespaces_of_others(server):
+    client(server, "ada").store.put_item(["private"], "a", {})
+    response = server.http.post("/store/namespaces", json={}, headers={"Authorization": "*"})
+    assert response.status_code == 403
+    assert "contains *" in response.json()["detail"]
+
+
+@pytest.mark.parametrize("prefix", [None, ("notes",), ("*",)])
+def test_a_graph_of_such_a_user_lists_no_namespaces_either(prefix):
+    auth, store = Auth(), InMemoryStore()
+    auth.on(adds_a_prefix)
+    store.put(("ada", "notes"), "a", {})
+
+    async def list_namespaces():
+        view = UserStore(store, Caller(auth, authenticated_user("*")))
+        return await view.alist_namespaces(prefix=prefix)
+
+    with pytest.raises(PermissionError, match=r"contains \*"):
+        asyncio.run(list_namespaces())
+
+
 async def filters(ctx, value):
     value["metadata"]["owner"] = ctx.user.identity
     return {"owner": ctx.user.identity}

@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import copy
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Sequence
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from langgraph.store.base import (
@@ -43,6 +43,16 @@ BLOCKED = 1.0  # seconds after which the server's event loop counts as blocked
 def namespace_in(value: Json) -> Namespace:
     """Return the namespace that a handler has left in its argument."""
     return tuple(exact({"namespace": value["namespace"] or ()}, "the store's request")["namespace"])
+
+
+def check_listing(given: Sequence[str], actual: Namespace) -> None:
+    """Raise 403 if a handler has added a wildcard to the prefix of a listing of namespaces."""
+    if "*" in actual[: max(len(actual) - len(given), 0)]:
+        raise HTTPException(
+            403,
+            "the prefix that the store's handler has added contains *, "
+            "which would match other users",
+        )
 
 
 class _Scoped(NamedTuple):
@@ -130,12 +140,6 @@ class UserStore(BaseStore):
             **pick(op._asdict(), ("max_depth", "limit", "offset")),
         }
         actual, fields = await self._ask("list_namespaces", given, options)
-        added_prefix = actual[: max(len(actual) - len(given), 0)]
-        if "*" in added_prefix:
-            raise PermissionError(
-                "the prefix that the store's handler has added contains *, "
-                "which would match other users"
-            )
         if fields["max_depth"] is not None:
             fields["max_depth"] += len(actual) - len(given)
         conditions = (
@@ -161,7 +165,10 @@ class UserStore(BaseStore):
             result = await caller.ask(f"store.{action}", value)
             if not is_default and AuthFilter.of(result) != ANY:
                 raise HTTPException(403, NO_FILTER)
-            return _without_repeated_prefix(namespace_in(value), given), pick(value, fields)
+            actual = namespace_in(value)
+            if action == "list_namespaces":
+                check_listing(given, actual)
+            return _without_repeated_prefix(actual, given), pick(value, fields)
         except HTTPException as error:
             # A handler that denies everything by default is meant for clients, not for graphs.
             if is_default and await _denies_everything(handler):

@@ -15,7 +15,7 @@ from starlette.exceptions import HTTPException
 from starlette.responses import Response
 
 from .._access.auth import ANY
-from .._access.user_store import NO_FILTER, namespace_in
+from .._access.user_store import NO_FILTER, check_listing, namespace_in
 from .._common.response import json_response
 from .._common.wire import PAGE, Fields, Json, pick
 from .backend import ApiCall
@@ -88,6 +88,7 @@ async def namespaces(call: ApiCall) -> Json:
     defaults = {"max_depth": None, "limit": 100, "offset": 0}
     given = call.options.get("prefix", [])
     async with _authorized(call, given, suffix=None, **defaults) as (prefix, value):
+        check_listing(given, prefix)
         suffix = tuple(value["suffix"] or ())
         options = pick(value, defaults)
         found = await call.backend.store.alist_namespaces(prefix=prefix, suffix=suffix, **options)
