@@ -6,6 +6,7 @@
 $CLUSTER_NAME is the name of the cluster in $HAWSER_URL, as tokens spell it.
 """
 
+import hashlib
 import os
 from pathlib import Path
 from typing import Any
@@ -52,4 +53,6 @@ async def own_records(ctx: Auth.types.AuthContext, value: Any) -> dict[str, str]
 
 @auth.on.store
 async def own_items(ctx: Auth.types.AuthContext, value: Any) -> None:
-    value["namespace"] = (ctx.user.identity, *(value["namespace"] or ()))
+    """Prefix each namespace with a hash, because the store refuses names like ada@example.com."""
+    owner = hashlib.sha256(ctx.user.identity.encode()).hexdigest()
+    value["namespace"] = (owner, *value["namespace"])

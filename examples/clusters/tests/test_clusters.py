@@ -76,8 +76,8 @@ def clusters_with(deployment: Deployment, thread: str) -> list[str]:
 class User:
     """A new user with one thread, which the first run creates."""
 
-    def __init__(self, deployment: Deployment, new_users: str) -> None:
-        self.name, self.thread = f"user-{uuid.uuid4()}", str(uuid.uuid4())
+    def __init__(self, deployment: Deployment, new_users: str, name: str = "") -> None:
+        self.name, self.thread = name or f"user-{uuid.uuid4()}", str(uuid.uuid4())
         self.token = deployment.login(self.name, new_users)
         self.port = deployment.port
 
@@ -183,6 +183,24 @@ def test_users_of_one_cluster_share_no_records(deployment: Deployment) -> None:
         assert foreign.store.list_namespaces()["namespaces"] == []
 
 
+def test_a_user_may_have_any_name(deployment: Deployment) -> None:
+    names = ["ada", "Ada", "ada ", "ada@example.com", "ada/notes", "*", "..", "langgraph", "zoë 😀"]
+    names += ['a","cluster":"west', "'; DROP TABLE users; --", "a\r\nCluster: west", "x" * 2000]
+    users = [User(deployment, "east", name) for name in names]
+    for user in users:
+        with user.sdk() as sdk:
+            sdk.threads.create(thread_id=user.thread, metadata={"owner": "ada"})
+            sdk.store.put_item(["notes"], "name", {"name": user.name})
+    for user in users:
+        with user.sdk() as sdk:
+            threads = sdk.threads.search(metadata={"owner": "ada"})
+            assert [thread["thread_id"] for thread in threads] == [user.thread]
+            items = sdk.store.search_items(["notes"])["items"]
+            assert [item["value"] for item in items] == [{"name": user.name}]
+            assert sdk.store.list_namespaces()["namespaces"] == [items[0]["namespace"]]
+        assert clusters_with(deployment, user.thread) == ["east"]
+
+
 def test_the_wrong_cluster_refuses_a_request(deployment: Deployment, hold: Hold) -> None:
     user = User(deployment, "east")
     with held_stream(user, hold):
@@ -204,6 +222,16 @@ def test_only_the_token_selects_the_cluster(deployment: Deployment) -> None:
     assert clusters_with(deployment, user.thread) == ["east"]
 
 
+def test_a_second_token_cannot_take_a_user_to_another_cluster(deployment: Deployment) -> None:
+    users = {name: User(deployment, name) for name in ("east", "west")}
+    for first, second in itertools.permutations(users):
+        request = users[first].request("chat", "Hi")
+        headers = [*request.headers.items(), ("Authorization", f"Bearer {users[second].token}")]
+        response = send(httpx.Request("POST", request.url, headers=headers, content=request.read()))
+        assert f"Hello from {first}." in response.text
+        assert clusters_with(deployment, users[first].thread) == [first]
+
+
 def test_the_proxy_and_the_servers_refuse_bad_tokens(deployment: Deployment) -> None:
     user = User(deployment, "east")
     valid = {"sub": user.name, "cluster": "west"}
@@ -223,6 +251,7 @@ def test_the_proxy_and_the_servers_refuse_bad_tokens(deployment: Deployment) -> 
     refused_by_servers = {
         "another audience": deployment.sign(**valid, aud="mail"),
         "no user": deployment.sign(cluster="west"),
+        "not yet valid": deployment.sign(**valid, nbf=int(time.time()) + 3600),
     }
     for case, token in {**refused_by_proxy, **refused_by_servers}.items():
         for port in (deployment.port, deployment.clusters["west"].ports[0]):
