@@ -55,6 +55,13 @@ reasons: ## check that the Go client finds the reasons of errors with nodes of t
 	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
 	$(GO) test -count=1 -v -run '^TestReasons$$' ./cmd/hawser -args -reasons.program="$$old/hawser"
 
+# 0c0f2053 is 0.4.0, the last release without shared appends.
+stream-upgrade: build ## stream from Python and TypeScript through a rolling upgrade from 0.4.0 and two kills of the leader (needs Node.js)
+	cd sdk/typescript && npm ci --include=dev --no-audit --no-fund && npm run prepack
+	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
+	git archive 0c0f2053 | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
+	PYTHONPATH=sdk/python/src:sdk/python/bench HAWSER_BINARY=bin/hawser $(PYTHON) sdk/python/tests/upgrade/run.py "$$old/hawser"
+
 bench: ## run the benchmarks (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...
 
