@@ -35,6 +35,7 @@ func (o operator) startRun(id string) []string {
 		{name: "runs/" + id + "-running", state: `{"eventData":{"attributes":{"$parentRunId":"` + id + `"}}}` + "\n{}\n", flags: workflow},
 		{name: "hooks/" + id + "-open", state: hook},
 		{name: "hooks/" + id + "-released", state: hook, isDeleted: true},
+		{name: "hooks/" + id + "-tagged", state: hook, flags: " --tag kind=workflow-hook --tag run=" + id, isDeleted: true},
 		{name: "queue/" + id + "-delivered", state: job, flags: " --tag run=" + id, isDeleted: true},
 		{name: "queue/" + id + "-tagged", state: job, flags: " --tag run=" + id},
 		{name: "queue/" + id + "-untagged", state: job},
@@ -111,9 +112,9 @@ func TestRemains_InBackups(t *testing.T) {
 		o.types(cmdutil.ExitOK, "{}", "state save "+name+graph)
 	}
 	o.types(cmdutil.ExitOK, "", "backup now --incremental --backup-to "+dir, "increment 1")
-	o.types(cmdutil.ExitOK, "", "agent delete --purge chats/brief", "expired subgraphs stay in the backups")
+	o.types(cmdutil.ExitOK, "", "agent delete --purge chats/brief", "only in backups were not checked")
 	o.types(cmdutil.ExitOK, "", "backup now --incremental --backup-to "+dir, "increment 2")
-	o.types(cmdutil.ExitConflict, "", "snapshot purge "+dir+" chats/brief", "chats/brief/sub")
+	o.types(cmdutil.ExitOK, "", "snapshot purge "+dir+" chats/brief", "purged 2 agents")
 
 	for where, archive := range map[string]string{file: file, dir: filepath.Join(dir, backupstore.Name("0badc0de", time.Now()))} {
 		o.types(cmdutil.ExitNotFound, "", "snapshot purge "+where+" chats/rootless", "not purged: chats/rootless/sub")
@@ -173,7 +174,7 @@ func TestRemains_WorkflowRunInBackups(t *testing.T) {
 	o.types(cmdutil.ExitOK, "", "snapshot save "+file)
 	live := []string{"app/chunks/of-r1/0", "app/hooks/r1-open", "app/queue/r1-tagged", "app/queue/r1-untagged", "app/runs/r1-ended", "app/runs/r1-running"}
 	rest := "has the agents " + strings.Join(live, ", ") + "\n"
-	o.types(cmdutil.ExitConflict, "", "snapshot purge "+dir+" app/runs/r1", rest, "delivered messages")
+	o.types(cmdutil.ExitConflict, "", "snapshot purge "+dir+" app/runs/r1", rest, "release 0.4.0")
 	o.types(cmdutil.ExitConflict, "", "snapshot purge "+file+" app/runs/r1", rest)
 	o.types(cmdutil.ExitOK, "", "snapshot purge "+file+" "+strings.Join(live, " "))
 }

@@ -67,6 +67,11 @@ func withIncrement(ctx context.Context, p Place, f File, secrets encryption.Secr
 	return use(r)
 }
 
+// InspectIncrement calls [increment.Inspect] for the increment f.
+func InspectIncrement(ctx context.Context, p Place, f File, secrets encryption.Secrets, in increment.Inspector) error {
+	return withIncrement(ctx, p, f, secrets, func(r *increment.Reader) error { return increment.Inspect(ctx, r, in) })
+}
+
 // inFile adds the name of f to err.
 func inFile(f File, err error) error { return fmt.Errorf("%s: %w", f.Name, err) }
 

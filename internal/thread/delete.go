@@ -10,19 +10,13 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
-const (
-	// maxPasses is the max number of times that a delete lists and removes the parts of a thread.
-	maxPasses = 8
-	// concurrency is the number of agents that an operation reads or changes at once.
-	concurrency = 16
-)
+// maxPasses is the max number of times that a delete lists and removes the parts of a thread.
+const maxPasses = 8
 
 // Delete deletes or purges an agent by calling remove. If the agent's name means a whole thread (see
 // [layout.Thread.IsNamedBy]), Delete includes all agents of the thread, and its error names the agents
@@ -225,17 +219,4 @@ func (d deletion) endClaim(ctx context.Context, name string) error {
 		return nil
 	}
 	return d.removePart(ctx, name)
-}
-
-// each calls do for all items concurrently, and returns the first error. An error cancels no other call.
-func each[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
-	var group errgroup.Group
-	group.SetLimit(concurrency)
-	for i := 0; i < len(items) && ctx.Err() == nil; i++ {
-		group.Go(func() error { return do(ctx, items[i]) })
-	}
-	if err := group.Wait(); err != nil {
-		return err
-	}
-	return ctx.Err()
 }

@@ -51,15 +51,11 @@ func deleteWithSubgraphs(ctx context.Context, c *client.Client, info hawser.Agen
 	}
 	var options []client.DeleteOption
 	if purge {
-		_, trashed, err := inTrash(ctx, c, info.ID.Name)
+		trashed, err := deletedSubgraphs(ctx, c, info.ID.Name)
 		if err != nil {
 			return err
 		}
-		for _, d := range trashed {
-			if !d.Recreated {
-				names = append(names, d.ID.Name)
-			}
-		}
+		names = append(names, trashed...)
 		options = append(options, client.Purge())
 	}
 	var undo []func() error
@@ -80,6 +76,22 @@ func deleteWithSubgraphs(ctx context.Context, c *client.Client, info hawser.Agen
 	return abortUnlessDone(ctx, c.Agent(info.ID.Name), err, undo, func(head *hawser.Version) bool { return head == nil })
 }
 
+// deletedSubgraphs returns the names of a thread's subgraphs that are only in the trash.
+func deletedSubgraphs(ctx context.Context, c *client.Client, name string) ([]string, error) {
+	_, below, err := inTrash(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	var deleted []Member
+	for _, d := range below {
+		if !d.Recreated {
+			deleted = append(deleted, Member{Name: d.ID.Name, Deleted: &d})
+		}
+	}
+	subgraphs, err := onlyGraphs(ctx, c, deleted)
+	return Names(subgraphs), err
+}
+
 // purgeLateSubgraphs purges the subgraphs that a running graph has created during the purge of its
 // thread. It leaves the subgraphs of a new thread with the same name.
 func purgeLateSubgraphs(ctx context.Context, c *client.Client, name string) error {
@@ -98,14 +110,19 @@ func purgeLateSubgraphs(ctx context.Context, c *client.Client, name string) erro
 	return nil
 }
 
-// undeleteForPurge undeletes an agent if the trash also has agents directly below it, and returns its
-// newest version or zero. The trash does not list content types, so this is the only way to recognize
-// a deleted thread.
+// undeleteForPurge undeletes an agent if it has live subgraphs or deleted agents directly below it, and
+// returns its newest version or zero. The trash does not list content types, so this is the only way to
+// recognize a deleted thread with nodes of every release.
 func undeleteForPurge(ctx context.Context, c *client.Client, name string) (hawser.Version, error) {
 	a := c.Agent(name)
 	self, below, err := inTrash(ctx, c, a.ID().Name)
-	if err != nil || self.ID.IsZero() || len(below) == 0 {
+	if err != nil || self.ID.IsZero() {
 		return hawser.Version{}, err
+	}
+	if len(below) == 0 {
+		if live, err := Subgraphs(ctx, c, a.ID().Name); err != nil || len(live) == 0 {
+			return hawser.Version{}, err
+		}
 	}
 	return a.Undelete(ctx)
 }

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -76,14 +75,28 @@ func Members(ctx context.Context, c *client.Client, name string) ([]Member, erro
 		below, err = listBelow(ctx, c, prefix, withTrash)
 		members = append(members, below...)
 	}
-	return slices.DeleteFunc(members, func(m Member) bool {
-		return m.Name != root && !layout.IsSubgraph(root, m.Name) || m.Live != nil && !isThread(*m.Live)
-	}), err
+	if err != nil {
+		return nil, err
+	}
+	members = slices.DeleteFunc(members, func(m Member) bool { return m.Name != root && !layout.IsSubgraph(root, m.Name) })
+	return onlyGraphs(ctx, c, members)
+}
+
+// onlyGraphs returns the members that are LangGraph threads or subgraphs. It includes the deleted agents
+// whose content type the node does not return.
+func onlyGraphs(ctx context.Context, c *client.Client, members []Member) ([]Member, error) {
+	return filter(ctx, members, func(ctx context.Context, m Member) (bool, error) {
+		if m.Live != nil {
+			return isThread(*m.Live), nil
+		}
+		v, err := newestVersion(ctx, c, m.Name)
+		return v.Number == 0 || v.ContentType == ContentType, err
+	})
 }
 
 // Rest returns the agents that an operation on names leaves out of the threads that it changes, sorted by
 // name. isCovered reports whether the operation reaches a name, and must be true for all names.
-func Rest(ctx context.Context, c *client.Client, names []string, isCovered func(string) bool) (rest []Member, _ error) {
+func Rest(ctx context.Context, c *client.Client, names []string, isCovered func(string) bool) ([]Member, error) {
 	servers, err := listServer(ctx, c, layout.ServerPrefix, withTrash, client.Limit(1))
 	if err != nil {
 		return nil, err
@@ -98,16 +111,17 @@ func Rest(ctx context.Context, c *client.Client, names []string, isCovered func(
 			samples[prefixes[0]] = name
 		}
 	}
-	var mu sync.Mutex // guards rest
-	err = each(ctx, slices.Collect(maps.Values(samples)), func(ctx context.Context, name string) error {
+	rest, err := collect(ctx, slices.Collect(maps.Values(samples)), func(ctx context.Context, name string) ([]Member, error) {
 		members, err := Members(ctx, c, name)
-		mu.Lock()
-		defer mu.Unlock()
-		rest = append(rest, slices.DeleteFunc(members, func(m Member) bool { return isCovered(m.Name) })...)
-		return err
+		return slices.DeleteFunc(members, func(m Member) bool { return isCovered(m.Name) }), err
 	})
-	slices.SortFunc(rest, byName)
-	return slices.CompactFunc(rest, func(a, b Member) bool { return a.Name == b.Name }), err
+	return sortedByName(rest), err
+}
+
+// sortedByName sorts members, and removes repeated names.
+func sortedByName(members []Member) []Member {
+	slices.SortFunc(members, byName)
+	return slices.CompactFunc(members, func(a, b Member) bool { return a.Name == b.Name })
 }
 
 func byName(a, b Member) int { return strings.Compare(a.Name, b.Name) }
@@ -212,13 +226,23 @@ func listBelow(ctx context.Context, c *client.Client, prefix string, s scope, op
 
 // hasType reports whether the live agent with a name, or else the deleted agent, has a content type.
 func hasType(ctx context.Context, c *client.Client, name, contentType string) (bool, error) {
+	v, err := newestVersion(ctx, c, name)
+	return v.ContentType == contentType, err
+}
+
+// newestVersion returns the newest version of the live agent with a name, or else of the deleted agent.
+// It returns the zero value if the caller can read neither.
+func newestVersion(ctx context.Context, c *client.Client, name string) (hawser.Version, error) {
 	info, err := show(ctx, c.Agent(name))
-	if err != nil || info.Version != nil {
-		return err == nil && info.Version.ContentType == contentType, err
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	if info.Version != nil {
+		return *info.Version, nil
 	}
 	deleted, err := c.Agent(name).RestoreDeleted(ctx)
 	if isHidden(err) {
-		return false, nil
+		return hawser.Version{}, nil
 	}
-	return deleted.Version.ContentType == contentType, err
+	return deleted.Version, err
 }

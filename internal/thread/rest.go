@@ -6,75 +6,135 @@ package thread
 import (
 	"context"
 	"maps"
+	"path"
 	"slices"
-	"sync"
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
+const (
+	// maxScanned is the number of agents after which a search of a whole namespace gives up.
+	maxScanned = 20_000
+	// maxSampled is the number of agents that a listing returns if some examples suffice.
+	maxSampled = 100
+)
+
 // RestOf returns the agents of a conversation that [Delete] or [Undelete] of one name does not reach. Call
 // it before a purge, because only the content type of a subgraph links the subgraph to its thread.
 func RestOf(ctx context.Context, c *client.Client, name string) ([]Member, error) {
-	if t, ok := layout.Of(name); ok && t.IsNamedBy(name) {
-		return nil, nil
-	}
 	members, err := Members(ctx, c, name)
 	if err != nil {
 		return nil, err
 	}
+	if t, ok := layout.Of(name); ok && t.IsNamedBy(name) && len(members) > 0 {
+		return nil, nil
+	}
 	if len(members) > 0 {
 		return slices.DeleteFunc(members, func(m Member) bool { return m.Name == name || layout.IsSubgraph(name, m.Name) }), nil
 	}
-	transcripts, err := listLines(ctx, c, layout.SubagentsOf(name))
+	graphs, err := graphsOfMissing(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	transcripts, err := listOfType(ctx, c, layout.SubagentsOf(name), layout.LinesType)
 	if err != nil {
 		return nil, err
 	}
 	companions, err := Companions(ctx, c, []string{name})
-	return append(transcripts, companions...), err
+	return slices.Concat(graphs, transcripts, companions), err
 }
 
-// Companions returns the agents with the observations of Mastra's threads, below any prefix, and with the
-// push configurations of A2A's tasks. It ignores the names of other agents.
-func Companions(ctx context.Context, c *client.Client, names []string) (found []Member, _ error) {
-	var mu sync.Mutex // guards found
-	err := each(ctx, names, func(ctx context.Context, name string) error {
-		prefix, ok := layout.CompanionsOf(name)
-		if !ok {
-			return nil
+// graphsOfMissing returns the rest of the LangGraph thread whose root or subgraph an earlier purge may have
+// removed, so that a repeated purge fails too. It returns nil if an agent has the name.
+func graphsOfMissing(ctx context.Context, c *client.Client, name string) ([]Member, error) {
+	if v, err := newestVersion(ctx, c, name); err != nil || v.Number != 0 || name == layout.Checkpoints {
+		return nil, err
+	}
+	if isSubgraph, err := hasType(ctx, c, layout.Parent(name), ContentType); err != nil {
+		return nil, err
+	} else if isSubgraph {
+		return Members(ctx, c, layout.Parent(name))
+	}
+	below, err := listOfType(ctx, c, layout.SubgraphPrefix(name), ContentType, client.Limit(maxSampled))
+	return slices.DeleteFunc(below, func(m Member) bool { return !layout.IsSubgraph(name, m.Name) }), err
+}
+
+// Companions returns the agents that only their names link to the named agents: the observations of Mastra's
+// threads, the push configurations of A2A's tasks below the default prefixes, and the roots of the parts of
+// Claude's sessions and Mastra's threads. It ignores the names of other agents.
+func Companions(ctx context.Context, c *client.Client, names []string) ([]Member, error) {
+	found, err := collect(ctx, names, func(ctx context.Context, name string) ([]Member, error) {
+		if prefix, ok := layout.CompanionsOf(name); ok {
+			return listOfType(ctx, c, prefix, layout.LinesType)
 		}
-		members, err := listLines(ctx, c, prefix)
-		mu.Lock()
-		defer mu.Unlock()
-		found = append(found, members...)
-		return err
+		root, ok := layout.RootOfPart(name)
+		if !ok {
+			return nil, nil
+		}
+		first, err := listOfType(ctx, c, root, layout.LinesType, client.Limit(1))
+		return slices.DeleteFunc(first, func(m Member) bool { return m.Name != root }), err
 	})
-	slices.SortFunc(found, byName)
-	return found, err
+	return sortedByName(found), err
 }
 
-// SharedWarning is the format of the warning about the result of [SharedPrefixes].
-const SharedWarning = "conversations share data, such as the user: state of ADK and the indexes and working memory of Mastra; " +
-	"these prefixes are not erased: %s"
+// pushConfigs returns the agents with the push configurations of the named A2A tasks, below any prefix. It
+// ignores the names of other agents. isComplete is false if the namespace is too large for the search.
+func pushConfigs(ctx context.Context, c *client.Client, names []string) (found []Member, isComplete bool, _ error) {
+	tasks, err := filter(ctx, names, func(ctx context.Context, name string) (bool, error) {
+		if !layout.MayHaveCustomLayout(name) {
+			return false, nil
+		}
+		v, err := newestVersion(ctx, c, name)
+		return v.Number == 0 || v.Labels[layout.A2ATaskLabel] != "", err // an earlier purge may have removed the task
+	})
+	if err != nil || len(tasks) == 0 {
+		return nil, true, err
+	}
+	isTaskID := map[string]bool{}
+	for _, name := range tasks {
+		isTaskID[path.Base(name)] = true
+	}
+	all, err := listBelow(ctx, c, "", withTrash, client.Limit(maxScanned))
+	if isHidden(err) { // the caller may not list the namespace
+		return nil, false, nil
+	} else if err != nil {
+		return nil, false, err
+	}
+	isComplete = len(all) < maxScanned
+	candidates := slices.DeleteFunc(all, func(m Member) bool { return !isTaskID[layout.TaskIDOf(m.Name)] })
+	found, err = filter(ctx, separate(candidates), func(ctx context.Context, m Member) (bool, error) {
+		if m.Live != nil && m.Live.Version.ContentType != layout.LinesType {
+			return false, nil
+		}
+		record, err := readRecord(ctx, c, m)
+		if isHidden(err) {
+			return false, nil
+		}
+		return record.Version.ContentType == layout.LinesType && layout.IsPushConfig(record.State), err
+	})
+	return found, isComplete, err
+}
 
 // SharedPrefixes returns the sorted prefixes of the data that the named conversations share with other
 // conversations, as [layout.SharedBy] defines it. It ignores the names of other agents.
-func SharedPrefixes(ctx context.Context, c *client.Client, names []string) (prefixes []string, _ error) {
-	candidates := map[layout.Shared]bool{}
+func SharedPrefixes(ctx context.Context, c *client.Client, names []string) ([]string, error) {
+	sharers := map[layout.Shared][]string{}
 	for _, name := range names {
 		for _, shared := range layout.SharedBy(name) {
-			candidates[shared] = true
+			sharers[shared] = append(sharers[shared], name)
 		}
 	}
-	var mu sync.Mutex // guards prefixes
-	err := each(ctx, slices.Collect(maps.Keys(candidates)), func(ctx context.Context, shared layout.Shared) error {
-		exists, err := isStored(ctx, c, shared)
-		mu.Lock()
-		defer mu.Unlock()
-		if exists {
-			prefixes = append(prefixes, shared.Name)
+	prefixes, err := collect(ctx, slices.Collect(maps.Keys(sharers)), func(ctx context.Context, shared layout.Shared) ([]string, error) {
+		if exists, err := isStored(ctx, c, shared); err != nil || !exists {
+			return nil, err
 		}
-		return err
+		for _, name := range sharers[shared] {
+			if v, err := newestVersion(ctx, c, name); err != nil || v.Number == 0 || v.ContentType == layout.LinesType {
+				return []string{shared.String()}, err
+			}
+		}
+		return nil, nil
 	})
 	slices.Sort(prefixes)
 	return prefixes, err
@@ -83,33 +143,25 @@ func SharedPrefixes(ctx context.Context, c *client.Client, names []string) (pref
 // isStored reports whether a live or deleted agent stores shared data.
 func isStored(ctx context.Context, c *client.Client, shared layout.Shared) (bool, error) {
 	if !shared.IsPrefix {
-		return hasType(ctx, c, shared.Name, "application/json")
+		return hasType(ctx, c, shared.Name, layout.JSONType)
 	}
-	sample, err := listLines(ctx, c, shared.Name, client.Limit(1))
-	return len(sample) > 0, err
+	first, err := listOfType(ctx, c, shared.Name, layout.LinesType, client.Limit(1)) // a stem sorts before the other names
+	return slices.ContainsFunc(first, func(m Member) bool { return shared.Contains(m.Name) }), err
 }
 
-// HasCustomPrefix reports whether a live or deleted agent is a LangGraph thread outside of the default
-// prefix. The nodes cannot recognize the subgraphs of such a thread in backups.
-func HasCustomPrefix(ctx context.Context, c *client.Client, name string) (bool, error) {
-	if layout.Parent(name) == layout.Checkpoints {
-		return false, nil
-	}
-	return hasType(ctx, c, name, ContentType)
-}
-
-// listLines lists the live and deleted agents at or below a prefix that have the type [layout.LinesType].
-// It returns no agents if the caller may read none of them, or if the prefix is too long for a name.
-func listLines(ctx context.Context, c *client.Client, prefix string, options ...client.ListOption) (found []Member, _ error) {
+// listOfType lists the live and deleted agents at or below a prefix that have a content type. It returns
+// no agents if the caller may read none of them, or if the prefix is too long for a name.
+func listOfType(ctx context.Context, c *client.Client, prefix, contentType string, options ...client.ListOption) ([]Member, error) {
 	members, err := listBelow(ctx, c, prefix, withTrash, options...)
 	if isHidden(err) {
 		return nil, nil
+	} else if err != nil {
+		return nil, err
 	}
-	for i := 0; i < len(members) && err == nil; i++ {
-		var isLines bool
-		if isLines, err = hasType(ctx, c, members[i].Name, layout.LinesType); isLines {
-			found = append(found, members[i])
+	return filter(ctx, members, func(ctx context.Context, m Member) (bool, error) {
+		if m.Live != nil {
+			return m.Live.Version.ContentType == contentType, nil
 		}
-	}
-	return found, err
+		return hasType(ctx, c, m.Name, contentType)
+	})
 }

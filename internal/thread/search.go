@@ -62,41 +62,48 @@ type Findings struct {
 
 // Find searches the records at or below prefix that the caller may list, optionally with the deleted records.
 func (s *Search) Find(ctx context.Context, prefix string, includeDeleted bool) (f Findings, _ error) {
-	var mu sync.Mutex // guards f
 	for _, kind := range []string{layout.Threads, layout.Crons, layout.Assistants} {
 		records, err := listServer(ctx, s.Client, kind, scope(includeDeleted))
 		if err != nil {
 			return f, err
 		}
-		records = slices.DeleteFunc(records, func(m Member) bool { return !IsBelow(m.Name, prefix) })
-		err = each(ctx, records, func(ctx context.Context, m Member) error {
-			v, err := s.check(ctx, m)
-			if err == nil && v != isMatch && m.Live != nil && m.Deleted != nil {
-				var deleted verdict
-				if deleted, err = s.check(ctx, Member{Name: m.Name, Deleted: m.Deleted}); deleted == isMatch {
-					v, m.Live = isMatch, nil
-				}
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			switch {
-			case v == isMatch:
-				f.Matches = append(f.Matches, m)
-			case v == isUnread:
-				f.Unread = append(f.Unread, m.Name)
-			case v == isUnowned && kind != layout.Threads:
-				f.Unattributed = append(f.Unattributed, m.Name)
-			}
-			return err
-		})
+		checked, err := collect(ctx, slices.DeleteFunc(records, func(m Member) bool { return !IsBelow(m.Name, prefix) }), s.checkBoth)
 		if err != nil {
 			return f, err
+		}
+		for _, record := range checked {
+			switch {
+			case record.verdict == isMatch:
+				f.Matches = append(f.Matches, record.Member)
+			case record.verdict == isUnread:
+				f.Unread = append(f.Unread, record.Name)
+			case record.verdict == isUnowned && kind != layout.Threads:
+				f.Unattributed = append(f.Unattributed, record.Name)
+			}
 		}
 	}
 	slices.SortFunc(f.Matches, byName)
 	slices.Sort(f.Unattributed)
 	slices.Sort(f.Unread)
 	return f, nil
+}
+
+// checkedRecord is a record with the verdict on it.
+type checkedRecord struct {
+	Member
+	verdict verdict
+}
+
+// checkBoth checks the live record of m, and then the deleted record if the live one does not match.
+func (s *Search) checkBoth(ctx context.Context, m Member) ([]checkedRecord, error) {
+	v, err := s.check(ctx, m)
+	if err == nil && v != isMatch && m.Live != nil && m.Deleted != nil {
+		var deleted verdict
+		if deleted, err = s.check(ctx, Member{Name: m.Name, Deleted: m.Deleted}); deleted == isMatch {
+			v, m.Live = isMatch, nil
+		}
+	}
+	return []checkedRecord{{m, v}}, err
 }
 
 // Matches reports whether a live agent has all tags, or is a record of the server with their values.

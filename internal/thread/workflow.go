@@ -6,12 +6,14 @@ package thread
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/url"
 	"path"
 	"slices"
-	"sync"
+	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -26,6 +28,19 @@ const (
 	finishedLabel = "hawser.finished"
 )
 
+// hookTag marks the hooks that also have the tag of their run. Release 0.4.0 wrote no tags.
+const hookTag = "kind=workflow-hook"
+
+// runTag returns the tag of a run's hooks and messages. It contains the hash of an id that does not fit.
+func runTag(id string) string {
+	tag := "run=" + id
+	if len(tag) <= hawser.MaxTag && !strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return tag
+	}
+	sum := sha256.Sum256([]byte(id))
+	return fmt.Sprintf("run=%%-%x", sum[:16])
+}
+
 // runPart is a kind of agent that the Workflow SDK stores for a run. Its value is the segment after the
 // World's prefix.
 type runPart string
@@ -38,21 +53,17 @@ const (
 	streamLists runPart = "streams"
 )
 
-// IsWorkflowRun reports whether a live or deleted agent is a run of the Workflow SDK.
-func IsWorkflowRun(ctx context.Context, c *client.Client, name string) (bool, error) {
+// isWorkflowRun reports whether a live or deleted agent is a run of the Workflow SDK.
+func isWorkflowRun(ctx context.Context, c *client.Client, name string) (bool, error) {
 	if _, ok := worldOf(name); !ok {
 		return false, nil
 	}
-	info, err := show(ctx, c.Agent(name))
-	if err != nil || info.Version != nil {
-		return err == nil && info.Version.Labels[workflowLabel] != "", err
-	}
-	deleted, err := c.Agent(name).RestoreDeleted(ctx)
-	if isHidden(err) {
-		return false, nil
-	}
-	return deleted.Version.Labels[workflowLabel] != "", err
+	v, err := newestVersion(ctx, c, name)
+	return IsRunVersion(v), err
 }
+
+// IsRunVersion reports whether a version has the label of the Workflow SDK's runs.
+func IsRunVersion(v hawser.Version) bool { return v.Labels[workflowLabel] != "" }
 
 // RestOfRuns returns the live and deleted agents with the child runs, hooks, queued messages and streams
 // of the Workflow SDK's runs. It also finds the agents of a run that was purged, and it ignores the names
@@ -113,55 +124,84 @@ type RunSearch struct {
 func (s RunSearch) Prefix() string { return s.world + "/" + string(s.part) }
 
 // find returns the sorted names of the selected agents.
-func (s RunSearch) find(ctx context.Context, c *client.Client) (names []string, _ error) {
+func (s RunSearch) find(ctx context.Context, c *client.Client) ([]string, error) {
 	candidates, err := s.list(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	var mu sync.Mutex // guards names
-	err = each(ctx, candidates, func(ctx context.Context, m Member) error {
-		versions := []Member{{Name: m.Name, Live: m.Live}, {Name: m.Name, Deleted: m.Deleted}}
-		for _, version := range slices.DeleteFunc(versions, func(m Member) bool { return m.Live == nil && m.Deleted == nil }) {
-			isMatch, err := s.check(ctx, c, version)
-			if err != nil {
-				return err
-			}
-			if isMatch {
-				mu.Lock()
-				names = append(names, m.Name)
-				mu.Unlock()
-			}
-		}
-		return nil
-	})
-	slices.Sort(names)
-	return slices.Compact(names), err
+	found, err := filter(ctx, separate(candidates), func(ctx context.Context, m Member) (bool, error) { return s.check(ctx, c, m) })
+	return Names(sortedByName(found)), err
 }
 
-// list returns the agents of one kind that may belong to the runs. It finds messages by their tag, because
-// the trash contains every delivered message. Release 0.4.0 wrote no tags, so list adds the live messages without tags.
-func (s RunSearch) list(ctx context.Context, c *client.Client) ([]Member, error) {
-	prefix := s.Prefix()
-	if s.part != queuedJobs {
-		return listServer(ctx, c, prefix, withTrash)
+// separate returns one member for each live agent, and one for each deleted agent.
+func separate(members []Member) (agents []Member) {
+	for _, m := range members {
+		if m.Live != nil {
+			agents = append(agents, Member{Name: m.Name, Live: m.Live})
+		}
+		if m.Deleted != nil {
+			agents = append(agents, Member{Name: m.Name, Deleted: m.Deleted})
+		}
 	}
-	jobs, err := listServer(ctx, c, prefix, onlyLive)
+	return agents
+}
+
+// list returns the agents of one kind that may belong to the runs. It finds hooks and messages by their
+// tag, because only a read would show their run otherwise.
+func (s RunSearch) list(ctx context.Context, c *client.Client) ([]Member, error) {
+	var untagged []Member
+	var err error
+	switch s.part {
+	case hookTokens:
+		untagged, err = s.listUntaggedHooks(ctx, c)
+	case queuedJobs:
+		untagged, err = s.listUntaggedJobs(ctx, c)
+	case childRuns, streamPages, streamLists:
+		return listServer(ctx, c, s.Prefix(), withTrash)
+	}
 	if err != nil {
 		return nil, err
 	}
-	jobs = slices.DeleteFunc(jobs, func(m Member) bool { return len(m.Live.Version.Tags) > 0 })
-	var mu sync.Mutex // guards jobs
-	err = each(ctx, slices.Collect(maps.Keys(s.ids)), func(ctx context.Context, id string) error {
-		tagged, err := listBelow(ctx, c, prefix, withTrash, client.HasTags("run="+id))
-		if isHidden(err) || hawser.ReasonOf(err) == hawser.ReasonFeatureLevel { // the id does not fit into a tag, or no agent has tags
-			return nil
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		jobs = append(jobs, tagged...)
-		return err
+	tagged, err := collect(ctx, slices.Collect(maps.Keys(s.ids)), func(ctx context.Context, id string) ([]Member, error) {
+		return s.listTagged(ctx, c, runTag(id))
 	})
-	return jobs, err
+	return append(untagged, tagged...), err
+}
+
+// listUntaggedJobs returns the live messages without tags. It omits the trash, which contains every
+// delivered message.
+func (s RunSearch) listUntaggedJobs(ctx context.Context, c *client.Client) ([]Member, error) {
+	jobs, err := listServer(ctx, c, s.Prefix(), onlyLive)
+	return slices.DeleteFunc(jobs, func(m Member) bool { return len(m.Live.Version.Tags) > 0 }), err
+}
+
+// listUntaggedHooks returns the live and deleted hooks without [hookTag]. It compares two listings, because
+// a listing of the trash has no tags.
+func (s RunSearch) listUntaggedHooks(ctx context.Context, c *client.Client) ([]Member, error) {
+	hooks, err := listServer(ctx, c, s.Prefix(), withTrash)
+	if err != nil || len(hooks) == 0 {
+		return nil, err
+	}
+	tagged, err := s.listTagged(ctx, c, hookTag)
+	isTaggedInTrash := map[string]bool{}
+	for _, m := range tagged {
+		isTaggedInTrash[m.Name] = m.Deleted != nil
+	}
+	return slices.DeleteFunc(separate(hooks), func(m Member) bool {
+		if m.Live == nil {
+			return isTaggedInTrash[m.Name]
+		}
+		return slices.Contains(m.Live.Version.Tags, hookTag)
+	}), err
+}
+
+// listTagged returns the live and deleted agents with a tag.
+func (s RunSearch) listTagged(ctx context.Context, c *client.Client, tag string) ([]Member, error) {
+	tagged, err := listBelow(ctx, c, s.Prefix(), withTrash, client.HasTags(tag))
+	if isHidden(err) || hawser.ReasonOf(err) == hawser.ReasonFeatureLevel { // below that level, no agent has tags
+		return nil, nil
+	}
+	return tagged, err
 }
 
 // check reports whether the live or else the deleted agent of m belongs to one of the runs.
@@ -185,7 +225,7 @@ func (s RunSearch) check(ctx context.Context, c *client.Client, m Member) (bool,
 // nil unless [RunSearch.NeedsState] is true.
 func (s RunSearch) Matches(v hawser.Version, state []byte) bool {
 	switch prefix, isRun := worldOf(v.Labels[runLabel]); {
-	case s.part == childRuns && v.Labels[workflowLabel] == "":
+	case s.part == childRuns && !IsRunVersion(v):
 		return false
 	case isRun && prefix == s.world:
 		return s.ids[idOfRun(v.Labels[runLabel])]
@@ -195,9 +235,13 @@ func (s RunSearch) Matches(v hawser.Version, state []byte) bool {
 
 // NeedsState reports whether only the state of a version can name its run.
 func (s RunSearch) NeedsState(v hawser.Version) bool {
-	isUnfinishedRun := s.part == childRuns && v.Labels[workflowLabel] != "" && v.Labels[finishedLabel] == ""
+	isUnfinishedRun := s.part == childRuns && IsRunVersion(v) && v.Labels[finishedLabel] == ""
 	return isUnfinishedRun || s.part == hookTokens || s.part == queuedJobs
 }
+
+// HasOneRun reports whether all versions of an agent below the prefix belong to the same run. Another run
+// can take over the token of a hook.
+func (s RunSearch) HasOneRun() bool { return s.part != hookTokens }
 
 // runIn returns the id of the run that the first line of a state names, or "".
 func (p runPart) runIn(state []byte) string {

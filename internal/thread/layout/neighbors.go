@@ -4,19 +4,51 @@
 package layout
 
 import (
+	"bytes"
+	"encoding/json"
 	"path"
 	"strings"
 )
 
-// The default prefixes of the adapters for A2A and ADK.
+// The default prefixes of the adapter for A2A.
 const (
-	a2aTasks    = "a2a"
-	a2aPush     = "a2a-push"
-	adkSessions = "adk"
+	a2aTasks = "a2a"
+	a2aPush  = "a2a-push"
 )
+
+// A2ATaskLabel is a label that every version of an A2A task has, below any prefix.
+const A2ATaskLabel = "a2a.state"
+
+// JSONType is the content type of an A2A task, and of the state of an ADK user.
+const JSONType = "application/json"
 
 // IsA2ATask reports whether name has the form of a task of A2A below the default prefix.
 func IsA2ATask(name string) bool { return Parent(Parent(name)) == a2aTasks }
+
+// MayHaveCustomLayout reports whether name may be a conversation of A2A, ADK, Claude, Mastra or the Workflow
+// SDK that [Of] does not recognize. Each of those names has at least two segments after its prefix.
+func MayHaveCustomLayout(name string) bool {
+	_, isKnown := Of(name)
+	return !isKnown && strings.Count(name, "/") >= 2
+}
+
+// TaskIDOf returns the last segment of the A2A task that name would belong to as PREFIX/TASK/OWNER, or "".
+// The prefix of push configurations is independent of the prefix of tasks.
+func TaskIDOf(name string) string {
+	if !MayHaveCustomLayout(name) {
+		return ""
+	}
+	return path.Base(Parent(name))
+}
+
+// IsPushConfig reports whether a state of the type [LinesType] may list push configurations of A2A. Such
+// a list begins empty.
+func IsPushConfig(state []byte) bool {
+	var config struct{ TaskID, URL string }
+	line, _, _ := bytes.Cut(state, []byte("\n"))
+	_ = json.Unmarshal(line, &config) // the state of another program has no such fields
+	return len(state) == 0 || config.TaskID != "" && config.URL != ""
+}
 
 // CompanionsOf returns the prefix of the agents that an adapter would store beside name, for that conversation
 // alone: the observations of a Mastra thread, or the push configurations of an A2A task.
@@ -28,29 +60,54 @@ func CompanionsOf(name string) (prefix string, ok bool) {
 	return store + "/observations/thread:" + path.Base(name), ok
 }
 
+// RootOfPart returns the Claude session or the Mastra thread that name would be a part of, below any prefix.
+func RootOfPart(name string) (root string, ok bool) {
+	if session, _, ok := strings.Cut(name, "/"+claudeSubagents+"/"); ok {
+		return Parent(session + "/" + claudeSubagents), true
+	}
+	store, id, ok := strings.Cut(name, "/observations/thread:")
+	return store + "/threads/" + id, ok && !strings.Contains(id, "/")
+}
+
 // Shared identifies data that a conversation shares with other conversations.
 type Shared struct {
 	Name string
 	// IsPrefix is set if the data is in the agents below Name. Otherwise it is in the agent Name.
 	IsPrefix bool
+	// Stem begins the segment after Name in the names of those agents.
+	Stem string
 }
 
 // Contains reports whether an agent stores the shared data.
 func (s Shared) Contains(name string) bool {
-	return name == s.Name || s.IsPrefix && strings.HasPrefix(name, s.Name+"/")
+	if s.IsPrefix {
+		return strings.HasPrefix(name, s.Name+"/"+s.Stem)
+	}
+	return name == s.Name
 }
 
-// SharedBy returns the data that a conversation with this name would share: the state of an ADK session's
-// user, or the indexes and the resources' memory of a Mastra thread.
-func SharedBy(name string) []Shared {
-	if segments := strings.Split(name, "/"); len(segments) == 4 && segments[0] == adkSessions {
-		return []Shared{{Name: Parent(name)}}
+// String returns the name or prefix, or a pattern if there is a stem.
+func (s Shared) String() string {
+	if s.Stem == "" {
+		return s.Name
+	}
+	return s.Name + "/" + s.Stem + "*"
+}
+
+// SharedBy returns the data that a conversation with this name and the type [LinesType] would share, below any
+// prefix: the state of an ADK session's user, or the indexes, resources and runs of a Mastra thread's store.
+func SharedBy(name string) (shared []Shared) {
+	if MayHaveCustomLayout(Parent(name)) { // PREFIX/APP/USER
+		shared = append(shared, Shared{Name: Parent(name)})
 	}
 	store, ok := mastraPrefix(name)
 	if !ok {
-		return nil
+		return shared
 	}
-	return []Shared{{store + "/index/messages", true}, {store + "/index/resources", true}, {store + "/resources", true}}
+	for _, kind := range []string{"index/messages", "index/observations", "index/resources", "resources", "runs"} {
+		shared = append(shared, Shared{Name: store + "/" + kind, IsPrefix: true})
+	}
+	return append(shared, Shared{Name: store + "/observations", IsPrefix: true, Stem: "resource:"})
 }
 
 // mastraPrefix returns the prefix of the Mastra store in which name would be a thread.

@@ -17,7 +17,6 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/thread"
-	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 const flagPurge = "purge"
@@ -25,12 +24,8 @@ const flagPurge = "purge"
 // purgeLevel is the first feature level at which a cluster removes purged agents from its archives.
 const purgeLevel = 2
 
-// These notices describe agents that only backups contain. No node can list those agents.
-const (
-	archivedSubgraphsNotice = "if the agent is a LangGraph thread with a custom prefix, its expired subgraphs stay in the backups; " +
-		"\"hawser snapshot purge LOCATION AGENT\" removes or names them"
-	archivedAgentsNotice = "--prefix does not find agents that exist only in backups, such as agents that expired or were deleted over 7 days ago; purge those by name"
-)
+// archivedAgentsNotice describes agents that only backups contain. No node can list those agents.
+const archivedAgentsNotice = "--prefix does not find agents that exist only in backups, such as agents that expired or were deleted over 7 days ago; purge those by name"
 
 // DeleteCommand returns the "hawser agent delete" command.
 func DeleteCommand(env *cmdutil.Env) *cli.Command {
@@ -100,18 +95,11 @@ Examples:
 func purgeAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client) error {
 	agent := conn.Agent(c.Args().First())
 	_, unknown := agent.Show(ctx)
-	rest, err := thread.RestOf(ctx, conn, agent.ID().Name)
+	remains, err := thread.RemainsOf(ctx, conn, agent.ID().Name)
 	if err != nil {
 		return err
 	}
-	hasCustomPrefix, err := thread.HasCustomPrefix(ctx, conn, agent.ID().Name)
-	if err != nil {
-		return err
-	}
-	left := leftovers{RestOfThreads: thread.Names(rest)}
-	if err := left.checkAdapters(ctx, conn, []string{agent.ID().Name}); err != nil {
-		return err
-	}
+	left := leftovers{Remains: remains}
 	if err := deleteAgent(ctx, env, c, conn, &left); err != nil {
 		return err
 	}
@@ -119,9 +107,6 @@ func purgeAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cli
 		cmdutil.Notef(env.Stderr, "hawser: %s was not found in the cluster; if the name is correct, only archives can still contain the agent\n", cmdutil.Escape(agent.ID().String()))
 	}
 	printArchiveNotice(ctx, env, conn)
-	if hasCustomPrefix || errors.Is(unknown, hawser.ErrNotFound) && layout.Parent(agent.ID().Name) != layout.Checkpoints {
-		cmdutil.Notef(env.Stderr, "hawser: %s\n", archivedSubgraphsNotice)
-	}
 	warnAboutAgentsBelow(ctx, env, conn, agent.ID().Name)
 	left.print(env)
 	return left.incomplete(agent.ID().String())
@@ -334,7 +319,7 @@ Examples:
 					return err
 				}
 				if rest, err := thread.RestOf(ctx, conn, v.Agent.Name); err == nil { // the warning is optional
-					left := leftovers{RestOfThreads: deletedNames(rest)}
+					left := leftovers{Remains: thread.Remains{RestOfThreads: deletedNames(rest)}}
 					left.print(env)
 				}
 				before, err := lastBeforeDeletes(ctx, conn.Agent(v.Agent.Name))

@@ -18,12 +18,7 @@ import (
 
 // leftovers describes what a delete, purge or undelete has not reached. It is part of the JSON output.
 type leftovers struct {
-	// RestOfThreads names the unchanged agents of the threads that the command has changed in part.
-	RestOfThreads []string `json:"rest_of_threads,omitempty"`
-	// RestOfRuns names the child runs, hooks, messages and streams of the purged runs of the Workflow SDK.
-	RestOfRuns []string `json:"rest_of_runs,omitempty"`
-	// SharedPrefixes names the prefixes of the agents that the purged conversations shared with other conversations.
-	SharedPrefixes []string `json:"shared_prefixes,omitempty"`
+	thread.Remains
 	// Orphans names the server's threads that have no record, and that may thus belong to any person.
 	Orphans []string `json:"orphans,omitempty"`
 	// Unread names the deleted records of the server that could not be compared with the tags.
@@ -48,23 +43,14 @@ func (l *leftovers) checkBackups(ctx context.Context, conn *client.Client) {
 	}
 }
 
-// checkAdapters finds the agents that the Workflow SDK, Mastra and ADK keep after a purge of names.
-func (l *leftovers) checkAdapters(ctx context.Context, conn *client.Client, names []string) (err error) {
-	if l.RestOfRuns, err = thread.RestOfRuns(ctx, conn, names); err != nil {
-		return err
-	}
-	l.SharedPrefixes, err = thread.SharedPrefixes(ctx, conn, names)
-	return err
-}
-
-// checkSelection is like checkAdapters for the agents that a prefix or tags select. It omits the agents that
-// the same command purges. purgedPrefix is the prefix that the command empties, or "".
+// checkSelection finds what a purge of the agents that a prefix or tags select will leave. It omits the agents
+// that the same command purges. purgedPrefix is the prefix that the command empties, or "".
 func (l *leftovers) checkSelection(ctx context.Context, conn *client.Client, names []string, purgedPrefix string) error {
 	companions, err := thread.Companions(ctx, conn, names)
 	if err != nil {
 		return err
 	}
-	if err := l.checkAdapters(ctx, conn, names); err != nil {
+	if err := l.Search(ctx, conn, names); err != nil {
 		return err
 	}
 	selected := slices.Sorted(slices.Values(names))
@@ -72,7 +58,7 @@ func (l *leftovers) checkSelection(ctx context.Context, conn *client.Client, nam
 	isPurged := func(name string) bool { // a purge by tags includes the parts of a thread
 		return isSelected(name) || purgedPrefix == "" && slices.ContainsFunc(layout.RootsOf(name), isSelected)
 	}
-	rest := slices.Concat(l.RestOfThreads, slices.DeleteFunc(thread.Names(companions), isPurged))
+	rest := slices.DeleteFunc(slices.Concat(l.RestOfThreads, thread.Names(companions)), isPurged)
 	l.RestOfThreads = slices.Compact(slices.Sorted(slices.Values(rest)))
 	l.RestOfRuns = slices.DeleteFunc(l.RestOfRuns, isPurged)
 	l.SharedPrefixes = slices.DeleteFunc(l.SharedPrefixes, func(prefix string) bool {
@@ -95,12 +81,14 @@ func (l *leftovers) print(env *cmdutil.Env) {
 		`purge them with "hawser agent delete --orphans --purge"`)
 	warn(l.Unread, "these deleted records of the LangGraph server may be this person's, but reading them needs the role write and nodes of 0.5.0 or later: %s")
 	warn(l.Unattributed, "these store items, crons and assistants cannot be attributed to a person, and are not erased: %s; check them (-o json lists all)")
+	for _, sentence := range l.Unchecked {
+		cmdutil.Notef(env.Stderr, "hawser: %s\n", sentence)
+	}
 	if len(l.OtherClusters) > 0 {
-		cmdutil.Notef(env.Stderr, "hawser: %s also has backups of a former or other cluster (%s), which this cluster neither rewrites nor expires; "+
-			"remove them, or purge the agents from them with \"hawser snapshot purge\"\n", cmdutil.Escape(l.BackupLocation), cmdutil.Escape(strings.Join(l.OtherClusters, ", ")))
+		cmdutil.Notef(env.Stderr, "hawser: "+thread.OtherClustersWarning+"\n", cmdutil.Escape(l.BackupLocation), cmdutil.Escape(strings.Join(l.OtherClusters, ", ")))
 	}
 	if l.backupFailure != nil {
-		cmdutil.Notef(env.Stderr, "hawser: the backup location may have backups of a former cluster, but checking it has failed: %s\n", cmdutil.Escape(l.backupFailure.Error()))
+		cmdutil.Notef(env.Stderr, "hawser: "+thread.LocationWarning+"\n", cmdutil.Escape(l.backupFailure.Error()))
 	}
 }
 

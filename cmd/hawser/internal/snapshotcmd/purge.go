@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/internal/thread"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -84,14 +85,15 @@ Examples:
 				return err
 			}
 			defer closeFile()
-			left, shared := a.Summary(), set.warnAboutRemains(env)
+			left := a.Summary()
+			set.warnAboutRemains(env)
 			err = env.Result(c, struct {
 				File       string   `json:"file"`
 				Purged     int      `json:"purged"`
 				Agents     uint64   `json:"agents"`
 				Unfinished []string `json:"unfinished,omitempty"`
-				Shared     []string `json:"shared_prefixes,omitempty"`
-			}{file, len(set.purged), left.Agents, unfinished, shared}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
+				thread.Remains
+			}{file, len(set.purged), left.Agents, unfinished, set.remains()}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
 			return cmp.Or(err, set.incomplete(file))
 		},
 	}
@@ -119,6 +121,7 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 	}
 	unfinished, err := unfinishedIn(c.Context, store, cluster)
 	warnAboutUnfinished(env, unfinished, err)
+	set.warnAboutRemains(env)
 	if err := result.Failed; err != nil {
 		return cmdutil.WithHint(err, "these files may still contain the agents: fix the errors and repeat the command, or remove the files;\n"+
 			"all other backups in %s are purged", store)
@@ -130,14 +133,13 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 		}
 		return set.withRest(&hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: hawser.AgentID{Namespace: set.namespace, Name: name}.String(), Msg: msg})
 	}
-	shared := set.warnAboutRemains(env)
 	err = env.Result(c, struct {
 		File       string   `json:"file"`
 		Purged     int      `json:"purged"`
 		Rewritten  int      `json:"rewritten"`
 		Unfinished []string `json:"unfinished,omitempty"`
-		Shared     []string `json:"shared_prefixes,omitempty"`
-	}{store.String(), len(set.purged), result.Rewritten, unfinished, shared}, "purged %s from %s in %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
+		thread.Remains
+	}{store.String(), len(set.purged), result.Rewritten, unfinished, set.remains()}, "purged %s from %s in %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
 	return cmp.Or(err, set.incomplete(store.String()))
 }
 
@@ -161,6 +163,7 @@ func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets en
 		set.isPurged(e.ID)
 	}
 	if name := set.missing(); name != "" {
+		set.warnAboutRemains(env)
 		_, err := a.Agent(hawser.AgentID{Namespace: set.namespace, Name: name})
 		return "", set.withRest(inFile(path, err))
 	}

@@ -7,58 +7,66 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/thread"
 	"github.com/hawserdb/hawser/internal/thread/layout"
-	"github.com/hawserdb/hawser/snapshot"
 )
-
-// inspectRuns records the agents that belong to the named runs of the Workflow SDK. It skips damaged data,
-// which the purge itself reports.
-func (s *purgeSet) inspectRuns(a *snapshot.Archive) {
-	for _, search := range s.runSearches {
-		for e, err := range a.Agents(s.namespace, search.Prefix()) {
-			if err != nil || e.Live == 0 || s.isOfRun[e.ID.Name] {
-				continue
-			}
-			h, err := a.History(e)
-			if err != nil {
-				continue
-			}
-			v, err := h.Version(0)
-			if err != nil {
-				continue
-			}
-			var state []byte
-			if search.NeedsState(v.Version) {
-				state, _ = h.Materialise(v) // a damaged state names no run
-			}
-			if search.Matches(v.Version, state) {
-				s.isOfRun[e.ID.Name] = true
-			}
-		}
-	}
-}
 
 // recordShared records whether an agent that the purge keeps stores data that a named conversation shares.
 func (s *purgeSet) recordShared(other string) {
-	for shared, name := range s.sharedBy {
-		if shared.Contains(other) && s.mayHaveType(name, layout.LinesType) {
-			s.keptShared[shared.Name] = true
+	mayShare := func(name string) bool { return s.mayHaveType(name, layout.LinesType) }
+	for shared, names := range s.sharedBy {
+		if shared.Contains(other) && (shared.IsPrefix || s.hasType(other, layout.JSONType)) && slices.ContainsFunc(names, mayShare) {
+			s.keptShared[shared.String()] = true
 		}
 	}
 }
 
-// warnAboutRemains prints the warnings about data that the purge cannot attribute to the named agents. It
-// returns the prefixes of the shared data.
-func (s *purgeSet) warnAboutRemains(env *cmdutil.Env) (sharedPrefixes []string) {
-	sharedPrefixes = slices.Sorted(maps.Keys(s.keptShared))
-	if len(sharedPrefixes) > 0 {
-		cmdutil.Notef(env.Stderr, "hawser: "+thread.SharedWarning+"\n", cmdutil.Escape(thread.List(sharedPrefixes)))
+// remains returns what the purge has left.
+func (s *purgeSet) remains() thread.Remains {
+	r := thread.Remains{SharedPrefixes: slices.Sorted(maps.Keys(s.keptShared))}
+	for _, name := range slices.Sorted(maps.Keys(s.kept)) {
+		if s.of(name).isOfRun {
+			r.RestOfRuns = append(r.RestOfRuns, name)
+		} else {
+			r.RestOfThreads = append(r.RestOfThreads, name)
+		}
 	}
-	if s.hasIncrements && len(s.runSearches) > 0 {
-		cmdutil.Notef(env.Stderr, "hawser: if an agent is a run of the Workflow SDK, the increments may also contain its delivered messages "+
-			"and released hooks, which this command does not find; they stay until those backups expire\n")
+	if slices.ContainsFunc(s.names, func(name string) bool { return s.of(name).isRun }) {
+		r.Unchecked = append(r.Unchecked, thread.UncheckedOldRuns)
 	}
-	return sharedPrefixes
+	if unread := slices.DeleteFunc(s.unread(), func(name string) bool { return s.purged[name] || s.kept[name] }); len(unread) > 0 {
+		r.Unchecked = append(r.Unchecked, "these agents may belong to the conversation, but were not checked, because only a restore can rebuild their states: "+
+			thread.List(unread)+`; read them with "hawser snapshot extract"`)
+	}
+	return r
+}
+
+// warnAboutRemains prints the warnings about data that the purge cannot attribute to the named agents.
+func (s *purgeSet) warnAboutRemains(env *cmdutil.Env) {
+	r := s.remains()
+	if len(r.SharedPrefixes) > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: "+thread.SharedWarning+"\n", cmdutil.Escape(thread.List(r.SharedPrefixes)))
+	}
+	for _, sentence := range r.Unchecked {
+		cmdutil.Notef(env.Stderr, "hawser: %s\n", cmdutil.Escape(sentence))
+	}
+}
+
+// withRest adds the remaining agents of the threads to the error for a name that no backup contains.
+func (s *purgeSet) withRest(err error) error {
+	if len(s.kept) == 0 || err == nil {
+		return err
+	}
+	return cmdutil.WithHint(err, "these agents may belong to the same thread, and are not purged: %s", thread.List(slices.Sorted(maps.Keys(s.kept))))
+}
+
+// incomplete returns an error if the purge has removed only a part of a thread from a file or location.
+func (s *purgeSet) incomplete(where string) error {
+	if len(s.kept) == 0 {
+		return nil
+	}
+	err := hawser.Errorf(hawser.CodeConflict, "purge", where, "the erasure is incomplete, because the thread also has the agents %s", thread.List(slices.Sorted(maps.Keys(s.kept))))
+	return cmdutil.WithHint(err, "to purge a whole thread, specify its root or these agents as AGENT")
 }
