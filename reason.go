@@ -32,6 +32,9 @@ const (
 	ReasonUnknownTxn Reason = "unknown_txn"
 	// ReasonPurged means that a restore found no agent or version, and that the agent was purged.
 	ReasonPurged Reason = "purged"
+	// ReasonErasureIncomplete means that an erasure has purged the named agent, and that other agents
+	// of its conversation remain.
+	ReasonErasureIncomplete Reason = "erasure_incomplete"
 )
 
 // ReasonOf returns the first reason in err's tree, or "" if there is none. The error of a retried call

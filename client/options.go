@@ -190,6 +190,8 @@ func WithFence(token uint64) RequestOption {
 // Purge makes a delete permanent. [Agent.Undelete] cannot restore the agent, and the cluster
 // removes it from the archives that it has written. An agent that is already deleted can also be
 // purged.
+//
+// Only the named agent is removed. Package erasure purges a conversation with all its agents.
 func Purge() DeleteOption { return deleteOption(func(o *writeOptions) { o.purge = true }) }
 
 type deleteOption func(o *writeOptions)

@@ -92,6 +92,8 @@ type problem struct {
 	Owner   string            `json:"owner,omitempty" doc:"fenced: the instance that owns the agent"`
 	Key     string            `json:"idempotency_key,omitempty" doc:"outcome_unknown: the Idempotency-Key for the retry, if the request had none"`
 	Seen    string            `json:"seen,omitempty" doc:"outcome_unknown: the Hawser-Seen value for the retry"`
+
+	Remaining []string `json:"remaining,omitempty" doc:"refused, with the reason erasure_incomplete: the first 1000 agents that remain"`
 }
 
 // seenError is an error whose response has the header Hawser-Seen, unless the value is zero. A write
@@ -125,6 +127,9 @@ func describe(err error) problem {
 	}
 	if e, ok := errors.AsType[*hawser.FencedError](err); ok {
 		p.Owner = e.Owner
+	}
+	if e, ok := errors.AsType[*incompleteError](err); ok {
+		p.Remaining = e.remaining
 	}
 	_, several := errors.AsType[*client.UnknownSavesError](err) // each save in a batch has its own idempotency key, so there is no single key to report
 	if e, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok && !several {

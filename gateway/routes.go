@@ -51,6 +51,8 @@ var routes = []route{
 	on("GET", "/v1/state/{name...}", "Restore", http.StatusOK, "Restore the newest state or a given version", (*Server).restore, append(gone, hawser.CodeConflict)...),
 	on("HEAD", "/v1/state/{name...}", "Show", http.StatusOK, "Return the headers of GET without the state", (*Server).headState, append(gone, hawser.CodeConflict)...),
 	on("DELETE", "/v1/state/{name...}", "Delete", http.StatusNoContent, "Delete the agent and all of its versions", (*Server).remove, append(writes, hawser.CodeNotFound)...),
+	on("POST", "/v1/erase/{name...}", "Delete", http.StatusOK, "Purge a conversation, and fail if any of its agents remain", (*Server).erase,
+		hawser.CodeRefused, hawser.CodeConflict, hawser.CodeTxnLocked, hawser.CodeOutcomeUnknown),
 	on("POST", "/v1/undelete/{name...}", "Undelete", http.StatusOK, "Undelete an agent, within 7 days of its deletion", (*Server).undelete,
 		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeTxnLocked, hawser.CodeOutcomeUnknown),
 	on("POST", "/v1/save-all", "SaveAll", http.StatusCreated, "Save several agents atomically, or one agent with messages and effect outcomes", (*Server).saveAll,

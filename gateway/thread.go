@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/erasure"
 	"github.com/hawserdb/hawser/internal/thread"
 )
 
@@ -32,10 +33,34 @@ func (s *Server) showThread(ctx context.Context, in *named) (*threadAnswer, erro
 	return out, err
 }
 
+type eraseAnswer struct {
+	Warnings []string `json:"warnings" doc:"sentences about the data that other conversations share, and about the places that the erasure cannot check or rewrite"`
+}
+
+// maxRemaining limits the names in the error of an incomplete erasure.
+const maxRemaining = 1000
+
+// incompleteError is the error of an erasure that has left agents.
+type incompleteError struct {
+	error
+	remaining []string
+}
+
+// Unwrap returns the cause.
+func (e *incompleteError) Unwrap() error { return e.error }
+
+func (s *Server) erase(ctx context.Context, in *named) (*eraseAnswer, error) {
+	report, err := erasure.Erase(ctx, in.client, in.id.Name)
+	if n := len(report.Remaining); n > 0 {
+		return nil, &incompleteError{err, report.Remaining[:min(n, maxRemaining)]}
+	}
+	return &eraseAnswer{Warnings: append([]string{}, report.Warnings...)}, err
+}
+
 // remaining holds the response headers that report the agents of a conversation that a purge has not
-// reached. Such a purge does not fail, because a program may purge the agents one by one.
+// reached. Unlike an erasure, a purge does not fail then, because a program may purge the agents one by one.
 type remaining struct {
-	Count  string `json:"-" header:"Hawser-Remaining" doc:"after a purge of a part of a conversation: the number of its other agents, or unknown if only the command line can list them"`
+	Count  string `json:"-" header:"Hawser-Remaining" doc:"after a purge of a part of a conversation: the number of its other agents, or unknown if only an erasure can list them"`
 	Agents string `json:"-" header:"Hawser-Remaining-Agents" doc:"the first of those agents, percent-encoded and separated by commas"`
 }
 
@@ -66,7 +91,7 @@ func remainingAfter(ctx context.Context, c *client.Client, name string) remainin
 // hasUnlistedParts reports whether an agent may have parts that only a scan of a prefix finds. Such a scan
 // can take longer than a request may.
 func hasUnlistedParts(ctx context.Context, c *client.Client, name string) bool {
-	if isRun, err := thread.IsWorkflowRun(ctx, c, name); err != nil || isRun {
+	if needsSearch, err := thread.NeedsSearch(ctx, c, name); err != nil || needsSearch {
 		return true
 	}
 	shared, err := thread.SharedPrefixes(ctx, c, []string{name})

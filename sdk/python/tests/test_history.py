@@ -223,6 +223,22 @@ def test_purge_of_a_part_warns(hawser: testing.Server, caplog: pytest.LogCapture
     ]
 
 
+def test_erasure_of_a_part_fails(hawser: testing.Server) -> None:
+    checkpoint = {"Content-Type": "application/vnd.langgraph.checkpoint"}
+    root, first, second = names = ["langgraph/zoë", "langgraph/zoë/a", "langgraph/zoë/b"]
+    for name in names:
+        hawser.call("PUT", f"state/{name}", body=b"{}", headers=checkpoint)
+    with pytest.raises(HawserError, match=second) as failure:
+        hawser.agent(first).erase()
+    assert failure.value.reason_code == "erasure_incomplete"
+    assert failure.value.remaining == (root, second)
+    agent = hawser.agent(root)
+    agent.load()
+    assert agent.erase() == []
+    assert list(hawser.agents(root)) == []
+    agent.save("a new conversation")
+
+
 def test_sets_retention(hawser: testing.Server, agent: Agent) -> None:
     for step in range(5):
         agent.save(step)

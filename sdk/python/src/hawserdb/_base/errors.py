@@ -19,12 +19,14 @@ class HawserError(Exception):
     ``retry`` indicates whether the same call may succeed later: ``"never"``, ``"elsewhere"``,
     ``"backoff"`` or ``"same-id"``. The package has already retried when it raises the error.
     ``reason_code`` distinguishes errors with the same code, such as ``"inbox_full"``, and is empty
-    for most errors.
+    for most errors. For the reason ``"erasure_incomplete"``, ``remaining`` names the agents that
+    :meth:`Agent.erase` has left.
     """
 
     code = "internal"
     retry = "never"
     reason_code = ""
+    remaining: tuple[str, ...] = ()
     advice = ""
 
     def __init__(self, detail: str, *, code: str = "", retry: str = "") -> None:
@@ -238,6 +240,8 @@ def from_problem(problem: Mapping[str, Any]) -> HawserError:
     )
     if reason:
         error.reason_code = str(reason)
+    if remaining := problem.get("remaining"):
+        error.remaining = tuple(remaining)
     if isinstance(error, Conflict):
         error.head = int(problem.get("head") or 0)
         error.version = Version.of(problem["version"]) if problem.get("version") else None

@@ -268,6 +268,7 @@ class AsyncAgent:
     show = _awaited(Agent.show)
     versions = _iterated(Agent.versions)
     delete = _awaited(Agent.delete)
+    erase = _awaited(Agent.erase)
     undelete = _awaited(Agent.undelete)
     unclaim = _awaited(Agent.unclaim)
     resolve_effect = _awaited(Agent.resolve_effect)

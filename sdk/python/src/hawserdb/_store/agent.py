@@ -47,7 +47,7 @@ log = logging.getLogger("hawserdb")
 # so the handle sends it to every node.
 MIN_DELTA = 64 << 10
 
-_UNLISTED_REST = "`hawser agent delete NAME --purge` reports any that remain"
+_UNLISTED_REST = "erase() reports any that remain"
 
 
 def time_for(size: int) -> float:
@@ -524,7 +524,7 @@ class Agent:
 
         Args:
             purge: Delete the agent permanently. This also works for an agent that is already
-                deleted.
+                deleted. To be certain that a whole conversation is gone, use :meth:`Agent.erase`.
 
         Raises:
             Conflict: Another writer has saved since the last load.
@@ -551,6 +551,22 @@ class Agent:
             names = unquote(answer._fields.get("hawser-remaining-agents", ""))
             rest = f"{names} ({count} in total)" if names else _UNLISTED_REST
             log.warning("the purge of %s has not reached all related agents: %s", self.name, rest)
+
+    def erase(self) -> list[str]:
+        """Purge the conversation with this name, and fail if any of its agents remain.
+
+        The call ends any claim, ignores newer versions, and is safe to repeat.
+
+        Returns:
+            Warnings about shared data, and about backups that the call cannot check or rewrite.
+
+        Raises:
+            HawserError: With the reason ``"erasure_incomplete"``, this agent is purged, and
+                ``remaining`` names the other agents. Erase them too.
+        """
+        answer = self._db.call("POST", "erase/" + self.name, write=True)
+        self.head, self._seen = 0, None
+        return list(answer.json()["warnings"])
 
     def undelete(self) -> Version:
         """Restore an agent that was deleted within the last 7 days. Load it before you save.
