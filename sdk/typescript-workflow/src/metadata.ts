@@ -29,6 +29,9 @@ export function deploymentProblem(id: unknown): string | undefined {
 /** The tag that all runs have. */
 export const runTag = "kind=workflow-run";
 
+/** Returns the tags of a hook's agent, by which an erasure finds the hooks of a run without reading all hooks. */
+export const hookTagsOf = (runId: string) => ["kind=workflow-hook", tagOf("run", runId)];
+
 /** Returns the name of a run's agent. */
 export const runNameOf = (prefix: string, runId: string) => nameOf(`${prefix}/runs`, runId).replace(/ $/, "%20");
 

@@ -24,6 +24,7 @@ import { decodeRow, Rows } from "hawserdb/records";
 import type { Catalog, RunQuery } from "./catalog.js";
 import type { Keys } from "./keys.js";
 import { Log } from "./log.js";
+import { hookTagsOf } from "./metadata.js";
 import { deleteJobsOfEndedRun } from "./queue.js";
 import { eventOf, type RecordParams, Run } from "./run.js";
 import { renewStreams } from "./streams.js";
@@ -52,13 +53,14 @@ export function createStorage(
    */
   async function reserve(wanted: Holder): Promise<string | undefined> {
     let conflictingRun: string | undefined;
-    await tokens.change(wanted.token, async (holders) => {
+    const take = async (holders: Holder[]) => {
       const holder = holderOf(wanted.token, holders);
       const holds = ({ isOver, hooks, created }: Log, id: string) => !isOver && (hooks.has(id) || !created.has(id));
       const isOther = holder && (holder.runId !== wanted.runId || holder.hookId !== wanted.hookId);
       conflictingRun = isOther && (await withLog(holder.runId, (log) => holds(log, holder.hookId))) ? holder.runId : undefined;
       return [conflictingRun ? (holder as Holder) : wanted];
-    });
+    };
+    await tokens.change(wanted.token, take, (holders) => holders.flatMap(({ runId }) => hookTagsOf(runId)));
     return conflictingRun;
   }
 

@@ -123,6 +123,7 @@ test("one run holds a token, until its hook or the run ends", async () => {
   await write(b, loser, "hook_created", "h2", { token });
   assert.deepEqual([(await a.hooks.get("h2")).runId, (await a.hooks.list({})).data.length], [loser, 1]);
   const agent = hawser.agent("workflow/hooks/order%2F17%20");
+  assert.deepEqual((await agent.show()).version?.tags, ["kind=workflow-hook", `run=${loser}`]);
   const reserved = await agent.load();
   await write(a, loser, "run_failed", undefined, { error: bytes });
   await assert.rejects(agent.load(), { code: "not_found" });

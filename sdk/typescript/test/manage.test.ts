@@ -30,6 +30,17 @@ test("a purge of a part of a conversation warns", async (t) => {
   );
 });
 
+test("an erasure of a part fails and names the rest", async () => {
+  const [root, first, second] = ["langgraph/zoë", "langgraph/zoë/a", "langgraph/zoë/b"] as const;
+  const contentType = "application/vnd.langgraph.checkpoint";
+  const agent = hawser.agent(root);
+  for (const handle of [agent, hawser.agent(first), hawser.agent(second)]) await handle.save(new Uint8Array(1), { contentType });
+  await assert.rejects(hawser.agent(first).erase(), { reasonCode: "erasure_incomplete", remaining: [root, second] });
+  assert.deepEqual(await agent.erase(), []);
+  await assert.rejects(hawser.agent(second).load(), { code: "not_found" });
+  await agent.save("a new conversation");
+});
+
 test("a deleted agent comes back, unless it was purged", async () => {
   const agent = hawser.agent("gone");
   await agent.save("mine");

@@ -79,12 +79,13 @@ export class Lines extends Remembered {
   }
 
   /**
-   * Saves the lines that `edit` returns, and calls `edit` again after a conflict. `labels` is
-   * called after `edit`, and returns the labels for the new version.
+   * Saves the lines that `edit` returns, and calls `edit` again after a conflict. `labels` and
+   * `tags` are called after `edit`, and return the labels and the tags for the new version.
    */
   change(
     edit: (lines: readonly string[]) => Edited | Promise<Edited>,
     labels: () => Record<string, string> = () => ({}),
+    tags?: () => string[] | undefined,
   ): Promise<void> {
     return this.inTurn(async () => {
       for (;;) {
@@ -104,7 +105,7 @@ export class Lines extends Remembered {
             continue;
           }
           const state = new TextEncoder().encode(lines.map((line) => `${line}\n`).join(""));
-          await this.#agent.save(state, { contentType, labels: labels() });
+          await this.#agent.save(state, { contentType, labels: labels(), tags: tags?.() });
           this.#lines = lines;
           this.size = state.length;
           return;

@@ -88,9 +88,9 @@ export class Rows<T> {
 
   /**
    * Atomically replaces the rows of an id with the result of `edit`. `edit` is called again after a
-   * conflict.
+   * conflict. `tags` computes the agent's tags from the new rows.
    */
-  change(id: string, edit: (rows: T[]) => T[] | Promise<T[]>): Promise<void> {
+  change(id: string, edit: (rows: T[]) => T[] | Promise<T[]>, tags?: (rows: T[]) => string[]): Promise<void> {
     let rows: T[];
     return this.#lines.get(this.nameOf(id)).change(
       async (before) => {
@@ -100,6 +100,7 @@ export class Rows<T> {
         return after.length === before.length && after.every((line, i) => line === before[i]) ? undefined : after;
       },
       () => this.#labels(rows),
+      () => tags?.(rows),
     );
   }
 

@@ -22,6 +22,7 @@ export interface Problem {
   reason?: string;
   attempts?: number;
   seen?: string | undefined;
+  remaining?: string[];
 }
 
 const advice: Record<string, string> = {
@@ -67,6 +68,8 @@ export class HawserError extends Error {
   declare readonly attempts?: number;
   /** For `not_found` of a deleted agent: the `Hawser-Seen` header for a write that creates the agent again. */
   declare readonly seen?: string;
+  /** For the reason `erasure_incomplete`: the agents that `erase` has left. */
+  declare readonly remaining?: string[];
 
   /** @internal */
   constructor(problem: Problem, options?: ErrorOptions) {
@@ -84,6 +87,7 @@ export class HawserError extends Error {
     if (problem.reason) this.reason = problem.reason;
     if (problem.attempts !== undefined) this.attempts = problem.attempts;
     if (problem.seen) this.seen = problem.seen;
+    if (problem.remaining) this.remaining = problem.remaining;
   }
 }
 

@@ -355,7 +355,7 @@ export class Agent {
   /**
    * Deletes the agent and all of its versions, unless another writer has saved since the last load.
    * `undelete` can restore it for 7 days, unless you set `purge`. You can also purge an agent that
-   * is already deleted.
+   * is already deleted. To be certain that a whole conversation is gone, use `erase`.
    */
   async delete({ purge = false }: { purge?: boolean } = {}): Promise<void> {
     if (this.#head === 0) this.#adopt(purge ? ((await this.newest())?.version ?? 0) : await this.#newestNumber());
@@ -365,6 +365,18 @@ export class Agent {
     const answer = await this.db.call("DELETE", `state/${this.name}`, { query, headers, write: true });
     this.setBase(0, answer.headers.get("Hawser-Seen"));
     warnAboutRemaining(this.name, answer);
+  }
+
+  /**
+   * Purges the conversation with this name, and returns warnings about shared data and about backups
+   * that it cannot check or rewrite. It ends any claim, ignores newer versions, and is safe to repeat.
+   * If other agents of the conversation remain, it purges this agent and throws an error whose
+   * `reasonCode` is `erasure_incomplete`, and whose `remaining` names those agents.
+   */
+  async erase(): Promise<string[]> {
+    const answer = await this.db.call("POST", `erase/${this.name}`, { write: true });
+    this.setBase(0, null);
+    return (answer.json() as { warnings: string[] }).warnings;
   }
 
   /** Bases the next write on a version that was looked up. An earlier `Hawser-Seen` may predate a restore of the cluster. */

@@ -8,6 +8,6 @@ export function warnAboutRemaining(name: string, answer: Answer): void {
   const count = answer.headers.get("Hawser-Remaining");
   if (!count) return;
   const names = decodeURIComponent(answer.headers.get("Hawser-Remaining-Agents") ?? "");
-  const rest = names ? `${names} (${count} in total)` : "`hawser agent delete NAME --purge` reports any that remain";
+  const rest = names ? `${names} (${count} in total)` : "erase() reports any that remain";
   console.warn(`hawserdb: the purge of ${name} has not reached all related agents: ${rest}`);
 }
