@@ -60,42 +60,84 @@ class _Distance(NamedTuple):
     has_other_anchor: bool
 
 
+class _Tables:
+    """The lookup tables for the records of steps and children."""
+
+    def __init__(self, scope: Scope, records: Records, unused: Container[str]) -> None:
+        # The keys of the unused records under each index, in the order of the keys' numbers.
+        self.free: dict[Index, dict[str, None]] = collections.defaultdict(dict)
+        self._indexes: dict[str, list[Index]] = {}  # the indexes that list each unused record
+        self.numbers: dict[str, int] = {}  # the number in each record's key
+        # The full names of the recorded functions, by short name and by the step before the call.
+        self.functions: dict[Index, dict[str, None]] = collections.defaultdict(dict)
+        # The recorded digests of object state (Origin.state), by (function, arguments) and by
+        # (function, arguments, Origin.owner).
+        self.states: dict[Index, set[str]] = collections.defaultdict(set)
+        # For each function, the digests of the functions that had its short name at the same time.
+        self.others: dict[str, set[str]] = collections.defaultdict(set)
+        # The keys of all records, used or not, by previous step, function, arguments, and whether a
+        # concurrent task or thread made the call.
+        self.by_anchor: dict[tuple[str, str, str, bool], list[str]] = collections.defaultdict(list)
+        self.side_anchors = {
+            short_digest(key) for key, record in records.items() if is_on_side_branch(record)
+        }
+        self.owners = Owners()
+        self.recorded_branches = {label_of(record) for record in scope.records.values()}
+        self.portable: dict[str, str] = {}  # each function's name as all Python versions spell it
+        self.by_portable: dict[Spelling, Spelling] = {}
+        for number, name, key in sorted((*scope.parse_key(key), key) for key in records):
+            self.numbers[key] = number
+            self._add(key, name, records[key])
+            if key in unused:
+                self._indexes[key] = _indexes_of(name, records[key])
+                for index in self._indexes[key]:
+                    self.free[index][key] = None
+
+    def _add(self, key: str, name: str, record: StepRecord) -> None:
+        """Enter a record into the tables that also list used records.
+
+        ``name`` is the short name in the record's key.
+        """
+        function = record["fn"]
+        anchor = record.get("anchor", "")
+        args = record["args"].partition(" ")[0]
+        owner, state = _state_of(record)
+        self.functions["name", name][function] = None
+        self.functions["anchor", anchor][function] = None
+        self.others[function].update(record.get("others", ()))
+        self.states[function, args].add(state)
+        self.states[function, args, owner].add(state)
+        self.by_anchor[anchor, function, record["args"], is_on_side_branch(record)].append(key)
+        self.owners.add(identity_of_call(record), label_of(record))
+        spelling = _spelling_of(record)
+        portable = Spelling(*record.get("portable", spelling))
+        self.by_portable.setdefault(portable, spelling)
+        self.portable[function] = portable.function
+
+    def take(self, key: str) -> None:
+        """Remove a record from the indexes of unused records."""
+        for index in self._indexes.pop(key, ()):
+            self.free[index].pop(key, None)
+
+
 class Calls:
     """Indexes the records of steps and children that this replay has not used."""
 
     def __init__(self, scope: Scope, records: Records, stale_handlers: Container[str]) -> None:
+        self._scope = scope
         self._program = scope.shared.program
         self._records = records
         self._stale_handlers = stale_handlers
-        # The keys of the unused records under each index, in the order of the keys' numbers.
-        self._free: dict[Index, dict[str, None]] = collections.defaultdict(dict)
-        self._indexes: dict[str, list[Index]] = {}  # the indexes that list each unused record
-        self._numbers: dict[str, int] = {}  # the number in each record's key
-        # The full names of the recorded functions, by short name and by the step before the call.
-        self._functions: dict[Index, dict[str, None]] = collections.defaultdict(dict)
-        # The recorded digests of object state (Origin.state), by (function, arguments) and by
-        # (function, arguments, Origin.owner).
-        self._states: dict[Index, set[str]] = collections.defaultdict(set)
-        # For each function, the digests of the functions that had its short name at the same time.
-        self._others: dict[str, set[str]] = collections.defaultdict(set)
-        # The keys of all records, used or not, by previous step, function, arguments, and whether a
-        # concurrent task or thread made the call.
-        self._by_anchor: dict[tuple[str, str, str, bool], list[str]] = collections.defaultdict(list)
-        self._side_anchors = {
-            short_digest(key) for key, record in records.items() if is_on_side_branch(record)
-        }
+        self._unused = set(records)
+        self._built_tables: _Tables | None = None
         self._reached_states: set[str] = set()  # the state digests of this replay's calls so far
         # The functions whose records must not go to a call that is only similar, because a task
         # that is still queued, for example behind a semaphore, may match them exactly.
         self._reserved_functions: set[str] = set()
         self._called: set[str] = set()  # the functions that this replay has reached
-        self._owners = Owners()
-        self._recorded_branches = {label_of(record) for record in scope.records.values()}
         # The labels of the tasks and threads that have reached an operation in this replay.
         self._active_branches: set[str] = set()
-        self._portable: dict[str, str] = {}  # each function's name as all Python versions spell it
         self._spellings = {_spelling_of(record) for record in records.values()}
-        self._by_portable: dict[Spelling, Spelling] = {}
         # The keys of the recorded calls that may have had an effect. If a new call may be a changed
         # form of such a call, a person must agree before the new call runs.
         self._binding = {
@@ -103,30 +145,16 @@ class Calls:
             for key in settled_keys(scope.records)
             if key in records and _is_binding(records[key])
         }
-        for number, name, key in sorted((*scope.parse_key(key), key) for key in records):
-            self._numbers[key] = number
-            self._add(key, name, records[key])
 
-    def _add(self, key: str, name: str, record: StepRecord) -> None:
-        """Enter a record, whose key contains the short name ``name``, into all lookup tables."""
-        function = record["fn"]
-        anchor = record.get("anchor", "")
-        args = record["args"].partition(" ")[0]
-        owner, state = _state_of(record)
-        self._functions["name", name][function] = None
-        self._functions["anchor", anchor][function] = None
-        self._others[function].update(record.get("others", ()))
-        self._states[function, args].add(state)
-        self._states[function, args, owner].add(state)
-        self._by_anchor[anchor, function, record["args"], is_on_side_branch(record)].append(key)
-        self._indexes[key] = _indexes_of(name, record)
-        for index in self._indexes[key]:
-            self._free[index][key] = None
-        self._owners.add(identity_of_call(record), label_of(record))
-        spelling = _spelling_of(record)
-        portable = Spelling(*record.get("portable", spelling))
-        self._by_portable.setdefault(portable, spelling)
-        self._portable[function] = portable.function
+    @property
+    def _tables(self) -> _Tables:
+        """The lookup tables, built at the first use.
+
+        A replay of unchanged code does not need them if every call has a key.
+        """
+        if self._built_tables is None:
+            self._built_tables = _Tables(self._scope, self._records, self._unused)
+        return self._built_tables
 
     def note_reached(self, op: Operation) -> None:
         """Record that the workflow has reached an operation.
@@ -135,8 +163,9 @@ class Calls:
         """
         spelling = op.spelling
         portable = op.portable or spelling
-        if spelling not in self._spellings and portable in self._by_portable:
-            recorded = self._by_portable[portable]
+        is_unknown_call = not op.is_wait and spelling not in self._spellings
+        if is_unknown_call and portable in self._tables.by_portable:
+            recorded = self._tables.by_portable[portable]
             op.function = recorded.function
             op.origin = op.origin._replace(owner=recorded.owner, state=recorded.state)
             op.portable = portable
@@ -145,8 +174,9 @@ class Calls:
 
     def take(self, key: str) -> None:
         """Mark a record as used, so that no other call gets it."""
-        for index in self._indexes.pop(key, ()):
-            self._free[index].pop(key, None)
+        self._unused.discard(key)
+        if self._built_tables:
+            self._built_tables.take(key)
 
     def excuse(self, key: str) -> None:
         """Record that a person lets new calls run instead of the recorded call ``key``."""
@@ -154,8 +184,9 @@ class Calls:
 
     def binding(self) -> list[str]:
         """Return the keys of the unused records that the workflow was expected to reach."""
-        unused = (key for key in self._indexes if key in self._binding)
-        return sorted(key for key in unused if key not in self._stale_handlers)
+        return sorted(
+            key for key in self._unused & self._binding if key not in self._stale_handlers
+        )
 
     def after(self, anchor: str, tasks: TaskView | None) -> Iterator[str]:
         """Yield the keys of the unused records that follow the step with the digest ``anchor``.
@@ -175,10 +206,14 @@ class Calls:
         These steps were running, or they awaited a retry and follow the step with the digest
         ``anchor``, as the new call does. Each key is returned only once.
         """
-        return [*self._free.pop(("began",), ()), *self._free.pop(("ready", anchor), ())]
+        if not self._unused:
+            return []
+        free = self._tables.free
+        return [*free.pop(("began",), ()), *free.pop(("ready", anchor), ())]
 
     def _find(self, *index: str) -> Iterator[str]:
-        return itertools.islice(self._free.get(index, ()), MAX_COMPARED)
+        keys = self._tables.free.get(index, ()) if self._unused else ()
+        return itertools.islice(keys, MAX_COMPARED)
 
     def own(self, op: Operation, anchor: str) -> str:
         """Return the key of the record that matches a keyless call, or "" if that is uncertain.
@@ -214,9 +249,9 @@ class Calls:
         writer that has not reached any operation yet, such as a task behind a semaphore.
         """
         record = self._records[key]
-        if self._owners.is_reserved(identity_of_call(record), label_of(record), op.branch):
+        if self._tables.owners.is_reserved(identity_of_call(record), label_of(record), op.branch):
             return True
-        is_new_branch = op.branch.label not in self._recorded_branches
+        is_new_branch = op.branch.label not in self._tables.recorded_branches
         return is_idle and is_new_branch and self._awaits_its_branch(op, key)
 
     def _awaits_its_branch(self, op: Operation, key: str) -> bool:
@@ -239,14 +274,14 @@ class Calls:
         ``anchor`` is that step's digest. Return an empty string if there is no single such unused
         record, or if the workflow's source file has changed.
         """
-        keys = self._by_anchor.get((anchor, op.function, op.args, op.is_side), [])
+        keys = self._tables.by_anchor.get((anchor, op.function, op.args, op.is_side), [])
         if len(keys) != 1:
             return ""
         key = keys[0]
-        is_free = key in self._indexes
+        is_free = key in self._unused
         if not (is_free and self._has_same_code(key)) or self._is_foreign(op, key):
             return ""
-        is_anchor_in_branch = anchor in self._side_anchors or not op.is_side
+        is_anchor_in_branch = anchor in self._tables.side_anchors or not op.is_side
         return key if is_keyless_call(self._records[key]) and is_anchor_in_branch else ""
 
     def similar(self, op: Operation, anchor: str, tasks: TaskView | None) -> str:
@@ -294,7 +329,8 @@ class Calls:
         record = self._records[key]
         index = record["fn"], record["args"].partition(" ")[0]
         owner, _ = _state_of(record)
-        return len(self._states[(*index, owner) if owner == op.origin.owner else index]) > 1
+        states = self._tables.states[(*index, owner) if owner == op.origin.owner else index]
+        return len(states) > 1
 
     def _has_same_code(self, key: str) -> bool:
         return self._records[key].get("code") == self._program.digest
@@ -302,8 +338,9 @@ class Calls:
     def _vanished(self, op: Operation, *index: str) -> list[str]:
         """Return the full names of the recorded functions that the code no longer contains."""
         exists = self._program.has_function
-        names = (name for name in self._functions.get(index, ()) if name != op.function)
-        return [name for name in names if not (exists(name) or exists(self._portable[name]))]
+        names = (name for name in self._tables.functions.get(index, ()) if name != op.function)
+        portable = self._tables.portable
+        return [name for name in names if not (exists(name) or exists(portable[name]))]
 
     def _former_names(self, op: Operation) -> list[str]:
         """Return the full names that a call's function may have had before a deploy moved it.
@@ -313,7 +350,7 @@ class Calls:
         return [
             name
             for name in self._vanished(op, "name", op.name)
-            if short_digest(op.function) not in self._others[name]
+            if short_digest(op.function) not in self._tables.others[name]
         ]
 
     def _names_of(self, op: Operation) -> list[str]:
@@ -321,7 +358,7 @@ class Calls:
         former = self._former_names(op)
         namesakes = (name for name in op.origin.namesakes if name != op.function)
         is_moved = len(former) == 1 and all(
-            short_digest(name) in self._others[former[0]] for name in namesakes
+            short_digest(name) in self._tables.others[former[0]] for name in namesakes
         )
         return [op.function, *former] if is_moved else [op.function]
 
@@ -337,7 +374,7 @@ class Calls:
                 next((key for key in keys if _shares_digest(op, self._records[key])), "")
                 for keys in found
             )
-            if key := min(filter(None, firsts), key=self._numbers.__getitem__, default=""):
+            if key := min(filter(None, firsts), key=self._tables.numbers.__getitem__, default=""):
                 return key
         return ""
 
@@ -350,7 +387,7 @@ class Calls:
             found.update(self._find("state", *call, op.origin.state))
             found.update(self._find("branch", op.branch.label, *call))
         if equal := [key for key in found if _shares_digest(op, self._records[key])]:
-            return sorted(equal, key=self._numbers.__getitem__)
+            return sorted(equal, key=self._tables.numbers.__getitem__)
         others = itertools.islice(self._with_name(op, functions), MAX_MATCHED)
         return [key for key in others if op.has_args_of(self._records[key], self._program)]
 
@@ -361,7 +398,7 @@ class Calls:
 
     def doubt(self, op: Operation, anchor: str) -> Doubt | None:
         """Return the unused records that may be a new call in older code, if there are any."""
-        if not (op.function and self._indexes):
+        if not (op.function and self._unused):
             return None
         if not op.has_key and (doubt := self._changed_call(op)):
             return doubt
@@ -369,7 +406,7 @@ class Calls:
         vanished = self._vanished(op, "anchor", anchor)
         indexes += [("anchor", anchor, name) for name in vanished if name]
         indexes += [("once",)] if op.once else []
-        found = {key for index in indexes for key in self._free.get(index, ())}
+        found = {key for index in indexes for key in self._tables.free.get(index, ())}
         keys = sorted(key for key in found if self._may_replace(op, key))
         return Doubt(keys) if keys else None
 

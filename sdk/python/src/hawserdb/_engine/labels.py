@@ -43,8 +43,9 @@ class Branch(NamedTuple):
 
 def label_of(location: Location) -> str:
     """Return the label of the task or thread that has recorded an operation or a question."""
-    default = ANY if is_on_side_branch(location) else MAIN
-    return Branch(location.get("branch", default)).label
+    if "branch" in location:
+        return Branch(location["branch"]).label
+    return ANY if is_on_side_branch(location) else MAIN
 
 
 class Owners:
