@@ -89,6 +89,8 @@ def test_the_document_always_holds_the_records_and_their_order(may_reorder):
         assert may_reorder or POSITIONS not in state
         loaded = RecordTable(state["steps"], state.get(POSITIONS, ()), may_reorder=may_reorder)
         assert [*loaded.all().items()] == [*records.all().items()] == [*model.items()]
+        if first:  # a new owner continues with records that it has not encoded yet
+            records, document, previous = loaded, Document(), b""
 
 
 @pytest.mark.parametrize(

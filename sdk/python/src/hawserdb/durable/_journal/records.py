@@ -55,8 +55,26 @@ class _Entry(NamedTuple):
 
     place: int  # the records are ordered by this number
     record: StepRecord
-    start: bytes  # a comma, the record's key, and the fields in BULKY
-    rest: bytes  # the record's other fields, and the closing brace
+    # Both parts of a loaded record are empty until the first call of RecordTable.write.
+    start: bytes = b""  # a comma, the record's key, and the fields in BULKY
+    rest: bytes = b""  # the record's other fields, and the closing brace
+
+
+def _encoded(key: str, place: int, record: StepRecord, old: _Entry | None) -> _Entry:
+    """Return the entry of a record. Reuse the large part of ``old`` if it is unchanged."""
+    bulky: dict[str, object] = {name: record[name] for name in BULKY if name in record}
+    is_bulk_unchanged = old is not None and all(
+        old.record.get(name, _ABSENT) is record.get(name, _ABSENT) for name in BULKY
+    )
+    if old and old.start and is_bulk_unchanged:
+        start = old.start
+    else:
+        start = b",\n%b:%b" % (encode(key), encode(bulky)[:-1] if bulky else b"{")
+    others: Mapping[str, object] = record
+    if bulky:
+        others = {name: value for name, value in record.items() if name not in bulky}
+    rest = (b"," if bulky and others else b"") + encode(others)[1:]
+    return _Entry(place, record, start, rest)
 
 
 class RecordTable:
@@ -99,7 +117,9 @@ class RecordTable:
             # the stored positions.
             keys.insert(min(position, ended), key)
         for key, record in steps_in({key: stored[key] for key in keys[: len(stored)]}).items():
-            self.put(key, record)
+            self._insert(key, _Entry(next(self._places), record))
+        # The deploy check never writes, so the loaded records are encoded at the first write.
+        self._is_encoded = False
 
     def get(self, key: str) -> StepRecord | None:
         """Return the record of a step."""
@@ -134,20 +154,12 @@ class RecordTable:
     def put(self, key: str, record: StepRecord, *, last: bool = False) -> None:
         """Add or replace a record. With ``last``, the record moves to the end."""
         old = self._entries.get(key)
-        bulky: dict[str, object] = {name: record[name] for name in BULKY if name in record}
-        is_bulk_unchanged = old is not None and all(
-            old.record.get(name, _ABSENT) is record.get(name, _ABSENT) for name in BULKY
-        )
-        if old and is_bulk_unchanged:
-            start = old.start
-        else:
-            start = b",\n%b:%b" % (encode(key), encode(bulky)[:-1] if bulky else b"{")
-        others: Mapping[str, object] = record
-        if bulky:
-            others = {name: value for name, value in record.items() if name not in bulky}
-        rest = (b"," if bulky and others else b"") + encode(others)[1:]
         place = old.place if old and not last else next(self._places)
-        self._set(key, _Entry(place, record, start, rest))
+        self._insert(key, _encoded(key, place, record, old))
+
+    def _insert(self, key: str, entry: _Entry) -> None:
+        record = entry.record
+        self._set(key, entry)
         if "in" in record:
             self._inner.setdefault(record["in"], set()).add(key)
         if is_running(record):
@@ -192,12 +204,20 @@ class RecordTable:
             self._in_progress.discard(key)
             self._stale = min(self._stale, entry.place)
 
+    def _encode_loaded(self) -> None:
+        for key, entry in self._entries.items():
+            if not entry.start:
+                self._entries[key] = _encoded(key, entry.place, entry.record, None)
+        self._is_encoded = True
+
     def write(self, document: Document, first: bytes | None, last: bytes) -> None:
         """Update the bytes of the state in ``document``, which only this method may change.
 
         ``first`` is a JSON object with the fields before the steps, or None if they are unchanged.
         ``last`` is a JSON object with the fields after the steps.
         """
+        if not self._is_encoded:
+            self._encode_loaded()
         stale = -1 if first else self._stale
         newest = ((key, self._entries[key]) for key in reversed(self._order))
         changed = itertools.takewhile(lambda item: item[1].place >= stale, newest)
