@@ -207,7 +207,9 @@ class Values:
         """
         is_unedited_scalar = type(arg) in SCALARS and self._edit is _unedited
         if is_unedited_scalar and not self._as_json and _is_plain(arg):
-            return arg, _sorted_json(arg).encode(), b""
+            # The JSON encoder has a high setup cost for every value other than a string.
+            text = repr(arg) if type(arg) is int else _sorted_json(arg)
+            return arg, text.encode(), b""
         try:
             if self._as_json:
                 encoded, content_type = _state.encode(arg)

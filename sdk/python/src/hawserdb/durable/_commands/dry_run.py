@@ -16,7 +16,6 @@ import contextlib
 import contextvars
 import math
 from collections.abc import Callable
-from concurrent.futures import Future
 from typing import cast
 
 from ..._base.monotonic import now
@@ -27,6 +26,7 @@ from ..._engine.operation import Kind
 from ..._engine.records import StepRecord, is_bypassed, is_optional, is_stale_handler, was_cancelled
 from ..._engine.scope import Scope, StepState
 from ..._store.agent import Agent, Owned
+from .._concurrency.futures import Latch
 from .._driver.clock import TICK
 from .._driver.execution import Execution
 from .._driver.idle import SETTLE_ITERATIONS, ProgramView
@@ -45,7 +45,7 @@ class _NoClaim(Claim):
     def __init__(self, agent: Agent) -> None:
         self.own = cast("Owned", agent)
         self.hawser = client_of(agent._db)
-        self.over = Future()
+        self.over = Latch()
         self.linger = 0
 
     def confirm(self) -> None:

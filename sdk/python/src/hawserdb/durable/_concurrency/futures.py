@@ -17,6 +17,24 @@ from ..._tasks.calls import in_thread
 T = TypeVar("T")
 
 
+class Latch(Future[None]):
+    """A future that only :func:`fire` completes, and whose ``done`` takes no lock.
+
+    Every step checks several such futures repeatedly.
+    """
+
+    _is_set = False
+
+    def set_result(self, result: None) -> None:
+        """Complete the future."""
+        self._is_set = True
+        super().set_result(result)
+
+    def done(self) -> bool:
+        """Report whether ``set_result`` was called."""
+        return self._is_set
+
+
 def fire(event: Future[None]) -> None:
     """Complete a future, unless it is done."""
     if not event.done():  # the check is faster than the exception

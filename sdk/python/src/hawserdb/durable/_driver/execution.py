@@ -32,7 +32,7 @@ from ..._engine.operation import Deadline
 from ..._engine.scope import Scope
 from ..._engine.state import has_answer
 from ..._store.stream_writer import Halves, Output, encode_chunk
-from .._concurrency.futures import fire
+from .._concurrency.futures import Latch, fire
 from .._concurrency.parking import WorkerSlot
 from .._concurrency.tasks import Tasks
 from .._concurrency.timers import Timers
@@ -172,11 +172,11 @@ class Execution:
         self.trace: ExecutionTrace | None = None
         """The spans of this execution, if the application has a tracer."""
 
-        self.draining: Future[None] = Future()
+        self.draining: Future[None] = Latch()
         """Done when the process shuts down. Running steps finish, and no others begin."""
-        self.closed: Future[None] = Future()
+        self.closed = Latch()
         """Done when the execution has ended or stopped, so that no more steps begin."""
-        self.progressed: Future[None] = Future()
+        self.progressed = Latch()
         """Done when the run has got further than it was when its previous process crashed."""
 
         self.mailbox = Mailbox(journal)

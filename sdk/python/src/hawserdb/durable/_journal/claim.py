@@ -12,7 +12,7 @@ import logging
 import math
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Future, wait
+from concurrent.futures import wait
 
 from ..._base.errors import Busy, Conflict, Fenced, HawserError, OwnershipLost
 from ..._base.jitter import with_jitter
@@ -22,7 +22,7 @@ from ..._client.client import client_of
 from ..._leases.hold import Hold
 from ..._store.agent import Owned
 from ..._store.message import NO_MESSAGES, Messages
-from .._concurrency.futures import fire
+from .._concurrency.futures import Latch, fire
 from .appends import Appender, Document
 from .running import RunningSteps
 
@@ -49,7 +49,7 @@ class Claim:
         own._saves_often = True
         self.tags: Sequence[str] = (own.hold._grant.get("version") or {}).get("tags", ())
         """The run's tags, which its children inherit."""
-        self.over: Future[None] = Future()
+        self.over = Latch()
         """Done when this process has given up the run."""
         self.linger = math.inf
         """The max seconds for which a save waits for an unavailable cluster."""

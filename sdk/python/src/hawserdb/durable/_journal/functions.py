@@ -21,6 +21,8 @@ from ..._engine.journal import short_digest
 FULL_NAME = "_hawser_step_name"  # the attribute in which a decorated step keeps its full name
 LAMBDA = "<lambda "  # precedes the digest in the name of a lambda
 
+# The usual callables that have their own name. Checking them is faster than inspect.isroutine.
+_NAMED_TYPES = (types.FunctionType, types.MethodType, types.MethodDescriptorType, type)
 _OWN_PACKAGES = ("hawserdb.durable", "hawserdb._engine")  # and their subpackages
 # Before Python 3.12, the qualified name of a lambda includes the comprehensions around it.
 _COMPREHENSION = re.compile(r"<(list|set|dict)comp>\.")
@@ -44,7 +46,7 @@ def name_of(function: Any, *, is_portable: bool = False) -> str:
     """
     while isinstance(function, functools.partial):
         function = function.func
-    if not (isinstance(function, (types.FunctionType, type)) or inspect.isroutine(function)):
+    if not (isinstance(function, _NAMED_TYPES) or inspect.isroutine(function)):
         function = type(function)
     name = str(getattr(function, FULL_NAME, ""))
     if name and not (is_portable and LAMBDA in name):

@@ -10,7 +10,6 @@ import functools
 import math
 import threading
 from collections.abc import Callable, Mapping
-from concurrent.futures import Future
 
 from ..._base.errors import HawserError, Invalid, OwnershipLost
 from ..._base.monotonic import now
@@ -24,7 +23,7 @@ from ..._workers.loop import ClaimLoop, Offer
 from ..._workers.queue import LISTEN, Claimer, Grant, checked_grace, postpone
 from .._asyncio.blocks import block_listeners
 from .._asyncio.loops import is_held_back, run_on_new_loop
-from .._concurrency.futures import fire
+from .._concurrency.futures import Latch, fire
 from .._concurrency.parking import run_counter, worker_counters
 from .._driver.execution import Execution
 from .._driver.mailbox import SKEW
@@ -94,7 +93,7 @@ class Worker:
         self._started_at = math.inf
         self._claimer.accepted.add_done_callback(self._record_start)
         self._stopped = threading.Event()
-        self._draining: Future[None] = Future()
+        self._draining = Latch()
         self._deadline = math.inf  # the end of the grace period
         self._timers = [
             SeriesTimer(hawser, workflow, series, self._stopped.is_set)
