@@ -47,8 +47,10 @@ class LRUCache(Generic[T]):
         if self._pid != os.getpid():  # after a fork, when threads of the parent may have held locks
             self._reset()
         with self._lock:
-            entry = self._used.get(agent) or self._make(agent)
-            self._used[agent] = self._last[agent] = entry
+            entry = self._last.get(agent)
+            if entry is None:
+                entry = self._used.get(agent) or self._make(agent)
+                self._used[agent] = self._last[agent] = entry
             self._last.move_to_end(agent)
             size = sum(map(operator.attrgetter("size"), self._last.values()))
             while len(self._last) > 1 and (len(self._last) > MAX_ENTRIES or size > MAX_BYTES):

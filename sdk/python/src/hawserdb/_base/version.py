@@ -18,6 +18,7 @@ FINISHED = "hawser.finished"  # the label that marks an agent's final version, i
 # The label of a version that a transaction created. Its value is the newest version that no
 # transaction created.
 LAST_SAVE = "hawser.last-save"
+_PLAIN_LABEL = re.compile(r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*")  # a label that needs no escaping
 
 
 def moment(text: str) -> datetime.datetime:
@@ -55,6 +56,9 @@ def filter_of(labels: Mapping[str, str] | None) -> dict[str, list[str]]:
 
 @functools.lru_cache(256)  # most saves repeat the labels of earlier ones
 def _label_text(key: str, value: str) -> str:
+    text = key + "=" + value  # an f-string would format a member of a str enum as its name
+    if _PLAIN_LABEL.fullmatch(text):  # quote is slow
+        return text
     return f"{quote(key, safe='')}={quote(value, safe='')}"
 
 

@@ -78,6 +78,8 @@ class Decisions:
 
     def wait_until_queued(self, namespace: str, checkpoint_id: str) -> None:
         """Wait until ``save_before`` knows the decisions that precede a change to a checkpoint."""
+        if not self._submitted:  # a decision is submitted before the change that it precedes
+            return
 
         def awaited() -> list[_Submitted]:
             return [each for each in self._submitted if each.precedes(namespace, checkpoint_id)]
