@@ -15,6 +15,7 @@ OPTIONAL = (
     "crowded",
     "thread_tags",
     "scheduled",
+    "memories",
     "outage_hours",
     "slot",
     "user",

@@ -24,7 +24,7 @@ from typing import Any
 from hawserdb import NotFound
 from model.graphs.grammar import Part
 from model.invariants import Invariant, Violation
-from model.operations import traces
+from model.operations import memories, traces
 from model.operations.grammar import MARKERS
 from model.operations.scheduled import Schedule
 from model.operations.service import Service, Thread, View
@@ -40,11 +40,12 @@ Views = dict[Thread, View | None]
 
 @dataclass
 class Backup:
-    """An archive. ``views`` omits the thread whose run was open."""
+    """An archive. ``views`` and ``items`` omit the thread and the user whose run was open."""
 
     archive: pathlib.Path
     time: str
     views: Views
+    items: dict[str, memories.Items]
 
 
 def play(plan: Plan, stage: Stage, new_service: Callable[[Plan, Stage], Service]) -> None:
@@ -60,9 +61,9 @@ def play(plan: Plan, stage: Stage, new_service: Callable[[Plan, Stage], Service]
 
 
 class Director:
-    """``_views`` has the view that each thread must show.
+    """``_views`` has the view that each thread must show, and ``_items`` the store of each user.
 
-    A thread is missing while an event leaves its state open.
+    A thread or a user is missing while an event leaves its state open.
     """
 
     def __init__(self, plan: Plan, stage: Stage, service: Service) -> None:
@@ -75,6 +76,8 @@ class Director:
         self._threads: dict[tuple[str, int], Thread] = {}  # by user and slot
         self._temporary: list[Thread] = []
         self._views: Views = {}
+        self._memories = memories.Memories(stage.hawser)
+        self._items: dict[str, memories.Items] = {}
         self._backups: list[Backup] = []
         self._schedule = Schedule(stage) if "scheduled" in plan["operator"] else None
         self._erased: set[str] = set()
@@ -148,6 +151,18 @@ class Director:
                     f"{thread.name} shows {view}, not {self._views[thread]}"[:3000],
                 )
             self._views[thread] = view
+        self._check_items()
+
+    def _check_items(self) -> None:
+        for user in MARKERS.keys() - self._erased:
+            items = self._memories.items(user)
+            if items != self._items.get(user, items):
+                raise Violation(
+                    Invariant.RESTORES,
+                    "store",
+                    f"{user} has the items {items}, not {self._items[user]}"[:3000],
+                )
+            self._items[user] = items
 
     def _until(self, what: str, is_reached: Callable[[], object]) -> None:
         self._stage.until(
@@ -157,6 +172,7 @@ class Director:
     def _play(self, event: Part, thread: Thread) -> None:
         self._stage.count(f"operator: {event['kind']}")
         if event["kind"] == "stateless":
+            self._items.pop(thread.user, None)
             self._temporary.append(
                 self._service.run_stateless(thread.user, self._request(event, thread))
             )
@@ -183,6 +199,7 @@ class Director:
         if not before:
             return
         del self._views[thread]
+        self._items.pop(thread.user, None)
         request = self._request(event if before.next else {**event, "kind": "message"}, thread)
         command = event.get("during")
         with self._stage.lock:
@@ -200,6 +217,7 @@ class Director:
                 threading.Timer(0.02, self._release).start()
             self._play(command, thread)
             self._views.pop(thread, None)
+            self._items.pop(thread.user, None)
             self._release()
         for outcome in outcomes:
             self._until(f"{thread.name} does not answer", outcome)
@@ -225,8 +243,9 @@ class Director:
 
     def _backup(self, _: Part, __: Thread) -> None:
         moment = datetime.datetime.fromtimestamp(self._stage.node.now() + 0.001, datetime.UTC)
+        archive = self._stage.node.backup()
         self._backups.append(
-            Backup(self._stage.node.backup(), moment.isoformat(), dict(self._views))
+            Backup(archive, moment.isoformat(), dict(self._views), dict(self._items))
         )
 
     def _restore(self, event: Part, thread: Thread) -> None:
@@ -240,6 +259,7 @@ class Director:
             if self._backups:
                 node.restore(self._backups[-1].archive)
                 self._views = dict(self._backups[-1].views)
+                self._items = dict(self._backups[-1].items)
             return
         self._temporary.append(expiring := self._service.create(thread.user, ttl_minutes=30))
         self._backup(event, thread)
@@ -271,6 +291,8 @@ class Director:
             self._try("snapshot", "restore", *source, "--prefix", prefix, "--force") is not None
             for prefix in (prefixes if is_served else ["langgraph"])
         )
+        if part == "all":  # a run that was open at the backup stores its items again
+            self._items = {user: self._items[user] for user in self._items.keys() & backup.items}
         for thread, now in list(self._views.items()):
             then = backup.views.get(thread)
             if not (is_complete and now and then):
@@ -284,13 +306,32 @@ class Director:
         name = thread.record if event["part"] == "record" else thread.checkpoints
         if not self._exists(name):
             return
-        numbers = [
-            version.number
-            for version in self._stage.hawser.agent(name).versions(limit=event["back"] + 1)
-        ]
-        self._try("state", "rollback", name, str(numbers[-1]), "--force")
+        self._roll_back(name, event["back"])
         if event["part"] != "record":
             self._views.pop(thread, None)
+
+    def _roll_back(self, name: str, count: int) -> None:
+        *_, version = self._stage.hawser.agent(name).versions(limit=count + 1)
+        self._try("state", "rollback", name, str(version.number), "--force")
+
+    def _rollback_store(self, event: Part, thread: Thread) -> None:
+        for name in self._memories.agents(thread.user):
+            self._roll_back(name, event["back"])
+        self._items.pop(thread.user, None)
+
+    def _restore_store(self, _: Part, thread: Thread) -> None:
+        """Restore one user's items from the last archive, if it is known to contain some."""
+        if not (self._backups and (items := self._backups[-1].items.get(thread.user))):
+            return
+        prefix = f"{memories.PREFIX}/{thread.user}"
+        self._stage.node.cli(
+            "snapshot", "restore", self._backups[-1].archive, "--prefix", prefix, "--force"
+        )
+        self._items[thread.user] = items
+
+    def _forget(self, _: Part, thread: Thread) -> None:
+        self._memories.forget(thread.user)
+        self._items[thread.user] = {}
 
     def _delete(self, _: Part, thread: Thread) -> None:
         if self._exists(thread.name):
@@ -332,6 +373,7 @@ class Director:
             self._schedule.add_increment()
         report = self._purge(user)
         self._erased.add(user)
+        namespaces = self._purge_items(user, report.get("unattributed", []))
         traces.check_cluster(self._stage.hawser, MARKERS[user])
         places = [backup.archive for backup in self._backups]
         if self._schedule:
@@ -342,8 +384,26 @@ class Director:
         names = [
             each.name for each in (*self._threads.values(), *self._temporary) if each.user == user
         ]
-        for place, name in itertools.product(places, names):
+        for place, name in itertools.product(places, [*names, *namespaces]):
             traces.if_found(node, "snapshot", "purge", place, name)
+
+    def _purge_items(self, user: str, unattributed: list[str]) -> list[str]:
+        """Purge the user's items among the agents that an erasure has named.
+
+        Return the agents to purge from the backups.
+        """
+        named = [name for name in unattributed if memories.belongs_to(user, name)]
+        holders = traces.holders_of(self._stage.hawser, MARKERS[user])
+        if unnamed := sorted(set(holders).difference(named)):
+            raise Violation(
+                Invariant.ERASURE,
+                "left",
+                f"the erasure leaves the user's data in {unnamed}, and names only {unattributed}",
+            )
+        self._stage.count("operator: purged namespaces of the store", len(named))
+        for name in named:
+            self._stage.node.cli("agent", "delete", name, "--purge")
+        return sorted(self._memories.known_agents[user].union(named))
 
     def _purge(self, user: str) -> Part:
         """Purge a user's agents from the cluster, and return the command's report."""

@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable
 
 from hawserdb import Hawser
-from hawserdb.langgraph import HawserSaver
+from hawserdb.langgraph import HawserSaver, HawserStore
 from model.graphs.application import Application
 from model.graphs.grammar import Part
 from model.graphs.server import outcome_of
@@ -23,7 +23,8 @@ from model.stage import Stage
 class Embedded(Service):
     """One saver performs all turns, so that its caches meet the operator's changes.
 
-    Another saver reads the threads.
+    Another saver reads the threads. With ``memories``, each turn also stores an item, because the
+    graphs of this subject have no store.
     """
 
     def __init__(self, plan: Plan, stage: Stage) -> None:
@@ -35,6 +36,7 @@ class Embedded(Service):
         self._saver = HawserSaver(Hawser(stage.node.url, timeout=TIMEOUT), stream="stream" in plan)
         self._application = Application(self._path, self._saver, is_async="async" in plan)
         self._reader = Application(self._path, HawserSaver(stage.hawser), is_async=False)
+        self._store = HawserStore(self._saver.hawser) if "memories" in plan["operator"] else None
         self._runs: list[threading.Thread] = []
 
     def create(self, user: str, *, ttl_minutes: float = 0) -> Thread:
@@ -44,6 +46,8 @@ class Embedded(Service):
         return Thread(user, thread_id, self._saver.agent(thread_id).name)
 
     def begin(self, thread: Thread, request: Part) -> Callable[[], str | None]:
+        if self._store:
+            self._store.put((thread.user, "memories"), str(request["number"]), request)
         request = request | {
             "kind": "continue" if request["kind"] == "answer" else "message",
             "thread": thread.id,

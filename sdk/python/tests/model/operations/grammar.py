@@ -13,10 +13,8 @@ import random
 from model.graphs.grammar import UNUSUAL_IDS, Part, walk
 from model.plans import Plan
 
-SHARE = 0.3  # of the plans that can have an operator
+SHARE = 0.3  # of the plans
 MARKERS = {"ann": "walrus7391", "bob": "heron2846"}
-# These parts use data that an erasure only names.
-OUTSIDE_THREADS = ("remember", "recall", "browse", "client")
 PROGRAM = (
     "graph",
     "async",
@@ -27,6 +25,9 @@ PROGRAM = (
     "factory",
     "before",
     "after",
+    "index",
+    "store_handler",
+    "own_prefix",
 )
 
 
@@ -36,16 +37,19 @@ def has_operator(plan: Plan) -> bool:
 
 def maybe_with_operator(plan: Plan, rng: random.Random, *, is_served: bool) -> Plan:
     """Return a plan, or sometimes its program with an operator."""
-    if rng.random() >= SHARE or any(
-        part["kind"] in OUTSIDE_THREADS for part in walk(plan["graph"])
-    ):
+    if rng.random() >= SHARE:
         return plan
-    return {key: plan[key] for key in PROGRAM if key in plan} | _Generator(rng, is_served).fields()
+    if is_served:
+        has_store = any(part["kind"] == "remember" for part in walk(plan["graph"]))
+    else:
+        has_store = rng.random() < 0.5
+    fields = _Generator(rng, is_served=is_served, has_store=has_store).fields()
+    return {key: plan[key] for key in PROGRAM if key in plan} | fields
 
 
 class _Generator:
-    def __init__(self, rng: random.Random, is_served: bool) -> None:
-        self._rng, self._is_served = rng, is_served
+    def __init__(self, rng: random.Random, *, is_served: bool, has_store: bool) -> None:
+        self._rng, self._is_served, self._has_store = rng, is_served, has_store
 
     def _maybe(self, chance: float, **options: object) -> Part:
         return options if self._rng.random() < chance else {}
@@ -66,6 +70,7 @@ class _Generator:
             )
         else:
             options, auth = {"ids": ["chat-1", rng.choice(UNUSUAL_IDS), "chat-10", "chat-2"]}, {}
+            options |= {"memories": True} if self._has_store else {}
         return {"operator": options | self._maybe(0.4, scheduled=True), **auth, "events": events}
 
     def _thread(self) -> Part:
@@ -97,8 +102,21 @@ class _Generator:
             "during": {**command, "at": self._rng.randrange(4)},
         }
 
+    def _store_command(self) -> Part:
+        rng = self._rng
+        command = rng.choice(
+            [
+                {"kind": "forget"},
+                {"kind": "restore_store"},
+                {"kind": "rollback_store", "back": rng.randint(1, 3)},
+            ]
+        )
+        return self._with_turn(command, 0.25)
+
     def _command(self) -> Part:
         rng = self._rng
+        if self._has_store and rng.random() < 0.35:
+            return self._store_command()
         parts = ["checkpoints", "record", "all"] if self._is_served else ["checkpoints"]
         kind = rng.choice(
             [

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from hawserdb import Hawser, Invalid, NotFound, VersionGone
 from model.invariants import Invariant, Violation
 from model.node import TIMEOUT, Node
+from model.operations import memories
 
 NOTHING_FOUND = 3  # an exit code
 
@@ -25,14 +26,18 @@ def if_found(node: Node, *arguments: str | pathlib.Path) -> None:
             raise
 
 
-def check_cluster(hawser: Hawser, marker: str, place: str = "the cluster") -> None:
-    """Raise a violation if a version, a label, a tag, a message or a stream contains a marker."""
-    holders = [
+def holders_of(hawser: Hawser, marker: str) -> list[str]:
+    """Return the agents with a marker in a version, a label, a tag, a message or a stream."""
+    return [
         info.name
         for info in hawser.agents()
         if any(marker.encode() in data for data in _contents(hawser, info.name))
     ]
-    if holders:
+
+
+def check_cluster(hawser: Hawser, marker: str, place: str = "the cluster") -> None:
+    """Raise a violation if an agent contains a marker."""
+    if holders := holders_of(hawser, marker):
         raise Violation(
             Invariant.ERASURE,
             "left",
@@ -42,7 +47,7 @@ def check_cluster(hawser: Hawser, marker: str, place: str = "the cluster") -> No
 
 def check_trash(node: Node, hawser: Hawser, marker: str) -> None:
     """Undelete all agents, and check the cluster. Nothing else may use the cluster afterwards."""
-    for prefix in ("langgraph", "server"):
+    for prefix in ("langgraph", "server", memories.PREFIX):
         if_found(node, "agent", "undelete", "--prefix", prefix, "--yes", "--force")
     check_cluster(hawser, marker, "the trash")
 
