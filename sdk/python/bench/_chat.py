@@ -79,12 +79,15 @@ class Thread:
         body = run_request([*self._input, {"type": "human", "content": text(20)}], pause, tokens)
         self._input, self._turns = [], self._turns + 1
         chunks: list[Chunk] = []
+        problems: list[bytes] = []  # the events "gap" and "error"
         started, event, values = time.monotonic(), b"", b'{"messages": []}'
         with self._api.post(f"/threads/{self.id}/runs/stream", body) as response:
             for line in response:
                 name, _, value = line.rstrip().partition(b": ")
                 if name == b"event":
                     event = value
+                elif name == b"data" and event in (b"gap", b"error"):
+                    problems.append(event + b" " + value)
                 elif name == b"data" and event == b"values":
                     values = value
                 elif name == b"data" and event == b"messages" and b'"AIMessageChunk"' in value:
@@ -98,7 +101,11 @@ class Thread:
         )
         if not is_complete:
             log = self._api.log.read_text(errors="replace")[-4000:] if self._api.log else ""
-            raise RuntimeError(f"a turn is incomplete:\n{log}")
+            raise RuntimeError(
+                f"a turn of thread {self.id} is incomplete after {ended - started:.1f} s: "
+                f"it has {len(answer)} of {tokens} tokens, {len(messages)} of {4 * self._turns} "
+                f"messages, and the events {problems}\n{log}"
+            )
         began = float(answer[0].text)
         self.delays += [1000 * (each.time - began) - n * pause for n, each in enumerate(answer)]
         self.arrivals += [each.time for each in answer]
