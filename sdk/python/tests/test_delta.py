@@ -13,7 +13,14 @@ from relay import Relay
 from seed import chosen_seed
 
 from hawserdb import Agent, Hawser, testing
-from hawserdb._codec.delta import CONTENT_TYPE, apply, common_prefix, copies_at, encode
+from hawserdb._codec.delta import (
+    CONTENT_TYPE,
+    apply,
+    apply_to_pieces,
+    common_prefix,
+    copies_at,
+    encode,
+)
 
 MESSAGES = [{"n": n, "text": random.Random(n).randbytes(100).hex()} for n in range(200)]
 BASE = json.dumps({"step": 1, "messages": MESSAGES, "mood": "calm"}).encode()
@@ -59,6 +66,16 @@ def test_a_node_makes_the_state_of_a_delta(agent: Agent, name: str) -> None:
     assert delta is not None
     assert len(delta) <= most
     save_delta(agent, base, new, delta)
+
+
+@pytest.mark.parametrize("size", [1, 7, 1000, 1 << 20])
+@pytest.mark.parametrize("name", CASES)
+def test_a_delta_applies_to_a_state_in_pieces(name: str, size: int) -> None:
+    base, new, _ = CASES[name]
+    delta = encode(base, new)
+    assert delta is not None
+    pieces = [memoryview(base)[at : at + size] for at in range(0, len(base), size)]
+    assert b"".join(apply_to_pieces(pieces, delta)) == new
 
 
 def test_common_prefix_finds_the_first_difference() -> None:

@@ -7,7 +7,7 @@ import hashlib
 import json
 import threading
 from types import SimpleNamespace
-from typing import cast
+from typing import Any, cast
 
 import pytest
 from relay import Relay, impatient
@@ -25,7 +25,7 @@ from hawserdb import (
     testing,
 )
 from hawserdb._codec import delta as _delta
-from hawserdb._store.several import load_all
+from hawserdb._store.several import LazyStates, load_all
 
 
 def test_changes_several_agents_or_none(hawser: testing.Server, agent: Agent) -> None:
@@ -260,3 +260,23 @@ def test_loads_a_history_by_differences(agent: Agent, monkeypatch: pytest.Monkey
     assert len(applied) > 40
     assert sum(map(len, applied)) < 5000
     assert list(load_all(agent._db, every[::-1])) == left[::-1]
+
+
+def test_lazy_states_need_one_request_unless_a_version_is_missing_or_damaged(agent: Agent) -> None:
+    states, log = {}, b"".join(b"%d " % (i * i) for i in range(2000))
+    for number in range(1, 7):
+        log += b"and %d " % number
+        states[agent.name, number] = b"%d: " % number + log
+        agent.save(states[agent.name, number])
+    agent.remove(3)
+    requested = []
+
+    def call(*arguments: Any, body: bytes, **options: Any) -> SimpleNamespace:
+        requested.append([each["version"] for each in json.loads(body)["get"]])
+        response = agent._db.call(*arguments, body=body, **options).body
+        is_first = len(requested) == 1
+        return SimpleNamespace(body=response.replace(b"and 6", b"AND 6") if is_first else response)
+
+    lazy = LazyStates(cast("Hawser", SimpleNamespace(call=call)), list(states), 0)
+    assert {key: lazy.get(key) for key in reversed(states)} == {**states, (agent.name, 3): None}
+    assert requested == [[1, 2, 3, 4, 5, 6], [6], [3]]

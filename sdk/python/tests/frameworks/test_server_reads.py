@@ -8,12 +8,14 @@ from __future__ import annotations
 import asyncio
 import functools
 import json
+import random
 import uuid
 
 import pytest
 import server_graphs
 from starlette.exceptions import HTTPException
 
+from hawserdb._store import several as _several
 from hawserdb.errors import Unavailable
 from hawserdb.langgraph import saver as _saver
 from hawserdb.langgraph.server._common import response as _response
@@ -127,8 +129,30 @@ def test_a_history_loads_large_checkpoints_one_at_a_time(thread, monkeypatch):
 
     monkeypatch.setattr(ServerSaver, "_states", counted)
     monkeypatch.setattr(_saver, "BATCH_SIZE", 1)
+    monkeypatch.setattr(_saver, "BATCH_STATES", 0)
 
     async def read():
         return [len(loaded) async for states in states_of(history_of(*thread, limit=4)) if states]
 
     assert asyncio.run(read()) == [1, 2, 3, 4]
+
+
+def test_a_listing_loads_similar_large_checkpoints_as_deltas(hawser, monkeypatch):
+    saver, config = ServerSaver(hawser), {"configurable": {"thread_id": str(uuid.uuid4())}}
+    graph = server_graphs.nested.compile(checkpointer=saver)
+    graph.invoke({"name": random.Random(1).randbytes(50_000).hex()}, config)
+    for _ in range(12):
+        graph.update_state(config, None)
+    root = {"configurable": {**config["configurable"], "checkpoint_ns": ""}}
+    expected, responses, parts = list(saver.list(root, limit=10)), [], _several._parts
+
+    def measured(body, count):
+        responses.append(len(body))
+        return parts(body, count)
+
+    monkeypatch.setattr(_several, "_parts", measured)
+    monkeypatch.setattr(_saver, "BATCH_SIZE", 1)
+    assert list(saver.list(root, limit=10)) == expected
+    assert len(expected) == 10
+    assert len(responses) == 1
+    assert responses[0] < 200_000

@@ -8,6 +8,8 @@ internal/codec/delta/FORMAT.md describes the format.
 
 from __future__ import annotations
 
+import bisect
+import itertools
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -64,27 +66,45 @@ def encode(base: bytes, new: bytes, known: Sequence[Copy] = ()) -> bytes | None:
     return b"\x10" + lengths + crc32c(literals).to_bytes(4, "big") + operations + literals
 
 
-def apply(base: bytes, delta: bytes) -> bytes:
+def apply(base: bytes, delta: bytes | memoryview) -> bytes:
     """Apply a delta to ``base`` and return the result.
 
     The literals must be uncompressed (format 0x10).
     """
+    old = memoryview(base)  # slicing a view does not copy
+    parts: list[memoryview] = []
+    for inserted, start, end in _operations(delta):
+        parts += inserted, old[start:end]
+    return b"".join(parts)
+
+
+def apply_to_pieces(base: Sequence[memoryview], delta: bytes | memoryview) -> list[memoryview]:
+    """Do what :func:`apply` does for a state that consists of pieces, without copying them."""
+    offsets = [0, *itertools.accumulate(map(len, base))]
+    pieces = []
+    for inserted, start, end in _operations(delta):
+        if inserted:
+            pieces.append(inserted)
+        first, last = bisect.bisect_right(offsets, start) - 1, bisect.bisect_left(offsets, end)
+        for piece, offset in zip(base[first:last], offsets[first:last], strict=False):
+            pieces.append(piece[max(start - offset, 0) : end - offset])
+    return pieces
+
+
+def _operations(delta: bytes | memoryview) -> Iterator[tuple[memoryview, int, int]]:
+    """Yield the bytes that each operation inserts, and the range of the base that follows them."""
     numbers = _numbers(delta, 1)
     _, size, literals, operations = (next(numbers) for _ in range(4))
-    begin = len(delta) - literals - operations
-    numbers = _numbers(delta, begin)
-    old, new = memoryview(base), memoryview(delta)  # slicing a view does not copy
-    parts, made, inserted, copied = [], 0, len(delta) - literals, 0
+    numbers = _numbers(delta, len(delta) - literals - operations)
+    view, at = memoryview(delta), len(delta) - literals
+    made = start = 0
     while made < size:
         insert = next(numbers)
-        parts.append(new[inserted : inserted + insert])
-        made, inserted = made + insert, inserted + insert
-        if made < size:
-            skip, same = next(numbers), next(numbers)
-            copied += -(skip + 1) // 2 if skip & 1 else skip // 2
-            parts.append(old[copied : copied + same])
-            made, copied = made + same, copied + same
-    return b"".join(parts)
+        made += insert
+        skip, same = (next(numbers), next(numbers)) if made < size else (0, 0)
+        start += -(skip + 1) // 2 if skip & 1 else skip // 2
+        yield view[at : at + insert], start, start + same
+        made, at, start = made + same, at + insert, start + same
 
 
 def common_prefix(a: bytes, b: bytes) -> int:
@@ -179,7 +199,7 @@ def _uvarint(number: int) -> bytes:
     return bytes(out)
 
 
-def _numbers(data: bytes, at: int) -> Iterator[int]:
+def _numbers(data: bytes | memoryview, at: int) -> Iterator[int]:
     """Yield the uvarints that start at offset ``at``."""
     number = shift = 0
     for byte in memoryview(data)[at:]:

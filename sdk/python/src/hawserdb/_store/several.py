@@ -95,14 +95,36 @@ def load_all(
         yield from _load_some(db, wanted[i : i + MAX_LOADED], wait)
 
 
+class LazyStates:
+    """Loads versions as :func:`load_all` does, but rebuilds a state only when it is read.
+
+    It holds only the node's response, in which similar versions are deltas.
+    """
+
+    def __init__(self, db: Connection, wanted: Sequence[tuple[str, int]], wait: float) -> None:
+        self._db, self._wait = db, wait
+        self._found: dict[tuple[str, int], tuple[list[memoryview], str]] = {}
+        pieces: list[memoryview] = []
+        for head, data in _request(db, wanted, wait):
+            if "problem" not in head:
+                pieces = _delta.apply_to_pieces(pieces, data) if "delta" in head else [data]
+                self._found[head["agent"], head["version"]] = pieces, head["sha256"]
+
+    def get(self, version: tuple[str, int]) -> bytes | None:
+        """Return the state of an agent's version, or None if that version is missing."""
+        if version in self._found:
+            pieces, digest = self._found[version]
+            state = b"".join(pieces)
+            if hashlib.sha256(state).hexdigest() == digest:
+                return state
+        # load_all handles every problem.
+        return next((state for _, _, state in load_all(self._db, [version], self._wait)), None)
+
+
 def _load_some(
     db: Connection, wanted: Sequence[tuple[str, int]], wait: float
 ) -> Iterator[tuple[str, int, bytes]]:
-    body = json.dumps(
-        {"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}
-    ).encode()
-    response = db.call("POST", "states", body=body, wait=wait).body
-    for done, (head, state, digest) in enumerate(_hashed(_parts(response, len(wanted)))):
+    for done, (head, state, digest) in enumerate(_hashed(_rebuilt(_request(db, wanted, wait)))):
         if "problem" in head:
             error = from_problem(head["problem"])
             if isinstance(error, (NotFound, VersionGone)):
@@ -124,19 +146,29 @@ def _load_some(
             )
 
 
-def _parts(body: bytes, count: int) -> Iterator[tuple[Any, bytes]]:
-    """Yield the ``count`` headers in a response with their states.
+def _request(
+    db: Connection, wanted: Sequence[tuple[str, int]], wait: float
+) -> Iterator[tuple[Any, memoryview]]:
+    """Request versions, and return the parts of the response."""
+    body = json.dumps(
+        {"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}
+    ).encode()
+    return _parts(db.call("POST", "states", body=body, wait=wait).body, len(wanted))
 
-    A header with a problem has an empty state. A proxy can end an interrupted response normally, so
-    the first missing part is yielded as a problem.
+
+def _parts(body: bytes, count: int) -> Iterator[tuple[Any, memoryview]]:
+    """Yield the ``count`` headers in a response, each with its state or delta.
+
+    A header with a problem has no data. A proxy can end an interrupted response normally, so the
+    first missing part is yielded as a problem.
     """
-    at, state = 0, b""
+    at, view = 0, memoryview(body)
     for _ in range(count):
         begin = body.find(b"\n", at) + 1
         head: Any = json.loads(body[at:begin]) if begin else {"size": 0}
         if "problem" in head:
             at = begin
-            yield head, b""
+            yield head, view[:0]
             continue
         at = begin + (head.get("delta") or head["size"])
         if not begin or at > len(body):
@@ -148,10 +180,20 @@ def _parts(body: bytes, count: int) -> Iterator[tuple[Any, bytes]]:
                         "detail": "the response ended before all states",
                     }
                 },
-                b"",
+                view[:0],
             )
             return
-        state = _delta.apply(state, body[begin:at]) if "delta" in head else body[begin:at]
+        yield head, view[begin:at]
+
+
+def _rebuilt(parts: Iterator[tuple[Any, memoryview]]) -> Iterator[tuple[Any, bytes]]:
+    """Yield each header with its whole state, which is empty if the header has a problem."""
+    state = b""
+    for head, data in parts:
+        if "problem" in head:
+            yield head, b""
+            continue
+        state = _delta.apply(state, data) if "delta" in head else bytes(data)
         yield head, state
 
 

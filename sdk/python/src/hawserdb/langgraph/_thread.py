@@ -708,6 +708,8 @@ class RecordVersion(NamedTuple):
     agent: str
     version: int
     size: int
+    stored_size: int
+    """The compressed size of the version's state or delta."""
     labels: Mapping[str, str]
     carrier: int
     """The later version that carries the record's writes, or 0."""
@@ -733,7 +735,13 @@ def newest_first(hawser: Client, name: str, id: str | None = None) -> Iterator[R
             bisect.insort(
                 ahead,
                 RecordVersion(
-                    record_id, name, version["version"], version["size"], version["labels"], carrier
+                    record_id,
+                    name,
+                    version["version"],
+                    version["size"],
+                    version["stored_size"],
+                    version["labels"],
+                    carrier,
                 ),
             )
         if len(ahead) > LOOKAHEAD:

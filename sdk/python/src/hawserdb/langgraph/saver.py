@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import asyncio
-import collections
+import builtins
 import contextlib
 import functools
 import heapq
@@ -43,7 +43,7 @@ from .._client.aio import _call, _wait
 from .._client.client import Hawser, client_of
 from .._leases.hold import TTL, Hold, checked_ttl
 from .._store.agent import Agent, Owned, time_for
-from .._store.several import load_all
+from .._store.several import LazyStates, load_all
 from .._tasks.calls import in_thread
 from ._answers import MESSAGES
 from ._connection import Connection, Ready, connect
@@ -76,7 +76,9 @@ if TYPE_CHECKING:
 
 CONCURRENCY = 8  # the default of resume
 BATCH = 16  # checkpoints that are read together
-BATCH_SIZE = 16 << 20  # bytes after which a listing adds no further checkpoint to a read
+BATCH_SIZE = 16 << 20  # bytes of a response after which a listing requests no further checkpoint
+BATCH_STATES = 2  # the same limit as a multiple of the largest state, if that allows more
+MAX_SAVING = 8  # a listing expects that deltas and compression save at most this factor
 # Seconds that a run waits for another run; the lock of a crashed process expires in that time.
 WAIT = TTL + 1
 # The lowest max_concurrency that suffices for held writes, their checkpoint, and the reader of a
@@ -639,20 +641,20 @@ class HawserSaver(BaseCheckpointSaver[str]):
         left = limit
         carried: Carried = {}
 
-        def load_matches(batch: Sequence[RecordVersion]) -> Iterator[Listed]:
-            for name, state, stored in self._states(batch, carried):
-                if not stored.record.checkpoint:
-                    continue
-                place = places[name].resolve(given).resolve(stored.place)
-                about = self._tuple_fields(place, stored.record)
-                if wanted.matches(about["metadata"]):
-                    yield Listed.of(functools.partial(self._unpack, state), **about)
+        def match(name: str, state: bytes, stored: Unpacked) -> Listed | None:
+            nonlocal left
+            if not stored.record.checkpoint:
+                return None
+            place = places[name].resolve(given).resolve(stored.place)
+            about = self._tuple_fields(place, stored.record)
+            if not wanted.matches(about["metadata"]):
+                return None
+            left = None if left is None else left - 1
+            return Listed.of(functools.partial(self._unpack, state), **about)
 
         while (left is None or left > 0) and (batch := _next_batch(candidates, left or BATCH)):
-            found = collections.deque(load_matches(batch))
-            left = None if left is None else left - len(found)
-            while found:  # only the caller keeps a checkpoint in memory
-                yield found.popleft()
+            # Without a loop variable, only the caller keeps a checkpoint in memory.
+            yield from builtins.filter(None, itertools.starmap(match, self._states(batch, carried)))
         # A subgraph with its own memory looks up its state as of an old checkpoint of its thread.
         if config and end and left == limit and starting_run():
             log = self._log(place_of(config))
@@ -687,7 +689,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def _states(
         self, wanted: Sequence[RecordVersion], carried: Carried
     ) -> Iterator[tuple[str, bytes, Unpacked]]:
-        """Yield the agent's name, the state and the contents of each existing version.
+        """Return the agent's name, the state and the contents of each existing version.
 
         The contents lack the channels' values, and include the writes that a child carries.
         ``carried`` keeps such writes for the next call, which then need not load the child again.
@@ -700,19 +702,34 @@ class HawserSaver(BaseCheckpointSaver[str]):
         # the previous one.
         versions = sorted(own | (carriers - carried.keys()))
         wait = time_for(max((entry.size for entry in wanted), default=0))
-        loaded = {}
-        for name, version, state in load_all(self.hawser, versions, wait):
+        states: LazyStates | dict[tuple[str, int], bytes]
+        if sum(entry.size for entry in wanted) > BATCH_SIZE:
+            states = LazyStates(self.hawser, versions, wait)
+        else:
+            loaded = load_all(self.hawser, versions, wait)
+            states = {(name, version): state for name, version, state in loaded}
+
+        def contents(version: tuple[str, int]) -> tuple[bytes, Unpacked] | None:
+            state = states.get(version)
+            if state is None:
+                return None
             stored = unpack(state, with_values=False)
-            carried[name, version] = stored.record.carried
-            loaded[name, version] = state, stored
-        for entry in wanted:
-            if (entry.agent, entry.version) not in loaded:
-                continue
-            state, stored = loaded[entry.agent, entry.version]
-            writes = carried.get((entry.agent, entry.carrier))
+            carried[version] = stored.record.carried
+            return state, stored
+
+        def complete(entry: RecordVersion) -> tuple[str, bytes, Unpacked] | None:
+            carrier = entry.agent, entry.carrier
+            if entry.carrier and carrier not in carried:
+                contents(carrier)
+            found = contents((entry.agent, entry.version))
+            if not found:
+                return None
+            (state, stored), writes = found, carried.get(carrier)
             if writes and not stored.record.writes:
                 stored = replace(stored, record=stored.record.add(writes))
-            yield entry.agent, state, stored
+            return entry.agent, state, stored
+
+        return filter(None, map(complete, wanted))
 
     def _places(self, names: Iterable[str]) -> dict[str, Place]:
         """Return the places of agents by name, without the agents that no thread id maps to."""
@@ -1106,12 +1123,15 @@ async def _await_saved(log: CheckpointLog, change: Change) -> None:
 
 
 def _next_batch(candidates: Iterator[RecordVersion], limit: int) -> list[RecordVersion]:
-    """Return the next versions that a listing reads together."""
+    """Return the next versions that a listing reads together.
+
+    The node sends a delta for most versions that it stores in few bytes.
+    """
     batch, size = [], 0
     for entry in itertools.islice(candidates, min(limit, BATCH)):
         batch.append(entry)
-        size += entry.size
-        if size >= BATCH_SIZE:
+        size += min(max(MAX_SAVING * entry.stored_size, entry.size // MAX_SAVING), entry.size)
+        if size >= max(BATCH_SIZE, BATCH_STATES * max(each.size for each in batch)):
             break
     return batch
 
