@@ -24,7 +24,7 @@ from hawserdb.langgraph.server._storage.events import (
     _common_ends,
 )
 
-RUN = {"thread_id": "thread", "run_id": "run", "protocol": "run"}
+RUN = {"thread_id": "thread", "run_id": "run", "protocol": "run", "request": {}}
 LARGE = "x" * MAX_INLINE
 
 
@@ -43,9 +43,13 @@ class Store:
     def __init__(self, error=None):
         self.large_events, self.now, self.check = {}, time.time, lambda: None
         self.may_save, self.saved, self.chunks = asyncio.Event(), [], []
+        self.has_large, self.opened = False, []
         self._error = error
 
-    async def open_large(self, *_):
+    async def open_large(self, *_, may_create=True):
+        self.opened.append(may_create)
+        if not self.has_large and not may_create:
+            raise NotFound("no agent")
         return self
 
     async def save(self, data):
@@ -77,6 +81,23 @@ def test_events_wait_for_the_first_large_event_but_the_graph_does_not(error, exp
         return [content for chunk in store.chunks for *_, content in chunk["events"]]
 
     assert asyncio.run(asyncio.wait_for(write(), 60)) == expected
+
+
+@pytest.mark.parametrize(
+    ("mode", "has_large", "opened"),
+    [("values", True, [False]), ("values", False, [False, True]), ("updates", True, [True])],
+)
+def test_only_an_existing_agent_of_large_states_is_opened_early(mode, has_large, opened):
+    async def write():
+        store = Store()
+        store.has_large = has_large
+        store.may_save.set()
+        writer = EventWriter(store, store, {**RUN, "request": {"stream_mode": mode}}, 1)
+        async with writer.sending():
+            await writer.add(Part(mode, LARGE))
+        return store.opened, len(store.saved)
+
+    assert asyncio.run(write()) == (opened, 1)
 
 
 def test_a_failed_attempt_stops_the_save_of_its_large_event():

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import datetime
+import json
 import time
 import types
 import uuid
@@ -16,7 +17,9 @@ import pytest
 from server_processes import Deployment, say
 
 from hawserdb.aio import AsyncHawser
+from hawserdb.errors import NotFound
 from hawserdb.langgraph.server._access.auth import ANY, AuthFilter
+from hawserdb.langgraph.server._resources.feed import stream_position
 from hawserdb.langgraph.server._startup import record_project
 from hawserdb.langgraph.server._storage import records as _records
 from hawserdb.langgraph.server._storage.records import ServerRecords
@@ -128,3 +131,39 @@ def test_times_come_from_the_clock_of_the_cluster(tmp_path):
         assert [round((each - start) / YEAR) for each in times] == [0] * len(times)
         node.advance(2 * 3600)
         assert sdk.store.get_item(["notes"], "a") is None
+
+
+def test_a_run_starts_at_the_end_of_its_stream(run):
+    entry = {"attempt": "a", "values": ["earlier"]}
+    append = json.dumps({"writer": "1" * 32, "sequence": 1, "entries": [entry]})
+
+    async def check(records):
+        work = records.agent("work", "t")
+
+        async def end_of_stream():
+            async with work.follow_stream(after="now") as reader:
+                return reader.position
+
+        await work.save({})
+        empty = await end_of_stream()
+        assert await stream_position(records, "t") == empty
+        await records.hawser.call("POST", f"streams/{work.name}", body=append)
+        assert await stream_position(records, "t") == await end_of_stream() != empty
+        await work.delete()
+        assert await stream_position(records, "t") == await end_of_stream()
+
+    run(check)
+
+
+def test_opening_large_events_early_creates_no_agent(run):
+    async def check(records):
+        thread = {"metadata": {}, "status": "busy", "open": [{"run_id": "r"}], "ended": []}
+        await records.save(records.agent("threads", "t"), thread)
+        with pytest.raises(NotFound, match="no large events"):
+            await records.open_large("t", "r", "values", may_create=False)
+        assert (await records.open_large("t", "r", "values")).head == 1
+        assert (await records.open_large("t", "r", "values", may_create=False)).head == 1
+        with pytest.raises(NotFound, match="no longer has run"):
+            await records.open_large("t", "other", "values", may_create=False)
+
+    run(check)

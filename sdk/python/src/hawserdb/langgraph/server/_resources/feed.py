@@ -35,9 +35,13 @@ REMOVED: RunOutcome = {"status": "interrupted", "attempt": 0}
 
 
 async def stream_position(records: ServerRecords, thread_id: str) -> str:
-    """Return the current end of a thread's stream."""
-    async with records.agent("work", thread_id).follow_stream(after="now") as reader:
-        return reader.position
+    """Return the current end of a thread's stream.
+
+    Unlike a reader, this request needs no new connection.
+    """
+    work = records.agent("work", thread_id)
+    answer = await records.hawser.call("GET", f"streams/{work.name}", query={"offset": "now"})
+    return answer.headers["Stream-Next-Offset"]
 
 
 def open_seq(thread: StoredThread) -> int:

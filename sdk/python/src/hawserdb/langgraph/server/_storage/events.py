@@ -25,11 +25,12 @@ from ....errors import HawserError, NotFound, VersionGone
 from .._common.log import log
 from .._common.tasks import background, is_set_within
 from .._common.wire import Json, encode
-from .._schema.run import RunProtocol, StoredRun
+from .._schema.run import RunProtocol, StoredRun, stream_modes
 from .periods import periods
 from .records import LargeEvents, ServerRecords, retried
 
 START, END = "start", "end"  # the modes of an attempt's first event, and of a run's last event
+VALUES = "values"  # the mode of the events that contain the whole state
 # The mode of the final values that checkpoints omit. Only the result of a run shows them.
 UNTRACKED = "untracked"
 # The mode of an event that a reader receives in place of lost events. It is never stored.
@@ -148,6 +149,8 @@ class EventWriter:
         self._ends = 0, 0  # the last common prefix and suffix, which most tokens repeat
         self._large = records.large_events[run["run_id"], attempt] = LargeEvents()
         self._large_agents: dict[str, AsyncAgent] = {}  # by mode
+        self._has_values = run["protocol"] != "run" or VALUES in stream_modes(run["request"])
+        self._opening: asyncio.Task[None] | None = None  # opens the large agent of VALUES
         self._first_large: asyncio.Task[None] | None = None  # the save of the first large event
         self._tasks = contextlib.AsyncExitStack()
         self._batch: list[ChunkItem] = []
@@ -159,6 +162,8 @@ class EventWriter:
     async def sending(self) -> AsyncIterator[None]:
         """Send batches during a block, and the last batch at its end."""
         async with self._tasks:
+            if self._has_values:
+                self._opening = await self._tasks.enter_async_context(background(self._open()))
             async with background(self._send_batches()):
                 yield
             await self._send()
@@ -212,7 +217,20 @@ class EventWriter:
         if self._first_large:
             await asyncio.shield(self._first_large)
 
+    async def _open(self) -> None:
+        """Open the agent of large states while the graph starts, if an earlier run has created it.
+
+        The first token cannot be sent before the state that precedes it is saved.
+        """
+        with contextlib.suppress(HawserError):  # _save_large tries again
+            self._large_agents[VALUES] = await self._records.open_large(
+                self._thread_id, self._run_id, VALUES, may_create=False
+            )
+
     async def _save_large(self, mode: str, data: bytes) -> int:
+        if self._opening and mode == VALUES:
+            await asyncio.shield(self._opening)
+
         async def change() -> int:
             self._turn.check()
             agent = self._large_agents.pop(mode, None)

@@ -272,10 +272,12 @@ class ServerRecords:
             await self.hawser.save_all({thread_agent: thread, agent: {}}, tags=tags)
             await agent.save(run)
 
-    async def open_large(self, thread_id: str, run_id: str, mode: str) -> AsyncAgent:
+    async def open_large(
+        self, thread_id: str, run_id: str, mode: str, *, may_create: bool = True
+    ) -> AsyncAgent:
         """Return a handle for a run's large events, whose saves fail after an erasure.
 
-        Raise NotFound if the thread is gone.
+        Raise NotFound if the thread is gone, or if the agent is missing and must not be created.
         """
 
         def lists_run(thread: StoredThread) -> bool:
@@ -285,6 +287,8 @@ class ServerRecords:
         async def change() -> AsyncAgent:
             agent: Any = self.agent("large", thread_id, mode)
             await agent.load(as_=bytes, default=b"")
+            if not agent.head and not may_create:
+                raise NotFound(f"thread {thread_id} has no large events of the mode {mode}")
             thread_agent, thread = await self.find_thread(thread_id)
             if not is_live(thread) or not lists_run(thread):
                 raise NotFound(f"thread {thread_id} no longer has run {run_id}")
