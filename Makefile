@@ -19,25 +19,21 @@ MODULE := github.com/hawserdb/hawser
 export CGO_ENABLED := 0
 BUILD_FLAGS := -trimpath -gcflags=all=-dwarf=false
 export GOFLAGS := $(strip $(filter-out $(BUILD_FLAGS),$(shell $(GO) env GOFLAGS)) $(BUILD_FLAGS))
-FAST_GO := GOGC=400 $(GO)
 
 # Randomized tests use the committed seed. `make explore` draws new ones.
 export TEST_SEED := $(or $(TEST_SEED),$(shell cat .ci/seed))
 
 # Tools and environments are installed once, outside the tree.
 CACHE := $(dir $(shell $(GO) env GOCACHE))
-TOOLS_KEY := $(shell { cat tools/go.mod tools/go.sum; $(GO) env GOVERSION GOOS GOARCH; } | cksum | cut -d' ' -f1)
-TOOLS_DIR ?= $(CACHE)hawser-tools/$(TOOLS_KEY)
+TOOLS_DIR ?= $(CACHE)hawser-tools/$(shell $(GO) env GOVERSION GOOS GOARCH | cksum | cut -d' ' -f1)
 PYTHON_DIR ?= $(CACHE)hawser-python
-LINT := $(TOOLS_DIR)/golangci-lint
+LINT_VERSION := 2.12.2
+LINT_DIR := $(TOOLS_DIR)/lint-$(LINT_VERSION)
+LINT := $(LINT_DIR)/bin/golangci-lint
 
 # Folders with a go.mod of their own: what they require reaches no user of the root module.
-MODULES := tools examples/postgres sdk/eino internal/backupstore/s3/servertest client/internal/transient/sdktest tools/bench
-
-# The model SDKs in sdktest have 250,000 lines of generated code. These targets compile them without
-# optimisation, and with the same flags, so that a cold CI compiles them once.
-SDK_FLAGS := $(foreach owner,openai anthropics,'-gcflags=github.com/$(owner)/...=-N -l -dwarf=false')
-lint frameworks: GOFLAGS += $(SDK_FLAGS)
+SDK_TEST := client/internal/transient/sdktest
+MODULES := tools examples/postgres sdk/eino internal/backupstore/s3/servertest $(SDK_TEST) tools/bench
 
 export TEST_TIMEOUT ?= 30m
 FUZZ_TIME ?= 30s
@@ -83,9 +79,12 @@ fuzz: ## run every fuzz target for FUZZ_TIME (30s)
 jepsen: ## check the guarantees under faults, for DURATION (2m)
 	$(GO) run ./jepsen -duration $(or $(DURATION),2m)
 
+lint_in = (set -x; cd $(1) && GOGC=300 $(LINT) run --allow-serial-runners --config '$(CURDIR)/.golangci.yml' $(2) ./...)
+
+# The linters that need types would compile the model SDKs, so sdk-errors runs those for $(SDK_TEST).
 lint: $(LINT) ## run golangci-lint, which includes go vet and the formatters
-	GOGC=300 $(LINT) run --allow-serial-runners ./...
-	@for module in $(MODULES); do (set -x; cd $$module && GOGC=300 $(LINT) run --allow-serial-runners --config '$(CURDIR)/.golangci.yml' ./...); done
+	@for module in . $(filter-out $(SDK_TEST),$(MODULES)); do $(call lint_in,$$module); done
+	@$(call lint_in,$(SDK_TEST),--fast-only)
 
 fmt: $(LINT) ## format the code (gofumpt, gci)
 	$(LINT) fmt ./...
@@ -170,6 +169,12 @@ long-only: # run the long tests, or those below FOLDERS, or those EXCEPT some
 race-modules: # run the nested modules that start goroutines under the race detector
 	@bash .ci/race $(MODULES)
 
+# The model SDKs have 250,000 lines of generated code, which take minutes to compile even without optimisation.
+sdk-errors: GOFLAGS += $(foreach owner,openai anthropics,'-gcflags=github.com/$(owner)/...=-N -l -dwarf=false')
+sdk-errors: $(LINT) # test and lint how the Go client classifies the errors of the model SDKs (needs Node.js)
+	$(GO) -C $(SDK_TEST) test -count=1 -vet=off ./...
+	@$(call lint_in,$(SDK_TEST))
+
 bench-test: # run the benchmark briefly with every system
 	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
 
@@ -188,7 +193,8 @@ client-model: # play generated programs against the Go client for DURATION (10m)
 # The test of the git URL installs the last commit.
 install-test: # install the packages outside the checkout, and run the README's agent through a kill -9
 	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
-	cd sdk/python; PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=src "$$tools/bin/python" -m pytest -p no:cacheprovider --durations 5 tests/test_install.py
+	cd sdk/python; PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=src "$$tools/bin/python" -m pytest -p no:cacheprovider --durations 5 \
+		-m '$(or $(MARKER),not full)' tests/test_install.py
 
 jepsen-short: # run jepsen with the committed seed
 	$(AT_MOST_4M) $(GO) run ./jepsen -duration 30s -seed $(TEST_SEED)
@@ -267,6 +273,4 @@ images: # build the container images of the program and of the example agents, f
 	$(PYTHON) deploy/packaging/images.py
 
 $(LINT):
-	@echo "building golangci-lint into $(TOOLS_DIR): minutes the first time, once"
-	@mkdir -p $(TOOLS_DIR)
-	$(FAST_GO) -C tools build -o $(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	bash .ci/linter $(LINT_VERSION) '$(LINT_DIR)'

@@ -176,7 +176,7 @@ func (a *appendTester) removeAndCheck(removed ...uint64) {
 // Erasing a version never produces a delta so long that clients and archives would reject it,
 // however much the neighboring versions differ.
 func TestErase_LongDelta(t *testing.T) {
-	testutil.Medium(t)
+	testutil.Long(t)
 	id := hawser.AgentID{Namespace: "default", Name: "a"}
 	d := newDriver(t)
 	d.must(&RaiseLevel{Level: table.Level2})

@@ -142,7 +142,7 @@ func TestMoments_OfAgents(t *testing.T) {
 // node event such as an election. The history stays within its size limit, and evicted entries
 // leave no keys behind.
 func TestMoments_AreBounded(t *testing.T) {
-	testutil.Medium(t)
+	testutil.Long(t)
 	d := newDriver(t)
 	d.now = int64(time.Hour)
 	d.must(&RaiseLevel{Level: table.Level2})

@@ -123,7 +123,7 @@ func TestPurges_DeletedBefore(t *testing.T) {
 // Claim: the machine remembers 65,536 purges permanently. It remembers any further purge for as
 // long as the agent's tombstone exists, even if the agent exists only in archives.
 func TestPurges_Many(t *testing.T) {
-	testutil.Medium(t)
+	testutil.Long(t)
 	const kept, more, group = 1 << 16, 300, 512
 	i := &importer{t: t, m: open(t, "state", fsm.Options{FS: vfs.NewMem()}), stamp: 1e18}
 	i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{8}, Generation: 77})

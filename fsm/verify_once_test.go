@@ -19,7 +19,7 @@ import (
 // Versions with the same content are rebuilt once, and a large state that is not the base of
 // another version is never fully in memory.
 func TestView_VerifyRebuildsOnce(t *testing.T) {
-	testutil.Medium(t)
+	testutil.Long(t)
 	testutil.SkipUnderRace(t)
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s, id := newSaver(t, m), agentID("a")

@@ -37,7 +37,7 @@ const (
 // few agents reads almost nothing. The test counts the bytes read from an archive with 10 KB of
 // incompressible state per agent.
 func TestScale(t *testing.T) {
-	testutil.Medium(t)
+	testutil.Long(t)
 	agents := 20_000
 	if env := os.Getenv(scaleEnv); env != "" {
 		var err error

@@ -45,7 +45,7 @@ func (d *servedDirectory) Open(ctx context.Context, name string) (backupstore.Co
 // Claim: merging and verifying a chain in a bucket takes a bounded number of requests per megabyte, and not one for
 // each agent or change.
 func TestOpenChain_RequestsFollowTheBytes(t *testing.T) {
-	testutil.Medium(t)
+	testutil.Long(t)
 	for name, s := range map[string]chainSample{
 		"small agents": {agents: 3000, versions: 1, size: 3000, work: 1, changed: 3},
 		"forks":        {agents: 3000, versions: 1, size: 8000, changed: 3, hasForks: true},

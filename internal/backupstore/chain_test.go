@@ -99,7 +99,7 @@ func wantEmpty(t *testing.T, dir string) {
 // on the increment. Opening it reads the full archive about once. An open chain has no name in the
 // temporary directory, and its temporary file is encrypted.
 func TestOpenChain_NeedsSpaceForIncrementsOnly(t *testing.T) {
-	testutil.Medium(t)
+	testutil.Long(t)
 	for name, s := range map[string]chainSample{
 		"one change":           {agents: 4, versions: 100, size: 30_000, changed: 4},
 		"every agent changes":  {agents: 6, versions: 80, size: 30_000, changed: 1, isText: true},

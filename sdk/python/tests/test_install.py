@@ -137,6 +137,7 @@ def test_ci_runs_the_first_commands_of_the_readme():
     assert set(commands) <= set((CHECKOUT / ".ci/run").read_text().splitlines())
 
 
+@pytest.mark.full
 def test_python_from_a_git_url(project, python):
     [requirements] = blocks("sdk/python/README.md", "text")
     library, program = requirements.replace(

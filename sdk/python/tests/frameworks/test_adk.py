@@ -385,6 +385,7 @@ def test_loses_nothing_while_leaders_are_killed() -> None:
         asyncio.run(run(hawser, outages))
 
 
+@pytest.mark.full
 def test_the_example_remembers(hawser: testing.Server) -> None:
     for count in (1, 2):
         environment = {**os.environ, "HAWSER_URL": hawser.url}
