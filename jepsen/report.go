@@ -126,10 +126,8 @@ func (r *Report) printVerdicts(w io.Writer) {
 			for _, text := range v.Violations {
 				p("  %s", text)
 			}
-		case v.Inconclusive != "":
-			p("INCONCLUSIVE: %s: %s", v.Name, v.Inconclusive)
-		case v.Checked == 0:
-			p("INCONCLUSIVE: %s: there was nothing to check", v.Name)
+		case !v.Good():
+			p("INCONCLUSIVE: %s: %s", v.Name, v.Problem())
 		case v.Note != "":
 			p("ok: %s (%d checked; %s)", v.Name, v.Checked, v.Note)
 		default:

@@ -103,7 +103,7 @@ func (s *soakSummary) run(ctx context.Context, plan Plan) (good bool) {
 	for _, v := range r.Verdicts {
 		s.checked[v.Name] += v.Checked
 		if !v.Good() {
-			s.broken = append(s.broken, fmt.Sprintf("%s: %s %v (%s)", v.Name, v.Inconclusive, v.Violations, plan.Again()))
+			s.broken = append(s.broken, fmt.Sprintf("%s: %s (%s)", v.Name, v.Problem(), plan.Again()))
 		}
 	}
 	if err != nil {

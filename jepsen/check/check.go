@@ -7,6 +7,7 @@ package check
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/hawserdb/hawser/jepsen/history"
 )
@@ -30,6 +31,18 @@ type Verdict struct {
 
 // Good reports whether the checker checked something and confirmed the guarantee.
 func (v Verdict) Good() bool { return len(v.Violations) == 0 && v.Inconclusive == "" && v.Checked > 0 }
+
+// Problem says why the verdict is not [Verdict.Good]. It is "" for a good verdict.
+func (v Verdict) Problem() string {
+	switch {
+	case len(v.Violations) > 0:
+		return strings.Join(v.Violations, "; ")
+	case v.Inconclusive == "" && v.Checked == 0:
+		return "there was nothing to check"
+	default:
+		return v.Inconclusive
+	}
+}
 
 const maxViolations = 20
 
