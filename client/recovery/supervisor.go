@@ -103,7 +103,8 @@ func Supervise(ctx context.Context, cfg Config) error {
 			continue
 		case done && s.willRestart(ctx): // the process exited, but its platform will restart it, so keep supervising
 		case done, kind == Stuck && s.progress.isOver():
-			return s.finish(ctx)
+			s.finish(ctx)
+			return nil
 		case kind != None:
 			if err := s.recover(ctx, kind, evidence); err != nil {
 				return err
@@ -139,10 +140,10 @@ func (s *supervisor) willRestart(ctx context.Context) bool {
 
 // finish notifies the platform that runs the agent, if it is a [Finisher], that the agent has
 // finished. It retries until that succeeds or ctx ends.
-func (s *supervisor) finish(ctx context.Context) error {
+func (s *supervisor) finish(ctx context.Context) {
 	f, ok := s.Subject.(Finisher)
 	if !ok {
-		return nil
+		return
 	}
 	for ctx.Err() == nil {
 		err := f.Finish(ctx)
@@ -154,7 +155,6 @@ func (s *supervisor) finish(ctx context.Context) error {
 		}
 		async.Sleep(ctx, s.Pause)
 	}
-	return nil
 }
 
 type supervisor struct {

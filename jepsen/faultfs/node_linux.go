@@ -47,16 +47,17 @@ func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, sys
 	if err != nil {
 		return nil, 0, fs.ToErrno(err)
 	}
-	return n.handle(f, n.Path(n.Root()))
+	h, errno := n.handle(f, n.Path(n.Root()))
+	return h, 0, errno
 }
 
 // handle wraps the open file f. name is its path relative to the mount.
-func (n *node) handle(f *os.File, name string) (fs.FileHandle, uint32, syscall.Errno) {
+func (n *node) handle(f *os.File, name string) (fs.FileHandle, syscall.Errno) {
 	var st syscall.Stat_t
 	if err := syscall.Fstat(int(f.Fd()), &st); err != nil {
-		return nil, 0, fs.ToErrno(err)
+		return nil, fs.ToErrno(err)
 	}
-	return &file{disk: n.disk, f: f, name: name, inode: st.Ino}, 0, 0
+	return &file{disk: n.disk, f: f, name: name, inode: st.Ino}, 0
 }
 
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
@@ -80,7 +81,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	if err != nil {
 		return nil, nil, 0, fs.ToErrno(err)
 	}
-	h, _, errno := n.handle(f, filepath.Join(n.Path(n.Root()), name))
+	h, errno := n.handle(f, filepath.Join(n.Path(n.Root()), name))
 	return child, h, 0, errno
 }
 
