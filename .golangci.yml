@@ -161,21 +161,6 @@ linters:
       # The end of a lease outlives the call that causes it.
       - linters: [contextcheck]
         text: background->background
-      # The logger of an agent's events needs no context.
-      - path: ^client/agent/
-        linters: [contextcheck]
-        text: ->emit`
-      # The linter does not see that these methods implement a generic interface.
-      - path: ^cluster/leader/gc/search
-        linters: [unused]
-        text: (Query|dueStore\))\.
-      # Building a short text with += is fast enough in a test.
-      - path: _test\.go
-        linters: [modernize]
-        text: stringsbuilder
-      # These rewrites read no better, and slices.Backward yields copies of the elements.
-      - linters: [modernize]
-        text: fmtappendf|slicesbackward
       # Programs print, exit and read the environment.
       - path: ^(cmd|examples|jepsen|deploy/packaging|tools|sdk/eino/example)/
         linters: [forbidigo]

@@ -25,15 +25,16 @@ export TEST_SEED := $(or $(TEST_SEED),$(shell cat .ci/seed))
 
 # Tools and environments are installed once, outside the tree.
 CACHE := $(dir $(shell $(GO) env GOCACHE))
-TOOLS_DIR ?= $(CACHE)hawser-tools/$(shell $(GO) env GOVERSION GOOS GOARCH | cksum | cut -d' ' -f1)
+TOOLS_KEY := $(shell { cat tools/go.mod tools/go.sum; $(GO) env GOVERSION GOOS GOARCH; } | cksum | cut -d' ' -f1)
+TOOLS_DIR ?= $(CACHE)hawser-tools/$(TOOLS_KEY)
 PYTHON_DIR ?= $(CACHE)hawser-python
-LINT_VERSION := 2.12.2
-LINT_DIR := $(TOOLS_DIR)/lint-$(LINT_VERSION)
-LINT := $(LINT_DIR)/bin/golangci-lint
+LINT := $(TOOLS_DIR)/golangci-lint
 
 # Folders with a go.mod of their own: what they require reaches no user of the root module.
 SDK_TEST := client/internal/transient/sdktest
-MODULES := tools examples/postgres sdk/eino internal/backupstore/s3/servertest $(SDK_TEST) tools/bench
+# These two compile the model SDKs, etcd and NATS, which takes minutes. Only `make full` does that.
+HEAVY_MODULES := $(SDK_TEST) tools/bench
+MODULES := tools examples/postgres sdk/eino internal/backupstore/s3/servertest $(HEAVY_MODULES)
 
 export TEST_TIMEOUT ?= 30m
 FUZZ_TIME ?= 30s
@@ -81,10 +82,10 @@ jepsen: ## check the guarantees under faults, for DURATION (2m)
 
 lint_in = (set -x; cd $(1) && GOGC=300 $(LINT) run --allow-serial-runners --config '$(CURDIR)/.golangci.yml' $(2) ./...)
 
-# The linters that need types would compile the model SDKs, so sdk-errors runs those for $(SDK_TEST).
+# For HEAVY_MODULES, sdk-errors and bench-test run the linters that need types.
 lint: $(LINT) ## run golangci-lint, which includes go vet and the formatters
-	@for module in . $(filter-out $(SDK_TEST),$(MODULES)); do $(call lint_in,$$module); done
-	@$(call lint_in,$(SDK_TEST),--fast-only)
+	@for module in . $(filter-out $(HEAVY_MODULES),$(MODULES)); do $(call lint_in,$$module); done
+	@for module in $(HEAVY_MODULES); do $(call lint_in,$$module,--fast-only); done
 
 fmt: $(LINT) ## format the code (gofumpt, gci)
 	$(LINT) fmt ./...
@@ -175,7 +176,8 @@ sdk-errors: $(LINT) # test and lint how the Go client classifies the errors of t
 	$(GO) -C $(SDK_TEST) test -count=1 -vet=off ./...
 	@$(call lint_in,$(SDK_TEST))
 
-bench-test: # run the benchmark briefly with every system
+bench-test: $(LINT) # lint the benchmark, and run it briefly with every system
+	@$(call lint_in,tools/bench)
 	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
 
 chats: # compare generated chats with the plain AI SDK: PLANS (12), or for MINUTES
@@ -273,4 +275,6 @@ images: # build the container images of the program and of the example agents, f
 	$(PYTHON) deploy/packaging/images.py
 
 $(LINT):
-	bash .ci/linter $(LINT_VERSION) '$(LINT_DIR)'
+	@echo "building golangci-lint into $(TOOLS_DIR): minutes the first time, once"
+	@mkdir -p $(TOOLS_DIR)
+	GOGC=400 $(GO) -C tools build -o $(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
