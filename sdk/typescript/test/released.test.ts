@@ -17,6 +17,7 @@ test("the comparison with a release tells the changes that break programs", { ti
     }, now);
   const smaller = releasedAs([
     ["overwrite?: boolean;", ""],
+    ["erase(", "// erase("],
     ["pin(version: number, pinned?: boolean)", "pin(version: number)"],
   ]);
   assert.equal(breaks(root, smaller), "");
@@ -24,8 +25,11 @@ test("the comparison with a release tells the changes that break programs", { ti
     ["overwrite?: boolean;", "overwrite?: boolean; goneOption?: string;"],
     ["class Turn<S> {", "class Turn<S> { goneMethod(): void;"],
     ["export declare function startServer", "export declare function goneFunction(): void;\nexport declare function startServer"],
+    ["class Agent {", "class Agent { goneFromAgent(): void;"],
     ["cursor: string;", "cursor: number;"],
   ]);
   const errors = breaks(root, larger);
-  for (const what of ["SaveOptionsFields", "goneMethod", "goneFunction", "cursor"]) assert.match(errors, new RegExp(what));
+  for (const what of ["SaveOptionsFields", "goneMethod", "goneFunction", "goneFromAgent", "cursor"]) {
+    assert.match(errors, new RegExp(what));
+  }
 });

@@ -50,7 +50,7 @@ function unpack(recording: string, folder: string): string[] {
       .replace(/^(import .* from )"\.\.?\/(client\/)?client\.js"/gm, `$1"${now}/client/client.js"`)
       .replace(/^(import .* from )"\.\.?\/(store\/)?agent\.js"/gm, `$1"${now}/store/agent.js"`);
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, isEntry || file.startsWith("adapters/") ? current : text);
+    writeFileSync(path, current);
     if (isEntry) entries.push(basename(file, ".d.ts"));
   }
   return entries;
