@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
-// fate is what has happened to a generated agent before the erasure.
+// fate is the state of a generated agent before the erasure.
 type fate int
 
 const (

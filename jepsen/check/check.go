@@ -32,7 +32,7 @@ type Verdict struct {
 // Good reports whether the checker checked something and confirmed the guarantee.
 func (v Verdict) Good() bool { return len(v.Violations) == 0 && v.Inconclusive == "" && v.Checked > 0 }
 
-// Problem says why the verdict is not [Verdict.Good]. It is "" for a good verdict.
+// Problem returns the reason that [Verdict.Good] is false, or "" if it is true.
 func (v Verdict) Problem() string {
 	switch {
 	case len(v.Violations) > 0:
