@@ -276,7 +276,8 @@ describe("a request ends", { concurrency: true }, () => {
       await sent;
       assert.ifError(page.error);
       assert.deepEqual(app.calls, { respond: 2, model: 1, pay: 1 });
-      assert.deepEqual(await app.waiting(), { effect: 'refund {"order":17}' });
+      // The effect counts as running until the worker releases its claim, after the page has seen the end.
+      await eventually(() => app.waiting(), { effect: 'refund {"order":17}' });
       await app.continues(page, "refund", "refund: The call failed, and it is unknown whether it has taken effect.");
     });
   }
