@@ -25,7 +25,8 @@ func Chunk(attempt string, index int, epoch uint64) string {
 //   - Each attempt's chunks appear once and in order, and include all acknowledged chunks.
 //   - No chunk follows a chunk of a later owner, and no released claim has added a chunk.
 //   - A page that applies the resets never shows two attempts of a step, or two unsaved turns.
-//   - In the end, the page shows exactly the saved turns, each committed with its version.
+//   - In the end, the page shows exactly the saved turns, each committed with its version. It shows
+//     no part of a turn whose writer has reported a full stream.
 func Streams(ops []history.Op) Verdict {
 	v := Verdict{Name: "streams"}
 	byAgent := map[string][]history.Op{}
@@ -121,8 +122,14 @@ func (p *page) applyChunk(e history.Op, isTurn bool) {
 // checkWrites compares a reader's view after the whole stream with the appends and the saved turns
 // that the agent's owners recorded.
 func (p *page) checkWrites(ops []history.Op) {
+	isDropped := map[string]bool{}
 	for _, op := range ops {
-		if op.Kind == history.Turn {
+		if op.Kind == history.Dropped {
+			isDropped[op.Value] = true
+		}
+	}
+	for _, op := range ops {
+		if op.Kind == history.Turn && !isDropped[op.Value] { // the commit of a dropped turn stays, and is reported below
 			if p.committed[op.Version] != op.Value || p.stored[op.Value] != op.Number {
 				p.v.add("a saved turn is not committed with all its chunks: %s", describe(op))
 			}
@@ -140,7 +147,7 @@ func (p *page) checkWrites(ops []history.Op) {
 		}
 	}
 	if len(p.committed) > 0 || p.turn != "" {
-		p.v.add("the page shows turns that were not saved: committed %v, open %q", p.committed, p.turn)
+		p.v.add("the page shows turns that were dropped or not saved: committed %v, open %q", p.committed, p.turn)
 	}
 }
 

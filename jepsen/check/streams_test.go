@@ -48,3 +48,26 @@ func TestStreams(t *testing.T) {
 		}
 	}
 }
+
+// Claim: a saved turn may be missing only if its own writer has reported a full stream, and the page
+// then shows no part of it.
+func TestStreams_DroppedTurn(t *testing.T) {
+	for _, c := range []struct {
+		dropped, end string
+		isGood       bool
+	}{
+		{"a", "reset", true},
+		{"b", "reset", false},
+		{"a", "commit", false},
+	} {
+		v := Streams([]history.Op{
+			{Kind: history.Turn, Value: "a", Number: 2, Version: 7},
+			{Kind: history.Dropped, Value: c.dropped},
+			{Kind: history.Streamed, To: FinalReader, Number: 1, Reason: "chunk", Key: "turn-1", Value: Chunk("a", 0, 1)},
+			{Kind: history.Streamed, To: FinalReader, Number: 2, Reason: c.end, Key: "turn-1", Version: 7},
+		})
+		if v.Good() != c.isGood {
+			t.Errorf("%+v: %+v", c, v)
+		}
+	}
+}

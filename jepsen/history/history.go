@@ -154,6 +154,8 @@ const (
 	Streamed Kind = "streamed"
 	// Turn records a stored Version whose step streamed Number chunks as the attempt Value.
 	Turn Kind = "turn"
+	// Dropped records that a full stream or disk made the attempt Value continue without streaming.
+	Dropped Kind = "dropped"
 	// Tagged compares a result that depends on tags, Values, with the expected result, Agents. Reason
 	// describes the query or the write.
 	Tagged Kind = "tagged"

@@ -11,7 +11,9 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -91,12 +93,14 @@ func (s *Streams) newAttempt(id int) string { return fmt.Sprintf("a%d-%d", id, s
 
 // streamTurns runs an agent whose steps stream a few chunks, and sometimes fail afterwards.
 func (s *Streams) streamTurns(ctx context.Context, id int, conn *client.Client, name string, rng *rand.Rand) {
+	drops := &dropRecorder{recorder: s.recorder}
 	cfg := agent.Config[int]{
-		Name: name, TTL: time.Second, Grace: 50 * time.Millisecond, StreamTTL: hawser.MaxStreamTTL, Logger: slog.New(slog.DiscardHandler),
+		Name: name, TTL: time.Second, Grace: 50 * time.Millisecond, StreamTTL: hawser.MaxStreamTTL, Logger: slog.New(drops),
 		IsTransient: func(err error) bool { return errors.Is(err, errOnPurpose) },
 	}
 	_ = agent.Run(ctx, conn, cfg, func(ctx context.Context, t *agent.Turn[int]) error { // the checker examines the effects of any error
 		attempt, chunks := s.newAttempt(id), 1+rng.IntN(5)
+		drops.op.Store(&history.Op{Client: id, Kind: history.Dropped, Agent: name, Value: attempt, Outcome: history.OK})
 		for i := range chunks {
 			if err := t.Stream(ctx, check.Chunk(attempt, i, epochOf(t.Claim()))); err != nil {
 				return err
@@ -109,6 +113,26 @@ func (s *Streams) streamTurns(ctx context.Context, id int, conn *client.Client, 
 		t.With(client.Label(labelAttempt, attempt), client.Label(labelChunks, strconv.Itoa(chunks)))
 		return nil
 	})
+}
+
+// dropRecorder is a log handler that records each warning of [agent.Turn.Stream] about a full stream.
+type dropRecorder struct {
+	recorder *history.Recorder
+	// op is the record for the current attempt.
+	op atomic.Pointer[history.Op]
+}
+
+func (*dropRecorder) Enabled(_ context.Context, level slog.Level) bool {
+	return level == slog.LevelWarn
+}
+func (d *dropRecorder) WithAttrs([]slog.Attr) slog.Handler { return d }
+func (d *dropRecorder) WithGroup(string) slog.Handler      { return d }
+
+func (d *dropRecorder) Handle(_ context.Context, r slog.Record) error {
+	if strings.HasPrefix(r.Message, "the stream is full") {
+		d.recorder.Record(*d.op.Load())
+	}
+	return nil
 }
 
 // streamSteps claims an agent until owning ends, and streams new attempts of two steps in parallel.
