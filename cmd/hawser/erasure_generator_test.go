@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/thread/layout"
 )
@@ -91,6 +92,17 @@ func adapters() []adapter {
 				lines(p+"/threads/"+id, text), lines(p+"/observations/thread:"+id, text), lines(p+"/resources/"+id, text).shared(p + "/resources"),
 				lines(p+"/observations/resource:"+id, text).shared(p + "/observations/resource:*"),
 			}
+		}},
+		{prefix: "mastra", agents: func(p, id string) []storedAgent { // the id fits only into the thread's name
+			thread := p + "/threads/" + id
+			return []storedAgent{
+				lines(thread+strings.Repeat("x", hawser.MaxAgentName-len(thread)), text),
+				lines(p+"/observations/%-"+id, text).shared(p + "/observations/%-*"),
+				lines(p+"/observations/resource:"+id, text).shared(p + "/observations/resource:*"),
+			}
+		}},
+		{prefix: "mastra", agents: func(p, id string) []storedAgent { // the id fits into no name
+			return []storedAgent{lines(p+"/threads/%-"+id, text), lines(p+"/observations/%-0"+id, text).shared(p + "/observations/%-*")}
 		}},
 		{prefix: "a2a", agents: func(p, id string) []storedAgent {
 			config := `{"taskId":"` + id + `","url":"https://example.com/MARKER"}`

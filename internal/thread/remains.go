@@ -101,7 +101,7 @@ func NeedsSearch(ctx context.Context, c *client.Client, name string) (bool, erro
 // find the parts that no longer exist in the cluster only by [layout.RootsOf].
 func mayHaveArchivedParts(ctx context.Context, c *client.Client, name string) (bool, error) {
 	if t, ok := layout.Of(name); ok {
-		return t.Kind == layout.Server, nil // only a tag links a cron to its thread
+		return t.Kind == layout.Server || t.HasHashedPart(), nil // only a tag links a cron to the server's thread
 	}
 	if layout.Parent(name) == layout.Checkpoints {
 		return false, nil

@@ -145,8 +145,8 @@ func isStored(ctx context.Context, c *client.Client, shared layout.Shared) (bool
 	if !shared.IsPrefix {
 		return hasType(ctx, c, shared.Name, layout.JSONType)
 	}
-	first, err := listOfType(ctx, c, shared.Name, layout.LinesType, client.Limit(1)) // a stem sorts before the other names
-	return slices.ContainsFunc(first, func(m Member) bool { return shared.Contains(m.Name) }), err
+	first, err := listOfType(ctx, c, shared.Name, layout.LinesType, client.Limit(1))
+	return slices.ContainsFunc(first, func(m Member) bool { return shared.MayExist(m.Name) }), err
 }
 
 // listOfType lists the live and deleted agents at or below a prefix that have a content type. It returns

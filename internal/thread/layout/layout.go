@@ -20,6 +20,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/hawserdb/hawser"
 )
 
 // The content types of a LangGraph thread or subgraph, and of the agents of [Claude] and [Mastra].
@@ -102,10 +104,20 @@ func (t Thread) Prefixes() []string {
 	case Claude:
 		return []string{claudePrefix + t.ID}
 	case Mastra:
+		if t.HasHashedPart() {
+			return []string{mastraThreads + t.ID}
+		}
 		return []string{mastraThreads + t.ID, mastraObservations + t.ID}
 	case Server:
 	}
 	return []string{Threads + "/" + t.ID, t.Work(), t.Checkpoints(), Runs + "/" + t.ID, LargeEvents + "/" + t.ID, t.Timer()}
+}
+
+// HasHashedPart reports whether the id of a Mastra thread is too long for the name of its observations. The
+// adapter then names that agent by a hash, which does not identify the thread.
+func (t Thread) HasHashedPart() bool {
+	isTooLong := len(mastraObservations+t.ID) > hawser.MaxAgentName || strings.HasPrefix(t.ID, hashedStem)
+	return t.Kind == Mastra && isTooLong
 }
 
 // Contains reports whether name belongs to the thread.

@@ -69,6 +69,9 @@ func RootOfPart(name string) (root string, ok bool) {
 	return store + "/threads/" + id, ok && !strings.Contains(id, "/")
 }
 
+// hashedStem begins the segment that an adapter uses instead of an id that does not fit into a name.
+const hashedStem = "%-"
+
 // Shared identifies data that a conversation shares with other conversations.
 type Shared struct {
 	Name string
@@ -84,6 +87,12 @@ func (s Shared) Contains(name string) bool {
 		return strings.HasPrefix(name, s.Name+"/"+s.Stem)
 	}
 	return name == s.Name
+}
+
+// MayExist reports whether the shared data may be stored, given the first agent at or below its name.
+func (s Shared) MayExist(first string) bool {
+	// The stems sort before the names of threads, so only hashed names can precede them.
+	return s.Contains(first) || strings.HasPrefix(first, s.Name+"/"+hashedStem)
 }
 
 // String returns the name or prefix, or a pattern if there is a stem.
@@ -107,7 +116,11 @@ func SharedBy(name string) (shared []Shared) {
 	for _, kind := range []string{"index/messages", "index/observations", "index/resources", "resources", "runs"} {
 		shared = append(shared, Shared{Name: store + "/" + kind, IsPrefix: true})
 	}
-	return append(shared, Shared{Name: store + "/observations", IsPrefix: true, Stem: "resource:"})
+	// A hashed name does not show whether the observations belong to this thread, to its resource or to neither.
+	for _, stem := range []string{hashedStem, "resource:"} {
+		shared = append(shared, Shared{Name: store + "/observations", IsPrefix: true, Stem: stem})
+	}
+	return shared
 }
 
 // mastraPrefix returns the prefix of the Mastra store in which name would be a thread.
