@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 	"github.com/hawserdb/hawser/jepsen/workload"
@@ -188,6 +190,10 @@ func find(r *testcluster.Cluster, k fileKind, rng *rand.Rand) (i int, path strin
 // serveTimeout is the max time for a damaged node to become ready or refuse to run.
 const serveTimeout = 30 * time.Second
 
+// maxReads is the number of concurrent reads from a damaged node. The workloads saturate the cluster, so
+// hundreds of sequential reads can exceed serveTimeout.
+const maxReads = 16
+
 // damagedNode is a node with a corrupted file.
 type damagedNode struct {
 	damage
@@ -282,16 +288,21 @@ func (p *damagedNode) read(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
+	var reads errgroup.Group
+	reads.SetLimit(maxReads)
 	for a, err := range conn.Agents(ctx, "") {
 		if err != nil {
-			return err
+			return errors.Join(err, reads.Wait())
 		}
-		_, err := conn.Agent(a.ID.Name).Restore(ctx)
-		if err != nil && !errors.Is(err, hawser.ErrNotFound) { // the agent may have been deleted in the meantime; the checkers verify deletes
-			return fmt.Errorf("restore %s: %w", a.ID.Name, err)
-		}
+		reads.Go(func() error {
+			_, err := conn.Agent(a.ID.Name).Restore(ctx)
+			if err != nil && !errors.Is(err, hawser.ErrNotFound) { // the agent may have been deleted in the meantime; the checkers verify deletes
+				return fmt.Errorf("restore %s: %w", a.ID.Name, err)
+			}
+			return nil
+		})
 	}
-	return nil
+	return reads.Wait()
 }
 
 // corruptions returns the faults that corrupt the files of one node.

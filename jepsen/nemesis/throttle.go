@@ -87,12 +87,12 @@ func throttleLinks() Fault {
 }
 
 // awaitCatchUp waits until the log of node i has caught up with the leader's log, or has grown by
-// the number of entries in the constant followed.
+// the number of entries in the constant followed. It also returns if another fault makes the node refuse to run.
 func awaitCatchUp(ctx context.Context, r *testcluster.Cluster, i int) error {
 	ctx, cancel := context.WithTimeout(ctx, followsWithin)
 	defer cancel()
 	first := uint64(0)
-	for {
+	for !r.Refuses(i) {
 		last := lastIndex(ctx, r, i)
 		if first == 0 {
 			first = last
@@ -105,6 +105,7 @@ func awaitCatchUp(ctx context.Context, r *testcluster.Cluster, i int) error {
 			return &testcluster.BehaviorError{What: fmt.Sprintf("%s received %d entries over a throttled link in %s", names([]int{i}), last-first, followsWithin)}
 		}
 	}
+	return nil
 }
 
 // lastIndex returns the last log index of node i, or 0 if the node has not opened its log.

@@ -167,12 +167,17 @@ func (r *Cluster) reconcile(ctx context.Context, cluster *client.Cluster) error 
 	if err != nil {
 		return err
 	}
-	members, err := cluster.Members(ctx)
+	// Ask the leader, because a node that has missed its own removal still lists the old members.
+	leader := r.Leader(ctx)
+	if leader < 0 {
+		return errors.New("no node is the leader")
+	}
+	status, err := r.Status(ctx, leader)
 	if err != nil {
 		return fmt.Errorf("list the members: %w", err)
 	}
 	byID := map[string]client.Member{}
-	for _, m := range members {
+	for _, m := range status.Members {
 		byID[m.ID] = m
 	}
 	for _, id := range ids {
