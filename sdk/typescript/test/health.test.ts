@@ -114,10 +114,11 @@ test("a step that hangs fails the probes, stays visible without its claim, and l
     wake = resolve;
   });
   const warn = t.mock.method(console, "warn", () => {});
-  const first = hawser.run("hangs", () => woken, { start: {}, once: true, ttl: 1000 });
+  const ttl = 6000; // the hang must end the claim, and not a pause of a busy machine
+  const first = hawser.run("hangs", () => woken, { start: {}, once: true, ttl });
   await until(async () => (await status("/health")) === 503);
   await until(async () => (await instances("hangs"))[0]?.state === "unhealthy");
-  assert.deepEqual(await hawser.run("hangs", () => done, { start: { by: "second" }, ttl: 1000 }), { by: "second" });
+  assert.deepEqual(await hawser.run("hangs", () => done, { start: { by: "second" }, ttl }), { by: "second" });
   await until(
     async () => (await instances("hangs"))[0]?.problem?.includes("seems to hang: the step is still running after") ?? false,
   );
