@@ -6,28 +6,19 @@
 from __future__ import annotations
 
 import asyncio
-import email.message
 import errno
 import http.client
 import ssl
 import threading
 import types
-import urllib.error
 from typing import Any
 
 import pytest
+from http_errors import http_error
 
 from hawserdb import Agent, CallFailed, CallPolicy, Done, Invalid, NotDone, testing
 from hawserdb._base.transient import is_transient, retry_after
 from hawserdb._tasks import calls
-
-
-def answer(status: int, retry_after: str = "") -> Exception:
-    headers = email.message.Message()
-    headers["retry-after"] = retry_after
-    error = urllib.error.HTTPError("http://model", status, "no", headers, None)
-    error.close()
-    return error
 
 
 def like(name: str, cause: BaseException | None = None, **fields: Any) -> Exception:
@@ -75,8 +66,8 @@ def scripted(policy: CallPolicy, *outcomes: Any) -> tuple[Any, list[Any]]:
 @pytest.mark.parametrize(
     ("error", "passes"),
     [
-        (answer(503), True),
-        (answer(404), False),
+        (http_error(503), True),
+        (http_error(404), False),
         (like("OverloadedError", status_code=529), True),
         (
             like("APIStatusError", status_code=200, body={"error": {"type": "overloaded_error"}}),
@@ -89,9 +80,9 @@ def scripted(policy: CallPolicy, *outcomes: Any) -> tuple[Any, list[Any]]:
         (like("RpcError", code=lambda _: types.SimpleNamespace(name="NOT_FOUND")), False),
         (like("APIConnectionError"), True),
         (like("APIConnectionError", ssl.SSLCertVerificationError()), False),
-        (like("Group", exceptions=(answer(503), TimeoutError())), True),
-        (like("Group", exceptions=(answer(503), KeyError())), False),
-        (like("Mine", answer(503), transient=False), False),
+        (like("Group", exceptions=(http_error(503), TimeoutError())), True),
+        (like("Group", exceptions=(http_error(503), KeyError())), False),
+        (like("Mine", http_error(503), transient=False), False),
         (like("Mine", transient=True), True),
         (like("Broken", response=property(lambda _: 1 / 0)), False),
         (asyncio.TimeoutError(), True),
@@ -108,20 +99,20 @@ def test_tells_what_passes(error: Exception, passes: bool) -> None:
 
 def test_repeats_only_what_may_happen_twice(clock: Clock) -> None:
     call, left = scripted(
-        CallPolicy("bank"), answer(429, "17"), answer(429, "86400"), answer(503), "paid"
+        CallPolicy("bank"), http_error(429, "17"), http_error(429, "86400"), http_error(503), "paid"
     )
     with pytest.raises(CallFailed, match=r"'bank'.*503") as failed:
         call()
     assert (failed.value.attempts, left, clock.slept) == (3, ["paid"], [17, 60])
     busy = types.SimpleNamespace(status_code=503, raise_for_status=print)
     call, _ = scripted(
-        CallPolicy("model", idempotent=True), answer(503), RuntimeError(), busy, "rope"
+        CallPolicy("model", idempotent=True), http_error(503), RuntimeError(), busy, "rope"
     )
     assert call() == "rope"
 
 
 @pytest.mark.parametrize(
-    "error", [answer(401), NotDone(), TypeError(), Done(), like("Mine", transient=False)]
+    "error", [http_error(401), NotDone(), TypeError(), Done(), like("Mine", transient=False)]
 )
 def test_permanent_errors_come_as_they_are(clock: Clock, error: Exception) -> None:
     call, _ = scripted(CallPolicy("model", idempotent=True), *[error] * 6)
@@ -133,7 +124,11 @@ def test_permanent_errors_come_as_they_are(clock: Clock, error: Exception) -> No
 
 def test_the_breaker_opens_and_one_attempt_decides(clock: Clock) -> None:
     call, left = scripted(
-        CallPolicy("model", idempotent=True), *[answer(503)] * 6, "rope", answer(503), "knot"
+        CallPolicy("model", idempotent=True),
+        *[http_error(503)] * 6,
+        "rope",
+        http_error(503),
+        "knot",
     )
     for wait, attempts in ((0, 5), (2, 0), (1.1, 1)):
         clock.now += wait
@@ -216,11 +211,15 @@ def test_mistakes_are_named() -> None:
 
 
 def test_retry_after_searches_causes_and_never_raises() -> None:
-    wrapped = like("Mine", like("Group", exceptions=(KeyError(), answer(429, "1.5"))))
+    wrapped = like("Mine", like("Group", exceptions=(KeyError(), http_error(429, "1.5"))))
     pushback = like("RpcError", trailing_metadata=lambda _: [("grpc-retry-pushback-ms", "250")])
     aws = like("ClientError", response={"ResponseMetadata": {"HTTPHeaders": {"retry-after": "4"}}})
     assert [retry_after(error) for error in (wrapped, pushback, aws)] == [1.5, 0.25, 4]
     broken = like("Broken", headers=property(lambda _: 1 / 0), response=7, __str__=lambda _: 1 / 0)
     broken.__cause__ = broken
-    for error in (broken, KeyError(), answer(429, "Fri, 31 Dec 99999999999999999999 23:59:59 GMT")):
+    for error in (
+        broken,
+        KeyError(),
+        http_error(429, "Fri, 31 Dec 99999999999999999999 23:59:59 GMT"),
+    ):
         assert retry_after(error) == 0

@@ -14,9 +14,9 @@ import pathlib
 import re
 import threading
 import time
-import urllib.error
 
 import pytest
+from http_errors import http_error
 from outside import command, output, working
 from runs import advance, idle_in
 from wait import until
@@ -402,9 +402,7 @@ def test_a_final_error_is_not_retried(db, error, retries):
 
 def test_a_retry_waits_as_long_as_the_service_asks(db):
     def ask():
-        raise urllib.error.HTTPError(
-            "http://model.test", 429, "Too Many Requests", {"Retry-After": "900"}, None
-        )
+        raise http_error(429, "900")
 
     before = time.time()
     status = advance(db, durable.workflow(lambda run: run.step("ask", ask)), "a")

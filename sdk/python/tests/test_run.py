@@ -18,6 +18,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
+from http_errors import http_error
 from seed import chosen_seed
 from wait import until
 
@@ -187,7 +188,7 @@ def test_a_failed_step_never_was(hawser: testing.Server, agent: Agent) -> None:
     failures: list[Exception] = [
         ConnectionResetError(),
         urllib.error.URLError(ConnectionRefusedError()),
-        urllib.error.HTTPError("", 503, "", None, None),  # type: ignore[arg-type]
+        http_error(503),
     ]
 
     def step(turn: Turn[dict[str, int]]) -> None:

@@ -6,22 +6,16 @@
 import asyncio
 import threading
 import time
-import urllib.error
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from http_errors import http_error
 from test_health import owner
 from wait import until
 
 from hawserdb import AsyncHawser, Done, EffectFailed, EffectUnknown, Hawser
 
 WAITS = 'the resolution of effect "pay"'
-
-
-def busy(seconds):
-    return urllib.error.HTTPError(
-        "http://model.test", 429, "Too Many Requests", {"Retry-After": str(seconds)}, None
-    )
 
 
 def refuse():
@@ -142,7 +136,7 @@ def test_retry_after_is_honoured_and_outlasts_the_step_limit(hawser, agent):
     def step(turn):
         attempts.append((time.monotonic(), turn.agent.hold.fence))
         if len(attempts) == 1:
-            raise busy(4)
+            raise http_error(429, "4")
         raise Done
 
     hawser.run(agent.name, step, start="", step_limit=3, ttl=10)
@@ -156,7 +150,7 @@ def test_a_long_pause_is_reported_and_ends_with_a_stop(hawser, agent):
 
     async def step(_):
         attempts.append(None)
-        raise busy(3000)
+        raise http_error(429, "3000")
 
     async def main():
         task = asyncio.create_task(AsyncHawser(hawser.url).run(agent.name, step, start=""))
@@ -177,7 +171,7 @@ def test_a_long_pause_ends_with_the_claim(hawser, agent):
 
     def step(_):
         attempts.append(None)
-        raise busy(3000) if len(attempts) == 1 else Done
+        raise http_error(429, "3000") if len(attempts) == 1 else Done
 
     run = in_background(Hawser(hawser.url).run, agent.name, step, start="done")
     until(lambda: "429" in owner(agent).get("waits_for", ""))
