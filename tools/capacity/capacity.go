@@ -8,11 +8,11 @@ import "time"
 // Costs of a save. The CPU times are measured with "hawser bench save", as docs/performance.md
 // describes.
 const (
-	leaderTime = 144 * time.Microsecond
-	otherTime  = 63 * time.Microsecond
+	leaderTime = 171 * time.Microsecond
+	otherTime  = 72 * time.Microsecond
 	// leaderMiB and otherMiB are the additional CPU times for a save of 1 MiB.
-	leaderMiB = 35713 * time.Microsecond
-	otherMiB  = 23437 * time.Microsecond
+	leaderMiB = 44650 * time.Microsecond
+	otherMiB  = 22428 * time.Microsecond
 	// overhead is the number of bytes that the log and the store add to each save, as measured by
 	// "make costs". written is the assumed write amplification factor on a node's disk.
 	overhead = 300
