@@ -6,6 +6,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import inspect
+import threading
 from typing import Any
 
 import pytest
@@ -110,6 +111,45 @@ def test_a_lost_claim_cancels_the_work(hawser: testing.Server, agent: Agent) -> 
         await asyncio.sleep(0)  # nothing else is cancelled
         async with client.agent(agent.name).claim() as own:
             await own.save(2)
+
+    run(hawser, main)
+
+
+@pytest.mark.parametrize("moment", ["before the start", "during the start"])
+def test_a_claim_that_is_lost_while_a_step_starts_cancels_the_step(
+    hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch, moment: str
+) -> None:
+    lost = threading.Event()
+    create_turn, schedule = AsyncTurn.__init__, asyncio.run_coroutine_threadsafe
+
+    def lose_once(turn: AsyncTurn[int]) -> None:
+        if not lost.is_set():
+            turn.agent.hold._lose("a test says so")
+            lost.set()
+
+    def create_and_lose(turn: AsyncTurn[int], sync: Any) -> None:
+        create_turn(turn, sync)
+        lose_once(turn)
+
+    def schedule_and_pause(*args: Any) -> Any:
+        future = schedule(*args)
+        assert lost.wait(60)
+        return future
+
+    if moment == "before the start":
+        monkeypatch.setattr(AsyncTurn, "__init__", create_and_lose)
+    else:
+        monkeypatch.setattr(asyncio, "run_coroutine_threadsafe", schedule_and_pause)
+
+    async def step(turn: AsyncTurn[int]) -> None:
+        lose_once(turn)
+        if not turn.agent.hold.left:
+            await asyncio.sleep(3600)
+        turn.state += 1
+        raise Done
+
+    async def main(client: AsyncHawser) -> None:
+        assert await asyncio.wait_for(client.run(agent.name, step, start=0), 60) == 1
 
     run(hawser, main)
 

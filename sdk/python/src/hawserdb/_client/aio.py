@@ -179,15 +179,22 @@ class _LoopBridge:
             running.cancel()
         return Pending(running)
 
-    def cancel(self) -> None:
-        """Cancel the running coroutine."""
-        if self._running:
-            self._running.cancel()
+    def start_step(self, step: Callable[..., Any], turn: AsyncTurn[Any]) -> Any:
+        """Call a step like :meth:`start`, and cancel its coroutine when its claim is lost."""
+        # The future keeps a loss that happens before the coroutine is scheduled.
+        claim: concurrent.futures.Future[None] = concurrent.futures.Future()
+        turn.agent.hold.on_lost = claim.cancel
+        turn.check()
+        started = self.start(step, turn)
+        if isinstance(started, Pending):
+            claim.add_done_callback(lambda _: started.future.cancel())
+        return started
 
     def close(self) -> None:
         """Cancel the running coroutine, and refuse further calls."""
         self._closed = True
-        self.cancel()
+        if self._running:
+            self._running.cancel()
 
 
 def _awaited(
@@ -911,8 +918,7 @@ class AsyncHawser:
         bridge, callback_bridge = _LoopBridge(), _LoopBridge()
 
         def start_step(turn: Turn[S]) -> object:
-            turn.agent.hold.on_lost = bridge.cancel
-            return bridge.start(step, AsyncTurn(turn))
+            return bridge.start_step(step, AsyncTurn(turn))
 
         def finish(check: Coroutine[Any, Any, object], timeout: float) -> object:
             return Pending(
@@ -971,10 +977,7 @@ class AsyncHawser:
         loop = asyncio.get_running_loop()
 
         def start_step(turn: ServeTurn[S]) -> object:
-            bridge = _LoopBridge(loop)
-            turn.agent.hold.on_lost = bridge.close
-            turn.check()
-            return bridge.start(step, AsyncServeTurn(turn))
+            return _LoopBridge(loop).start_step(step, AsyncServeTurn(turn))
 
         options: dict[str, Any] = {
             "start": start,
