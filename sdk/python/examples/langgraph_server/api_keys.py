@@ -34,4 +34,6 @@ async def own_records(ctx: Auth.types.AuthContext, value: Any) -> dict[str, str]
 
 @auth.on.store
 async def own_items(ctx: Auth.types.AuthContext, value: Any) -> None:
-    value["namespace"] = (ctx.user.identity, *value["namespace"])
+    """Prefix each namespace with the user. The store refuses periods, so escape them."""
+    owner = ctx.user.identity.replace("%", "%25").replace(".", "%2E")
+    value["namespace"] = (owner, *value["namespace"])

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import pathlib
 import subprocess
 import sys
@@ -46,6 +47,23 @@ def test_the_example_survives_a_kill(hawser, tmp_path):
             deployment.start("--config", EXAMPLE / "langgraph.json"), Authorization="Bearer key"
         )
         assert second.runs.join(run["thread_id"], run["run_id"]) == {"count": 20}
+
+
+def test_the_example_keeps_items_of_users_with_email_addresses(hawser, tmp_path):
+    names = ["ada", "ada@example.com", "ada@example%2Ecom"]
+    users = {f"key-{n}": name for n, name in enumerate(names)}
+    with Deployment(tmp_path, hawser) as deployment:
+        deployment.env["API_KEYS"] = json.dumps(users)
+        server = deployment.start("--config", EXAMPLE / "langgraph.json")
+        stores = {
+            name: deployment.client(server, Authorization=f"Bearer {key}").store
+            for key, name in users.items()
+        }
+        for name, store in stores.items():
+            store.put_item(["notes"], "name", {"name": name})
+        for name, store in stores.items():
+            items = store.search_items(["notes"])["items"]
+            assert [item["value"] for item in items] == [{"name": name}]
 
 
 def test_the_programs_of_the_guides(hawser, tmp_path_factory):
