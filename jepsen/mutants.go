@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -20,16 +21,40 @@ import (
 // maxRuns is the max number of runs within which a planted bug must be detected.
 const maxRuns = 3
 
-// runMutants runs the tests against each named mutant, which is a deliberately planted bug, and
-// prints how long each one took to detect.
-func runMutants(ctx context.Context, plan Plan, names string) (code int, err error) {
-	mutants := mutant.All()
-	if names != "all" {
-		wanted := strings.Split(names, ",")
-		mutants = slices.DeleteFunc(mutants, func(m mutant.Mutant) bool { return !slices.Contains(wanted, m.Name) })
-		if len(mutants) != len(wanted) {
-			return codeFailed, fmt.Errorf("unknown mutant in %q", names)
+// selectMutants returns the mutants that the value of -mutants selects: "all", comma-separated
+// names, or "K/N" for part K of N parts that together contain every mutant.
+func selectMutants(selection string) ([]mutant.Mutant, error) {
+	all := mutant.All()
+	if selection == "all" {
+		return all, nil
+	}
+	if partText, partsText, ok := strings.Cut(selection, "/"); ok {
+		part, partErr := strconv.Atoi(partText)
+		parts, partsErr := strconv.Atoi(partsText)
+		if partErr != nil || partsErr != nil || part < 1 || part > parts || parts > len(all) {
+			return nil, fmt.Errorf("-mutants %s: want K/N with 1 <= K <= N <= %d", selection, len(all))
 		}
+		// Neighbours take similar times, so each part gets every Nth mutant.
+		var selected []mutant.Mutant
+		for i := part - 1; i < len(all); i += parts {
+			selected = append(selected, all[i])
+		}
+		return selected, nil
+	}
+	names := strings.Split(selection, ",")
+	selected := slices.DeleteFunc(all, func(m mutant.Mutant) bool { return !slices.Contains(names, m.Name) })
+	if len(selected) != len(names) {
+		return nil, fmt.Errorf("unknown mutant in %q", selection)
+	}
+	return selected, nil
+}
+
+// runMutants runs the tests against each selected mutant, which is a deliberately planted bug, and
+// prints how long each one took to detect.
+func runMutants(ctx context.Context, plan Plan, selection string) (code int, err error) {
+	mutants, err := selectMutants(selection)
+	if err != nil {
+		return codeFailed, err
 	}
 	root, err := mutant.Root(ctx)
 	if err != nil {

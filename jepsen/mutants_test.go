@@ -13,6 +13,32 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
+func TestSelectMutants_PartsContainEveryMutantOnce(t *testing.T) {
+	counts := map[string]int{}
+	for _, part := range []string{"1/4", "2/4", "3/4", "4/4"} {
+		selected, err := selectMutants(part)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range selected {
+			counts[m.Name]++
+		}
+	}
+	for _, m := range mutant.All() {
+		if counts[m.Name] != 1 {
+			t.Errorf("%s is in %d parts, want 1", m.Name, counts[m.Name])
+		}
+	}
+}
+
+func TestSelectMutants_RejectsInvalidSelections(t *testing.T) {
+	for _, selection := range []string{"0/4", "5/4", "1/0", "1/", "/4", "a/b", "1/4/2", "1000/1000", "save-lost,none"} {
+		if _, err := selectMutants(selection); err == nil {
+			t.Errorf("%q was accepted", selection)
+		}
+	}
+}
+
 // Claim: a planted bug counts as caught only if one of the checks that it names reports it. A
 // cluster that is merely slow does not count.
 func TestDetectedBy(t *testing.T) {
