@@ -164,8 +164,8 @@ func probe(check func(context.Context) error) probeHandler {
 // serving goroutine.
 func (h *httpServer) close(ctx context.Context) error {
 	err := h.server.Shutdown(ctx)
-	if err != nil {
-		err = errors.Join(err, h.server.Close())
+	if err != nil && errors.Is(err, ctx.Err()) {
+		err = h.server.Close() // a slow client is not a failure of the node
 	}
 	if served := <-h.done; !errors.Is(served, http.ErrServerClosed) {
 		err = errors.Join(err, served)

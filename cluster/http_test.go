@@ -97,6 +97,21 @@ func TestHTTP_NoCallerBlocksThePort(t *testing.T) {
 	expect(http.StatusUnauthorized, "PUT /v1/state/a", "", strings.Repeat("x", 4<<20))
 }
 
+// Claim: a request that outlasts the drain is ended, and does not make the stop fail.
+func TestHTTP_SlowRequestDoesNotFailTheStop(t *testing.T) {
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
+	c.Node(0).HandleHTTP(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	}))
+	if status, _ := overHTTP(t, c, "GET /v1/slow", "", "", ""); status != http.StatusOK {
+		t.Fatalf("status %d, want %d", status, http.StatusOK)
+	}
+	if err := c.Node(0).Close(t.Context()); err != nil {
+		t.Fatalf("stop the node: %v", err)
+	}
+}
+
 // Claim: probes and scrapes work with any host name. A request with an unknown host name sees no
 // agent names, because a web page may have sent it. A request with a token sees agent names under
 // any host name.
