@@ -22,7 +22,7 @@ sim-mutants: ## have the simulator find the known defects
 	$(GO) run ./jepsen/sim -mutants all -seed 1 -seeds 60 -duration 20s -pace 4 -parallel 1
 
 jepsen-mutants: ## build programs with known defects, and have each found; MUTANTS selects names, or a part such as 1/4
-	$(GO) run ./jepsen -mutants $(or $(MUTANTS),all) -duration 40s
+	$(GO) run ./jepsen -mutants $(or $(MUTANTS),all) -duration 40s -seed $(TEST_SEED)
 
 drill: ## 20 agents under supervision, with faults of all kinds, for DURATION (3m)
 	$(GO) test -count=1 -v -timeout 40m -run '^TestDrill$$' ./client/recovery -args -drill.agents=20 -drill.duration=$(or $(DURATION),3m)

@@ -139,7 +139,7 @@ func (o *options) validate() error {
 			p.Nodes, p.Clients, p.Duration, o.soakDuration, o.hold)
 	}
 	for _, name := range p.Workloads {
-		if !slices.ContainsFunc(workload.All(nil, workload.Site{}), func(w workload.Workload) bool { return w.Name() == name }) {
+		if !slices.Contains(workload.Names(), name) {
 			return fmt.Errorf("unknown workload %q", name)
 		}
 	}

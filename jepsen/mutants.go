@@ -16,6 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser/jepsen/mutant"
 	"github.com/hawserdb/hawser/jepsen/testcluster"
+	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
 // maxRuns is the max number of runs within which a planted bug must be detected.
@@ -154,9 +155,7 @@ func detect(ctx context.Context, plan Plan, m mutant.Mutant, root string) (how d
 	if len(m.Faults) > 0 {
 		plan.Faults = m.Faults
 	}
-	if len(m.Workloads) > 0 {
-		plan.Workloads = m.Workloads
-	}
+	plan.Workloads = m.ExposingWorkloads(workload.Names())
 	dir := plan.Dir
 	for run := range maxRuns {
 		plan.Dir = filepath.Join(dir, fmt.Sprintf("%s-%d", m.Name, run+1))

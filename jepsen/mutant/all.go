@@ -35,6 +35,7 @@ func All() []Mutant {
 			Name: "term-not-begun", Defect: "a new leader reads before it has an entry of its own term",
 			By:   []string{"watches", "does not reach the last event", "revisions follow real time", "linearizable"},
 			File: "cluster/readindex/round.go", Change: []string{"ready := x.cfg.ReadyTerm()", "ready := x.cfg.Term()"},
+			Faults: []string{"transfers"},
 		},
 		{
 			Name: "repeat-forgotten", Defect: "a retried request is executed again",

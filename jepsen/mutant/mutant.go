@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -35,8 +36,8 @@ type Mutant struct {
 	// cannot see, or that need a timing that runs never hit. Package is the test's directory, if that is
 	// not the directory of File.
 	Test, Package string
-	// Faults and Workloads select the faults and workloads that expose the defect. An empty list
-	// selects all.
+	// Faults and Workloads select the faults and workloads that expose the defect. An empty Faults
+	// selects all faults. See [Mutant.ExposingWorkloads] for an empty Workloads.
 	Faults, Workloads []string
 }
 
@@ -44,6 +45,21 @@ type Mutant struct {
 type Edit struct {
 	File   string
 	Change []string
+}
+
+// ExposingWorkloads returns m.Workloads, or else the workloads among known whose checkers must
+// detect m. Other workloads would only take CPU time from them, and hide m on a busy machine.
+func (m Mutant) ExposingWorkloads(known []string) []string {
+	named := slices.DeleteFunc(slices.Clone(known), func(name string) bool { return !slices.Contains(m.By, name) })
+	switch {
+	case len(m.Workloads) > 0:
+		return m.Workloads
+	case len(named) > 0:
+		return named
+	case slices.Contains(m.By, "fencing"):
+		return []string{"claims", "pools"}
+	}
+	return []string{"register"}
 }
 
 func (m Mutant) edits() []Edit { return append([]Edit{{m.File, m.Change}}, m.Also...) }

@@ -57,7 +57,7 @@ func unsupported(m mutant.Mutant) string {
 var extraFaults = map[string][]string{
 	"repeat-forgotten": {"lost-answers"}, "repeat-forgotten-by-successor": {"lost-answers", "kill-leader"},
 	"message-repeat-forgotten": {"lost-answers"}, "rollback-repeat-forgotten": {"lost-answers"}, "transfer-done-again": {"lost-answers"},
-	"term-not-begun": {"kill-all", "transfers", "slow-disk-one"},
+	"term-not-begun": {"kill-all", "slow-disk-one"},
 }
 
 // kindsFor returns the kinds of faults that are needed to trigger the planted bug m and that the
@@ -78,21 +78,6 @@ func detectedBy(m mutant.Mutant, o outcome) string {
 		}
 	}
 	return ""
-}
-
-// workloadsFor returns the workloads that the planted bug m lists as its triggers. If m lists none,
-// workloadsFor returns the workloads whose checkers are expected to detect m.
-func workloadsFor(m mutant.Mutant) []string {
-	named := slices.DeleteFunc(world.Workloads(), func(name string) bool { return !slices.Contains(m.By, name) })
-	switch {
-	case len(m.Workloads) > 0:
-		return m.Workloads
-	case len(named) > 0:
-		return named
-	case slices.Contains(m.By, "fencing"):
-		return []string{"claims", "pools"}
-	}
-	return []string{"register"}
 }
 
 // controlSeeds is the number of seeds to run first with all planted bugs disabled.
@@ -125,7 +110,7 @@ func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error
 		r.mutant = m.Name
 		aimed := *o
 		if len(o.workloads) == 0 {
-			aimed.workloads = workloadsFor(m)
+			aimed.workloads = m.ExposingWorkloads(world.Workloads())
 		}
 		if len(o.kinds) == 0 {
 			aimed.kinds = kindsFor(m)

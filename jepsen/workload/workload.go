@@ -87,6 +87,14 @@ func All(r *history.Recorder, site Site) []Workload {
 	}
 }
 
+// Names returns the names of all workloads.
+func Names() (names []string) {
+	for _, w := range All(nil, Site{}) {
+		names = append(names, w.Name())
+	}
+	return names
+}
+
 // callTime is the timeout of one operation. An operation that times out has an unknown outcome.
 const callTime = 3 * time.Second
 

@@ -71,13 +71,9 @@ func ParseFault(text string) (f Fault, err error) {
 }
 
 // Workloads returns the names of the workloads that the simulator can run.
-func Workloads() (names []string) {
-	for _, w := range workload.All(nil, workload.Site{}) {
-		if w.Name() != workload.IdentitiesName { // the identities workload needs TLS and pauses
-			names = append(names, w.Name())
-		}
-	}
-	return names
+func Workloads() []string {
+	// The identities workload needs TLS and pauses.
+	return slices.DeleteFunc(workload.Names(), func(name string) bool { return name == workload.IdentitiesName })
 }
 
 // Draw returns the plan for a seed. If workloads is empty, the seed picks two workloads. If
