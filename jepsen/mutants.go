@@ -86,21 +86,29 @@ func runMutants(ctx context.Context, plan Plan, selection string) (code int, err
 	return code, nil
 }
 
-// runControl runs the unmodified program, and fails if any checker reports a problem.
+// runControl runs the unmodified program, and fails if any checker reports a violation. If the
+// faults leave a checker nothing to check, it runs again with the next seed.
 func runControl(ctx context.Context, plan Plan) (err error) {
 	if plan.Program, err = build(ctx, plan.Dir); err != nil {
 		return err
 	}
-	plan.Dir = filepath.Join(plan.Dir, "control")
-	if err := os.Mkdir(plan.Dir, 0o700); err != nil {
-		return err
-	}
-	report, err := plan.Run(ctx)
-	if err == nil && !report.Good() {
+	dir := plan.Dir
+	for run := range maxRuns {
+		plan.Dir = filepath.Join(dir, fmt.Sprintf("control-%d", run+1))
+		if err := os.Mkdir(plan.Dir, 0o700); err != nil {
+			return err
+		}
+		report, err := plan.Run(ctx)
+		if err != nil || report.Good() {
+			return err
+		}
 		report.Print(os.Stderr)
-		err = errors.New("a violation was found, so the results for the mutants would be meaningless")
+		if report.Broken() {
+			return errors.New("a violation was found, so the results for the mutants would be meaningless")
+		}
+		plan.Seed++
 	}
-	return err
+	return fmt.Errorf("%d runs were inconclusive; try again on an idle machine", maxRuns)
 }
 
 // detection records whether a mutant (a deliberately planted bug) was caught by one of the checks
