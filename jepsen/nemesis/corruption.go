@@ -260,6 +260,10 @@ func (p *damagedNode) examine(ctx context.Context) error {
 	if err == nil {
 		err = p.read(ctx)
 	}
+	// On a busy machine one call can time out long before serveTimeout.
+	for errors.Is(err, hawser.ErrUnavailable) && ctx.Err() == nil && p.rig.Running(p.node) {
+		err = p.read(ctx)
+	}
 	switch {
 	case !p.rig.Running(p.node):
 		p.outcome = p.refusal()
