@@ -238,7 +238,8 @@ func All() []Mutant {
 			Name: "rollback-repeat-forgotten", Defect: "a retried rollback to a cut is executed again",
 			By:   []string{"cuts"},
 			File: "fsm/cut/rollback.go", Change: []string{"if k.rollbacks[i].nonce == q.Request.Nonce {", "if k.rollbacks[i].nonce == q.Request.Nonce && i < 0 {"},
-			Faults: []string{"kill-leader", "pause-leader", "unplug-leader"}, Workloads: []string{"cuts"},
+			// Slow links lengthen the time in which a committed rollback can lose its response.
+			Faults: []string{"kill-leader", "pause-leader", "unplug-leader", "slow-links"}, Workloads: []string{"cuts"},
 		},
 		{
 			Name: "archive-behind", Defect: "an archive occasionally omits an agent's newest version",
