@@ -5,8 +5,8 @@
 
 BENCH ?= .
 PROMETHEUS ?= prometheus
-# The commit of the release from which `make operator` upgrades: 0.3.0, the last one with a lower feature level.
-RELEASED ?= 3e359e39
+# The commit of the release from which `make operator` upgrades: 0.4.0, the last one with a lower feature level.
+RELEASED ?= 0c0f2053
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) $(if $(SEED),-seed $(SEED)) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
@@ -50,9 +50,10 @@ operator: ## an operator's chores under load for DURATION (1h), and the faults o
 	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
 	$(GO) test -count=1 -v -timeout 3h -run '^TestOperator' ./cmd/hawser -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
 
-reasons: ## check that the Go client finds the reasons of errors with nodes of the last release
+# 3e359e39 is 0.3.0, the last release whose errors have no reason codes.
+reasons: ## check that the Go client finds the reasons of errors with nodes of 0.3.0
 	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
-	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
+	git archive 3e359e39 | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
 	$(GO) test -count=1 -v -run '^TestReasons$$' ./cmd/hawser -args -reasons.program="$$old/hawser"
 
 # 0c0f2053 is 0.4.0, the last release without shared appends.

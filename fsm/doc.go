@@ -26,14 +26,13 @@
 // Each command carries the feature level that introduced it. A command of an unknown kind, or of a
 // level above the machine's, stops the replica with halt.Level; it is never skipped.
 //
-// A released level never changes, and [table.Level5] is released. The first new feature therefore
-// declares table.Level6, and sets [MaxLevel] to it. A new feature is gated by that level:
-//   - A new command is a type with its methods (see [Command]) and a line with table.Level6 in
+// A released level never changes. A new feature is gated by the newest level, which is unreleased:
+//   - A new command is a type with its methods (see [Command]) and a line with [table.Level6] in
 //     commandTypes.
 //   - A new field of an older command uses the [fieldLeveler] interface.
 //   - A new rule, or a new field of a stored record, applies only if tx.State.Level >=
-//     table.Level6.
-//   - The leader checks [Info].Level >= table.Level6 before it proposes any of these, and
+//     [table.Level6].
+//   - The leader checks [Info].Level >= [table.Level6] before it proposes any of these, and
 //     otherwise works without the feature.
 //
 // Data in the format of an unreleased development build is also rejected with halt.Level.

@@ -100,4 +100,6 @@ const (
 	Level4 uint32 = 4
 	// Level5 is the level of release 0.4.0.
 	Level5 uint32 = 5
+	// Level6 is the level of everything added since 0.4.0.
+	Level6 uint32 = 6
 )
