@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/queue"
+	"github.com/hawserdb/hawser/fsm/table"
 )
 
 // modelLimits holds the concurrency and rate of each limit key that the generated labels use.
@@ -45,7 +46,8 @@ type queueModel struct {
 	memory map[string]*dueMemory
 	// rates holds the earliest time of the next claim, by prefix and limit key.
 	rates map[[2]string]int64
-	// turns holds the time of the last grant, by prefix, limit key and topic.
+	// turns holds the time of the last grant, by prefix, limit key and topic. From level 6 on, the release of a
+	// due agent counts too.
 	turns  map[[3]string]int64
 	agents map[string]*dueAgent
 	now    int64
@@ -127,11 +129,16 @@ func (m *queueModel) place(name string, labels map[string]string) (prefix, topic
 
 // recompute reads the named agents from the view, and rebuilds the model's queues from them.
 func (m *queueModel) recompute(v *fsm.View, names []string) error {
+	before := m.agents
 	m.agents, m.now = map[string]*dueAgent{}, v.State.Time
 	for _, name := range names {
 		a, err := m.read(v, name)
 		if err != nil {
 			return err
+		}
+		isReleased := before[name] != nil && before[name].isRunning && !a.isRunning
+		if isReleased && a.time <= m.now && a.limit[1] != "" && v.State.Level >= table.Level6 {
+			m.turns[a.lane()] = m.now
 		}
 		if a.Prefix != "" && (a.isRunning || a.time != math.MaxInt64) {
 			m.agents[name] = &a

@@ -51,7 +51,7 @@ func TestQueues_MatchRecomputation(t *testing.T) {
 	g.checkEmptied()
 }
 
-// At level 5, the queues also equal the recomputation while the cluster is lost and restored again
+// At levels 5 and 6, the queues also equal the recomputation while the cluster is lost and restored again
 // and again, and continues the lost cluster at any later time. Several identities claim agents, and
 // name limits of their own. Every second cluster has access control.
 func TestQueues_MatchRecomputationAcrossRestores(t *testing.T) {
@@ -70,6 +70,9 @@ func TestQueues_MatchRecomputationAcrossRestores(t *testing.T) {
 			}
 			if life > 0 && i == continueAt {
 				g.run(&fsm.Continue{Cluster: [16]byte{8}})
+			}
+			if life == 2 && i == 200 {
+				g.run(&fsm.RaiseLevel{Level: table.Level6})
 			}
 			g.step()
 		}

@@ -4,6 +4,7 @@
 package fsm_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -17,10 +18,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: while tenants have unequal backlogs, and their limits are changed and removed, no claim exceeds
-// a current limit, no lease stays unused while a current limit allows a claim, and keys take turns.
+// Claim: while tenants have unequal backlogs, their limits are changed and removed, and their claims end
+// without a save, no claim exceeds a current limit, no lease stays unused while a current limit allows
+// a claim, and keys take turns.
 func TestQueues_TenantsWithChangingLimits(t *testing.T) {
-	m := &tenantModel{queueTester: newQueueTester(t, table.Level5), rng: rand.New(rand.NewPCG(testutil.Seed(t), 2))}
+	m := &tenantModel{
+		queueTester: newQueueTester(t, fsm.MaxLevel), rng: rand.New(rand.NewPCG(testutil.Seed(t), 2)),
+		saved: map[string]int64{}, expired: map[string]int64{},
+	}
 	for i := range 5 {
 		m.tenants = append(m.tenants, &modelTenant{key: fmt.Sprint("tenant", i), passed: map[string]int{}})
 		m.change(m.tenants[i])
@@ -34,7 +39,9 @@ func TestQueues_TenantsWithChangingLimits(t *testing.T) {
 			m.change(k)
 		case n >= 17 && n < 55:
 			m.claim(pick(m.rng, 1, 1, 2, 8))
-		case n >= 55 && len(m.running) > 0:
+		case n >= 55 && n < 70:
+			m.overload()
+		case n >= 70 && len(m.running) > 0:
 			m.finish(m.rng.IntN(len(m.running)))
 		}
 	}
@@ -42,6 +49,31 @@ func TestQueues_TenantsWithChangingLimits(t *testing.T) {
 		t.Errorf("only %d agents were claimed", m.claims)
 	}
 	fsm.CheckStore(t, m.m)
+}
+
+// Claim: a key whose only agent is released without a save waits for the other keys, from level 6 on.
+// Nodes of 0.4.0 grant that agent again at once, so level 5 must too.
+func TestQueues_TurnAfterRelease(t *testing.T) {
+	for level, want := range map[uint32]string{table.Level5: "a a a a", table.Level6: "a b a b"} {
+		for _, term := range []uint64{0, 1} { // the owner ends the lease, or it expires
+			q := newQueueTester(t, level)
+			for _, name := range []string{"a/1", "b/1", "b/2", "b/3"} {
+				q.stamp += 1000
+				q.do(q.saving("jobs/"+name, "hawser.queue=jobs", "hawser.wake=0", "hawser.limit="+name[:1], "hawser.concurrency=4"))
+			}
+			var keys []string
+			for range 4 {
+				q.stamp += 1000
+				due := q.do(q.claiming("jobs", 1, "")).Due[0]
+				q.stamp += 1000
+				q.do(&claim.EndLease{Lease: due.Lease, Term: term})
+				keys = append(keys, strings.Split(due.Agent.Name, "/")[1])
+			}
+			if got := strings.Join(keys, " "); got != want {
+				t.Errorf("level %d, term %d: claimed the keys %s, want %s", level, term, got, want)
+			}
+		}
+	}
 }
 
 // maxTurns is the number of claims that one key may get while another key waits.
@@ -55,6 +87,8 @@ type tenantModel struct {
 	tenants []*modelTenant
 	running []table.DueClaim
 	claims  int
+	// saved holds the time of each agent's last save. expired holds the time at which its last claim expired.
+	saved, expired map[string]int64
 }
 
 // modelTenant is a limit key with its current limit. A zero concurrency or interval sets no bound.
@@ -64,6 +98,8 @@ type modelTenant struct {
 	interval    time.Duration
 	// definition is set if the limit comes from a worker's code. Such a key takes turns even without bounds.
 	definition string
+	// changed is the time at which the key got its current limit.
+	changed int64
 	// waiting lists the unclaimed agents, oldest first.
 	waiting []string
 	running int
@@ -87,9 +123,19 @@ func (k *modelTenant) isAllowed(now int64) bool {
 // save makes an agent due under its tenant's current limit.
 func (m *tenantModel) save(k *modelTenant, name string) {
 	m.stamp++
-	m.do(m.saving(name, "hawser.queue=jobs", "hawser.wake=0", "hawser.limit="+k.key, "hawser.limit-definition="+k.definition,
-		fmt.Sprint("hawser.concurrency=", k.concurrency), fmt.Sprint("hawser.rate=1/", k.interval.Milliseconds())))
+	s := m.saving(name, "hawser.queue=jobs", "hawser.wake=0", "hawser.limit="+k.key, "hawser.limit-definition="+k.definition,
+		fmt.Sprint("hawser.concurrency=", k.concurrency), fmt.Sprint("hawser.rate=1/", k.interval.Milliseconds()))
+	s.Force = true // an agent that was released stays fenced
+	m.do(s)
+	m.saved[name] = m.stamp
+	m.wait(k, name)
+}
+
+// wait adds an agent to its key's backlog. The agent is due since its last save, or since an earlier expiry.
+func (m *tenantModel) wait(k *modelTenant, name string) {
+	since := func(name string) int64 { return min(m.saved[name], cmp.Or(m.expired[name], m.stamp)) }
 	k.waiting = append(k.waiting, name)
+	slices.SortFunc(k.waiting, func(a, b string) int { return cmp.Compare(since(a), since(b)) })
 }
 
 func (m *tenantModel) enqueue(k *modelTenant, n int) {
@@ -103,7 +149,7 @@ func (m *tenantModel) change(k *modelTenant) {
 	k.concurrency, k.interval = pick(m.rng, 0, 1, 2, 4), pick(m.rng, 0, 0, 20*time.Millisecond, 100*time.Millisecond, 2*time.Second)
 	k.definition = pick(m.rng, "", "code")
 	backlog := k.waiting
-	k.waiting, k.lastRatedStart = nil, 0
+	k.waiting, k.lastRatedStart, k.changed = nil, 0, m.stamp
 	clear(k.passed)
 	for _, name := range backlog {
 		m.save(k, name)
@@ -120,6 +166,36 @@ func (m *tenantModel) finish(i int) {
 	m.do(m.saving(due.Agent.Name, "hawser.finished=true"))
 	m.do(&claim.EndLease{Lease: due.Lease})
 	m.tenantOf(due).running--
+	m.running = slices.Delete(m.running, i, i+1)
+}
+
+// overload acts as a worker that claims an agent several times, and never gets to save it.
+func (m *tenantModel) overload() {
+	for range 1 + m.rng.IntN(2*maxTurns) {
+		m.stamp += 1000
+		if m.claim(1); len(m.running) > 0 {
+			m.stamp += 1000
+			m.release(pick(m.rng, len(m.running)-1, len(m.running)-1, m.rng.IntN(len(m.running))))
+		}
+	}
+}
+
+// release ends a claim without a save, or lets it expire. If the agent's limit is outdated, it finishes
+// the agent instead, because the model has one limit for each key.
+func (m *tenantModel) release(i int) {
+	due := m.running[i]
+	k := m.tenantOf(due)
+	if m.saved[due.Agent.Name] <= k.changed {
+		m.finish(i)
+		return
+	}
+	end := &claim.EndLease{Lease: due.Lease}
+	if m.rng.IntN(2) == 0 {
+		end.Term, m.expired[due.Agent.Name] = 1, m.stamp
+	}
+	m.do(end)
+	m.wait(k, due.Agent.Name)
+	k.running--
 	m.running = slices.Delete(m.running, i, i+1)
 }
 
@@ -153,5 +229,6 @@ func (m *tenantModel) grant(k *modelTenant, due table.DueClaim) {
 	k.waiting, k.running = k.waiting[1:], k.running+1
 	k.lastStart, k.lastRatedStart = m.stamp, m.stamp
 	clear(k.passed)
+	delete(m.expired, due.Agent.Name)
 	m.running, m.claims = append(m.running, due), m.claims+1
 }

@@ -254,7 +254,7 @@ func (x Index) replace(id hawser.AgentID, old, e entry, granted int64) error {
 		if err := x.remove(id, &old, granted != 0); err != nil {
 			return err
 		}
-		if err := x.add(id, &e, granted); err != nil {
+		if err := x.add(id, &e, granted, old.isRunning); err != nil {
 			return err
 		}
 	}
@@ -308,8 +308,9 @@ func (x Index) remove(id hawser.AgentID, e *entry, isGranted bool) error {
 }
 
 // add inserts an agent into the due-time lists and the counters of the queue that its index entry e
-// names. It sets e.isTimer and e.isLaned to record which lists contain the agent.
-func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
+// names. It sets e.isTimer and e.isLaned to record which lists contain the agent. wasRunning is set
+// if the agent was running until now.
+func (x Index) add(id hawser.AgentID, e *entry, granted int64, wasRunning bool) error {
 	if !e.exists() {
 		return nil
 	}
@@ -337,7 +338,7 @@ func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
 		return nil
 	}
 	return x.editLimit(id.Namespace, e, func(l *limit) error {
-		x.join(l, e, s, granted)
+		x.join(l, e, s, granted, wasRunning)
 		x.finishAdd(of, q, e, s)
 		return nil
 	})
