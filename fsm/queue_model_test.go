@@ -46,8 +46,8 @@ type queueModel struct {
 	memory map[string]*dueMemory
 	// rates holds the earliest time of the next claim, by prefix and limit key.
 	rates map[[2]string]int64
-	// turns holds the time of the last grant, by prefix, limit key and topic. From level 6 on, the release of a
-	// due agent counts too.
+	// turns holds the time of the last grant, by prefix, limit key and topic. From level 6 on, the end of a
+	// granted claim counts too, if it leaves the agent due.
 	turns  map[[3]string]int64
 	agents map[string]*dueAgent
 	now    int64
@@ -63,6 +63,9 @@ type dueMemory struct {
 	token, version     uint64
 	expired, notBefore int64
 	isPostponed        bool
+	// isGranted is set from a grant by a queue until the agent is unclaimed. released is the time of that release.
+	isGranted bool
+	released  int64
 }
 
 // dueAgent models an agent of a queue. The agent is either claimed or has a due time.
@@ -129,16 +132,14 @@ func (m *queueModel) place(name string, labels map[string]string) (prefix, topic
 
 // recompute reads the named agents from the view, and rebuilds the model's queues from them.
 func (m *queueModel) recompute(v *fsm.View, names []string) error {
-	before := m.agents
 	m.agents, m.now = map[string]*dueAgent{}, v.State.Time
 	for _, name := range names {
 		a, err := m.read(v, name)
 		if err != nil {
 			return err
 		}
-		isReleased := before[name] != nil && before[name].isRunning && !a.isRunning
-		if isReleased && a.time <= m.now && a.limit[1] != "" && v.State.Level >= table.Level6 {
-			m.turns[a.lane()] = m.now
+		if !a.isRunning && a.limit[1] != "" && v.State.Level >= table.Level6 {
+			m.noteRelease(m.memoryOf(name), &a)
 		}
 		if a.Prefix != "" && (a.isRunning || a.time != math.MaxInt64) {
 			m.agents[name] = &a
@@ -147,6 +148,15 @@ func (m *queueModel) recompute(v *fsm.View, names []string) error {
 		}
 	}
 	return nil
+}
+
+// noteRelease makes the key of an unclaimed agent wait for its turn, if a granted claim has left the agent due.
+func (m *queueModel) noteRelease(k *dueMemory, a *dueAgent) {
+	if k.isGranted && a.time <= m.now {
+		k.released = m.now
+	}
+	k.isGranted = false
+	m.turns[a.lane()] = max(m.turns[a.lane()], k.released)
 }
 
 func (m *queueModel) read(v *fsm.View, name string) (dueAgent, error) {
@@ -270,7 +280,7 @@ func (m *queueModel) checkClaim(c *queue.Claim, now int64, claimed []string) err
 		a.isRunning, m.rates[a.limit] = true, now+int64(modelLimits[limitName(a.limit[1])].interval)
 		granted[a.Topic]++
 		if a.limit[1] != "" {
-			m.turns[a.lane()] = now
+			m.turns[a.lane()], m.memoryOf(name).isGranted = now, true
 		}
 	}
 	if left := m.candidates(c, now, granted); len(claimed) < len(c.Leases) && len(left) > 0 {

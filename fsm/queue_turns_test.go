@@ -39,9 +39,9 @@ func TestQueues_TenantsWithChangingLimits(t *testing.T) {
 			m.change(k)
 		case n >= 17 && n < 55:
 			m.claim(pick(m.rng, 1, 1, 2, 8))
-		case n >= 55 && n < 70:
-			m.overload()
-		case n >= 70 && len(m.running) > 0:
+		case n >= 55 && n < 67:
+			m.overload(k)
+		case n >= 67 && len(m.running) > 0:
 			m.finish(m.rng.IntN(len(m.running)))
 		}
 	}
@@ -51,29 +51,62 @@ func TestQueues_TenantsWithChangingLimits(t *testing.T) {
 	fsm.CheckStore(t, m.m)
 }
 
-// Claim: a key whose only agent is released without a save waits for the other keys, from level 6 on.
+// Claim: a key whose only agent is released without progress waits for the other keys, from level 6 on.
 // Nodes of 0.4.0 grant that agent again at once, so level 5 must too.
 func TestQueues_TurnAfterRelease(t *testing.T) {
-	for level, want := range map[uint32]string{table.Level5: "a a a a", table.Level6: "a b a b"} {
-		for _, term := range []uint64{0, 1} { // the owner ends the lease, or it expires
-			q := newQueueTester(t, level)
-			for _, name := range []string{"a/1", "b/1", "b/2", "b/3"} {
-				q.stamp += 1000
-				q.do(q.saving("jobs/"+name, "hawser.queue=jobs", "hawser.wake=0", "hawser.limit="+name[:1], "hawser.concurrency=4"))
-			}
-			var keys []string
-			for range 4 {
-				q.stamp += 1000
-				due := q.do(q.claiming("jobs", 1, "")).Due[0]
-				q.stamp += 1000
-				q.do(&claim.EndLease{Lease: due.Lease, Term: term})
-				keys = append(keys, strings.Split(due.Agent.Name, "/")[1])
-			}
-			if got := strings.Join(keys, " "); got != want {
-				t.Errorf("level %d, term %d: claimed the keys %s, want %s", level, term, got, want)
+	for name, c := range map[string]releaseCase{
+		"released":       {},
+		"expired":        {term: 1},
+		"outdated limit": {definition: "new"},
+		"changed limit":  {isChanged: true},
+	} {
+		for level, want := range map[uint32]string{table.Level5: "a a a a", table.Level6: "a b a b"} {
+			if got := c.claimKeys(newQueueTester(t, level)); got != want {
+				t.Errorf("%s, level %d: claimed the keys %s, want %s", name, level, got, want)
 			}
 		}
 	}
+}
+
+// releaseCase describes how the only agent of the key a is claimed and released, while the key b has a backlog.
+type releaseCase struct {
+	// term is 0 if the owner ends each lease. Otherwise the lease expires.
+	term uint64
+	// definition is that of the worker's limit.
+	definition string
+	// isChanged is set if the agent gets another limit after each release.
+	isChanged bool
+}
+
+// claimKeys returns the keys of the first four claims.
+func (c releaseCase) claimKeys(q *queueTester) string {
+	do := func(command fsm.Command) fsm.Result {
+		q.stamp += 1000
+		return q.do(command)
+	}
+	save := func(name, definition string, concurrency int) {
+		s := q.saving("jobs/"+name, "hawser.queue=jobs", "hawser.wake=0", "hawser.limit="+name[:1],
+			"hawser.limit-definition="+definition, fmt.Sprint("hawser.concurrency=", concurrency))
+		s.Force = true
+		do(s)
+	}
+	save("a/1", "old", 1)
+	do(q.sending("jobs/a/1")) // the agent is due since this message, even after a save
+	for _, name := range []string{"b/1", "b/2", "b/3"} {
+		save(name, "new", 4)
+	}
+	var keys []string
+	for i := range 4 {
+		claiming := q.claiming("jobs", 1, "")
+		claiming.Topics[0].Definition = c.definition
+		due := do(claiming).Due[0]
+		do(&claim.EndLease{Lease: due.Lease, Term: c.term})
+		if c.isChanged {
+			save("a/1", "old", 2+i)
+		}
+		keys = append(keys, strings.Split(due.Agent.Name, "/")[1])
+	}
+	return strings.Join(keys, " ")
 }
 
 // maxTurns is the number of claims that one key may get while another key waits.
@@ -169,15 +202,32 @@ func (m *tenantModel) finish(i int) {
 	m.running = slices.Delete(m.running, i, i+1)
 }
 
-// overload acts as a worker that claims an agent several times, and never gets to save it.
-func (m *tenantModel) overload() {
+// overload acts as a worker that claims an agent several times, and never gets to save it. Meanwhile another
+// client may claim the oldest agent of the key k by its name, which must not cost k its turn.
+func (m *tenantModel) overload(k *modelTenant) {
+	isPolled := m.rng.IntN(2) == 0 && k.interval == 0 // under a rate, each claim would count as a start
 	for range 1 + m.rng.IntN(2*maxTurns) {
+		if isPolled && len(k.waiting) > 0 {
+			m.stamp += 1000
+			m.poll(k, k.waiting[0])
+		}
 		m.stamp += 1000
 		if m.claim(1); len(m.running) > 0 {
 			m.stamp += 1000
 			m.release(pick(m.rng, len(m.running)-1, len(m.running)-1, m.rng.IntN(len(m.running))))
 		}
 	}
+}
+
+// poll claims a waiting agent without its queue, and releases it.
+func (m *tenantModel) poll(k *modelTenant, name string) {
+	lease := m.newLease()
+	m.do(&claim.OpenLease{Lease: lease, Instance: "other", TTL: time.Minute})
+	m.do(&claim.Acquire{Resource: claim.Of(agentID(name)), Lease: lease})
+	m.do(&claim.EndLease{Lease: lease})
+	delete(m.expired, name)
+	k.waiting = slices.DeleteFunc(k.waiting, func(other string) bool { return other == name })
+	m.wait(k, name)
 }
 
 // release ends a claim without a save, or lets it expire. If the agent's limit is outdated, it finishes

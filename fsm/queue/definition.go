@@ -83,6 +83,10 @@ func (q *queueRecord) cohortOf(definition string) int {
 	return slices.IndexFunc(q.cohorts, func(c cohort) bool { return c.definition == definition })
 }
 
+// cohortSlot returns the position in its cohort of the agent that is due at s. A worker that fails to save
+// its own limit thus does not get the same agent again and again.
+func (e *entry) cohortSlot(s slot) slot { return slot{max(s.time, e.turn), s.name} }
+
 // joinCohort lists an unclaimed agent by the definition of its limit if possible, and then sets
 // e.isInCohort. The caller must store q.
 func (x Index) joinCohort(of ID, q *queueRecord, e *entry, s slot) {
@@ -96,7 +100,7 @@ func (x Index) joinCohort(of ID, q *queueRecord, e *entry, s slot) {
 		}
 		i, q.cohorts = len(q.cohorts), append(q.cohorts, cohort{definition: e.definition, front: never})
 	}
-	c := &q.cohorts[i]
+	c, s := &q.cohorts[i], e.cohortSlot(s)
 	e.isInCohort, c.size, c.front = true, c.size+1, min(c.front, s.time)
 	x.PutListed(s.in(of.cohortKey(e.definition)), marker())
 	x.schedule(of)
@@ -111,6 +115,7 @@ func (x Index) leaveCohort(of ID, q *queueRecord, e *entry, s slot) error {
 	if i < 0 {
 		return damaged(list)
 	}
+	s = e.cohortSlot(s)
 	x.Drop(s.in(list))
 	c := &q.cohorts[i]
 	if c.size--; c.size == 0 {

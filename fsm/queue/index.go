@@ -68,6 +68,12 @@ type attempts struct {
 	// version, or when a claim ends and leaves the agent with no due work.
 	notBefore         int64
 	failures, version uint64
+	// isGranted is set while an agent with a limit key runs after a [Claim] has granted it. turn is about the
+	// time at which such a claim last ended and left the agent due. The agent may have its old due time, and its
+	// emptied [lane] has forgotten the grant, so turn keeps it behind the other keys. Both are stored from
+	// [table.Level6] on.
+	isGranted bool
+	turn      int64
 }
 
 // Fields implements [table.Record].
@@ -79,13 +85,21 @@ func (e *entry) Fields(f *table.Fields) {
 	f.Byte((*byte)(&e.reason))
 	f.Int63(&e.time, &e.expired, &e.notBefore)
 	f.Uint(&e.epoch, &e.failures, &e.version)
-	hasLevel5 := func() bool { return e.uncounted != "" || e.definition != "" || e.admission != hawser.Admitted }
+	hasLevel6 := func() bool { return e.isGranted || e.turn != 0 }
+	hasLevel5 := func() bool {
+		return e.uncounted != "" || e.definition != "" || e.admission != hawser.Admitted || hasLevel6()
+	}
 	if f.More(!e.lease.IsZero() || hasLevel5()) {
 		f.Raw(e.lease[:])
 		if f.More(hasLevel5()) {
 			f.String(&e.uncounted, &e.definition)
 			f.Byte((*byte)(&e.admission))
 			f.Bool(&e.isInCohort)
+			if f.More(hasLevel6()) {
+				f.Bool(&e.isGranted)
+				f.Int63(&e.turn)
+				f.Check(hasLevel6())
+			}
 			f.Check(hasLevel5())
 		}
 		f.Check(!e.lease.IsZero() || hasLevel5())
@@ -178,6 +192,10 @@ func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry
 	if old.isRunning && !e.isPostponed && e.expired == 0 && e.time > x.State.Time && e.time > e.notBefore {
 		e.attempts = attempts{epoch: e.epoch} // the work that failed is gone, as after a dropped message, and the agent only sleeps
 	}
+	if e.isGranted && e.time <= x.State.Time {
+		e.turn = max(x.State.Time-MaxClaims, 0) // like the turn of a lane after a grant
+	}
+	e.isGranted = false
 	if e.placement == old.placement {
 		e.isTimer, e.isLaned, e.isInCohort = old.isTimer, old.isLaned, old.isInCohort
 	}
@@ -193,6 +211,7 @@ func (x Index) deriveClaim(a *table.Agent, old, e *entry) (granted int64, err er
 	}
 	if e.reason = old.reason; owner != nil && owner.Number != e.epoch {
 		e.epoch, e.expired, e.isPostponed, e.admission, granted = owner.Number, 0, false, x.admission, owner.Since
+		e.isGranted = e.isGranted || x.isGranting && e.limit != "" && x.State.Level >= table.Level6
 	}
 	if e.admission != hawser.Admitted {
 		e.terms = terms{}
@@ -254,7 +273,7 @@ func (x Index) replace(id hawser.AgentID, old, e entry, granted int64) error {
 		if err := x.remove(id, &old, granted != 0); err != nil {
 			return err
 		}
-		if err := x.add(id, &e, granted, old.isRunning); err != nil {
+		if err := x.add(id, &e, granted); err != nil {
 			return err
 		}
 	}
@@ -308,9 +327,8 @@ func (x Index) remove(id hawser.AgentID, e *entry, isGranted bool) error {
 }
 
 // add inserts an agent into the due-time lists and the counters of the queue that its index entry e
-// names. It sets e.isTimer and e.isLaned to record which lists contain the agent. wasRunning is set
-// if the agent was running until now.
-func (x Index) add(id hawser.AgentID, e *entry, granted int64, wasRunning bool) error {
+// names. It sets e.isTimer and e.isLaned to record which lists contain the agent.
+func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
 	if !e.exists() {
 		return nil
 	}
@@ -338,7 +356,7 @@ func (x Index) add(id hawser.AgentID, e *entry, granted int64, wasRunning bool) 
 		return nil
 	}
 	return x.editLimit(id.Namespace, e, func(l *limit) error {
-		x.join(l, e, s, granted, wasRunning)
+		x.join(l, e, s, granted)
 		x.finishAdd(of, q, e, s)
 		return nil
 	})

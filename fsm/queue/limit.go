@@ -61,7 +61,7 @@ type lane struct {
 	// there.
 	listed int64
 	// turn is about the time of the last grant from this lane, from [table.Level5] on. The lane is not
-	// listed earlier, so that lanes take turns. [Index.keepTurn] can set a later time.
+	// listed earlier, so that lanes take turns. A lane that was empty takes this time from its head.
 	turn int64
 }
 
@@ -223,8 +223,8 @@ func (x Index) unlist(l *limit, n *lane) {
 
 // join records that an agent uses limit l. A claimed agent counts toward the limit's concurrency
 // and rate. An unclaimed agent is added to the waiting list (lane) of its topic if possible, and
-// join then sets e.isLaned. wasRunning is set if the agent was running until now.
-func (x Index) join(l *limit, e *entry, s slot, granted int64, wasRunning bool) {
+// join then sets e.isLaned.
+func (x Index) join(l *limit, e *entry, s slot, granted int64) {
 	if e.isRunning {
 		if l.running++; granted != 0 {
 			x.start(l, granted, e.bounds)
@@ -243,22 +243,10 @@ func (x Index) join(l *limit, e *entry, s slot, granted int64, wasRunning bool) 
 		n.ready++
 	}
 	x.PutListed(s.in(l.laneKey(e.laneName())), table.Encode(nil, &e.bounds))
-	if !s.isBefore(n.head) {
-		return
-	}
-	if wasRunning && !e.isTimer {
-		x.keepTurn(n)
-	}
-	x.unlist(l, n)
-	n.head, n.bounds = s, e.bounds
-}
-
-// keepTurn keeps a lane from moving ahead of other lanes when a released agent becomes its head, from
-// [table.Level6] on. That agent may have its old due time, and an emptied lane has forgotten its last grant.
-// The lane keeps its place if it has a due agent. Otherwise it is listed as after a grant.
-func (x Index) keepTurn(n *lane) {
-	if x.State.Level >= table.Level6 {
-		n.turn = max(n.turn, min(n.head.time, x.State.Time-MaxClaims))
+	if s.isBefore(n.head) {
+		x.unlist(l, n)
+		n.turn = max(n.turn, min(n.head.time, e.turn)) // a lane that already has a due agent keeps its place
+		n.head, n.bounds = s, e.bounds
 	}
 }
 
