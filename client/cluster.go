@@ -82,7 +82,21 @@ func (c *Cluster) TransferLeadership(ctx context.Context, node string) error {
 // member does not respond, hawser.ErrUnimplemented from nodes of 0.1.0 and earlier.
 func (c *Cluster) FinishUpgrade(ctx context.Context) (level uint32, err error) {
 	resp, err := hawserv1.NewClusterClient(c.client.change("finish upgrade", "")).FinishUpgrade(ctx, &hawserv1.FinishUpgradeRequest{})
-	return resp.GetFeatureLevel(), err
+	if err != nil {
+		return 0, err
+	}
+	// A leader of an earlier version reports success at its own level, even if other members are newer.
+	members, err := c.Members(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, m := range members {
+		if m.FeatureLevel > resp.GetFeatureLevel() {
+			return 0, hawser.Errorf(hawser.CodeRefused, "finish upgrade", "",
+				"the leader runs an earlier version than %s; upgrade every node first", m.ID)
+		}
+	}
+	return resp.GetFeatureLevel(), nil
 }
 
 // change returns a gRPC client and a new request id for a membership change.
