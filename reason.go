@@ -19,7 +19,8 @@ const (
 	ReasonSecretDiffers Reason = "secret_differs"
 	// ReasonAwaitsArchive means that a new cluster is waiting for a restore.
 	ReasonAwaitsArchive Reason = "awaits_archive"
-	// ReasonFeatureLevel means that the call needs a higher feature level.
+	// ReasonFeatureLevel means that the call needs a higher feature level, or that the level cannot
+	// rise yet.
 	ReasonFeatureLevel Reason = "feature_level"
 	// ReasonConnectionLimit means that the node has reached its limit of client connections.
 	ReasonConnectionLimit Reason = "connection_limit"

@@ -76,7 +76,8 @@ func (u *Upgrade) CheckUpgraded() error {
 			"an earlier version still runs on %s; upgrade every node first", strings.Join(u.older, ", "))
 	case len(u.Silent) > 0:
 		return hawser.Errorf(hawser.CodeUnavailable, "finish upgrade", "",
-			"the leader has no response from %s; start every node with the new version, or remove the nodes that no longer exist", strings.Join(u.Silent, ", "))
+			"the leader has no response from %s; start every node with the new version, or remove the nodes that no longer exist", strings.Join(u.Silent, ", ")).
+			WithReason(hawser.ReasonFeatureLevel)
 	}
 	return nil
 }
