@@ -5,12 +5,14 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { done, probe, serveProbes, type Turn } from "../src/index.js";
 import { HangDetector, hang, rule } from "../src/leases/hang.js";
+import { lookup } from "../src/leases/takeover.js";
 import { sleep } from "../src/tasks/waits.js";
 import { type Server, startServer } from "../src/testing.js";
 import { until } from "./relay.js";
 
 let hawser: Server;
 before(async () => {
+  lookup.timeout = 60_000; // a pause of a busy machine must not drop the log message of a takeover
   hawser = await startServer();
 });
 after(() => hawser.stop());

@@ -7,8 +7,8 @@ import type { HawserError } from "../base/errors.js";
 import { hang } from "./hang.js";
 import type { Hold, LeaseConnection } from "./lease.js";
 
-/** The timeout of each lookup, in ms. Logging must not delay the agent. */
-const timeout = 2000;
+/** The timeout of each lookup, in ms. Logging must not delay the agent. Tests lengthen it. */
+export const lookup = { timeout: 2000 };
 /**
  * The period in ms before an owner's last renewal that is searched for a problem that explains why
  * the renewals stopped.
@@ -51,6 +51,7 @@ const takingOver =
 /** Logs why the previous owner lost the agent, unless that owner released it. */
 export async function logTakeover({ db, hold, name, stop }: Owner, log: (message: string) => void): Promise<void> {
   if (hold.epoch <= 1 || !hold.lease) return;
+  const { timeout } = lookup;
   const history = async (since: string | undefined, until?: string) => {
     const answer = await db.call("GET", "cluster/history", { query: { agent: name, since, until }, timeout, signal: stop });
     return (answer.json() as { moments: Moment[] }).moments;
