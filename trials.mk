@@ -12,7 +12,7 @@ jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) $(if $(SEED),-seed $(SEED)) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
 
 jepsen-liveness: ## lasting faults that leave a majority in touch, 8 s each: clients must keep saving
-	$(GO) run ./jepsen -liveness
+	$(GO) run ./jepsen -liveness -seed $(TEST_SEED)
 
 sim: ## check the guarantees in virtual time: the saved cases, and SEEDS (120) minutes of faults, or new ones for MINUTES
 	$(GO) run ./jepsen/sim -cases jepsen/sim/cases.txt
