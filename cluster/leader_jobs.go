@@ -88,9 +88,10 @@ func (p *peerServer) Stand(ctx context.Context, r *peerpb.StandRequest) (*peerpb
 // leaderStats returns the performance figures of this leader and the other voters. leading is the
 // time since this node became leader or last tried a transfer.
 func (n *Node) leaderStats(leading time.Duration) policy.LeaderStats {
-	voters := n.replica.voters()
+	voters, commands := n.replica.voters(), n.proposer.Stats()
 	t := policy.LeaderStats{
-		Leading: leading, Waiting: n.proposer.Stats().Waiting, Append: fromRaft(n.replica, (*consensus.Replica).AppendTime), Voters: len(voters),
+		Leading: leading, Waiting: commands.Waiting, Pending: commands.Pending,
+		Append: fromRaft(n.replica, (*consensus.Replica).AppendTime), Voters: len(voters),
 	}
 	for _, id := range voters {
 		if f, known := n.tracker.Follower(id); known && id != n.id {

@@ -27,6 +27,8 @@ type LeaderStats struct {
 	// Leading is the time since the node became leader. Waiting is the age of its oldest in-flight
 	// command.
 	Leading, Waiting time.Duration
+	// Pending is like Waiting, but includes the time that the command was queued before.
+	Pending time.Duration
 	// Append is the append latency of the leader's log.
 	Append time.Duration
 	// Voters is the number of voters, including the leader.
@@ -53,7 +55,13 @@ type Successor struct {
 // the leader should continue. Raft alone keeps any leader whose heartbeats arrive, however slow it
 // is (hashicorp/raft#503 is the extreme case).
 func TransferTarget(t LeaderStats) (to, reason string) {
-	if t.Waiting < transferThreshold || t.Leading < minLeaderDuration {
+	waited := t.Waiting
+	if t.Append >= slowAppend {
+		// A command waits for the previous append and then for its own. With a fast disk, a long
+		// queue means overload, which another leader would have too.
+		waited = max(waited, t.Pending)
+	}
+	if waited < transferThreshold || t.Leading < minLeaderDuration {
 		return "", ""
 	}
 	well, furthest := 0, uint64(0)
@@ -74,5 +82,5 @@ func TransferTarget(t LeaderStats) (to, reason string) {
 	if t.Append >= slowAppend {
 		why = fmt.Sprintf("the leader takes %v to write a log entry", t.Append.Round(time.Millisecond))
 	}
-	return to, fmt.Sprintf("a command has waited for %v, and %s", t.Waiting.Round(time.Millisecond), why)
+	return to, fmt.Sprintf("a command has waited for %v, and %s", waited.Round(time.Millisecond), why)
 }

@@ -84,6 +84,9 @@ type Stats struct {
 	Queued, QueuedBytes, InFlight int
 	// Waiting is the age of the oldest batch in flight.
 	Waiting time.Duration
+	// Pending is the longest time since a command in flight was queued. It omits bulk commands, which
+	// wait on purpose.
+	Pending time.Duration
 }
 
 // New starts a Proposer in the non-leader state. The caller must call Close.
@@ -316,6 +319,9 @@ func (p *Proposer) Stats() Stats {
 	now := time.Now()
 	for _, b := range p.mu.registered {
 		s.Waiting = max(s.Waiting, b.age(now))
+		if !b.bulk {
+			s.Pending = max(s.Pending, b.queued+b.age(now))
+		}
 	}
 	return s
 }

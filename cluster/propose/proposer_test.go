@@ -55,6 +55,23 @@ func TestProposer_BatchesQueuedCommands(t *testing.T) {
 	})
 }
 
+// Claim: the statistics show how long a command has been in flight, and how long it has waited in all.
+func TestProposer_ReportsWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, func(c *Config) { c.maxInFlight = 1 })
+		defer r.Close()
+		r.lead(1)
+		r.submit(t.Context(), save(0, 10))
+		r.submit(t.Context(), save(1, 10))
+		time.Sleep(1500 * time.Millisecond)
+		r.apply(1)
+		time.Sleep(time.Second)
+		if s := r.Stats(); s.Waiting <= 0 || s.Waiting > time.Second || s.Pending != 2500*time.Millisecond {
+			t.Errorf("stats %+v", s)
+		}
+	})
+}
+
 // Claim: an entry holds at most maxBatchBytes of commands. A larger command gets its own entry, in
 // order. At most maxInFlight entries are in flight.
 func TestProposer_BatchLimits(t *testing.T) {
