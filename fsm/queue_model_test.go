@@ -47,7 +47,7 @@ type queueModel struct {
 	// rates holds the earliest time of the next claim, by prefix and limit key.
 	rates map[[2]string]int64
 	// turns holds the time of the last grant, by prefix, limit key and topic. From level 6 on, the end of a
-	// granted claim counts too, if it leaves the agent due.
+	// granted claim counts too.
 	turns  map[[3]string]int64
 	agents map[string]*dueAgent
 	now    int64
@@ -150,9 +150,9 @@ func (m *queueModel) recompute(v *fsm.View, names []string) error {
 	return nil
 }
 
-// noteRelease makes the key of an unclaimed agent wait for its turn, if a granted claim has left the agent due.
+// noteRelease makes the key of an unclaimed agent wait for its turn, if a queue has granted that agent.
 func (m *queueModel) noteRelease(k *dueMemory, a *dueAgent) {
-	if k.isGranted && a.time <= m.now {
+	if k.isGranted {
 		k.released = m.now
 	}
 	k.isGranted = false

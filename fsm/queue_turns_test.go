@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -51,7 +52,7 @@ func TestQueues_TenantsWithChangingLimits(t *testing.T) {
 	fsm.CheckStore(t, m.m)
 }
 
-// Claim: a key whose only agent is released without progress waits for the other keys, from level 6 on.
+// Claim: a key whose agent is released without progress waits for the other keys, from level 6 on.
 // Nodes of 0.4.0 grant that agent again at once, so level 5 must too.
 func TestQueues_TurnAfterRelease(t *testing.T) {
 	for name, c := range map[string]releaseCase{
@@ -59,6 +60,8 @@ func TestQueues_TurnAfterRelease(t *testing.T) {
 		"expired":        {term: 1},
 		"outdated limit": {definition: "new"},
 		"changed limit":  {isChanged: true},
+		"postponed":      {isChanged: true, isPostponed: true},
+		"second agent":   {hasSecond: true},
 	} {
 		for level, want := range map[uint32]string{table.Level5: "a a a a", table.Level6: "a b a b"} {
 			if got := c.claimKeys(newQueueTester(t, level)); got != want {
@@ -68,7 +71,7 @@ func TestQueues_TurnAfterRelease(t *testing.T) {
 	}
 }
 
-// releaseCase describes how the only agent of the key a is claimed and released, while the key b has a backlog.
+// releaseCase describes how an agent of the key a is claimed and released, while the key b has a backlog.
 type releaseCase struct {
 	// term is 0 if the owner ends each lease. Otherwise the lease expires.
 	term uint64
@@ -76,6 +79,10 @@ type releaseCase struct {
 	definition string
 	// isChanged is set if the agent gets another limit after each release.
 	isChanged bool
+	// isPostponed is set if the owner postpones the agent. The next save ends the postponement.
+	isPostponed bool
+	// hasSecond is set if the key has a second agent, which another client claims briefly before each release.
+	hasSecond bool
 }
 
 // claimKeys returns the keys of the first four claims.
@@ -92,6 +99,9 @@ func (c releaseCase) claimKeys(q *queueTester) string {
 	}
 	save("a/1", "old", 1)
 	do(q.sending("jobs/a/1")) // the agent is due since this message, even after a save
+	if c.hasSecond {
+		save("a/2", "old", 1)
+	}
 	for _, name := range []string{"b/1", "b/2", "b/3"} {
 		save(name, "new", 4)
 	}
@@ -100,6 +110,12 @@ func (c releaseCase) claimKeys(q *queueTester) string {
 		claiming := q.claiming("jobs", 1, "")
 		claiming.Topics[0].Definition = c.definition
 		due := do(claiming).Due[0]
+		if c.hasSecond {
+			q.claimBriefly("jobs/a/2")
+		}
+		if c.isPostponed {
+			do(&queue.Postpone{Agent: due.Agent, Fence: q.fence(due.Agent.Name), Delay: time.Second})
+		}
 		do(&claim.EndLease{Lease: due.Lease, Term: c.term})
 		if c.isChanged {
 			save("a/1", "old", 2+i)
@@ -107,6 +123,14 @@ func (c releaseCase) claimKeys(q *queueTester) string {
 		keys = append(keys, strings.Split(due.Agent.Name, "/")[1])
 	}
 	return strings.Join(keys, " ")
+}
+
+// claimBriefly claims an agent without its queue, and releases it.
+func (q *queueTester) claimBriefly(name string) {
+	lease := q.newLease()
+	q.do(&claim.OpenLease{Lease: lease, Instance: "other", TTL: time.Minute})
+	q.do(&claim.Acquire{Resource: claim.Of(agentID(name)), Lease: lease})
+	q.do(&claim.EndLease{Lease: lease})
 }
 
 // maxTurns is the number of claims that one key may get while another key waits.
@@ -203,28 +227,26 @@ func (m *tenantModel) finish(i int) {
 }
 
 // overload acts as a worker that claims an agent several times, and never gets to save it. Meanwhile another
-// client may claim the oldest agent of the key k by its name, which must not cost k its turn.
+// client may claim agents of the key k by their names, which must neither cost k a turn nor give it one.
 func (m *tenantModel) overload(k *modelTenant) {
 	isPolled := m.rng.IntN(2) == 0 && k.interval == 0 // under a rate, each claim would count as a start
 	for range 1 + m.rng.IntN(2*maxTurns) {
+		m.stamp += 1000
+		m.claim(1)
 		if isPolled && len(k.waiting) > 0 {
 			m.stamp += 1000
-			m.poll(k, k.waiting[0])
+			m.poll(k, pick(m.rng, k.waiting...))
 		}
-		m.stamp += 1000
-		if m.claim(1); len(m.running) > 0 {
+		if len(m.running) > 0 {
 			m.stamp += 1000
 			m.release(pick(m.rng, len(m.running)-1, len(m.running)-1, m.rng.IntN(len(m.running))))
 		}
 	}
 }
 
-// poll claims a waiting agent without its queue, and releases it.
+// poll lets another client claim a waiting agent for a moment.
 func (m *tenantModel) poll(k *modelTenant, name string) {
-	lease := m.newLease()
-	m.do(&claim.OpenLease{Lease: lease, Instance: "other", TTL: time.Minute})
-	m.do(&claim.Acquire{Resource: claim.Of(agentID(name)), Lease: lease})
-	m.do(&claim.EndLease{Lease: lease})
+	m.claimBriefly(name)
 	delete(m.expired, name)
 	k.waiting = slices.DeleteFunc(k.waiting, func(other string) bool { return other == name })
 	m.wait(k, name)

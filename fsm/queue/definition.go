@@ -83,9 +83,9 @@ func (q *queueRecord) cohortOf(definition string) int {
 	return slices.IndexFunc(q.cohorts, func(c cohort) bool { return c.definition == definition })
 }
 
-// cohortSlot returns the position in its cohort of the agent that is due at s. A worker that fails to save
-// its own limit thus does not get the same agent again and again.
-func (e *entry) cohortSlot(s slot) slot { return slot{max(s.time, e.turn), s.name} }
+// cohortSlot returns the position in its cohort of the agent that is due at s. It is no earlier than the
+// agent's release, so that a worker that fails to save its own limit does not get the same agent every time.
+func (e *entry) cohortSlot(s slot) slot { return slot{max(s.time, e.released), s.name} }
 
 // joinCohort lists an unclaimed agent by the definition of its limit if possible, and then sets
 // e.isInCohort. The caller must store q.

@@ -33,8 +33,8 @@
 // From level 5 on, the head of a lane is listed no earlier than the lane's last grant, so keys take
 // turns. Agents with a rate have a lane of their own, and a rate counts from the key's last start.
 // An agent whose limit has a definition waits in a lane even if it has neither a concurrency nor a rate.
-// From level 6 on, a granted agent that is released while still due keeps the time of its release, so that
-// its key takes turns even if the lane was empty in between.
+// From level 6 on, a granted agent keeps the times of its grant and its release, so that its key takes turns
+// even if the lane was empty in between.
 //
 // # Changed limits
 //

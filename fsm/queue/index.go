@@ -68,12 +68,11 @@ type attempts struct {
 	// version, or when a claim ends and leaves the agent with no due work.
 	notBefore         int64
 	failures, version uint64
-	// isGranted is set while an agent with a limit key runs after a [Claim] has granted it. turn is about the
-	// time at which such a claim last ended and left the agent due. The agent may have its old due time, and its
-	// emptied [lane] has forgotten the grant, so turn keeps it behind the other keys. Both are stored from
-	// [table.Level6] on.
-	isGranted bool
-	turn      int64
+	// granted is the [Index.turn] at which a [Claim] last granted the agent under a limit key, or 0. released is
+	// the turn at which the agent was unclaimed again, or 0 until then. The agent may return with its old due
+	// time to a [lane] that has forgotten the grant, so these keep it behind the other keys. Both are stored
+	// from [table.Level6] on.
+	granted, released int64
 }
 
 // Fields implements [table.Record].
@@ -85,9 +84,8 @@ func (e *entry) Fields(f *table.Fields) {
 	f.Byte((*byte)(&e.reason))
 	f.Int63(&e.time, &e.expired, &e.notBefore)
 	f.Uint(&e.epoch, &e.failures, &e.version)
-	hasLevel6 := func() bool { return e.isGranted || e.turn != 0 }
 	hasLevel5 := func() bool {
-		return e.uncounted != "" || e.definition != "" || e.admission != hawser.Admitted || hasLevel6()
+		return e.uncounted != "" || e.definition != "" || e.admission != hawser.Admitted || e.granted != 0
 	}
 	if f.More(!e.lease.IsZero() || hasLevel5()) {
 		f.Raw(e.lease[:])
@@ -95,10 +93,9 @@ func (e *entry) Fields(f *table.Fields) {
 			f.String(&e.uncounted, &e.definition)
 			f.Byte((*byte)(&e.admission))
 			f.Bool(&e.isInCohort)
-			if f.More(hasLevel6()) {
-				f.Bool(&e.isGranted)
-				f.Int63(&e.turn)
-				f.Check(hasLevel6())
+			if f.More(e.granted != 0) {
+				f.Int63(&e.granted, &e.released)
+				f.Check(e.granted != 0)
 			}
 			f.Check(hasLevel5())
 		}
@@ -192,10 +189,9 @@ func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry
 	if old.isRunning && !e.isPostponed && e.expired == 0 && e.time > x.State.Time && e.time > e.notBefore {
 		e.attempts = attempts{epoch: e.epoch} // the work that failed is gone, as after a dropped message, and the agent only sleeps
 	}
-	if e.isGranted && e.time <= x.State.Time {
-		e.turn = max(x.State.Time-MaxClaims, 0) // like the turn of a lane after a grant
+	if e.granted != 0 && e.released == 0 {
+		e.released = x.turn()
 	}
-	e.isGranted = false
 	if e.placement == old.placement {
 		e.isTimer, e.isLaned, e.isInCohort = old.isTimer, old.isLaned, old.isInCohort
 	}
@@ -211,7 +207,9 @@ func (x Index) deriveClaim(a *table.Agent, old, e *entry) (granted int64, err er
 	}
 	if e.reason = old.reason; owner != nil && owner.Number != e.epoch {
 		e.epoch, e.expired, e.isPostponed, e.admission, granted = owner.Number, 0, false, x.admission, owner.Since
-		e.isGranted = e.isGranted || x.isGranting && e.limit != "" && x.State.Level >= table.Level6
+		if x.isGranting && e.limit != "" && x.State.Level >= table.Level6 {
+			e.granted, e.released = x.turn(), 0
+		}
 	}
 	if e.admission != hawser.Admitted {
 		e.terms = terms{}

@@ -61,7 +61,7 @@ type lane struct {
 	// there.
 	listed int64
 	// turn is about the time of the last grant from this lane, from [table.Level5] on. The lane is not
-	// listed earlier, so that lanes take turns. A lane that was empty takes this time from its head.
+	// listed earlier, so that lanes take turns. From [table.Level6] on, a released agent can raise it.
 	turn int64
 }
 
@@ -243,12 +243,16 @@ func (x Index) join(l *limit, e *entry, s slot, granted int64) {
 		n.ready++
 	}
 	x.PutListed(s.in(l.laneKey(e.laneName())), table.Encode(nil, &e.bounds))
+	n.turn = max(n.turn, e.granted)
 	if s.isBefore(n.head) {
 		x.unlist(l, n)
-		n.turn = max(n.turn, min(n.head.time, e.turn)) // a lane that already has a due agent keeps its place
+		n.turn = max(n.turn, min(n.head.time, e.released)) // a lane that already has a due agent keeps its place
 		n.head, n.bounds = s, e.bounds
 	}
 }
+
+// turn returns the earliest turn that a grant can give to a [lane] now. It is never 0.
+func (x Index) turn() int64 { return max(x.State.Time-MaxClaims, 1) }
 
 // leave records that an agent no longer counts toward the concurrency or rate limit l. The agent
 // must be claimed, or be in one of the limit's waiting lists (lanes).
