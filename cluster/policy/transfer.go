@@ -55,12 +55,9 @@ type Successor struct {
 // the leader should continue. Raft alone keeps any leader whose heartbeats arrive, however slow it
 // is (hashicorp/raft#503 is the extreme case).
 func TransferTarget(t LeaderStats) (to, reason string) {
-	waited := t.Waiting
-	if t.Append >= slowAppend {
-		// A command waits for the previous append and then for its own. With a fast disk, a long
-		// queue means overload, which another leader would have too.
-		waited = max(waited, t.Pending)
-	}
+	// A command waits for the previous append and then for its own. Any further time in the queue
+	// means overload, which another leader would have too.
+	waited := max(t.Waiting, min(t.Pending, 2*t.Append))
 	if waited < transferThreshold || t.Leading < minLeaderDuration {
 		return "", ""
 	}

@@ -30,7 +30,7 @@ func TestTransferTarget(t *testing.T) {
 		{"all is well", LeaderStats{Leading: time.Hour, Voters: 3, Others: []Successor{well("b", 9), well("c", 9)}}, "", ""},
 		{"a slow disk", LeaderStats{Leading: time.Hour, Waiting: slow, Append: slow, Voters: 3, Others: []Successor{well("b", 8), well("c", 9)}}, "c", "2s to write a log entry"},
 		{"a slow disk, two appends in a row", LeaderStats{Leading: time.Hour, Waiting: time.Second / 2, Pending: slow, Append: 3 * time.Second / 2, Voters: 3, Others: []Successor{well("b", 8), well("c", 9)}}, "c", "waited for 2s"},
-		{"a long queue, and a fast disk", LeaderStats{Leading: time.Hour, Waiting: time.Second / 2, Pending: slow, Append: time.Millisecond, Voters: 3, Others: []Successor{well("b", 8), well("c", 9)}}, "", ""},
+		{"a long queue, and a short stall", LeaderStats{Leading: time.Hour, Waiting: time.Second / 2, Pending: 2 * slow, Append: 900 * time.Millisecond, Voters: 3, Others: []Successor{well("b", 8), well("c", 9)}}, "", ""},
 		{"a slow disk, nothing waits", LeaderStats{Leading: time.Hour, Append: slow, Voters: 3, Others: []Successor{well("b", 8), well("c", 9)}}, "", ""},
 		{"a slow network", LeaderStats{Leading: time.Hour, Waiting: slow, Append: time.Millisecond, Voters: 3, Others: []Successor{well("b", 9), well("c", 8)}}, "b", "network"},
 		{"a disk that stalls for a second", LeaderStats{Leading: time.Hour, Waiting: time.Second, Pending: time.Second, Append: time.Second, Voters: 3, Others: []Successor{well("b", 9), well("c", 9)}}, "", ""},
