@@ -86,17 +86,18 @@ func (c *Cluster) FinishUpgrade(ctx context.Context) (level uint32, err error) {
 		return 0, err
 	}
 	// A leader of an earlier version reports success at its own level, even if other members are newer.
+	level = resp.GetFeatureLevel()
 	members, err := c.Members(ctx)
 	if err != nil {
-		return 0, err
+		return 0, fmt.Errorf("finish upgrade: the cluster has feature level %d, but the versions of its members are unknown; retry: %w", level, err)
 	}
 	for _, m := range members {
-		if m.FeatureLevel > resp.GetFeatureLevel() {
+		if m.FeatureLevel > level {
 			return 0, hawser.Errorf(hawser.CodeRefused, "finish upgrade", "",
-				"the leader runs an earlier version than %s; upgrade every node first", m.ID)
+				"the leader runs an earlier version than %s, so the cluster has only feature level %d; upgrade every node first", m.ID, level)
 		}
 	}
-	return resp.GetFeatureLevel(), nil
+	return level, nil
 }
 
 // change returns a gRPC client and a new request id for a membership change.
