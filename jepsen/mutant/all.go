@@ -238,8 +238,7 @@ func All() []Mutant {
 			Name: "rollback-repeat-forgotten", Defect: "a retried rollback to a cut is executed again",
 			By:   []string{"cuts"},
 			File: "fsm/cut/rollback.go", Change: []string{"if k.rollbacks[i].nonce == q.Request.Nonce {", "if k.rollbacks[i].nonce == q.Request.Nonce && i < 0 {"},
-			// Slow links lengthen the time in which a committed rollback can lose its response.
-			Faults: []string{"kill-leader", "pause-leader", "unplug-leader", "slow-links"}, Workloads: []string{"cuts"},
+			Faults: []string{"kill-leader", "pause-leader", "unplug-leader"}, Workloads: []string{"cuts"},
 		},
 		{
 			Name: "archive-behind", Defect: "an archive occasionally omits an agent's newest version",
@@ -294,9 +293,9 @@ func All() []Mutant {
 		},
 		{
 			Name: "rules-may-be-old", Defect: "a node that was paused or has just started authorizes reads with stale rules",
-			By:   []string{"identities"},
 			File: "cluster/authz/freshness.go", Change: []string{"return c.checkLocked() || time.Since(c.leaderlessSince) < maxBehind", "return c.checkLocked() && c.leaderlessSince.After(c.lastCheck)"},
-			Faults: []string{"pause-one", "kill-one"}, Workloads: []string{"identities"},
+			// A resumed node catches up within milliseconds, so runs rarely read from it in time.
+			Test: "TestFreshness_IsBehind",
 		},
 		{
 			Name: "http-loss-hidden", Defect: "the HTTP API does not notify an owner that its claim was revoked",

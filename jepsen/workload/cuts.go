@@ -183,7 +183,8 @@ func (c *Cuts) show(ctx context.Context, id int, conn *client.Client, group int,
 	}
 }
 
-// rollback rolls a group back to a cut. It sometimes retries if the outcome is unknown.
+// rollback rolls a group back to a cut. It sometimes retries if the outcome is unknown. Faults
+// rarely hit a rollback in flight, so some calls have a deadline that is about as short as a call.
 func (c *Cuts) rollback(ctx context.Context, id int, conn *client.Client, group int, rng *rand.Rand) {
 	name := c.choose(group, rng)
 	if name == "" {
@@ -191,16 +192,17 @@ func (c *Cuts) rollback(ctx context.Context, id int, conn *client.Client, group 
 	}
 	op := c.recorder.Begin(history.Op{Client: id, Kind: history.RollbackTo, Agent: c.group(group), Value: name})
 	defer c.recorder.End(op)
-	err := c.rollBackTo(ctx, conn, op)
-	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok && rng.IntN(2) == 0 && ctx.Err() == nil {
-		if err := c.rollBackTo(ctx, conn, op, client.RepeatOf(unknown.RequestID)); err != nil {
+	timeout := oneOf(rng, callTime, time.Millisecond<<rng.IntN(8))
+	err := c.rollBackTo(ctx, conn, op, timeout)
+	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok && rng.IntN(4) > 0 && ctx.Err() == nil {
+		if err := c.rollBackTo(ctx, conn, op, callTime, client.RepeatOf(unknown.RequestID)); err != nil {
 			op.Outcome = history.Unknown // the first attempt may have succeeded
 		}
 	}
 }
 
-func (c *Cuts) rollBackTo(ctx context.Context, conn *client.Client, op *history.Op, opts ...client.RollbackOption) error {
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+func (c *Cuts) rollBackTo(ctx context.Context, conn *client.Client, op *history.Op, timeout time.Duration, opts ...client.RollbackOption) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	report, err := conn.RollbackTo(ctx, op.Value, opts...)
 	op.Outcome, op.Error = outcome(err)
