@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
@@ -183,8 +184,8 @@ func (c *Cuts) show(ctx context.Context, id int, conn *client.Client, group int,
 	}
 }
 
-// rollback rolls a group back to a cut. It sometimes retries if the outcome is unknown. Faults
-// rarely hit a rollback in flight, so some calls have a deadline that is about as short as a call.
+// rollback rolls a group back to a cut. It sometimes retries if the outcome is unknown, or even
+// after a success.
 func (c *Cuts) rollback(ctx context.Context, id int, conn *client.Client, group int, rng *rand.Rand) {
 	name := c.choose(group, rng)
 	if name == "" {
@@ -192,17 +193,19 @@ func (c *Cuts) rollback(ctx context.Context, id int, conn *client.Client, group 
 	}
 	op := c.recorder.Begin(history.Op{Client: id, Kind: history.RollbackTo, Agent: c.group(group), Value: name})
 	defer c.recorder.End(op)
-	timeout := oneOf(rng, callTime, time.Millisecond<<rng.IntN(8))
-	err := c.rollBackTo(ctx, conn, op, timeout)
-	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok && rng.IntN(4) > 0 && ctx.Err() == nil {
-		if err := c.rollBackTo(ctx, conn, op, callTime, client.RepeatOf(unknown.RequestID)); err != nil {
+	if rng.IntN(2) == 0 {
+		ctx = resending(ctx, hawserv1.Cuts_RollbackTo_FullMethodName)
+	}
+	err := c.rollBackTo(ctx, conn, op)
+	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok && rng.IntN(2) == 0 && ctx.Err() == nil {
+		if err := c.rollBackTo(ctx, conn, op, client.RepeatOf(unknown.RequestID)); err != nil {
 			op.Outcome = history.Unknown // the first attempt may have succeeded
 		}
 	}
 }
 
-func (c *Cuts) rollBackTo(ctx context.Context, conn *client.Client, op *history.Op, timeout time.Duration, opts ...client.RollbackOption) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+func (c *Cuts) rollBackTo(ctx context.Context, conn *client.Client, op *history.Op, opts ...client.RollbackOption) error {
+	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	report, err := conn.RollbackTo(ctx, op.Value, opts...)
 	op.Outcome, op.Error = outcome(err)

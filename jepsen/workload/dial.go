@@ -28,7 +28,7 @@ func Dial(
 	ctx context.Context, r *history.Recorder, site Site, w Workload, id int, endpoints []string, more ...grpc.DialOption,
 ) (*client.Client, error) {
 	renewing := &renewals{recorder: r, workload: w.Name(), id: id, leases: map[hawser.LeaseID]opened{}}
-	options := slices.Concat(site.Through(id), renewing.options(), headerOptions(), groupOptions(id), more)
+	options := slices.Concat(site.Through(id), renewing.options(), headerOptions(), groupOptions(id), resendOptions(), more)
 	for {
 		conn, err := client.Dial(client.Config{
 			Endpoints: endpoints, Instance: "client-" + strconv.Itoa(id), Namespace: site.Namespace, Files: site.Files, DialOptions: options,
