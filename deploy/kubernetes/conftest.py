@@ -142,6 +142,18 @@ def watched(
     """
     site = shared_site
 
+    def check_saves(name: str, began: float, first: int, is_planned: bool) -> None:
+        steps, lost = site.saver.steps()[first:], site.saver.lost()
+        failed = [each["failed"] for each in steps if "failed" in each]
+        RESULTS.append(
+            f"{name:<42}{time.monotonic() - began:4.0f} s "
+            f"{len(steps) - len(failed):5} saves, "
+            f"{len(failed)} failed, {len(lost)} lost, "
+            f"slowest {max(each.get('seconds', 0) for each in steps):.1f} s"
+        )
+        assert lost <= site.saver.announced_losses
+        assert not (is_planned and failed), "\n".join(failed)
+
     @contextmanager
     def watch(step: str = "", *, is_planned: bool = True) -> Iterator[None]:
         site.saver.await_progress()
@@ -150,6 +162,7 @@ def watched(
             yield
             site.release.await_health(site.size)
             site.saver.await_progress()
+            check_saves(f"{request.node.name} {step}", began, first, is_planned)
         except BaseException:
             site.size = 0
             logs = (
@@ -162,15 +175,5 @@ def watched(
                 ).stdout
             )
             raise
-        steps, lost = site.saver.steps()[first:], site.saver.lost()
-        failed = [each["failed"] for each in steps if "failed" in each]
-        RESULTS.append(
-            f"{request.node.name + ' ' + step:<42}{time.monotonic() - began:4.0f} s "
-            f"{len(steps) - len(failed):5} saves, "
-            f"{len(failed)} failed, {len(lost)} lost, "
-            f"slowest {max(each.get('seconds', 0) for each in steps):.1f} s"
-        )
-        assert lost <= site.saver.announced_losses
-        assert not (is_planned and failed), "\n".join(failed)
 
     return watch
