@@ -75,7 +75,7 @@ func TestQueues_TurnAfterRelease(t *testing.T) {
 type releaseCase struct {
 	// term is 0 if the owner ends each lease. Otherwise the lease expires.
 	term uint64
-	// definition is that of the worker's limit.
+	// definition identifies the worker's limit.
 	definition string
 	// isChanged is set if the agent gets another limit after each release.
 	isChanged bool

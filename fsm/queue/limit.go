@@ -271,7 +271,7 @@ func (x Index) leave(l *limit, e *entry, s slot) error {
 	}
 	if x.isGranting && x.State.Level >= table.Level5 {
 		// The grants of one command have the same time. Each adds a nanosecond, so that they take turns too.
-		n.turn = min(max(n.turn+1, x.State.Time-MaxClaims), x.State.Time)
+		n.turn = min(max(n.turn+1, x.turn()), x.State.Time)
 	}
 	if n.head != s {
 		return nil
