@@ -10,6 +10,7 @@ import dataclasses
 import datetime
 import enum
 import functools
+import gc
 import http.client
 import io
 import json
@@ -243,6 +244,7 @@ def test_the_work_of_clients_is_no_change(code):
     ],
 )
 def test_an_unrecordable_change_is_named(code, message):
+    gc.collect()  # the finalizers of earlier tests could not run at the recursion limit
     with pytest.raises(_patch.Unrecordable, match=message):
         record(context(), run(code))
 

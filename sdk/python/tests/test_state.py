@@ -93,7 +93,7 @@ def test_refuses_what_would_change_and_names_it(state: Any, says: str) -> None:
 def test_refuses_a_state_that_contains_itself() -> None:
     state: list[Any] = []
     state.append(state)
-    with pytest.raises(Invalid, match="circular reference"):
+    with pytest.raises(Invalid, match=r"state\[0\]: .* circular reference"):
         encode(state)
 
 

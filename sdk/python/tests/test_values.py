@@ -145,13 +145,34 @@ def test_json_stays_readable() -> None:
     assert Values().unpack("n", stored(Values().pack("n", 10**5000, "it"))) == 10**5000
 
 
+@dataclasses.dataclass
+class Holder:
+    held: Any
+
+
 def test_says_what_cannot_be_kept() -> None:
     with pytest.raises(Invalid, match=r"the result\['a'\]\[0\]: object cannot be kept"):
         Values().pack("result", {"a": [object()]}, "the result")
-    circle: list[Any] = []
-    circle.append(circle)
-    with pytest.raises(Invalid, match="the result cannot be kept"):
-        Values().pack("result", circle, "the result")
+
+
+@pytest.mark.parametrize("options", [{}, {"as_json": True}, {"keep_subclasses": True}])
+@pytest.mark.parametrize(
+    "wrap", [lambda v: v, lambda v: {"a": v}, lambda v: {1: (v,)}, Holder]
+)
+def test_a_circular_value_is_refused_without_exhausting_the_stack(options, wrap):
+    """At the recursion limit, the finalizers of the program's other objects would fail."""
+    depths = []
+
+    class Watched(list):
+        def __iter__(self):
+            depths.append(len(traceback.extract_stack()))
+            return super().__iter__()
+
+    circle = Watched()
+    circle.append(wrap(circle))
+    with pytest.raises(Invalid, match="the result cannot be kept: it contains itself"):
+        Values(**options).pack("result", circle, "the result")
+    assert max(depths) < len(traceback.extract_stack()) + 20
 
 
 @pytest.mark.parametrize("kind", ["enum", "dataclass", "named tuple", "model json"])

@@ -51,7 +51,7 @@ def encode(state: Any, what: str = "state") -> tuple[bytes, str]:
     except _Unencodable as error:
         raise Invalid(f"{what}{''.join(reversed(error.path))}: {error}") from None
     except RecursionError:
-        raise Invalid("the state has a circular reference or is nested too deeply") from None
+        raise Invalid("the state is nested too deeply") from None
     except ValueError as cause:  # an integer that exceeds Python's limit on digits
         raise Invalid(f"the state is not JSON serializable: {cause}") from None
 
@@ -86,13 +86,16 @@ _NOT_RECORDS = (
 )
 
 
-def _plain(value: Any) -> Any:
-    """Convert a value to dicts, lists, strings and numbers that load with the same meaning."""
+def _plain(value: Any, ancestors: tuple[int, ...] = ()) -> Any:
+    """Convert a value to dicts, lists, strings and numbers that load with the same meaning.
+
+    ``ancestors`` has the ids of the values that contain it.
+    """
     kind = type(value)
     if (kind is str and value.isascii()) or kind is int or kind is bool or value is None:
         return value
     if isinstance(value, enum.Enum):
-        return _plain(value.value)
+        return _plain(value.value, ancestors)
     if isinstance(value, str):
         if not value.isascii():
             try:
@@ -108,21 +111,26 @@ def _plain(value: Any) -> Any:
         if not math.isfinite(value):
             raise _Unencodable(f"JSON cannot represent {float(value)!r}; use None or a string")
         return float(value)
+    if id(value) in ancestors:
+        # At Python's recursion limit, the finalizers that the garbage collector calls would fail.
+        raise _Unencodable("JSON cannot represent a circular reference")
+    ancestors += (id(value),)
     if kind is dict or isinstance(value, Mapping):
-        return {_key(key): _inner(item, "[{!r}]", key) for key, item in value.items()}
+        return {_key(key): _inner(item, ancestors, "[{!r}]", key) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [_inner(item, "[{}]", i) for i, item in enumerate(value)]
+        return [_inner(item, ancestors, "[{}]", i) for i, item in enumerate(value)]
     if isinstance(value, (datetime.datetime, datetime.date, datetime.time)):
         return value.isoformat()
     if isinstance(value, uuid.UUID):
         return str(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return {
-            f.name: _inner(getattr(value, f.name), ".{}", f.name) for f in dataclasses.fields(value)
+            f.name: _inner(getattr(value, f.name), ancestors, ".{}", f.name)
+            for f in dataclasses.fields(value)
         }
     dump = getattr(value, "model_dump", None)  # pydantic
     if callable(dump) and not isinstance(value, type):
-        return _plain(dump(mode="json"))
+        return _plain(dump(mode="json"), ancestors)
     raise _Unencodable(
         f"{type(value).__name__} is not JSON serializable{_HINTS.get(type(value), '')}"
     )
@@ -143,10 +151,10 @@ def kind_of(state: Any) -> Any:
     return type(state) if has_class else None
 
 
-def _inner(value: Any, step: str, key: object) -> Any:
+def _inner(value: Any, ancestors: tuple[int, ...], step: str, key: object) -> Any:
     """Convert a part of a value. For the path in an error, ``step`` formats the part's key."""
     try:
-        return _plain(value)
+        return _plain(value, ancestors)
     except _Unencodable as error:
         error.path.append(step.format(key))
         raise

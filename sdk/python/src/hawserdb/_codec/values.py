@@ -129,7 +129,11 @@ class Values:
                 self.unpack(name, packed)
         except Invalid as error:
             raise Invalid(f"{what}{error.detail}") from None
-        except Exception as error:  # raised by the value's own code, or the value contains itself
+        except RecursionError as error:
+            raise Invalid(
+                f"{what} cannot be kept: it contains itself, or is nested too deeply"
+            ) from error
+        except Exception as error:  # raised by the value's own code
             raise Invalid(f"{what} cannot be kept: {type(error).__name__}") from error
         return packed
 
@@ -309,7 +313,7 @@ class _Writer:
             return value
         name = str(path[-1]) if path else ""
         value = self.edit(name, value)
-        if not self.keep_subclasses or (not self.depth and type(value) in SCALARS):
+        if not self.depth and type(value) in SCALARS:
             return self._write_base(value, path, exact)
         if self.depth:
             if id(value) in self.items:
@@ -317,11 +321,12 @@ class _Writer:
                 return self.items[id(value)]
             if id(value) in self.ancestors or self._is_credential(name, value):
                 raise Invalid(f"{_place(path)}: the attribute is not recorded")
-        is_new = id(value) not in self.ancestors
-        if is_new:
-            self.ancestors.add(id(value))
+        if id(value) in self.ancestors:
+            # Not Invalid, because _can_keep would then drop the reference without a word.
+            raise RecursionError
+        self.ancestors.add(id(value))
         try:
-            if not _is_subclass(value):
+            if not (self.keep_subclasses and _is_subclass(value)):
                 return self._write_base(value, path, exact)
             data = self._write_base(value, path, exact=True)
             name = (
@@ -332,8 +337,7 @@ class _Writer:
             self.types.append([list(path), "subclass", name, self._state_of(value)])
             return data
         finally:
-            if is_new:
-                self.ancestors.discard(id(value))
+            self.ancestors.discard(id(value))
 
     def _write_base(self, value: Any, path: Path, exact: bool) -> Any:
         """Write a value as the supported type that it is an instance of."""
