@@ -41,6 +41,10 @@ type endpoint struct {
 	// tried after the others.
 	failures     int
 	penaltyUntil time.Time
+	// isStuck is set if the node has not responded, or has let an attempt time out as the leader.
+	// Until a call succeeds, the endpoint is then tried last even after its penalty. The other nodes
+	// forward to the same leader, and are the first to learn of a new one.
+	isStuck bool
 	// calls counts the attempts in flight.
 	calls int
 	// timeout adapts the attempt timeout to the endpoint's latency.

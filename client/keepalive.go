@@ -349,5 +349,5 @@ func (r *keepAliveStream) end() {
 		return
 	}
 	r.cancel()
-	r.client.router.rejected(r.endpoint, &r.tour, wire.Leader{}, false)
+	r.client.router.abandoned(r.endpoint)
 }

@@ -205,6 +205,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	cl.permit.late = code == hawser.CodeOverloaded && !isAgentRateLimit(v.err)
 	if took >= cl.order.timeout-responseMargin {
 		e.timeout.Missed(cl.order.timeout)
+		c.router.timedOut(e)
 		cl.permit.late = true
 		cl.stalled = cl.stalled || cl.shape == transfers && cl.kind != readOnly && code == hawser.CodeDeadline
 	}
@@ -212,10 +213,9 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	case v.answered:
 		c.router.rejected(e, &cl.order, wire.HintOf(err), code == hawser.CodeUnavailable || code == hawser.CodeOutcomeUnknown)
 	case v.retry == hawser.RetryNever, errors.Is(budget.Err(), context.Canceled): // the request is invalid or the caller canceled it, so do not count a failure against the endpoint
-		c.router.rejected(e, &cl.order, wire.Leader{}, false)
+		c.router.abandoned(e)
 	default:
 		c.router.failed(e)
-		cl.order.recordSilence(e)
 	}
 
 	switch d := c.unconfirmedFor(budget); {

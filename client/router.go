@@ -56,18 +56,8 @@ type attemptOrder struct {
 	// tried lists the endpoints tried in this round. rounds counts the completed rounds.
 	tried  []*endpoint
 	rounds int
-	// silent lists the endpoints that have not responded to an attempt of the call. Later rounds try
-	// them after the others, even if their penalty has expired.
-	silent []*endpoint
 	// timeout is the response timeout of the current attempt's endpoint.
 	timeout time.Duration
-}
-
-// recordSilence records that e has not responded.
-func (t *attemptOrder) recordSilence(e *endpoint) {
-	if !slices.Contains(t.silent, e) {
-		t.silent = append(t.silent, e)
-	}
 }
 
 // retryAt makes e the endpoint of the next attempt.
@@ -94,7 +84,7 @@ func newRouter(addresses []string, dial dialFunc) (*router, error) {
 }
 
 // pick returns the endpoint of the next attempt, and whether it is the only candidate. The caller
-// must report the result with succeeded, rejected or failed.
+// must report the result with succeeded, rejected, failed or abandoned.
 func (r *router) pick(t *attemptOrder) (e *endpoint, alone bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -138,7 +128,7 @@ func (r *router) bestLocked(t *attemptOrder, candidates []*endpoint) *endpoint {
 			return -1
 		case !e.foreign.IsZero():
 			return 7
-		case slices.Contains(t.silent, e):
+		case e.isStuck:
 			return 6
 		case now.Before(e.penaltyUntil):
 			return 5
@@ -184,6 +174,9 @@ func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced bool) {
 	}
 	e.calls--
 	e.failures, e.penaltyUntil = 0, time.Time{}
+	for _, each := range r.endpoints {
+		each.isStuck = false
+	}
 	if h.GetNode() == "" {
 		return
 	}
@@ -212,6 +205,9 @@ func (r *router) rejected(e *endpoint, t *attemptOrder, hint wire.Leader, penali
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.calls--
+	if e != r.leader {
+		e.isStuck = false
+	}
 	if penalize { // the node is up and may serve again soon, so use the shortest penalty
 		e.penaltyUntil = time.Now().Add(firstPenalty)
 	}
@@ -223,7 +219,7 @@ func (r *router) rejected(e *endpoint, t *attemptOrder, hint wire.Leader, penali
 		return
 	}
 	r.leader = leader
-	if !slices.Contains(t.tried, leader) {
+	if !leader.isStuck && !slices.Contains(t.tried, leader) {
 		t.hint = leader
 	}
 }
@@ -233,7 +229,25 @@ func (r *router) failed(e *endpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.calls--
+	e.isStuck = true
 	e.penalize(time.Now())
+}
+
+// timedOut records that an attempt has used up its time, with or without a response. A follower
+// that only waits for its leader is not at fault.
+func (r *router) timedOut(e *endpoint) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e == r.leader {
+		e.isStuck = true
+	}
+}
+
+// abandoned records an attempt whose end says nothing about the node.
+func (r *router) abandoned(e *endpoint) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e.calls--
 }
 
 // lookupLocked returns the endpoint of the leader that a node reported, and creates the endpoint if

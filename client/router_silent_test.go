@@ -40,3 +40,49 @@ func TestRoute_SilentNodeIsRetriedLast(t *testing.T) {
 		}
 	})
 }
+
+// Claim: a call does not wait for a leader at which the previous call has timed out, however long ago
+// that was. Method: the first call reaches its deadline while the followers have no other leader.
+func TestRoute_TimeoutOutlastsTheCall(t *testing.T) {
+	for name, fault := range map[string]fakecluster.Fault{
+		"frozen": fakecluster.Hang,
+		"without a majority": func(ctx context.Context, call fakecluster.Call) (any, error) {
+			time.Sleep(450 * time.Millisecond)
+			return fakecluster.Refuse(hawser.CodeDeadline)(ctx, call)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) { saveAfterTimeout(t, fault) })
+		})
+	}
+}
+
+func saveAfterTimeout(t *testing.T, leaderFault fakecluster.Fault) {
+	t.Helper()
+	cluster, c := start(t, 3)
+	a := c.Agent("a")
+	for range 3 {
+		save(t, a)
+		synctest.Wait()
+	}
+	elected := time.Now().Add(3 * time.Second)
+	cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
+		switch {
+		case call.Node == 0:
+			return leaderFault(ctx, call)
+		case call.Method == "Save" && time.Now().Before(elected):
+			time.Sleep(450 * time.Millisecond)
+			return fakecluster.Refuse(hawser.CodeOutcomeUnknown)(ctx, call)
+		}
+		return call.Execute()
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 1405*time.Millisecond)
+	defer cancel()
+	if _, err := c.Agent("b").Save(ctx, []byte("b")); err == nil {
+		t.Fatal("a save succeeded without a leader")
+	}
+	time.Sleep(time.Until(elected))
+	if took := elapsed(func() { save(t, a) }); took > 100*time.Millisecond {
+		t.Errorf("the save took %v, although a successor led", took)
+	}
+}
