@@ -260,6 +260,11 @@ func tryOnce[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T], 
 	limit := min(timeout.Limit(), maxForward) + time.Duration(size)*time.Second/forwardRate
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	if c.kind != 0 { // the next leader recognizes a retry, so there is no need to wait for this one
+		var stop func()
+		ctx, stop = b.withLeaderChange(ctx)
+		defer stop()
+	}
 	var result T
 	if c.stream != nil {
 		result, err = c.stream(ctx, conn)

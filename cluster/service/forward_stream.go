@@ -51,12 +51,12 @@ func (b *Backend) toLeader(ctx context.Context) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-// leaderPollInterval is the interval at which a relay checks for a leader change.
+// leaderPollInterval is the interval at which a forwarded call checks for a leader change.
 const leaderPollInterval = 100 * time.Millisecond
 
-// withLeaderChange returns a context that is canceled when another node becomes the leader. A relay
-// needs it because a frozen leader leaves its connections open, and a stream has no deadline. stop
-// cancels the context and joins its goroutine.
+// withLeaderChange returns a context that is canceled when another node becomes the leader. A
+// forwarded call needs it because a frozen leader leaves its connections open. stop cancels the
+// context and joins its goroutine.
 func (b *Backend) withLeaderChange(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	leader := b.Leader().ID

@@ -279,6 +279,40 @@ func TestForward_RepeatsWithTheNextAttempt(t *testing.T) {
 	}
 }
 
+// Claim: a follower stops waiting for the result of a save when another node becomes the leader.
+// Method: the old leader never responds, and the follower itself is elected.
+func TestForward_FollowsTheNextLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hang := func(ctx context.Context, _ string) (net.Conn, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		frozen, err := grpc.NewClient("passthrough:///n1", grpc.WithContextDialer(hang), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = frozen.Close() }()
+		began := time.Now()
+		b := &Backend{Self: "n2", leaderTimeouts: new(leaderTimeouts), Conn: func(string) (*grpc.ClientConn, error) { return frozen, nil }, Leader: func() wire.Leader {
+			if time.Since(began) < leaderPollInterval/2 {
+				return wire.Leader{ID: "n1"}
+			}
+			return wire.Leader{ID: "n2"}
+		}}
+		var retried uint32
+		_, err = route(t.Context(), b, leaderCall[*hawserv1.SaveResponse]{
+			request: saveOf("a", []byte("one"), 0), kind: hawser.RequestSave,
+			local: func(_ context.Context, attempt uint32) (*hawserv1.SaveResponse, error) {
+				retried = attempt
+				return &hawserv1.SaveResponse{}, nil
+			},
+		})
+		if took := time.Since(began); err != nil || retried != 1 || took > 2*leaderPollInterval {
+			t.Errorf("attempt %d ended after %v with %v", retried, took, err)
+		}
+	})
+}
+
 // Claim: a response names the node that the client called, even if the leader produced it. Clients
 // use that to find the leader. Otherwise all their calls would be forwarded.
 func TestForward_NamesTheNodeThatAnswered(t *testing.T) {
