@@ -53,15 +53,18 @@ type Member struct {
 	MetaKnown bool
 	// Answered estimates how reliably the member responds, from 0 to 1. It is the fraction of this
 	// node's last ten probes that the member answered directly and in time. The estimate uses fewer
-	// probes for a member that recently became alive. It is 1 for a new, dead or departed member
-	// and for this node itself. If this node is short of CPU, it probes less often and the value
-	// drops for all members.
+	// probes for a member that has recently started, or returned after more than two seconds. It is
+	// 1 for a new, dead or departed member and for this node itself. If this node is short of CPU,
+	// it probes less often and the value drops for all members.
 	Answered float64
 }
 
 // probeWindow is the number of probes that Answered covers. minProbes is the minimum for a
 // meaningful estimate.
 const probeWindow, minProbes = 10, 5
+
+// briefDeath is the longest time for which a member may count as dead, and keep its estimate.
+const briefDeath = probeWindow * probeInterval
 
 const (
 	// The table keeps at most maxGone dead and departed members, each for the duration keepGone.
@@ -80,6 +83,8 @@ type table struct {
 type row struct {
 	Member
 	leaving bool
+	// probedSince is when the estimate of Answered began.
+	probedSince time.Time
 	// answers is a ring buffer of the times of recent probe replies. next is the index of the
 	// oldest element.
 	answers [probeWindow]time.Time
@@ -90,7 +95,7 @@ type row struct {
 func (r *row) answered(now time.Time, interval time.Duration) float64 {
 	probes := probeWindow
 	if interval > 0 {
-		probes = int(min(now.Sub(r.Since)/interval, probeWindow))
+		probes = int(min(now.Sub(r.probedSince)/interval, probeWindow))
 	}
 	if r.Liveness != Alive || probes < minProbes {
 		return 1
@@ -120,7 +125,13 @@ func (t *table) put(n *memberlist.Node) {
 		t.members[r.ID] = r
 	}
 	if r.Liveness != Alive {
+		// On a lossy network a process is declared dead and returns at once. Its missed probes must
+		// still count.
+		isRevived := r.Liveness == Dead && r.Meta.BootID == meta.BootID && time.Since(r.Since) < briefDeath
 		r.Liveness, r.Since = Alive, time.Now()
+		if !isRevived {
+			r.probedSince = r.Since
+		}
 	}
 	r.GossipAddress, r.Meta, r.MetaKnown, r.leaving = n.Address(), meta, err == nil, leaving
 }

@@ -180,6 +180,35 @@ func TestTable_Answered(t *testing.T) {
 	})
 }
 
+// Claim: a member keeps its missed probes only if the same process returns soon after its death.
+func TestTable_AnsweredAfterReturn(t *testing.T) {
+	for name, c := range map[string]struct {
+		dead time.Duration
+		boot uint64
+		want float64
+	}{
+		"lossy network": {dead: probeInterval, boot: 1, want: 0},
+		"restart":       {dead: probeInterval, boot: 2, want: 1},
+		"long absence":  {dead: time.Minute, boot: 1, want: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			tab := newTable("a")
+			b := func(boot uint64) *memberlist.Node {
+				return &memberlist.Node{Name: "b", Meta: appendMeta(nil, Meta{BootID: boot}, false)}
+			}
+			tab.put(&memberlist.Node{Name: "a"})
+			tab.put(b(1))
+			time.Sleep(probeWindow * probeInterval)
+			tab.gone(b(1))
+			time.Sleep(c.dead)
+			tab.put(b(c.boot))
+			if got := tab.list()[1].Answered; got != c.want {
+				t.Errorf("%s: %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}
+
 // Claim: a pool that closes without Leave is declared dead within three seconds, and one that calls
 // Leave is listed as left. The metadata stays readable.
 func TestPool_DistinguishesDeadFromLeft(t *testing.T) {

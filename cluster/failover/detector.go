@@ -208,8 +208,12 @@ func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
 		e.Silent = time.Since(s.Contact)
 	}
 	if e.Leader != "" && e.Leader != e.Self {
-		if e.Gossip = d.cfg.Liveness(e.Leader); e.Gossip == policy.Alive {
+		switch e.Gossip = d.cfg.Liveness(e.Leader); e.Gossip {
+		case policy.Alive:
 			e.Answered, e.OthersAnswer = d.cfg.Answered(e.Leader), d.othersAnswer(e)
+		case policy.Dead: // on a lossy network, some of its heartbeats may still arrive
+			e.Answered, e.OthersAnswer = 0, d.othersAnswer(e)
+		case policy.Left, policy.Suspect, policy.Unknown:
 		}
 	}
 	d.mu.Lock()

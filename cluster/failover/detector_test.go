@@ -85,7 +85,13 @@ func (w *world) start(t *testing.T) *Detector {
 			})
 			return s
 		},
-		Liveness: func(string) (l policy.Liveness) { w.do(func() { l = w.gossip }); return l },
+		Liveness: func(id string) (l policy.Liveness) {
+			if id != "n1" {
+				return policy.Alive
+			}
+			w.do(func() { l = w.gossip })
+			return l
+		},
 		Answered: func(id string) (part float64) {
 			w.do(func() {
 				var ok bool
@@ -187,6 +193,10 @@ func TestDetector_Faults(t *testing.T) {
 		}, 750 * time.Millisecond, 830 * time.Millisecond},
 		"poor links": {func(w *world) {
 			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.4} })
+			time.AfterFunc(700*time.Millisecond, func() { w.do(func() { w.mute = false }) })
+		}, 500 * time.Millisecond, 620 * time.Millisecond},
+		"links so poor that gossip gives up": {func(w *world) {
+			w.do(func() { w.mute, w.gossip = true, policy.Dead })
 			time.AfterFunc(700*time.Millisecond, func() { w.do(func() { w.mute = false }) })
 		}, 500 * time.Millisecond, 620 * time.Millisecond},
 		"short of processor": {func(w *world) { w.do(func() { w.answered = map[string]float64{"n1": 0.4} }) }, never, 0},

@@ -100,10 +100,10 @@ func (s LeaderView) Suspects() (suspects bool, reason string) {
 		return true, "its process is gone: the connection to it was closed and a new one is refused"
 	case s.Line == ConnRestarted:
 		return true, "its process was restarted"
-	case s.Poor() && s.Falters:
-		return true, fmt.Sprintf("its network is poor: it has answered %.0f %% of the probes of late, the others have, and pings wait for longer than %v", 100*s.Answered, FaltersAfter)
 	case gossipGone && silent && s.Mute >= MuteAfter:
 		return true, fmt.Sprintf("gossip says it is %s, %s, and it does not answer", s.Gossip, s.contact())
+	case s.Poor() && s.Falters:
+		return true, fmt.Sprintf("its network is poor: it has answered %.0f %% of the probes of late, the others have, and pings wait for longer than %v", 100*s.Answered, FaltersAfter)
 	case gossipGone && silent:
 		return false, fmt.Sprintf("gossip says it is %s, %s; it is asked directly", s.Gossip, s.contact())
 	case gossipGone:
