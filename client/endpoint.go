@@ -41,10 +41,10 @@ type endpoint struct {
 	// tried after the others.
 	failures     int
 	penaltyUntil time.Time
-	// isStuck is set if the node has not responded, or has let an attempt time out as the leader.
-	// Until a call succeeds, the endpoint is then tried last even after its penalty. The other nodes
-	// forward to the same leader, and are the first to learn of a new one.
-	isStuck bool
+	// stuckUntil is set if the node has not responded, or has let an attempt time out as the leader.
+	// Until then it is tried after penalized endpoints too, because those forward to the same
+	// leader, and learn of a new one sooner. A call that a leader has served clears the field.
+	stuckUntil time.Time
 	// calls counts the attempts in flight.
 	calls int
 	// timeout adapts the attempt timeout to the endpoint's latency.
@@ -104,6 +104,8 @@ func (e *endpoint) connect() {
 const (
 	firstPenalty = 500 * time.Millisecond
 	maxPenalty   = 30 * time.Second
+	// stuckFor covers an election. It must end, because the other endpoints may have no leader.
+	stuckFor = 5 * time.Second
 )
 
 // penalize deprioritizes e for a period that doubles with each consecutive failure.

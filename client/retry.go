@@ -194,7 +194,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 		}
 		c.updateGeneration(header)
 		c.clock.update(header)
-		c.router.succeeded(e, header, silenced)
+		c.router.succeeded(e, header, silenced, cl.order.leader)
 		return callEnded
 	}
 

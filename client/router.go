@@ -128,7 +128,7 @@ func (r *router) bestLocked(t *attemptOrder, candidates []*endpoint) *endpoint {
 			return -1
 		case !e.foreign.IsZero():
 			return 7
-		case e.isStuck:
+		case now.Before(e.stuckUntil):
 			return 6
 		case now.Before(e.penaltyUntil):
 			return 5
@@ -165,8 +165,9 @@ func (r *router) hasUntriedLocked(t *attemptOrder) bool {
 }
 
 // succeeded records a successful attempt, and the leader named in the response header. silenced is
-// true if the node stopped responding later in the attempt.
-func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced bool) {
+// true if the node stopped responding later in the attempt. viaLeader is true if the call needed a
+// leader.
+func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced, viaLeader bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if silenced {
@@ -175,7 +176,9 @@ func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced bool) {
 	e.calls--
 	e.failures, e.penaltyUntil = 0, time.Time{}
 	for _, each := range r.endpoints {
-		each.isStuck = false
+		if viaLeader || each == e {
+			each.stuckUntil = time.Time{}
+		}
 	}
 	if h.GetNode() == "" {
 		return
@@ -206,7 +209,7 @@ func (r *router) rejected(e *endpoint, t *attemptOrder, hint wire.Leader, penali
 	defer r.mu.Unlock()
 	e.calls--
 	if e != r.leader {
-		e.isStuck = false
+		e.stuckUntil = time.Time{}
 	}
 	if penalize { // the node is up and may serve again soon, so use the shortest penalty
 		e.penaltyUntil = time.Now().Add(firstPenalty)
@@ -219,7 +222,7 @@ func (r *router) rejected(e *endpoint, t *attemptOrder, hint wire.Leader, penali
 		return
 	}
 	r.leader = leader
-	if !leader.isStuck && !slices.Contains(t.tried, leader) {
+	if time.Now().After(leader.stuckUntil) && !slices.Contains(t.tried, leader) {
 		t.hint = leader
 	}
 }
@@ -229,7 +232,7 @@ func (r *router) failed(e *endpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.calls--
-	e.isStuck = true
+	e.stuckUntil = time.Now().Add(stuckFor)
 	e.penalize(time.Now())
 }
 
@@ -239,7 +242,7 @@ func (r *router) timedOut(e *endpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if e == r.leader {
-		e.isStuck = true
+		e.stuckUntil = time.Now().Add(stuckFor)
 	}
 }
 

@@ -5,11 +5,13 @@ package client_test
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -35,14 +37,19 @@ func TestRoute_SilentNodeIsRetriedLast(t *testing.T) {
 			}
 			return call.Execute()
 		})
+		time.AfterFunc(700*time.Millisecond, func() { // its success says nothing about the leader
+			if _, err := a.Show(t.Context(), client.Stale()); err != nil {
+				t.Error(err)
+			}
+		})
 		if took := elapsed(func() { save(t, a) }); took < time.Second || took > 1500*time.Millisecond {
 			t.Errorf("the save took %v, and a successor led after 1s", took)
 		}
 	})
 }
 
-// Claim: a call does not wait for a leader at which the previous call has timed out, however long ago
-// that was. Method: the first call reaches its deadline while the followers have no other leader.
+// Claim: a call does not wait for a leader at which the previous call has timed out. Method:
+// the first call reaches its deadline while the followers have no other leader.
 func TestRoute_TimeoutOutlastsTheCall(t *testing.T) {
 	for name, fault := range map[string]fakecluster.Fault{
 		"frozen": fakecluster.Hang,
@@ -84,5 +91,45 @@ func saveAfterTimeout(t *testing.T, leaderFault fakecluster.Fault) {
 	time.Sleep(time.Until(elected))
 	if took := elapsed(func() { save(t, a) }); took > 100*time.Millisecond {
 		t.Errorf("the save took %v, although a successor led", took)
+	}
+}
+
+// Claim: calls return to a leader that has recovered, soon after a follower has reached it, and also if
+// no follower can reach it. Method: the leader misses one attempt.
+func TestRoute_ReturnsToRecoveredLeader(t *testing.T) {
+	for isCutOff, wait := range map[bool]time.Duration{false: time.Second, true: 6 * time.Second} {
+		bubble(t, func(t *testing.T) {
+			cluster, c := start(t, 3)
+			a := c.Agent("a")
+			for range 3 {
+				save(t, a)
+				synctest.Wait()
+			}
+			cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
+				switch {
+				case call.Node == 0:
+					return fakecluster.Hang(ctx, call)
+				case isCutOff:
+					return fakecluster.Refuse(hawser.CodeUnavailable)(ctx, call)
+				}
+				return call.Execute()
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), 600*time.Millisecond)
+			defer cancel()
+			if _, err := c.Agent("b").Save(ctx, []byte("b")); (err != nil) != isCutOff {
+				t.Fatalf("followers cut off %t: %v", isCutOff, err)
+			}
+			time.Sleep(wait)
+			var atFollowers atomic.Int32
+			cluster.SetFault(func(_ context.Context, call fakecluster.Call) (any, error) {
+				if call.Node != 0 {
+					atFollowers.Add(1)
+				}
+				return call.Execute()
+			})
+			if save(t, a); atFollowers.Load() != 0 {
+				t.Errorf("followers cut off %t: after %v, the save went to a follower", isCutOff, wait)
+			}
+		})
 	}
 }

@@ -63,7 +63,8 @@ type Member struct {
 // meaningful estimate.
 const probeWindow, minProbes = 10, 5
 
-// briefDeath is the longest time for which a member may count as dead, and keep its estimate.
+// A member that returns within briefDeath keeps its estimate. The time for which it was dead counts
+// as missed probes.
 const briefDeath = probeWindow * probeInterval
 
 const (

@@ -72,8 +72,9 @@ type LeaderView struct {
 	// Mute is the time for which all pings have gone unanswered. It is 0 after an answer, and if no
 	// ping was sent.
 	Mute time.Duration
-	// Answered is the fraction of recent gossip probes that the leader answered. OthersAnswer is
-	// set if this node and the well-connected voters form a majority without the leader.
+	// Answered is the fraction of recent gossip probes that the leader answered, or 0 if gossip
+	// lists it as dead. OthersAnswer is set if this node and the well-connected voters form a
+	// majority without the leader.
 	Answered     float64
 	OthersAnswer bool
 	// Falters is set if recent pings went unanswered for longer than [FaltersAfter].
@@ -102,6 +103,8 @@ func (s LeaderView) Suspects() (suspects bool, reason string) {
 		return true, "its process was restarted"
 	case gossipGone && silent && s.Mute >= MuteAfter:
 		return true, fmt.Sprintf("gossip says it is %s, %s, and it does not answer", s.Gossip, s.contact())
+	case gossipGone && s.Poor() && s.Falters:
+		return true, fmt.Sprintf("gossip says it is %s, and pings wait for longer than %v", s.Gossip, FaltersAfter)
 	case s.Poor() && s.Falters:
 		return true, fmt.Sprintf("its network is poor: it has answered %.0f %% of the probes of late, the others have, and pings wait for longer than %v", 100*s.Answered, FaltersAfter)
 	case gossipGone && silent:

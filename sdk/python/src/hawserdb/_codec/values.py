@@ -322,7 +322,7 @@ class _Writer:
             if id(value) in self.ancestors or self._is_credential(name, value):
                 raise Invalid(f"{_place(path)}: the attribute is not recorded")
         if id(value) in self.ancestors:
-            # Not Invalid, because _can_keep would then drop the reference without a word.
+            # Not Invalid, because _can_keep would then drop the reference silently.
             raise RecursionError
         self.ancestors.add(id(value))
         try:
