@@ -156,9 +156,7 @@ def test_says_what_cannot_be_kept() -> None:
 
 
 @pytest.mark.parametrize("options", [{}, {"as_json": True}, {"keep_subclasses": True}])
-@pytest.mark.parametrize(
-    "wrap", [lambda v: v, lambda v: {"a": v}, lambda v: {1: (v,)}, Holder]
-)
+@pytest.mark.parametrize("wrap", [lambda v: v, lambda v: {"a": v}, lambda v: {1: (v,)}, Holder])
 def test_a_circular_value_is_refused_without_exhausting_the_stack(options, wrap):
     """At the recursion limit, the finalizers of the program's other objects would fail."""
     depths = []
