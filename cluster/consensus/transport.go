@@ -257,7 +257,7 @@ func (t *transport) offerSnapshot(id raft.ServerID, target raft.ServerAddress, a
 	}
 }
 
-// retryStale calls rpc, and retries if the peer had closed the connection. It retries at most once
+// retryStale calls rpc, and retries if the connection had ended. It retries at most once
 // per pooled connection plus once on a new connection, and not after the RPC timeout.
 func (t *transport) retryStale(rpc func() error) error {
 	if err := t.failStop.Err(); err != nil {
@@ -274,16 +274,23 @@ func (t *transport) retryStale(rpc func() error) error {
 	return err
 }
 
-// isStale reports whether err means that the peer had closed the connection. It returns false for
-// an error response, a failed dial and a timeout.
+// staleErrors are the errors of a connection that has ended while it was idle. If the peer's
+// address has disappeared, as that of a replaced container does, the keep-alive probes end it.
+var staleErrors = []error{
+	io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE, syscall.ECONNABORTED,
+	syscall.ETIMEDOUT, syscall.EHOSTUNREACH, syscall.ENETUNREACH,
+}
+
+// isStale reports whether err means that the connection had ended. It returns false for an error
+// response, a failed dial and an expired deadline.
 func isStale(err error) bool {
 	if err == nil {
 		return false
 	}
-	if op, ok := errors.AsType[*net.OpError](err); ok && (op.Op == "dial" || op.Timeout()) {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return false
 	}
-	for _, target := range []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE, syscall.ECONNABORTED} {
+	for _, target := range staleErrors {
 		if errors.Is(err, target) {
 			return true
 		}

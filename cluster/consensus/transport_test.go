@@ -9,9 +9,11 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -359,6 +361,21 @@ func TestTransport_VotesSurviveStaleConnections(t *testing.T) {
 				t.Errorf("vote: %v", err)
 			}
 		})
+	}
+}
+
+// A pooled connection to an address that has disappeared fails with the error of its keep-alive probes.
+func TestIsStale_AfterKeepAlive(t *testing.T) {
+	for _, errno := range []syscall.Errno{syscall.ETIMEDOUT, syscall.EHOSTUNREACH, syscall.ENETUNREACH} {
+		if err := (&net.OpError{Op: "write", Err: os.NewSyscallError("write", errno)}); !isStale(err) {
+			t.Errorf("not retried: %v", err)
+		}
+		if err := (&net.OpError{Op: "dial", Err: os.NewSyscallError("connect", errno)}); isStale(err) {
+			t.Errorf("retried: %v", err)
+		}
+	}
+	if err := (&net.OpError{Op: "write", Err: os.ErrDeadlineExceeded}); isStale(err) {
+		t.Errorf("retried: %v", err)
 	}
 }
 
