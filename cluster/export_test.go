@@ -91,3 +91,9 @@ func SecretRefusedBy(n *Node) []string { return n.secretRefusedBy() }
 
 // SecretIgnored returns why n does not use its secret file.
 func SecretIgnored(n *Node) string { return n.secret.ignoredReason() }
+
+// PeerAddressOf returns the address of other in the address book of n.
+func PeerAddressOf(n, other *Node) string {
+	address, _ := n.addressBook.Resolve(other.id)
+	return address
+}

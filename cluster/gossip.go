@@ -6,6 +6,7 @@ package cluster
 import (
 	"context"
 	"encoding/hex"
+	"net"
 	"slices"
 	"time"
 
@@ -140,6 +141,22 @@ func (n *Node) clientAddress(id string) string {
 		return addrs.(string)
 	}
 	return ""
+}
+
+// gossipedPeerAddress returns the peer port of the live node id at the IP address that it uses for
+// gossip. It returns "" unless the node's peer address has a host name, which the DNS may still
+// resolve to an earlier address.
+func (n *Node) gossipedPeerAddress(id string) string {
+	m := n.gossipMembers()[id]
+	host, port, err := net.SplitHostPort(m.Meta.PeerAddress)
+	if err != nil || m.Liveness != gossip.Alive || net.ParseIP(host) != nil {
+		return ""
+	}
+	ip, _, err := net.SplitHostPort(m.GossipAddress)
+	if err != nil {
+		return ""
+	}
+	return net.JoinHostPort(ip, port)
 }
 
 // gossipSeeds returns the gossip addresses of the members that gossip does not list as alive. It

@@ -165,7 +165,8 @@ func (n *Node) openPort(ports listener.Set) error {
 		CallOptions: []grpc.DialOption{
 			grpc.WithChainUnaryInterceptor(authz.Forward, n.tracer.Call), grpc.WithChainStreamInterceptor(authz.ForwardStream, n.tracer.CallStream),
 		},
-		Listener: ports.Peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.componentLog("peer"), Resolve: n.addressBook.Resolve,
+		Listener: ports.Peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.componentLog("peer"),
+		Resolve: n.addressBook.Resolve, Fallback: n.gossipedPeerAddress,
 		Identity: func() peer.Identity {
 			id, _ := n.dir.Node().State().Identity()
 			return peer.Identity{ClusterID: id, NodeID: n.id, BootID: n.bootID}

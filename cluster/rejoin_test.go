@@ -57,6 +57,54 @@ func TestGossip_FollowsDNS(t *testing.T) {
 	}
 }
 
+// unresolved is a network on which no host name can be dialed.
+type unresolved struct{}
+
+func (unresolved) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if strings.HasPrefix(address, "localhost:") {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+func (unresolved) Delivers(string) bool                 { return true }
+func (unresolved) Listener(l net.Listener) net.Listener { return l }
+
+// A follower serves calls while the DNS has a stale record of the leader, as after a quick restart
+// of the leader's container. Method: a follower that cannot dial the leader's name restarts, and so
+// has no connection.
+func TestForward_LeaderWithStaleName(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	c, dns := hawsertest.StartCluster(t, 3), &staleDNS{}
+	dns.isFresh.Store(true)
+	c.Stop(2)
+	c.Configure(2, func(cfg *cluster.Config) { cfg.AdvertiseHost, cfg.Tuning.Resolver = "localhost", dns })
+	c.Restart(2)
+	lead := func() error {
+		if c.Node(2).Leads() {
+			return nil
+		}
+		return errors.Join(errors.New("n3 does not lead"), c.Client().Cluster().TransferLeadership(t.Context(), "n3"))
+	}
+	c.Eventually("the named node leads", lead)
+	c.Eventually("the follower knows the name", func() error {
+		if address := cluster.PeerAddressOf(c.Node(0), c.Node(2)); !strings.HasPrefix(address, "localhost:") {
+			return fmt.Errorf("it knows %q", address)
+		}
+		return nil
+	})
+	c.Stop(0)
+	c.Configure(0, func(cfg *cluster.Config) { cfg.Tuning.Network = unresolved{} })
+	c.StartNode(0)
+	c.Eventually("the follower serves a linearizable read", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		return errors.Join(lead(), c.Node(0).Ready(ctx))
+	})
+}
+
 // A node that keeps waiting for a bootstrap next to a running cluster is reported.
 func TestCondition_JoinStuck(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {

@@ -55,6 +55,9 @@ type Config struct {
 	// Resolve returns the latest known peer address of a node. It is called for every dial and must
 	// not block. If it is nil, no address is known.
 	Resolve func(nodeID string) (addr string, ok bool)
+	// Fallback returns a second address of a node, or "". The port also tries it for calls if the
+	// first address does not answer. It must not block. It may be nil.
+	Fallback func(nodeID string) string
 	// Dial opens connections to other nodes. If it is nil, a net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// CallOptions are additional dial options for clients of other members.
@@ -90,6 +93,9 @@ func (c *Config) validate() error {
 	}
 	if c.Resolve == nil {
 		c.Resolve = func(string) (string, bool) { return "", false }
+	}
+	if c.Fallback == nil {
+		c.Fallback = func(string) string { return "" }
 	}
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext

@@ -25,6 +25,7 @@ type Port struct {
 	succeeds  func([16]byte) bool
 	succeeded func(Identity)
 	resolve   func(string) (string, bool)
+	fallback  func(string) string
 	dialTCP   func(ctx context.Context, network, address string) (net.Conn, error)
 	log       *slog.Logger
 	failures  *loglimit.Limiter
@@ -64,7 +65,8 @@ func Open(cfg Config) (*Port, error) {
 	p := &Port{
 		listener: cfg.Listener, secrets: &keyring{},
 		callOptions: cfg.CallOptions,
-		identity:    cfg.Identity, allowRaft: cfg.AllowRaft, succeeds: cfg.Succeeds, succeeded: cfg.OnSucceeded, resolve: cfg.Resolve, dialTCP: cfg.Dial,
+		identity:    cfg.Identity, allowRaft: cfg.AllowRaft, succeeds: cfg.Succeeds, succeeded: cfg.OnSucceeded,
+		resolve: cfg.Resolve, fallback: cfg.Fallback, dialTCP: cfg.Dial,
 		log: cfg.Logger, failures: loglimit.New(1, time.Second),
 		timeout: cfg.handshakeTimeout, server: server, client: client,
 		handshakes: newHandshakeLimiter(cfg.maxHandshakes),

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -262,6 +263,44 @@ func TestPort_GivesUpAnOldAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = c.Close()
+}
+
+// Claim: calls reach a node at its fallback address, also if that becomes known during a dial, and
+// Raft streams do not. Method: the first address fails or hangs, and the timeout is a minute.
+func TestPort_CallsUseTheFallback(t *testing.T) {
+	for _, first := range []string{"unknown:1", "gone:1"} {
+		b := start(t, "b", allow("a"))
+		b.Raft()
+		var isDialed atomic.Bool
+		a := start(t, "a", func(n *node, c *Config) {
+			n.book["b"], c.handshakeTimeout = first, time.Minute
+			c.Fallback = func(string) string {
+				if isDialed.Load() {
+					return b.address
+				}
+				return ""
+			}
+			c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+				isDialed.Store(true)
+				switch address {
+				case "unknown:1":
+					return nil, errors.New("no such host")
+				case "gone:1":
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+				return new(net.Dialer).DialContext(ctx, network, address)
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		if _, err := a.peer(t, "b").Term(ctx, &peerpb.TermRequest{}, grpc.WaitForReady(true)); err != nil {
+			t.Errorf("call to %s: %v", first, err)
+		}
+		cancel()
+		if _, err := a.Raft().Dial("b", 2*fallbackDelay); !errors.Is(err, hawser.ErrUnavailable) {
+			t.Errorf("Raft stream to %s: %v", first, err)
+		}
+	}
 }
 
 // Claim: once a Raft stream reaches a node that was down, calls to that node skip the reconnect
