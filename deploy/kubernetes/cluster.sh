@@ -21,7 +21,7 @@ self=$(realpath "$0")
 conda_packages=(kubernetes-server=1.34 kubernetes-node=1.34 kubernetes-client=1.34 kubernetes-helm=4 etcd coredns)
 controllers=(cpu cpuacct cpuset memory devices freezer blkio pids systemd)
 cni_plugins=/usr/lib/cni
-# Machine N has the address $lan.1N, and its pods have $pods.N.0/24.
+# Machine N has the address $lan.1N, its DNS server has $lan.2N, and its pods have $pods.N.0/24.
 lan=10.77.0 control=10.77.0.1 pods=10.78 services=10.79.0.0/16
 volumes_per_machine=16
 
@@ -134,7 +134,7 @@ spawn() { # NAME COMMAND...: starts a command in the background, in the cgroup N
 create_network() {
 	local n other
 	mount -t tmpfs none /run
-	echo "nameserver $control" >"$STATE/resolv.conf"
+	echo "nameserver $lan.21" >"$STATE/resolv.conf"
 	# If resolv.conf links into /run, its target has just disappeared.
 	if [ ! -e /etc/resolv.conf ] && [[ $(realpath -m /etc/resolv.conf) == /run/* ]]; then
 		command install -D /dev/null "$(realpath -m /etc/resolv.conf)"
@@ -188,23 +188,31 @@ start_control_plane() {
 	local common=(--kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0)
 	spawn controllers kube-controller-manager "${common[@]}" --root-ca-file "$STATE/api/apiserver.crt" --flex-volume-plugin-dir "$STATE/plugins"
 	spawn scheduler kube-scheduler "${common[@]}"
-	# As in most clusters, the DNS returns the address of a deleted pod for up to 30 s.
-	cat >"$STATE/Corefile" <<-END
-		cluster.local {
-		  bind $control
-		  kubernetes cluster.local {
-		    kubeconfig $KUBECONFIG test
-		    ttl 30
-		  }
-		  cache 30
-		}
-		. {
-		  bind $control
-		  template ANY ANY {
-		    rcode NXDOMAIN
-		  }
-		}
-	END
+}
+
+# As in most clusters, the DNS returns the address of a deleted pod for up to 30 s, and has several
+# caches that expire at different times. Each machine has its own.
+start_dns() {
+	local n
+	for n in $(seq "$MACHINES"); do
+		ip address add "$lan.2$n/24" dev lan
+		cat >>"$STATE/Corefile" <<-END
+			cluster.local {
+			  bind $lan.2$n
+			  kubernetes cluster.local {
+			    kubeconfig $KUBECONFIG test
+			    ttl 30
+			  }
+			  cache 30
+			}
+			. {
+			  bind $lan.2$n
+			  template ANY ANY {
+			    rcode NXDOMAIN
+			  }
+			}
+		END
+	done
 	spawn dns coredns -conf "$STATE/Corefile"
 }
 
@@ -266,7 +274,7 @@ machine() { # N: runs in the machine's namespaces
 		authorization: {mode: AlwaysAllow}
 		resolvConf: $STATE/resolv.conf
 		clusterDomain: cluster.local
-		clusterDNS: [$control]
+		clusterDNS: [$lan.2$1]
 		syncFrequency: 15s
 		imageGCHighThresholdPercent: 100
 		evictionHard: {nodefs.available: 100Mi}
@@ -321,6 +329,7 @@ inside() { # COMMAND...: runs in the cluster's namespaces
 	create_network
 	create_credentials
 	start_control_plane
+	start_dns
 	for n in $(seq "$MACHINES"); do
 		spawn "m$n" ip netns exec "m$n" unshare --mount --uts --ipc --cgroup --pid --fork --kill-child --mount-proc \
 			catatonit -- bash "$self" machine "$n"
