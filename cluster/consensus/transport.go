@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -287,16 +288,20 @@ func isStale(err error) bool {
 	if err == nil {
 		return false
 	}
+	if decoding, ok := errors.AsType[decodeError](err); ok && decoding.Cause() != nil {
+		err = decoding.Cause()
+	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return false
 	}
-	for _, target := range staleErrors {
-		if errors.Is(err, target) {
-			return true
-		}
-	}
-	// The decoder does not wrap the underlying read error.
-	return strings.HasSuffix(err.Error(), "EOF")
+	return slices.ContainsFunc(staleErrors, func(target error) bool { return errors.Is(err, target) }) ||
+		strings.HasSuffix(err.Error(), "EOF")
+}
+
+// decodeError is an error of raft's decoder, which has no method Unwrap.
+type decodeError interface {
+	error
+	Cause() error
 }
 
 // local sends a request to this replica's own raft and waits for the response. If ctx is done

@@ -379,6 +379,30 @@ func TestIsStale_AfterKeepAlive(t *testing.T) {
 	}
 }
 
+// resetStreams dials connections that accept a request, and are then reset.
+type resetStreams struct{ raft.StreamLayer }
+
+func (resetStreams) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
+	c, _ := net.Pipe()
+	return resetConn{c}, nil
+}
+
+type resetConn struct{ net.Conn }
+
+func (resetConn) Write(b []byte) (int, error) { return len(b), nil }
+func (resetConn) Read([]byte) (int, error) {
+	return 0, &net.OpError{Op: "read", Err: syscall.ECONNRESET}
+}
+
+// The decoder of a response hides the connection's error from errors.Is.
+func TestIsStale_ThroughTheDecoder(t *testing.T) {
+	tr := raft.NewNetworkTransport(resetStreams{newHub().listen(t, "A")}, 1, time.Minute, io.Discard)
+	defer func() { _ = tr.Close() }()
+	if err := tr.RequestVote("B", "B", &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{}); !isStale(err) {
+		t.Errorf("not retried: %v", err)
+	}
+}
+
 // fillPool fills the connection pool of the transport from with maxPool stale connections. They
 // lead to node B, which has closed them.
 func fillPool(t *testing.T, h *hub, from raft.Transport, vote func(raft.Transport) error) {
