@@ -143,8 +143,8 @@ func (n *Node) clientAddress(id string) string {
 	return ""
 }
 
-// gossipedPeerAddress returns the peer port of the live node id at the IP address that it uses for
-// gossip. It returns "" unless the node's peer address has a host name, which the DNS may still
+// gossipedPeerAddress returns the address of the live node id that has its gossip IP and its peer
+// port. It returns "" unless the node's peer address has a host name, which the DNS may still
 // resolve to an earlier address.
 func (n *Node) gossipedPeerAddress(id string) string {
 	m := n.gossipMembers()[id]

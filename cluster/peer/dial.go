@@ -18,9 +18,6 @@ import (
 // changed.
 const resolveInterval = 100 * time.Millisecond
 
-// fallbackDelay is the time after which a pending dial also tries the node's fallback address.
-const fallbackDelay = 250 * time.Millisecond
-
 // dialNode connects to a node at the address that Resolve returns. It aborts the dial if the node's
 // address changes. The old address may no longer belong to any machine, and the dial would then
 // hang until the timeout.
@@ -33,22 +30,16 @@ func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*authConn, 
 	if !ours.HasCluster() {
 		return nil, dialError(hawser.CodeUnavailable, addr, fmt.Sprintf("node %q belongs to no cluster yet", ours.NodeID), nil)
 	}
-	fallback := p.fallbackFor(nodeID, k)
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		hasMoved := func() bool {
-			now, _ := p.resolve(nodeID)
-			other := p.fallbackFor(nodeID, k)
-			return now != addr || other != "" && other != fallback
-		}
-		if awaitMove(ctx, hasMoved) {
+		if p.awaitMove(ctx, nodeID, addr) {
 			cancel(errMoved)
 		}
 	})
 	defer watching.Wait()
 	defer cancel(nil)
-	c, err := p.dialEither(ctx, dialParams{addr: addr, want: nodeID, ours: ours, kind: k}, fallback)
+	c, err := p.dialWithFallback(ctx, dialParams{addr: addr, want: nodeID, ours: ours, kind: k})
 	p.secrets.recordRefusal(nodeID, errors.Is(err, errBadProof))
 	if err != nil && errors.Is(context.Cause(ctx), errMoved) {
 		return nil, dialError(hawser.CodeUnavailable, addr, "", errMoved) // report that the node's address changed, not that the dial was canceled
@@ -56,59 +47,11 @@ func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*authConn, 
 	return c, err
 }
 
-// fallbackFor returns the fallback address for a connection of kind k, or "".
-//
-// A restarted node can win an election while the DNS still has its previous address, and the others
-// must then reach it with their calls. Raft streams have no fallback, so that a restarted follower
-// becomes ready only once its name resolves. Otherwise a rolling restart would be so fast that all
-// names are outdated for clients at once.
-func (p *Port) fallbackFor(nodeID string, k kind) string {
-	if k != kindRPC {
-		return ""
-	}
-	return p.fallback(nodeID)
-}
-
-// dialEither does what dial does. If that fails or takes long, it also dials fallback, unless that is
-// empty. It returns the error of the first address.
-func (p *Port) dialEither(ctx context.Context, d dialParams, fallback string) (*authConn, error) {
-	if fallback == "" {
-		return p.dial(ctx, d)
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	delay, endDelay := context.WithTimeout(ctx, fallbackDelay)
-	var second *authConn
-	var dialing sync.WaitGroup
-	dialing.Go(func() {
-		if <-delay.Done(); ctx.Err() != nil {
-			return
-		}
-		other := d
-		other.addr = fallback
-		if second, _ = p.dial(ctx, other); second != nil {
-			cancel()
-		}
-	})
-	first, err := p.dial(ctx, d)
-	if err == nil {
-		cancel()
-	}
-	endDelay()
-	dialing.Wait()
-	if second == nil {
-		return first, err
-	}
-	if first != nil {
-		first.abandon()
-	}
-	return second, nil
-}
-
 var errMoved = errors.New("the node's address has changed; the next dial uses the new address")
 
-// awaitMove waits until hasMoved returns true. It returns false if ctx is done first.
-func awaitMove(ctx context.Context, hasMoved func() bool) bool {
+// awaitMove waits until Resolve returns an address other than addr. It returns false if ctx is done
+// first.
+func (p *Port) awaitMove(ctx context.Context, nodeID, addr string) bool {
 	tick := time.NewTicker(resolveInterval)
 	defer tick.Stop()
 	for {
@@ -116,7 +59,7 @@ func awaitMove(ctx context.Context, hasMoved func() bool) bool {
 		case <-ctx.Done():
 			return false
 		case <-tick.C:
-			if hasMoved() {
+			if now, _ := p.resolve(nodeID); now != addr {
 				return true
 			}
 		}

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -266,40 +265,40 @@ func TestPort_GivesUpAnOldAddress(t *testing.T) {
 }
 
 // Claim: calls reach a node at its fallback address, also if that becomes known during a dial, and
-// Raft streams do not. Method: the first address fails or hangs, and the timeout is a minute.
+// Raft streams do not. Method: the first address fails or hangs, in virtual time.
 func TestPort_CallsUseTheFallback(t *testing.T) {
-	for _, first := range []string{"unknown:1", "gone:1"} {
-		b := start(t, "b", allow("a"))
-		b.Raft()
-		var isDialed atomic.Bool
-		a := start(t, "a", func(n *node, c *Config) {
-			n.book["b"], c.handshakeTimeout = first, time.Minute
-			c.Fallback = func(string) string {
-				if isDialed.Load() {
+	for first, known := range map[string]time.Duration{"unknown:1": 0, "gone:1": time.Second} {
+		simnet.Test(t, func(t *testing.T, host *simnet.Host) {
+			b, began := start(t, "b", on(host), allow("a")), time.Now()
+			b.Raft()
+			a := start(t, "a", on(host), func(n *node, c *Config) {
+				n.book["b"] = first
+				c.Fallback = func(string) string {
+					if time.Since(began) < known {
+						return ""
+					}
 					return b.address
 				}
-				return ""
-			}
-			c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-				isDialed.Store(true)
-				switch address {
-				case "unknown:1":
-					return nil, errors.New("no such host")
-				case "gone:1":
-					<-ctx.Done()
-					return nil, ctx.Err()
+				c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+					switch address {
+					case "unknown:1":
+						return nil, errors.New("no such host")
+					case "gone:1":
+						<-ctx.Done()
+						return nil, ctx.Err()
+					}
+					return host.DialContext(ctx, network, address)
 				}
-				return new(net.Dialer).DialContext(ctx, network, address)
+			})
+			c, err := a.dialNode(t.Context(), "b", kindRPC)
+			if err != nil {
+				t.Fatalf("call to %s: %v", first, err)
+			}
+			c.abandon()
+			if _, err := a.Raft().Dial("b", 0); !errors.Is(err, hawser.ErrUnavailable) {
+				t.Errorf("Raft stream to %s: %v", first, err)
 			}
 		})
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		if _, err := a.peer(t, "b").Term(ctx, &peerpb.TermRequest{}, grpc.WaitForReady(true)); err != nil {
-			t.Errorf("call to %s: %v", first, err)
-		}
-		cancel()
-		if _, err := a.Raft().Dial("b", 2*fallbackDelay); !errors.Is(err, hawser.ErrUnavailable) {
-			t.Errorf("Raft stream to %s: %v", first, err)
-		}
 	}
 }
 
