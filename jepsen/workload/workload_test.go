@@ -29,6 +29,7 @@ import (
 const (
 	clients  = 3 // clients per workload
 	duration = 4 * time.Second
+	minOps   = 1000 // a busy machine runs for longer, until the history has this many operations
 )
 
 // Claim: in a cluster whose leader dies, every workload passes its own checkers, and each checker
@@ -60,7 +61,7 @@ func TestWorkloads(t *testing.T) {
 		isLimited := func(op history.Op) bool {
 			return op.Kind == history.Save && op.Outcome == history.OK && strings.HasPrefix(op.Agent, workload.QueuesName) && op.Key != ""
 		}
-		return has(history.Archive) && has(history.Transfer) && slices.ContainsFunc(ops, isLimited)
+		return len(ops) >= minOps && has(history.Archive) && has(history.Transfer) && has(history.Streamed) && slices.ContainsFunc(ops, isLimited)
 	})
 	ops, final, err := end(t.Context(), all, conn, watcher, recorder)
 	if err != nil {
