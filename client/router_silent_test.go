@@ -7,7 +7,6 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -20,12 +19,7 @@ import (
 // result, as they do while they forward it to the frozen leader.
 func TestRoute_SilentNodeIsRetriedLast(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		cluster, c := start(t, 3)
-		a := c.Agent("a")
-		for range 3 {
-			save(t, a)
-			synctest.Wait()
-		}
+		cluster, _, a := startAtLeader(t)
 		elected := time.Now().Add(time.Second)
 		cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
 			switch {
@@ -66,12 +60,7 @@ func TestRoute_TimeoutOutlastsTheCall(t *testing.T) {
 
 func saveAfterTimeout(t *testing.T, leaderFault fakecluster.Fault) {
 	t.Helper()
-	cluster, c := start(t, 3)
-	a := c.Agent("a")
-	for range 3 {
-		save(t, a)
-		synctest.Wait()
-	}
+	cluster, c, a := startAtLeader(t)
 	elected := time.Now().Add(3 * time.Second)
 	cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
 		switch {
@@ -99,12 +88,7 @@ func saveAfterTimeout(t *testing.T, leaderFault fakecluster.Fault) {
 func TestRoute_ReturnsToRecoveredLeader(t *testing.T) {
 	for isCutOff, wait := range map[bool]time.Duration{false: time.Second, true: 6 * time.Second} {
 		bubble(t, func(t *testing.T) {
-			cluster, c := start(t, 3)
-			a := c.Agent("a")
-			for range 3 {
-				save(t, a)
-				synctest.Wait()
-			}
+			cluster, c, a := startAtLeader(t)
 			cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
 				switch {
 				case call.Node == 0:

@@ -86,12 +86,7 @@ func TestRoute_PrefersTheLeader(t *testing.T) {
 // When the leader dies, saves continue on the new leader, and the client learns its address.
 func TestRoute_LeaderChange(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		cluster, c := start(t, 3)
-		a := c.Agent("a")
-		for range 3 {
-			save(t, a)
-			synctest.Wait()
-		}
+		cluster, c, a := startAtLeader(t)
 		cluster.StopNode(0)
 		time.AfterFunc(700*time.Millisecond, func() { cluster.Lead(1) })
 		took := elapsed(func() { save(t, a) })
@@ -309,4 +304,16 @@ func TestRoute_OlderTermDoesNotCount(t *testing.T) {
 			t.Errorf("the save went to %v, the leader is 1", nodes)
 		}
 	})
+}
+
+// startAtLeader starts three nodes, and saves an agent until the client is connected to the leader.
+func startAtLeader(t *testing.T) (*fakecluster.Cluster, *client.Client, *client.Agent) {
+	t.Helper()
+	cluster, c := start(t, 3)
+	a := c.Agent("a")
+	for range 3 {
+		save(t, a)
+		synctest.Wait()
+	}
+	return cluster, c, a
 }
