@@ -113,6 +113,7 @@ var releasedPackages = strings.NewReplacer("alert.", "signal.", "audit.", "trail
 // releasedLevels has the MaxLevel of each release.
 var releasedLevels = map[string]uint32{
 	"4d792ae": table.Level1, "bc06c10a": table.Level2, "8fa9f673": table.Level3, "3e359e39": table.Level4, "0c0f2053": table.Level5,
+	"aa4609b9": table.Level6,
 }
 
 // releasedCommands returns the commands and fields that the releases up to a feature level have
