@@ -100,6 +100,8 @@ const (
 	Level4 uint32 = 4
 	// Level5 is the level of release 0.4.0.
 	Level5 uint32 = 5
-	// Level6 is the level of everything added since 0.4.0.
+	// Level6 is the level of release 0.5.0.
 	Level6 uint32 = 6
+	// Level7 is the level of everything added since 0.5.0.
+	Level7 uint32 = 7
 )
