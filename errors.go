@@ -113,6 +113,9 @@ const (
 	// journal. It does not run again. Continue without the result, or resolve the effect with a
 	// result.
 	CodeEffectResultGone
+	// CodeTxnUndone is a repeat of a transaction that has committed, and that a rollback has since
+	// undone. Check the participants, and use a new id to perform the transaction again.
+	CodeTxnUndone
 
 	codeEnd = iota // keep last; untyped, so that exhaustive switches need not list it
 )
@@ -130,7 +133,7 @@ var codeNames = [...]string{
 	CodeTxnLocked: "locked by a transaction", CodeTxnAborted: "transaction aborted",
 	CodeMessageGone:   "message gone",
 	CodeEffectUnknown: "effect unknown", CodeEffectSkipped: "effect skipped", CodeEffectFailed: "effect failed",
-	CodeWrongCluster: "wrong cluster", CodeEffectResultGone: "effect result gone",
+	CodeWrongCluster: "wrong cluster", CodeEffectResultGone: "effect result gone", CodeTxnUndone: "transaction undone",
 }
 
 // Codes returns every code except [CodeOK], in order.
@@ -185,7 +188,7 @@ func (c Code) Retry() Retry {
 		CodeStorageFull, CodeRequestExpired, CodeRequestMismatch, CodeWrongGeneration, CodeCorrupt, CodeUnauthenticated,
 		CodePermissionDenied, CodeUnimplemented, CodeDeadline, CodeCanceled, CodeRefused, CodeKeyframeNeeded,
 		CodeCompacted, CodeLeaseExpired, CodeOwnershipLost, CodeBusy, CodeTxnLocked, CodeTxnAborted,
-		CodeMessageGone, CodeEffectUnknown, CodeEffectSkipped, CodeEffectFailed, CodeEffectResultGone:
+		CodeMessageGone, CodeEffectUnknown, CodeEffectSkipped, CodeEffectFailed, CodeEffectResultGone, CodeTxnUndone:
 		return RetryNever
 	}
 	return RetryNever // a code from a newer server
@@ -228,6 +231,7 @@ var (
 	ErrEffectFailed     error = &Error{Code: CodeEffectFailed}
 	ErrWrongCluster     error = &Error{Code: CodeWrongCluster}
 	ErrEffectResultGone error = &Error{Code: CodeEffectResultGone}
+	ErrTxnUndone        error = &Error{Code: CodeTxnUndone}
 )
 
 // Error is the general error type of Hawser operations. Every field except Code is optional. It
@@ -483,6 +487,11 @@ func (e *TxnAbortedError) Error() string {
 	}
 	if missing > 1 {
 		text += fmt.Sprintf(", nor have %d others", missing-1)
+	}
+	for _, p := range e.Txn.Participants {
+		if p.Vote == VoteNone && p.Reason != "" {
+			text += fmt.Sprintf("; %q failed to prepare: %s", p.Agent.Name, p.Reason)
+		}
 	}
 	return text
 }

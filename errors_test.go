@@ -58,6 +58,7 @@ var sentinels = []struct {
 	{33, hawser.CodeEffectFailed, hawser.ErrEffectFailed, hawser.RetryNever},
 	{34, hawser.CodeWrongCluster, hawser.ErrWrongCluster, hawser.RetryBackoff},
 	{35, hawser.CodeEffectResultGone, hawser.ErrEffectResultGone, hawser.RetryNever},
+	{36, hawser.CodeTxnUndone, hawser.ErrTxnUndone, hawser.RetryNever},
 }
 
 // Claim: every code has its own fixed number, description, sentinel and retry advice. A sentinel

@@ -31,6 +31,8 @@ const (
 	ReasonSequenceGap Reason = "sequence_gap"
 	// ReasonUnknownTxn means that a transaction never began, or is no longer recorded.
 	ReasonUnknownTxn Reason = "unknown_txn"
+	// ReasonTxnIDInUse means that an aborted attempt still occupies a transaction's id.
+	ReasonTxnIDInUse Reason = "txn_id_in_use"
 	// ReasonPurged means that a restore found no agent or version, and that the agent was purged.
 	ReasonPurged Reason = "purged"
 	// ReasonErasureIncomplete means that an erasure has purged the named agent, and that other agents

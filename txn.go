@@ -153,13 +153,26 @@ type TxnInfo struct {
 	// Kept is set if the transaction was resolved manually. It is then retained until a caller
 	// forgets it explicitly.
 	Kept bool
+	// Once is set if the id commits at most once while the transaction log has the commit.
+	Once bool
+	// Repeated is set in the result of a call that returns the commit of an earlier call. The call
+	// itself has changed nothing.
+	Repeated bool
+	// Undone is set if a rollback has undone the commit for at least one participant.
+	Undone bool
+	// EarlierCommits is the number of earlier commits with this id, as far as the log knows.
+	EarlierCommits uint64
+	// Attempt distinguishes transactions that have the same id. It is 0 for a transaction that began
+	// below feature level 7.
+	Attempt uint64
 }
 
 // TxnParticipant describes one agent in a transaction.
 type TxnParticipant struct {
 	Agent AgentID
 	Vote  Vote
-	// Reason explains a no vote or a manual resolution.
+	// Reason explains a no vote or a manual resolution. For a participant that has not voted, it is
+	// the last error of its Prepare.
 	Reason string
 	// Epoch is the epoch under which the participant voted, or 0 without a claim. Work that an
 	// external resource prepared under any other epoch is invalid; see [PreparedID].
@@ -173,6 +186,8 @@ type TxnParticipant struct {
 	// Waiting is the transaction that is ahead of this one in the agent's queue. It is zero if this
 	// transaction is first or the participant has voted.
 	Waiting TxnID
+	// Undone is set if the agent was rolled back to a version that does not include Version.
+	Undone bool
 }
 
 // PreparedID is the name under which a participant prepares its part of a transaction in an

@@ -40,6 +40,7 @@ func CheckStore(t *testing.T, m *Machine) {
 	k.checkUploads()
 	k.checkCoordination()
 	k.checkTxns()
+	k.checkTxnLogs()
 	k.checkMessages()
 	k.checkCuts()
 	k.checkTagKeys()

@@ -27,6 +27,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/fsm/txnlog"
 	"github.com/hawserdb/hawser/internal/auth"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/halt"
@@ -156,6 +157,13 @@ var (
 		&audit.SetSettings{Settings: audit.Settings{MaxAge: time.Hour, MaxBytes: 1 << 40, Reads: true}},
 		&claim.SetHealth{Term: 300, Changes: []claim.HealthChange{{Agent: sampleSave.Agent, Token: 1 << 40, State: hawser.HealthUnhealthy, Reason: "r"}, {Agent: sampleRef.Agent, Token: 1}}},
 		&Note{Agent: sampleSave.Agent, Kind: hawser.EventRuntimeStateBad, Number: 300, Instance: "i", Reason: "r", Generation: 301},
+		&twophase.BeginTxn{ID: sampleTxnID, Participants: []twophase.TxnTask{{Agent: sampleSave.Agent, Payload: []byte("p")}}, Deadline: 1e18, Once: true},
+		&twophase.VoteTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Yes: true, Attempt: 300},
+		&twophase.DecideTxn{ID: sampleTxnID, Commit: true, Attempt: 300},
+		&twophase.AcknowledgeTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Attempt: 300},
+		&twophase.ReportFailure{ID: sampleTxnID, Agent: sampleSave.Agent, Reason: "r", Fence: 1 << 40, Generation: 301, Attempt: 300},
+		&txnlog.Configure{Namespace: "default", Keep: 1e12, MaxBytes: 1 << 40},
+		&txnlog.Trim{Namespace: "default"},
 		&twophase.SweepTxns{IDs: []hawser.TxnID{sampleTxnID, {Namespace: "n", ID: "u"}}},
 		&inbox.OpenSession{Namespace: "default", Session: hawser.SessionID{1}, Instance: "i", Deadline: 1e18, Generation: 300},
 		&inbox.CloseSession{Namespace: "default", Session: hawser.SessionID{1}, Generation: 300},

@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/fsm/txnlog"
 )
 
 // Command is an operation of the state machine: a pointer to one of the types in commandTypes.
@@ -122,6 +123,9 @@ var commandTypes = [...]struct {
 	78: {table.Level4, newCommand[history.EraseFor]},
 	79: {table.Level5, newCommand[history.ResumeRetention]},
 	80: {table.Level5, newCommand[queue.Admit]},
+	81: {table.Level7, newCommand[txnlog.Configure]},
+	82: {table.Level7, newCommand[txnlog.Trim]},
+	83: {table.Level7, newCommand[twophase.ReportFailure]},
 }
 
 func newCommand[T any, P interface {

@@ -84,7 +84,7 @@ func newGenerator(t *testing.T, rng *rand.Rand) *generator {
 	return &generator{
 		t: t, rng: rng, m: open(t, "state", opts), states: states,
 		model: &model{
-			t: t, agents: map[hawser.AgentID]*modelAgent{}, txns: map[hawser.TxnID]*modelTxn{}, states: states,
+			t: t, agents: map[hawser.AgentID]*modelAgent{}, txns: map[hawser.TxnID]*modelTxn{}, logged: map[hawser.TxnID]*modelTxn{}, states: states,
 			committed: map[hawser.Hash]bool{}, outcomes: map[string]int{},
 		},
 	}

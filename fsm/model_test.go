@@ -32,6 +32,7 @@ type model struct {
 	refused      int
 	coordination modelCoordination
 	txns         map[hawser.TxnID]*modelTxn
+	logged       map[hawser.TxnID]*modelTxn // the removed transactions that a lookup finds
 	// time is the newest timestamp. states holds all states sent, and committed marks the states
 	// that transactions turned into versions. outcomes counts how often each outcome occurred.
 	time      int64

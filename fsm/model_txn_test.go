@@ -80,6 +80,9 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 	generation := uint64(0)
 	switch c := c.(type) {
 	case *twophase.BeginTxn:
+		if m.isUndone(c, res) {
+			return hawser.CodeTxnUndone, false
+		}
 		return m.begin(c)
 	case *twophase.SweepTxns:
 		m.sweep(c, res)
@@ -99,6 +102,9 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 		return hawser.CodeWrongGeneration, false
 	}
 	t := m.txns[id]
+	if _, isDecision := c.(*twophase.DecideTxn); t == nil && isDecision && m.level >= table.Level7 {
+		t = m.logged[id]
+	}
 	if t == nil {
 		return hawser.CodeNotFound, false
 	}
@@ -135,7 +141,7 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 		}
 		m.checkTxn(res.Txn, t)
 		m.revision++
-		delete(m.txns, id)
+		m.removeTxn(t)
 		return hawser.CodeOK, false
 	}
 	m.checkTxn(res.Txn, t)
@@ -175,6 +181,24 @@ func (m *model) begin(c *twophase.BeginTxn) (code hawser.Code, repeated bool) {
 	t.begun = m.revision
 	m.txns[c.ID] = t
 	return hawser.CodeOK, false
+}
+
+// removeTxn removes a finished transaction. Below level 7, only commits that needed an acknowledgement
+// leave a trace.
+func (m *model) removeTxn(t *modelTxn) {
+	delete(m.txns, t.begin.ID)
+	t.kept = false
+	isRemembered := m.level >= table.Level2 && t.state == hawser.TxnCommitted && slices.ContainsFunc(t.participants, func(p modelParticipant) bool { return !p.quiet })
+	if m.level >= table.Level7 || isRemembered {
+		m.logged[t.begin.ID] = t
+	}
+}
+
+// isUndone reports whether a repeat of a commit was refused because of a rollback. TestTxnLog_Model
+// checks that answer against the states.
+func (m *model) isUndone(c *twophase.BeginTxn, res table.Result) bool {
+	t := m.txns[c.ID]
+	return m.level >= table.Level7 && t != nil && t.state == hawser.TxnCommitted && hawser.CodeOf(res.Err) == hawser.CodeTxnUndone
 }
 
 func (m *model) expire(t *modelTxn) {
@@ -309,7 +333,7 @@ func (m *model) sweep(c *twophase.SweepTxns, res table.Result) {
 			m.expire(t)
 			t.decided = before + 1
 		case t.done() && !t.kept:
-			delete(m.txns, id)
+			m.removeTxn(t)
 			m.outcomes["removed"]++
 		default:
 			continue

@@ -52,6 +52,7 @@ var faults = map[hawser.Code]fault{
 	hawser.CodeBusy:             {"busy", http.StatusConflict},
 	hawser.CodeTxnLocked:        {"txn_locked", http.StatusConflict},
 	hawser.CodeTxnAborted:       {"txn_aborted", http.StatusConflict},
+	hawser.CodeTxnUndone:        {"txn_undone", http.StatusConflict},
 	hawser.CodeMessageGone:      {"message_gone", http.StatusConflict},
 	hawser.CodeEffectUnknown:    {"effect_unknown", http.StatusConflict},
 	hawser.CodeEffectSkipped:    {"effect_skipped", http.StatusConflict},

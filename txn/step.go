@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Input is an event applied to a transaction: a [Ballot], [Decide], [Expire], [Acknowledge] or
-// [Resolve].
+// Input is an event applied to a transaction: a [Ballot], [Failure], [Decide], [Expire],
+// [Acknowledge] or [Resolve].
 type Input interface {
 	apply(t *Txn, at int64) ([]Action, error)
 }
@@ -31,6 +31,12 @@ type Ballot struct {
 	Reason string
 	// Quiet indicates that the participant has nothing to do after the decision; see [Participant].
 	Quiet bool
+}
+
+// Failure reports why a participant cannot vote yet. It is ignored after the vote or the decision.
+type Failure struct {
+	Agent  hawser.AgentID
+	Reason string
 }
 
 // Decide is the initiator's decision, or an operator's abort.
@@ -158,6 +164,7 @@ func (b Ballot) apply(t *Txn, at int64) ([]Action, error) {
 		return nil, t.refuse(hawser.CodeInvalid, "vote", "the reason is longer than %d bytes", maxReason)
 	}
 	p.Vote, p.Epoch, p.Digest, p.Quiet = vote, b.Epoch, b.Digest, b.Quiet
+	p.Reason = ""
 	if !b.Yes {
 		p.Reason = b.Reason
 		// Avoid %q: its escaping depends on the Go release, and this text is replicated.
@@ -174,6 +181,21 @@ func (b Ballot) apply(t *Txn, at int64) ([]Action, error) {
 		return append(actions, Action{Kind: Announce}), nil
 	}
 	return append(actions, t.commit(at)...), nil
+}
+
+func (f Failure) apply(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // implements Input
+	const op = "report failure"
+	i := t.Participant(f.Agent)
+	switch {
+	case i < 0:
+		return nil, t.refuse(hawser.CodeInvalid, op, "agent %q is not a participant", f.Agent)
+	case f.Reason == "" || len(f.Reason) > maxReason:
+		return nil, t.refuse(hawser.CodeInvalid, op, "a reason of 1 to %d bytes is required", maxReason)
+	}
+	if p := &t.Participants[i]; t.State == hawser.TxnPending && p.Vote == hawser.VoteNone {
+		p.Reason = f.Reason
+	}
+	return nil, nil
 }
 
 func (d Decide) apply(t *Txn, at int64) ([]Action, error) {

@@ -46,7 +46,8 @@ type Participant struct {
 	Epoch uint64
 	// Digest identifies the content of the vote.
 	Digest hawser.Hash
-	// Reason explains a no vote, or holds the reason given to [Resolve].
+	// Reason explains a no vote, or holds the reason given to [Resolve]. Before the vote, it holds the
+	// last [Failure].
 	Reason string
 	// Quiet indicates that the participant has nothing to do after the decision, so its vote also
 	// counts as its acknowledgement.

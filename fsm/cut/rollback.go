@@ -256,7 +256,7 @@ func (q *RollbackCut) rollBack(c Cuts, s *cutStep, why string) (number uint64, e
 	if err != nil {
 		return 0, err
 	}
-	return res.Number, c.Journals.Rewind(s.a, res.Number, s.number)
+	return res.Number, c.RecordRollback(s.a, res.Number, s.number)
 }
 
 // cutReason returns the reason for the events of claims and transactions that a rollback ends.

@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/txnlog"
 )
 
 // Rollback appends a copy of an older version of the same agent. Its cost does not depend on the
@@ -85,5 +86,14 @@ func (r *Rollback) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	return res, c.Journals.Rewind(a, res.Number, r.Number)
+	return res, c.RecordRollback(a, res.Number, r.Number)
+}
+
+// RecordRollback notifies the effect journal and the transaction log that the agent's version made is
+// a copy of its version to.
+func (c Histories) RecordRollback(a *table.Agent, made, to uint64) error {
+	if err := c.Journals.Rewind(a, made, to); err != nil {
+		return err
+	}
+	return txnlog.RecordRollback(c.Tx, a.ID, made, to)
 }

@@ -69,6 +69,7 @@ import (
 //	M ns 0 name              counters and anomalies of an agent's metrics
 //	M ns 1 time name         agents with metrics, by the time of their last set
 //	M ns 2 name 0 slot       set of metrics
+//	N, X, Y                  transaction logs; see package txnlog
 //	Q                        index of due agents; see package queue
 //	R ns                     served prefixes of a namespace
 //	S                        alert counters
@@ -127,6 +128,10 @@ const (
 
 	PrefixStream      = 'T'
 	PrefixStreamUsage = 'W'
+
+	PrefixTxnLogHeader = 'N'
+	PrefixTxnLog       = 'X'
+	PrefixTxnLogIndex  = 'Y'
 )
 
 // AccessKey returns the key of the record that holds the tokens and access rules. The record

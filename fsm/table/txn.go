@@ -46,6 +46,32 @@ type TxnRecord struct {
 	BegunRev, DecidedRev uint64
 	// Versions holds the version created for each participant, or 0.
 	Versions []uint64
+	// Repeat is zero if the transaction began below [Level7].
+	Repeat TxnRepeat
+}
+
+// TxnRepeat holds the data that decides how a later request with a transaction's ID is answered.
+type TxnRepeat struct {
+	// Content identifies the participants and payloads, regardless of their order and the deadline.
+	Content hawser.Hash
+	// Once is set if the ID must not commit again after this transaction has committed.
+	Once bool
+	// EarlierCommits counts the earlier commits with this ID.
+	EarlierCommits uint64
+	// Joined is the latest deadline of the other requests that waited for this transaction, or 0.
+	Joined int64
+}
+
+// IsZero reports whether the transaction began below [Level7].
+func (r *TxnRepeat) IsZero() bool { return r.Content == hawser.Hash{} }
+
+// Fields implements [Record].
+func (r *TxnRepeat) Fields(f *Fields) {
+	f.Raw(r.Content[:])
+	f.Bool(&r.Once)
+	f.Uint(&r.EarlierCommits)
+	f.Int63(&r.Joined)
+	f.Check(!r.IsZero())
 }
 
 // Fields implements [Record].
@@ -72,6 +98,9 @@ func (t *TxnRecord) Fields(f *Fields) {
 		if f.Bool(&p.Quiet, &p.Acknowledged, &p.Resolved); f.Decoding() {
 			p.Agent.Namespace = t.ID.Namespace
 		}
+	}
+	if f.More(!t.Repeat.IsZero()) {
+		t.Repeat.Fields(f)
 	}
 }
 

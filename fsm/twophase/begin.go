@@ -11,8 +11,10 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// BeginTxn begins a transaction and adds it to the queue of every participant. It is idempotent. A
-// different transaction with the same ID is rejected with hawser.ErrRequestMismatch.
+const opBegin = "begin transaction"
+
+// BeginTxn begins a transaction and adds it to the queue of every participant. It is idempotent. See
+// [BeginTxn.answerRepeat] for requests with an ID that was used before.
 type BeginTxn struct {
 	ID           hawser.TxnID
 	Participants []TxnTask
@@ -23,6 +25,9 @@ type BeginTxn struct {
 	// retry after the deadline is rejected.
 	Deadline   int64
 	Generation uint64
+	// Once lets the ID commit at most once, whatever the deadlines of its requests. It needs
+	// [table.Level7].
+	Once bool
 }
 
 // TxnTask names a participant and the payload that the transaction sends to it.
@@ -35,7 +40,7 @@ type TxnTask struct {
 // entry malformed.
 func (b *BeginTxn) Fields(f *table.Fields) {
 	f.Txn(&b.ID)
-	f.Bool(&b.Manual)
+	table.Flags(f, &b.Manual, &b.Once)
 	f.Int(&b.Deadline)
 	f.Uint(&b.Generation)
 	for i := range table.Items(f, 3, &b.Participants) {
@@ -43,6 +48,9 @@ func (b *BeginTxn) Fields(f *table.Fields) {
 		f.Bytes(&b.Participants[i].Payload)
 	}
 }
+
+// FieldLevel returns the feature level of the newest field that is set.
+func (b *BeginTxn) FieldLevel() uint32 { return level7If(b.Once) }
 
 // Traits implements fsm.Treated.
 func (b *BeginTxn) Traits() table.Traits {
@@ -55,17 +63,17 @@ func (b *BeginTxn) Traits() table.Traits {
 
 func (b *BeginTxn) check() error {
 	if !validTxn(b.ID) {
-		return table.Invalid("begin transaction", "invalid transaction id")
+		return table.Invalid(opBegin, "invalid transaction id")
 	}
 	size := 0
 	for _, p := range b.Participants {
 		if !table.ValidAgent(p.Agent) {
-			return hawser.Errorf(hawser.CodeInvalid, "begin transaction", b.ID.String(), "invalid participant name")
+			return hawser.Errorf(hawser.CodeInvalid, opBegin, b.ID.String(), "invalid participant name")
 		}
 		size += len(p.Payload)
 	}
 	if size > maxTxnPayload {
-		return hawser.Errorf(hawser.CodeTooLarge, "begin transaction", b.ID.String(), "the payloads have %d bytes, the limit is %d", size, maxTxnPayload)
+		return hawser.Errorf(hawser.CodeTooLarge, opBegin, b.ID.String(), "the payloads have %d bytes, the limit is %d", size, maxTxnPayload)
 	}
 	return nil
 }
@@ -83,46 +91,51 @@ func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 		return c.Refuse(err)
 	}
 	if g := b.Generation; g != 0 && g != c.State.Generation {
-		return c.Refuse(table.OtherGeneration("begin transaction", b.ID.String(), g, c.State.Generation))
+		return c.Refuse(table.OtherGeneration(opBegin, b.ID.String(), g, c.State.Generation))
 	}
-	digest := b.digest()
-	t, err := c.Txn(b.ID)
-	switch {
-	case err != nil:
+	live, err := c.Txn(b.ID)
+	if err == nil && live != nil && (b.Once || live.Digest == b.digest()) {
+		_, err = c.Step(live, txn.Expire{})
+	}
+	if err != nil {
 		return table.Result{}, err
-	case t != nil && t.Digest != digest:
-		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "begin transaction", b.ID.String(),
-			"a transaction with this id has different participants, payloads or deadline"))
-	case t != nil:
-		if _, err := c.Step(t, txn.Expire{}); err != nil {
-			return table.Result{}, err
-		}
-		res := c.txnResult(t)
-		res.Repeated = true
-		return res, nil
 	}
+	used, err := c.usesOf(b.ID)
+	if err != nil {
+		return table.Result{}, err
+	}
+	rec := b.newRecord(c.State.Level, used.commit)
+	if res, isAnswered, err := b.answerRepeat(c, &rec, used); isAnswered || err != nil {
+		return res, err
+	}
+	begun, refusal := b.begin(c.State.Time)
+	if refusal != nil {
+		return c.Refuse(refusal)
+	}
+	if refusal, err = c.admit(b); err != nil || refusal != nil {
+		return c.RefuseOr(refusal, err)
+	}
+	rec.Txn = begun
+	return c.begun(b, rec)
+}
+
+// begin calls txn.Begin for the request.
+func (b *BeginTxn) begin(now int64) (txn.Txn, error) {
 	agents := make([]hawser.AgentID, len(b.Participants))
 	for i, p := range b.Participants {
 		agents[i] = p.Agent
 	}
-	begun, refusal := txn.Begin(b.ID, agents, b.Manual, b.Deadline, c.State.Time)
-	if refusal != nil {
-		return c.Refuse(refusal)
-	}
-	if refusal, err = c.checkParticipants(b); err != nil || refusal != nil {
-		return c.RefuseOr(refusal, err)
-	}
-	return c.begun(b, begun, digest)
+	return txn.Begin(b.ID, agents, b.Manual, b.Deadline, now)
 }
 
-// checkParticipants refuses a transaction if an agent cannot take part.
-func (c Txns) checkParticipants(b *BeginTxn) (refusal, err error) {
+// admit refuses a transaction if an agent cannot take part, or if a limit is reached.
+func (c Txns) admit(b *BeginTxn) (refusal, err error) {
 	tally, err := c.counters(b.ID.Namespace)
 	if err != nil {
 		return nil, err
 	}
 	if tally.open >= maxOpenTxns {
-		return hawser.Errorf(hawser.CodeOverloaded, "begin transaction", b.ID.String(), "the namespace has reached its limit of %d unfinished transactions", tally.open), nil
+		return hawser.Errorf(hawser.CodeOverloaded, opBegin, b.ID.String(), "the namespace has reached its limit of %d unfinished transactions", tally.open), nil
 	}
 	for _, p := range b.Participants {
 		a, err := c.Agent(p.Agent)
@@ -131,21 +144,27 @@ func (c Txns) checkParticipants(b *BeginTxn) (refusal, err error) {
 		}
 		switch {
 		case a.Live == 0 && !a.Busy:
-			return table.NotFound("begin transaction", p.Agent, "there is no such agent, so it cannot be a participant"), nil
+			return table.NotFound(opBegin, p.Agent, "there is no such agent, so it cannot be a participant"), nil
 		case a.Queued >= maxQueued:
-			return hawser.Errorf(hawser.CodeOverloaded, "begin transaction", b.ID.String(), "%d transactions are already queued for agent %q", a.Queued, p.Agent), nil
+			return hawser.Errorf(hawser.CodeOverloaded, opBegin, b.ID.String(), "%d transactions are already queued for agent %q", a.Queued, p.Agent), nil
 		}
 	}
-	return nil, nil
+	log, err := c.Log(b.ID.Namespace)
+	if err == nil && b.Once && log.IsFull() {
+		refusal = hawser.Errorf(hawser.CodeStorageFull, opBegin, b.ID.String(),
+			`commits that must not be repeated fill the namespace's transaction log (%d bytes); raise its size or shorten its time with "hawser txn log set"`, log.MaxBytes)
+	}
+	return refusal, err
 }
 
-func (c Txns) begun(b *BeginTxn, begun txn.Txn, digest hawser.Hash) (table.Result, error) {
+func (c Txns) begun(b *BeginTxn, rec table.TxnRecord) (table.Result, error) {
 	c.Revise()
 	t, err := table.Txns.Get(c.Tx, b.ID)
 	if err != nil {
 		return table.Result{}, err
 	}
-	t.TxnRecord, t.Changed = table.TxnRecord{Txn: begun, Digest: digest, BegunRev: c.State.Revision, Versions: make([]uint64, len(begun.Participants))}, true
+	rec.BegunRev, rec.Versions = c.State.Revision, make([]uint64, len(rec.Participants))
+	t.TxnRecord, t.Changed = rec, true
 	for i, p := range b.Participants {
 		a, err := c.Agent(p.Agent)
 		if err != nil {

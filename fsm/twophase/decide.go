@@ -29,6 +29,8 @@ type DecideTxn struct {
 	// Reason explains an abort.
 	Reason     string
 	Generation uint64
+	// Attempt is as in [VoteTxn].
+	Attempt uint64
 }
 
 // AcknowledgeTxn reports that a participant has carried out the decision. Result.Released is false
@@ -42,6 +44,8 @@ type AcknowledgeTxn struct {
 	// Fence is the fencing token of the caller's claim, or 0 if the caller has no claim.
 	Fence      uint64
 	Generation uint64
+	// Attempt is as in [VoteTxn].
+	Attempt uint64
 }
 
 // ResolveTxn acknowledges the decision on behalf of a participant that has no owner.
@@ -68,7 +72,7 @@ type SweepTxns struct {
 // Fields implements [table.Record].
 func (d *DecideTxn) Fields(f *table.Fields) {
 	f.Txn(&d.ID)
-	f.Bool(&d.Commit)
+	flagAndAttempt(f, &d.Commit, &d.Attempt)
 	f.String(&d.Reason)
 	f.Uint(&d.Generation)
 }
@@ -76,16 +80,22 @@ func (d *DecideTxn) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (d *DecideTxn) Traits() table.Traits { return table.Traits{Decides: &d.ID} }
 
+// FieldLevel returns the feature level of the newest field that is set.
+func (d *DecideTxn) FieldLevel() uint32 { return level7If(d.Attempt != 0) }
+
 // Fields implements [table.Record].
 func (a *AcknowledgeTxn) Fields(f *table.Fields) {
 	f.Txn(&a.ID)
 	f.Agent(&a.Agent)
-	f.Bool(&a.Committed)
+	flagAndAttempt(f, &a.Committed, &a.Attempt)
 	f.Uint(&a.Fence, &a.Generation)
 }
 
 // Traits implements fsm.Treated.
 func (a *AcknowledgeTxn) Traits() table.Traits { return table.Traits{Joins: &a.ID} }
+
+// FieldLevel returns the feature level of the newest field that is set.
+func (a *AcknowledgeTxn) FieldLevel() uint32 { return level7If(a.Attempt != 0) }
 
 // Fields implements [table.Record].
 func (q *ResolveTxn) Fields(f *table.Fields) {
@@ -121,7 +131,7 @@ func (s *SweepTxns) Fields(f *table.Fields) {
 
 // knownTxn returns an existing transaction, or a refusal. It first aborts an undecided transaction
 // that is past its deadline.
-func (c Txns) knownTxn(op string, id hawser.TxnID, generation uint64) (t *table.Txn, refusal, err error) {
+func (c Txns) knownTxn(op string, id hawser.TxnID, generation, attempt uint64) (t *table.Txn, refusal, err error) {
 	if !validTxn(id) {
 		return nil, table.Invalid(op, "invalid transaction id"), nil
 	}
@@ -132,7 +142,7 @@ func (c Txns) knownTxn(op string, id hawser.TxnID, generation uint64) (t *table.
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case t == nil:
+	case t == nil || !isAttempt(&t.TxnRecord, attempt):
 		return nil, unknownTxn(op, id), nil
 	}
 	if !t.State.Decided() && c.State.Time >= t.Deadline {
@@ -145,7 +155,10 @@ func (c Txns) knownTxn(op string, id hawser.TxnID, generation uint64) (t *table.
 // exists, deadline, and that it was not decided differently.
 func (d *DecideTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
-	t, refusal, err := c.knownTxn("decide", d.ID, d.Generation)
+	t, refusal, err := c.knownTxn("decide", d.ID, d.Generation, d.Attempt)
+	if hawser.ReasonOf(refusal) == hawser.ReasonUnknownTxn {
+		return c.decideLogged(d, refusal)
+	}
 	if err == nil && refusal == nil {
 		refusal, err = c.Step(t, txn.Decide{Commit: d.Commit, Reason: d.Reason})
 	}
@@ -170,7 +183,7 @@ func (a *AcknowledgeTxn) Apply(tx *table.Tx) (table.Result, error) {
 	if !table.ValidAgent(a.Agent) {
 		return c.Refuse(table.Invalid("acknowledge", "invalid agent name"))
 	}
-	t, refusal, err := c.knownTxn("acknowledge", a.ID, a.Generation)
+	t, refusal, err := c.knownTxn("acknowledge", a.ID, a.Generation, a.Attempt)
 	if err != nil || refusal != nil {
 		return c.resultOrRefusal(t, refusal, err)
 	}
@@ -200,7 +213,7 @@ func (q *ResolveTxn) Apply(tx *table.Tx) (table.Result, error) {
 	if !table.ValidAgent(q.Agent) {
 		return c.Refuse(table.Invalid("resolve", "invalid agent name"))
 	}
-	t, refusal, err := c.knownTxn("resolve", q.ID, q.Generation)
+	t, refusal, err := c.knownTxn("resolve", q.ID, q.Generation, 0)
 	if err != nil || refusal != nil {
 		return c.resultOrRefusal(t, refusal, err)
 	}
@@ -232,7 +245,7 @@ func (q *ResolveTxn) Apply(tx *table.Tx) (table.Result, error) {
 // exists, and that it is done and past its deadline.
 func (q *ForgetTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
-	t, refusal, err := c.knownTxn("forget", q.ID, q.Generation)
+	t, refusal, err := c.knownTxn("forget", q.ID, q.Generation, 0)
 	if err != nil || refusal != nil {
 		return c.resultOrRefusal(t, refusal, err)
 	}

@@ -12,4 +12,8 @@
 // Every command that names an undecided transaction first compares the time of its entry with the
 // deadline, so correctness does not depend on when [SweepTxns] runs. An archive holds transactions
 // without payloads and staged votes; [Txns.Import] aborts the undecided ones.
+//
+// A transaction's record occupies its ID until the deadline has passed and every participant has
+// acknowledged. From [table.Level7] on, each decision is also written to the log of package txnlog,
+// which answers lookups and repeated requests afterwards.
 package twophase

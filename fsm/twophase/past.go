@@ -25,8 +25,7 @@ const maxPast = 10_000
 // remember skips aborted transactions, because an unknown transaction counts as aborted. It also
 // skips transactions whose participants had nothing to do after the decision.
 func (c Txns) remember(t *table.Txn) error {
-	if c.State.Level < table.Level2 || t.State != hawser.TxnCommitted ||
-		!slices.ContainsFunc(t.Participants, func(p txn.Participant) bool { return !p.Quiet }) {
+	if c.State.Level < table.Level2 || t.State != hawser.TxnCommitted || isQuiet(&t.TxnRecord) {
 		return nil
 	}
 	tally, err := c.counters(t.ID.Namespace)
@@ -55,18 +54,11 @@ func (c Txns) forget(namespace string, slot []byte) error {
 	if err != nil {
 		return err
 	}
-	value, err := c.Get(pastKey(id))
-	if err != nil || value == nil {
-		return err
-	}
-	rec, err := table.ParseTxn(value)
-	if err != nil {
-		return table.Damaged("transaction "+id.String()+" (finished)", err)
-	}
-	if rec.DecidedRev == decided {
+	rec, err := c.remembered(id)
+	if rec != nil && rec.DecidedRev == decided {
 		c.Drop(pastKey(id))
 	}
-	return nil
+	return err
 }
 
 // parseSlot decodes one entry in the list of remembered transactions: the revision of the decision
@@ -78,19 +70,41 @@ func parseSlot(namespace string, slot []byte) (decided uint64, id hawser.TxnID, 
 	return binary.BigEndian.Uint64(slot), hawser.TxnID{Namespace: namespace, ID: string(slot[8:])}, nil
 }
 
-// Past is like [Txns.Info], but also finds committed transactions that were removed. Each namespace
-// remembers its newest 10,000 such transactions. A transaction is remembered only if its
-// participants had something to do after the decision.
+// isQuiet reports whether no participant of t has anything to do after the decision.
+func isQuiet(t *table.TxnRecord) bool {
+	return !slices.ContainsFunc(t.Participants, func(p txn.Participant) bool { return !p.Quiet })
+}
+
+// Past is like [Txns.Info], but also finds removed commits whose participants had something to do after
+// the decision: the newest 10,000 of each namespace, and those in the log.
 func (c Txns) Past(id hawser.TxnID) (hawser.TxnInfo, error) {
-	info, err := c.Info(id)
-	if hawser.CodeOf(err) != hawser.CodeNotFound {
-		return info, err
+	info, unknown := c.Info(id)
+	if hawser.CodeOf(unknown) != hawser.CodeNotFound {
+		return info, unknown
 	}
-	rec, ok, pastErr := table.ReadTxn(c.Source, pastKey(id), id)
-	if pastErr != nil || !ok {
-		return info, cmp.Or(pastErr, err)
+	commit, err := c.remembered(id)
+	if err == nil && commit == nil {
+		var used uses
+		used, err = c.usesOf(id)
+		commit = used.commit
 	}
-	return txnInfo(&rec), nil
+	if err != nil || commit == nil || isQuiet(commit) {
+		return info, cmp.Or(err, unknown)
+	}
+	return txnInfo(commit), nil
+}
+
+// remembered returns the remembered commit with an ID, or nil.
+func (c Txns) remembered(id hawser.TxnID) (*table.TxnRecord, error) {
+	value, err := c.Get(pastKey(id))
+	if err != nil || value == nil {
+		return nil, err
+	}
+	rec, err := table.ParseTxn(value)
+	if err != nil || rec.ID != id {
+		return nil, table.Damaged("transaction "+id.String()+" (finished)", cmp.Or(err, table.ErrMalformed))
+	}
+	return &rec, nil
 }
 
 func pastKey(id hawser.TxnID) []byte {

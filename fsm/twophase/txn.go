@@ -82,15 +82,26 @@ func (c Txns) applyStep(t *table.Txn, next txn.Txn, actions []txn.Action, vote *
 		c.PutListed(dueKey(t.Deadline, t.ID), []byte{table.StoredFormat})
 	}
 	if decided {
-		for i := range t.Participants {
-			if p := &t.Participants[i]; !p.Acknowledged {
-				if err := c.openDecision(p.Agent, t, 1); err != nil {
-					return err
-				}
+		return c.recordDecision(t)
+	}
+	return nil
+}
+
+// recordDecision adds a new decision to the log, and to the lists of the participants that must
+// acknowledge it.
+func (c Txns) recordDecision(t *table.Txn) error {
+	for i := range t.Participants {
+		if p := &t.Participants[i]; !p.Acknowledged {
+			if err := c.openDecision(p.Agent, t, 1); err != nil {
+				return err
 			}
 		}
 	}
-	return nil
+	log, err := c.Log(t.ID.Namespace)
+	if err != nil {
+		return err
+	}
+	return log.Add(t.TxnRecord)
 }
 
 // openDecision updates the list of transaction decisions that an agent has yet to acknowledge. If
@@ -245,6 +256,9 @@ func (c Txns) remove(t *table.Txn) error {
 	if err := c.remember(t); err != nil {
 		return err
 	}
+	if err := c.completeEntry(t); err != nil {
+		return err
+	}
 	c.Drop(dueKey(t.Deadline, t.ID))
 	for i := range t.Participants {
 		c.Key = payloadKey(c.Key[:0], t.ID, uint32(i))
@@ -287,8 +301,11 @@ func validTxn(id hawser.TxnID) bool {
 	return table.ValidPart(id.Namespace) && table.ValidPart(id.ID) && len(id.ID) <= maxTxnID
 }
 
+// OpLookup is the operation in the error of a query about a transaction.
+const OpLookup = "transaction"
+
 // Unknown returns the error for a query about a transaction that does not exist.
-func Unknown(id hawser.TxnID) error { return unknownTxn("transaction", id) }
+func Unknown(id hawser.TxnID) error { return unknownTxn(OpLookup, id) }
 
 const noSuchTxn = "there is no such transaction, or not any more: it was never begun, or is over"
 

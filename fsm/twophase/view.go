@@ -5,6 +5,7 @@ package twophase
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"time"
 
@@ -17,6 +18,7 @@ func txnInfo(t *table.TxnRecord) hawser.TxnInfo {
 	info := hawser.TxnInfo{
 		ID: t.ID, State: t.State, Done: t.Done(), Manual: t.Manual, BegunAt: table.Unix(t.Begun), DeadlineAt: table.Unix(t.Deadline),
 		Reason: t.Reason, Revision: hawser.Revision(t.DecidedRev), Kept: t.Kept(), Participants: make([]hawser.TxnParticipant, len(t.Participants)),
+		Once: t.Repeat.Once, EarlierCommits: t.Repeat.EarlierCommits, Attempt: attemptOf(t),
 	}
 	if t.Decided != 0 {
 		info.DecidedAt = table.Unix(t.Decided)
@@ -62,15 +64,22 @@ func (c Txns) Begun(b *BeginTxn) (hawser.TxnInfo, error) {
 	switch {
 	case err != nil:
 		return hawser.TxnInfo{}, err
-	case t.Digest != b.digest(), b.Generation != 0 && b.Generation != c.State.Generation:
+	case t.Digest != b.digest(), b.Once && !t.Repeat.Once, b.Generation != 0 && b.Generation != c.State.Generation:
 		return hawser.TxnInfo{}, unknownTxn("transaction", b.ID)
 	}
-	return txnInfo(&t.TxnRecord), nil
+	res, err := c.repeated(&t.TxnRecord)
+	if err != nil || res.Err != nil {
+		return hawser.TxnInfo{}, cmp.Or(err, res.Err)
+	}
+	return *res.Txn, nil
 }
 
 // explain describes a transaction, including the transactions that its participants wait for.
 func (c Txns) explain(rec *table.TxnRecord) (hawser.TxnInfo, error) {
-	info := txnInfo(rec)
+	info, err := c.describe(rec)
+	if err != nil {
+		return hawser.TxnInfo{}, err
+	}
 	for i := range info.Participants {
 		p := &info.Participants[i]
 		if rec.State != hawser.TxnPending || p.Vote != hawser.VoteNone {
@@ -195,7 +204,7 @@ func (c Txns) Voted(vote *VoteTxn) (bool, error) {
 	if errors.Is(err, hawser.ErrNotFound) {
 		return false, nil
 	}
-	return err == nil && t.Repeats(vote.ballot()), err
+	return err == nil && isAttempt(&t.TxnRecord, vote.Attempt) && t.Repeats(vote.ballot()), err
 }
 
 // openDecisions returns an agent's oldest unacknowledged decisions.

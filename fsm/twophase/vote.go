@@ -31,6 +31,9 @@ type VoteTxn struct {
 	// and most of State.Request are ignored.
 	State      *history.Save
 	Generation uint64
+	// Attempt is hawser.TxnInfo.Attempt, or 0 for the transaction that has the ID now. It needs
+	// [table.Level7].
+	Attempt uint64
 }
 
 // Fields implements [table.Record].
@@ -40,20 +43,21 @@ func (v *VoteTxn) Fields(f *table.Fields) {
 	f.Bool(&v.Yes)
 	f.Uint(&v.Fence)
 	f.String(&v.Reason)
-	f.Bool(&v.Quiet)
+	flagAndAttempt(f, &v.Quiet, &v.Attempt)
 	f.Uint(&v.Generation)
 	if table.Some(f, &v.State) {
 		v.State.Fields(f)
 	}
 }
 
-// FieldLevel returns the level of the vote's state if it uses a field of [table.Level4] or later,
-// which older nodes could not decode.
+// FieldLevel returns the feature level of the newest field that is set. The vote's state counts if it
+// uses a field of [table.Level4] or later, which older nodes could not decode.
 func (v *VoteTxn) FieldLevel() uint32 {
+	level := level7If(v.Attempt != 0)
 	if v.State != nil && v.State.FieldLevel() >= table.Level4 {
-		return v.State.FieldLevel()
+		level = max(level, v.State.FieldLevel())
 	}
-	return 0
+	return level
 }
 
 // Traits implements fsm.Treated.
@@ -100,7 +104,7 @@ func (v *VoteTxn) Apply(tx *table.Tx) (table.Result, error) {
 	if err := v.check(); err != nil {
 		return c.Refuse(err)
 	}
-	t, refusal, err := c.knownTxn("vote", v.ID, v.Generation)
+	t, refusal, err := c.knownTxn("vote", v.ID, v.Generation, v.Attempt)
 	if err != nil || refusal != nil {
 		return c.resultOrRefusal(t, refusal, err)
 	}

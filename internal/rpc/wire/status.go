@@ -53,6 +53,7 @@ var statusCodes = map[hawser.Code]codes.Code{
 	hawser.CodeEffectSkipped:    codes.FailedPrecondition,
 	hawser.CodeEffectFailed:     codes.FailedPrecondition,
 	hawser.CodeWrongCluster:     codes.FailedPrecondition,
+	hawser.CodeTxnUndone:        codes.FailedPrecondition,
 	hawser.CodeEffectResultGone: codes.FailedPrecondition,
 }
 

@@ -49,6 +49,7 @@ var arrows = []struct {
 	{name: "fsm/cut", forbidden: above("fsm/cut")},
 	{name: "fsm/twophase", forbidden: above("fsm/twophase")},
 	{name: "fsm/history", forbidden: above("fsm/history")},
+	{name: "fsm/txnlog", forbidden: above("fsm/txnlog")},
 	{name: "fsm/alert", forbidden: above("fsm/alert")},
 	{name: "fsm/tag", forbidden: above("fsm/tag")},
 	{name: "fsm/stream", forbidden: above("fsm/stream")},
@@ -79,7 +80,7 @@ var arrows = []struct {
 
 // machine lists the packages of the state machine from the top down, as ARCHITECTURE.md does.
 var machine = []string{
-	"fsm/cut", "fsm/twophase", "fsm/history", "fsm/tag", "fsm/alert", "fsm/stream", "fsm/queue", "fsm/effect", "fsm/inbox",
+	"fsm/cut", "fsm/twophase", "fsm/history", "fsm/txnlog", "fsm/tag", "fsm/alert", "fsm/stream", "fsm/queue", "fsm/effect", "fsm/inbox",
 	"fsm/claim", "fsm/access", "fsm/metric", "fsm/quota", "fsm/audit", "fsm/table",
 }
 

@@ -122,7 +122,7 @@ func ExitCode(err error) int {
 		return ExitUsage
 	case hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodeCompacted:
 		return ExitNotFound
-	case hawser.CodeConflict, hawser.CodeFenced, hawser.CodeWrongGeneration, hawser.CodeBusy, hawser.CodeTxnLocked, hawser.CodeTxnAborted,
+	case hawser.CodeConflict, hawser.CodeFenced, hawser.CodeWrongGeneration, hawser.CodeBusy, hawser.CodeTxnLocked, hawser.CodeTxnAborted, hawser.CodeTxnUndone,
 		hawser.CodeLeaseExpired, hawser.CodeOwnershipLost, hawser.CodeMessageGone,
 		hawser.CodeEffectUnknown, hawser.CodeEffectSkipped, hawser.CodeEffectFailed, hawser.CodeEffectResultGone:
 		return ExitConflict

@@ -1,0 +1,135 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package twophase
+
+import (
+	"crypto/sha256"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// content returns a hash of the request without its deadline and without the order of its participants.
+func (b *BeginTxn) content() hawser.Hash {
+	sorted := slices.Clone(b.Participants)
+	slices.SortStableFunc(sorted, func(x, y TxnTask) int { return strings.Compare(x.Agent.Name, y.Agent.Name) })
+	return sha256.Sum256(table.Encode(nil, &BeginTxn{ID: b.ID, Participants: sorted, Manual: b.Manual}))
+}
+
+// newRecord returns the parts of a record that identify the request. commit is the ID's newest commit,
+// or nil.
+func (b *BeginTxn) newRecord(level uint32, commit *table.TxnRecord) table.TxnRecord {
+	rec := table.TxnRecord{Digest: b.digest()}
+	if level < table.Level7 {
+		return rec
+	}
+	rec.Repeat = table.TxnRepeat{Content: b.content(), Once: b.Once}
+	if commit != nil {
+		rec.Repeat.EarlierCommits = commit.Repeat.EarlierCommits + 1
+	}
+	return rec
+}
+
+// answerRepeat answers a request that must not begin a transaction, because of an earlier use of its ID.
+// asked identifies the request. The first matching row applies:
+//
+//	earlier transaction                       answer
+//	a commit, if it or the request has Once   that commit, or a mismatch for other content
+//	the same request, with its deadline       that transaction
+//	an abort that the request waited for      that abort
+//	none that occupies the ID                 none: the request begins a transaction
+//	an abort, if the request has Once         the ID is still in use
+//	undecided, equal content, both have Once  that transaction
+//	any other                                 a mismatch
+func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res table.Result, isAnswered bool, err error) {
+	isEqual := func(t *table.TxnRecord) bool {
+		return b.Once && t.Repeat.Once && t.Repeat.Content == asked.Repeat.Content
+	}
+	switch same, live := used.withDigest(asked.Digest), used.live; {
+	case used.commit != nil && (b.Once || used.commit.Repeat.Once):
+		res, err = b.repeatCommit(c, asked, used)
+	case same != nil && (same.Repeat.Once || !b.Once):
+		res, err = c.repeated(same)
+	case used.abort != nil && isEqual(used.abort) && b.Deadline <= used.abort.Repeat.Joined:
+		// The caller may have seen this abort, so a late copy of its request must not commit.
+		res, err = c.repeated(used.abort)
+	case live == nil:
+		return res, false, nil
+	case b.Once && live.State == hawser.TxnAborted:
+		res, err = c.Refuse(hawser.Errorf(hawser.CodeTxnLocked, opBegin, b.ID.String(),
+			"an aborted attempt occupies this id until its deadline, %s, has passed and its participants have acknowledged the abort; retry then",
+			table.Unix(live.Deadline).Format(time.RFC3339)).WithReason(hawser.ReasonTxnIDInUse))
+	case isEqual(&live.TxnRecord):
+		res, err = b.join(c, live)
+	default:
+		res, err = c.Refuse(b.mismatch("a transaction with this id has different participants, payloads or deadline"))
+	}
+	return res, true, err
+}
+
+func (b *BeginTxn) mismatch(why string) error {
+	return &hawser.Error{Code: hawser.CodeRequestMismatch, Op: opBegin, Key: b.ID.String(), Msg: why}
+}
+
+// join lets the request wait for the undecided transaction t, which has another deadline.
+func (b *BeginTxn) join(c Txns, t *table.Txn) (table.Result, error) {
+	if _, refusal := b.begin(c.State.Time); hawser.CodeOf(refusal) == hawser.CodeInvalid {
+		return c.Refuse(refusal)
+	}
+	t.Repeat.Joined, t.Changed = max(t.Repeat.Joined, b.Deadline), true
+	return c.repeated(&t.TxnRecord)
+}
+
+// repeatCommit answers a request for an ID that has committed and must not commit again.
+func (b *BeginTxn) repeatCommit(c Txns, asked *table.TxnRecord, used uses) (table.Result, error) {
+	commit := used.commit
+	switch {
+	case commit.Repeat.IsZero():
+		return c.Refuse(b.mismatch(`a transaction with this id has committed, but it began before the upgrade, so its payloads cannot be compared; check it with "hawser txn show"`))
+	case commit.Repeat.Content != asked.Repeat.Content:
+		return c.Refuse(b.mismatch("a transaction with this id has committed, and differs in its participants, its payloads or who decides it; use another id"))
+	case used.live != nil && !used.live.State.Decided():
+		return c.Refuse(b.mismatch("this id has committed, and a program that does not limit it to one commit is using it again"))
+	case !commit.Repeat.Once: // the caller now relies on this entry, so protect it
+		commit.Repeat.Once = true
+		if used.live != nil {
+			used.live.Changed = true
+		}
+		if err := c.replaceEntry(commit); err != nil {
+			return table.Result{}, err
+		}
+	}
+	return c.repeated(commit)
+}
+
+// repeated returns the result for a request that the earlier transaction t answers.
+func (c Txns) repeated(t *table.TxnRecord) (table.Result, error) {
+	info, err := c.describe(t)
+	if err != nil {
+		return table.Result{}, err
+	}
+	if info.Undone {
+		return c.Refuse(undoneError(info))
+	}
+	info.Repeated = t.State == hawser.TxnCommitted
+	res := c.Result()
+	res.Txn, res.Repeated = &info, true
+	return res, nil
+}
+
+func undoneError(t hawser.TxnInfo) error {
+	var names []string
+	for _, p := range t.Participants {
+		if p.Undone {
+			names = append(names, strconv.Quote(p.Agent.Name))
+		}
+	}
+	return hawser.Errorf(hawser.CodeTxnUndone, opBegin, t.ID.String(),
+		"the transaction committed at %s, but a rollback has since undone it for %s; check all participants, and use a new id to perform it again",
+		t.DecidedAt.Format(time.RFC3339), strings.Join(names, ", "))
+}

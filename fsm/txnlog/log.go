@@ -1,0 +1,217 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package txnlog
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// Log is the log of one namespace, in a batch with its pending changes or in a view.
+type Log struct {
+	*Header
+	tx *table.Tx
+}
+
+// Open returns the log of a namespace. Below [table.Level7] the log is empty, and stays empty.
+func Open(tx *table.Tx, namespace string) (Log, error) {
+	h, err := headers.Get(tx, namespace)
+	return Log{h, tx}, err
+}
+
+// storedEntry is the stored form of an entry.
+type storedEntry struct {
+	at         Position
+	key, value []byte
+	// listed holds the entry's keys in the lists of its agents and of unprotected entries.
+	listed [][]byte
+	// newest is the key that refers to the entry until its ID has the same outcome again.
+	newest      []byte
+	isProtected bool
+}
+
+func storedForm(t *table.TxnRecord) storedEntry {
+	at := PositionOf(t)
+	e := storedEntry{
+		at: at, key: at.keyIn(itemList(t.ID.Namespace)), value: table.Encode(make([]byte, 0, 320), t),
+		newest: newestKey(t.ID, t.State), isProtected: t.Repeat.Once && t.State == hawser.TxnCommitted,
+	}
+	for i := range t.Participants {
+		e.listed = append(e.listed, at.keyIn(agentList(t.Participants[i].Agent)))
+	}
+	if !e.isProtected {
+		e.listed = append(e.listed, at.keyIn(unprotectedList(t.ID.Namespace)))
+	}
+	return e
+}
+
+func (e *storedEntry) size() uint64 {
+	size := len(e.key) + len(e.value) + len(e.newest) + len(e.at)
+	for _, key := range e.listed {
+		size += len(key) + 1
+	}
+	return uint64(size)
+}
+
+// Add adds the entry of a decided transaction, which the log must not contain yet. The entry shows
+// every participant as acknowledged, because the transaction's own record exists until that is true.
+func (l Log) Add(t table.TxnRecord) error {
+	if l.tx.State.Level < table.Level7 {
+		return nil
+	}
+	t.Participants = slices.Clone(t.Participants)
+	for i := range t.Participants {
+		t.Participants[i].Acknowledged = true
+	}
+	e := storedForm(&t)
+	newest, err := l.positionIn(e.newest)
+	if err != nil {
+		return err
+	}
+	if newest.begun() < t.BegunRev {
+		l.tx.Put(e.newest, e.at[:])
+	}
+	l.tx.PutListed(e.key, e.value)
+	for _, key := range e.listed {
+		l.tx.PutListed(key, []byte{table.StoredFormat})
+	}
+	if l.Since == 0 {
+		l.Since = l.tx.State.Time
+	}
+	l.Entries++
+	l.grow(t.Decided, e.size(), e.isProtected)
+	return nil
+}
+
+// Replace is like [Log.Add], but the log may already have an entry for the same decision.
+func (l Log) Replace(t table.TxnRecord) error {
+	old, err := l.At(PositionOf(&t))
+	if err == nil && old != nil {
+		err = l.remove(old)
+	}
+	if err != nil {
+		return err
+	}
+	return l.Add(t)
+}
+
+// remove removes an entry that was read from the log.
+func (l Log) remove(t *table.TxnRecord) error {
+	e := storedForm(t)
+	newest, err := l.positionIn(e.newest)
+	if err != nil {
+		return err
+	}
+	if newest == e.at {
+		l.tx.Drop(e.newest)
+	}
+	l.tx.Drop(e.key)
+	for _, key := range e.listed {
+		l.tx.Drop(key)
+	}
+	l.Entries--
+	l.shrink(e.size(), e.isProtected)
+	return nil
+}
+
+// grow counts a new item with the given time.
+func (l Log) grow(time int64, size uint64, isProtected bool) {
+	l.Changed = true
+	l.Bytes += size
+	l.oldest = min(l.oldest, time)
+	if isProtected {
+		l.ProtectedBytes += size
+	} else {
+		l.oldestUnprotected = min(l.oldestUnprotected, time)
+	}
+}
+
+func (l Log) shrink(size uint64, isProtected bool) {
+	l.Changed = true
+	l.Bytes -= size
+	if isProtected {
+		l.ProtectedBytes -= size
+	}
+}
+
+// positionIn returns the position that is stored under key, or zero if there is none.
+func (l Log) positionIn(key []byte) (Position, error) {
+	value, err := l.tx.Get(key)
+	if err != nil || value == nil {
+		return Position{}, err
+	}
+	return parsePosition(value)
+}
+
+// At returns the entry at a position, or nil if there is none.
+func (l Log) At(p Position) (*table.TxnRecord, error) {
+	value, err := l.tx.Get(p.keyIn(itemList(l.Namespace)))
+	if err != nil || value == nil {
+		return nil, err
+	}
+	t, err := table.ParseTxn(value)
+	if err != nil || PositionOf(&t) != p || t.ID.Namespace != l.Namespace {
+		return nil, l.damaged()
+	}
+	return &t, nil
+}
+
+// indexed is like [Log.At] for a position from an index, so the entry must exist.
+func (l Log) indexed(p Position) (*table.TxnRecord, error) {
+	t, err := l.At(p)
+	if err == nil && t == nil {
+		err = l.damaged()
+	}
+	return t, err
+}
+
+func (l Log) damaged() error {
+	return table.Damaged("transaction log of namespace "+l.Namespace, table.ErrMalformed)
+}
+
+// Newest returns the newest entry with an ID and an outcome, or nil if there is none.
+func (l Log) Newest(id hawser.TxnID, outcome hawser.TxnState) (*table.TxnRecord, error) {
+	p, err := l.positionIn(newestKey(id, outcome))
+	if err != nil || p == (Position{}) {
+		return nil, err
+	}
+	return l.indexed(p)
+}
+
+// Query selects the entries between two positions, which are both exclusive.
+type Query struct {
+	After, Before Position
+	// Agent is the name of a participant, or "" for all entries.
+	Agent string
+}
+
+// Scan calls yield with the selected entries, oldest first, until yield returns false. yield must
+// not write.
+func (l Log) Scan(q Query, yield func(*table.TxnRecord) (bool, error)) error {
+	list := itemList(l.Namespace)
+	if q.Agent != "" {
+		list = agentList(hawser.AgentID{Namespace: l.Namespace, Name: q.Agent})
+	}
+	if q.After.time() < l.oldest {
+		q.After = PositionAt(l.oldest)
+	}
+	lower, upper := append(q.After.keyIn(list), 0), q.Before.keyIn(list)
+	if bytes.Compare(lower, upper) >= 0 {
+		return nil
+	}
+	return l.tx.Scan(lower, upper, func(key, _ []byte) (bool, error) {
+		p, err := parsePosition(key[len(list):])
+		if err != nil || p.begun() == 0 { // skip rollbacks
+			return true, err
+		}
+		t, err := l.indexed(p)
+		if err != nil {
+			return false, err
+		}
+		return yield(t)
+	})
+}
