@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"math/bits"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -28,8 +29,20 @@ import (
 type Txn struct {
 	// ID identifies the transaction in the client's namespace. If it is empty, a random id is
 	// generated. A call from any process with the same id, participants, payloads and Deadline
-	// joins the existing transaction instead of beginning a new one. See Deadline.
+	// joins the existing transaction instead of beginning a new one. Without Once, a call with
+	// another deadline can commit the id again.
 	ID string
+	// Once lets ID commit at most once, so that a job can be delivered again. A call with the same
+	// participants and payloads returns the first commit, with TxnInfo.Repeated set, or waits for an
+	// attempt that is in progress. Other participants or payloads get hawser.ErrRequestMismatch. If a
+	// rollback has undone the commit, the error is hawser.ErrTxnUndone.
+	//
+	// After an abort, a call makes a new attempt. It first waits until the aborted attempt is past its
+	// deadline and acknowledged. With Deadline it does not wait, and returns hawser.ErrTxnLocked.
+	//
+	// The guarantee ends with the time of the transaction log, seven days by default, and at a restore
+	// from a backup. Below feature level 7, the error is hawser.ErrUnimplemented.
+	Once bool
 	// Participants lists 1 to 64 agents. Their owners vote; see [Claim.Participate].
 	Participants []TxnTask
 	// Timeout is the time after which an undecided transaction is aborted, at most
@@ -37,9 +50,8 @@ type Txn struct {
 	Timeout time.Duration
 	// Deadline replaces Timeout with an absolute cluster time; see [Client.Now]. Use it if another
 	// process may need to resume the transaction, and persist it with the id before the first
-	// attempt. After the deadline, a call begins nothing and fails with hawser.ErrRequestExpired.
-	// The transaction has then either ended or never begun. If it committed, Version.Txn in the
-	// participants' new versions holds its id.
+	// attempt. After the deadline, a call begins nothing. It returns the decision from the
+	// transaction log, or hawser.ErrRequestExpired if the log has none.
 	Deadline time.Time
 	// Decide, if set, is called once all participants have voted yes. Returning nil commits the
 	// transaction, and returning an error aborts it with that reason. Decide may be called again
@@ -64,7 +76,7 @@ const decisionSlack = 5 * time.Second
 // timed out. A *hawser.UnknownTxnError means that ctx ended first or no node responded. The
 // transaction is then decided by its deadline, and [Client.Txn] returns the decision.
 //
-// Any other error means that nothing was begun: hawser.ErrNotFound if an agent does not exist,
+// Any other error means that this call began nothing: hawser.ErrNotFound if an agent does not exist,
 // hawser.ErrInvalid, or hawser.ErrRequestMismatch if the id belongs to a different transaction.
 //
 // A step of package agent may begin a transaction with its own agent. Transact then lets
@@ -91,23 +103,64 @@ func (x *initiator) run(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 		}
 		switch x.info.State {
 		case hawser.TxnCommitted:
-			return x.info, nil
+			return x.committed(t), nil
 		case hawser.TxnAborted:
 			return x.info, &hawser.TxnAbortedError{Txn: x.info}
 		case hawser.TxnPending, hawser.TxnPrepared:
 		}
-		if (err == nil || isRetryable(err)) && x.client.clock.now().Before(x.deadline.Add(decisionSlack)) &&
-			async.Sleep(ctx, firstBackoff/2+rand.N(firstBackoff)) {
-			continue
+		if again, err := x.prepareRetry(ctx, t, err); !again {
+			return x.info, x.failure(ctx, err)
 		}
-		if !x.maybeBegun && ctx.Err() == nil && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)) && !x.deadlineFixed {
-			x.deadlineFixed = true // retry once with a new deadline: the client's estimate of the cluster time was out of date, and the transaction has not begun
-			if err = x.schedule(ctx, t.Timeout, true); err == nil {
-				continue
-			}
-		}
-		return x.info, x.failure(ctx, err)
 	}
+}
+
+// prepareRetry reports whether to send the request again after err, and waits until that is due. If it
+// returns false, it also returns the cause.
+func (x *initiator) prepareRetry(ctx context.Context, t Txn, err error) (bool, error) {
+	switch {
+	case err == nil || isRetryable(err):
+		late := x.client.clock.now().Add(-decisionSlack)
+		isInTime := late.Before(x.deadline) || late.Before(x.info.DeadlineAt) // an attempt that this call has joined has its own deadline
+		return isInTime && async.Sleep(ctx, firstBackoff/2+rand.N(firstBackoff)), err
+	case hawser.ReasonOf(err) == hawser.ReasonTxnIDInUse && t.Deadline.IsZero():
+		if !x.awaitID(ctx, t.Timeout) {
+			return false, err
+		}
+	case !x.maybeBegun && ctx.Err() == nil && !x.deadlineFixed && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)):
+		x.deadlineFixed = true // retry once with a new deadline: the client's estimate of the cluster time was out of date, and the transaction has not begun
+	default:
+		return false, err
+	}
+	err = x.schedule(ctx, t.Timeout, true)
+	return err == nil, err
+}
+
+// awaitID pauses while an aborted attempt occupies the id. It returns false if ctx has ended, or if a
+// participant has not acknowledged the abort within timeout after the attempt's deadline.
+func (x *initiator) awaitID(ctx context.Context, timeout time.Duration) bool {
+	const minPause, maxPause = 200 * time.Millisecond, 2 * time.Second
+	before, err := x.client.Txn(ctx, x.id.ID)
+	if err != nil {
+		return false
+	}
+	left := before.DeadlineAt.Sub(x.client.clock.now())
+	isStuck := !before.Done && -left > cmp.Or(timeout, hawser.DefaultTxnTimeout)
+	return !isStuck && async.Sleep(ctx, min(max(left, minPause), maxPause))
+}
+
+// committed returns the result of a call whose transaction has committed.
+func (x *initiator) committed(t Txn) hawser.TxnInfo {
+	info := x.info
+	switch {
+	case !info.DeadlineAt.Equal(x.deadline):
+		info.Repeated = true
+	case t.Deadline.IsZero() || x.sawUndecided: // the node has only recognized this call's own retry
+		info.Repeated = false
+	}
+	if commits := info.EarlierCommits + 1; !info.Repeated && commits > 1 && bits.OnesCount64(commits) == 1 {
+		x.client.cfg.Logger.Warn("a transaction id has committed again; set Txn.Once if it must commit at most once", "txn", x.id.String(), "commits", commits)
+	}
+	return info
 }
 
 // initiator is the state of one Transact call.
@@ -120,11 +173,13 @@ type initiator struct {
 	// maybeBegun is set if the transaction may have begun. deadlineFixed is set if the deadline
 	// must not be recomputed.
 	maybeBegun, deadlineFixed bool
-	info                      hawser.TxnInfo
+	// once is Txn.Once. sawUndecided is set if a response has shown the transaction before its decision.
+	once, sawUndecided bool
+	info               hawser.TxnInfo
 }
 
 func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
-	x := &initiator{client: c, id: hawser.TxnID{Namespace: c.cfg.Namespace, ID: t.ID}}
+	x := &initiator{client: c, id: hawser.TxnID{Namespace: c.cfg.Namespace, ID: t.ID}, once: t.Once}
 	if t.ID == "" {
 		x.id = hawser.NewTxnID(c.cfg.Namespace)
 	}
@@ -137,6 +192,8 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 	switch n := len(t.Participants); {
 	case n == 0 || n > hawser.MaxParticipants:
 		return refuse(hawser.CodeInvalid, "got %d participants, expected 1 to %d", n, hawser.MaxParticipants)
+	case t.Once && t.ID == "":
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "begin transaction", Msg: "a transaction that commits at most once needs an id, such as the number of its order"}
 	case t.Timeout < 0 || t.Timeout > hawser.MaxTxnTimeout:
 		return refuse(hawser.CodeInvalid, "the timeout is %s, but must be between 0 and %s", t.Timeout, hawser.MaxTxnTimeout)
 	}
@@ -154,6 +211,11 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 	if size > hawser.MaxTxnPayload {
 		return refuse(hawser.CodeTooLarge, "the payloads have %d bytes, the limit is %d", size, hawser.MaxTxnPayload)
 	}
+	if t.Once {
+		if err := c.requireTxnLog(ctx, "begin a transaction that commits at most once"); err != nil {
+			return nil, err
+		}
+	}
 	if x.deadlineFixed = !t.Deadline.IsZero(); x.deadlineFixed {
 		x.setDeadline(t.Deadline)
 		return x, nil
@@ -170,13 +232,20 @@ func (x *initiator) schedule(ctx context.Context, timeout time.Duration, ask boo
 		}
 	}
 	timeout = cmp.Or(timeout, hawser.DefaultTxnTimeout)
+	if x.once { // the deadline identifies the call, so it must differ even if the clock is coarse
+		timeout -= rand.N(min(timeout, 10*time.Millisecond))
+	}
 	x.setDeadline(x.client.clock.now().Add(timeout))
 	return nil
 }
 
 func (x *initiator) setDeadline(deadline time.Time) {
-	x.deadline = deadline
-	x.request.Deadline, x.request.Generation = timestamppb.New(deadline), x.client.generation.Load()
+	x.deadline, x.request.Generation = deadline, x.client.generation.Load()
+	if x.once {
+		x.request.OnceDeadline = timestamppb.New(deadline)
+	} else {
+		x.request.Deadline = timestamppb.New(deadline)
+	}
 }
 
 // Now returns the cluster time, which it reads from the leader.
@@ -201,6 +270,7 @@ func (x *initiator) follow(ctx context.Context) error {
 			return err
 		}
 		x.maybeBegun, x.info = true, wire.TxnFromProto(m.GetTransaction())
+		x.sawUndecided = x.sawUndecided || !x.info.State.Decided()
 		if x.info.State != hawser.TxnPending {
 			return nil
 		}
@@ -210,9 +280,9 @@ func (x *initiator) follow(ctx context.Context) error {
 
 // decide calls the caller's Decide function and sends its decision.
 func (x *initiator) decide(ctx context.Context, ask func(context.Context, hawser.TxnInfo) error) error {
-	within, cancel := context.WithTimeout(ctx, x.deadline.Sub(x.client.clock.now()))
+	within, cancel := context.WithTimeout(ctx, x.info.DeadlineAt.Sub(x.client.clock.now()))
 	defer cancel()
-	req := &hawserv1.DecideRequest{Id: wire.TxnIDToProto(x.id), Commit: true, Generation: x.request.GetGeneration()}
+	req := &hawserv1.DecideRequest{Id: wire.TxnIDToProto(x.id), Commit: true, Generation: x.request.GetGeneration(), Attempt: x.info.Attempt}
 	if err := ask(within, x.info); err != nil {
 		req.Commit, req.Reason = false, reasonOf(err)
 	}
@@ -229,11 +299,14 @@ func (x *initiator) decide(ctx context.Context, ask func(context.Context, hawser
 // failure returns the error that Transact reports if it could not learn whether the transaction
 // committed or aborted.
 func (x *initiator) failure(ctx context.Context, err error) error {
+	if errors.Is(err, hawser.ErrTxnUndone) {
+		return err
+	}
 	if !x.maybeBegun {
 		if ctx.Err() != nil && hawser.CodeOf(err) != hawser.CodeOutcomeUnknown {
 			return notStarted("begin transaction", x.id.String(), joinCause(ctx.Err(), err))
 		}
-		if errors.Is(err, hawser.ErrRequestMismatch) && x.followsUnattended(ctx) {
+		if errors.Is(err, hawser.ErrRequestMismatch) && !x.once && x.followsUnattended(ctx) {
 			return notRunningError{err}
 		}
 		return err
@@ -245,7 +318,7 @@ func (x *initiator) failure(ctx context.Context, err error) error {
 // an ID shortly after the deadline if the previous transaction with that ID was aborted because a
 // participant was not running.
 func (x *initiator) followsUnattended(ctx context.Context) bool {
-	before, err := x.client.showTxn(ctx, x.id.ID, &hawserv1.ShowTransactionRequest{Past: true, Read: &hawserv1.ReadOptions{}})
+	before, err := x.client.Txn(ctx, x.id.ID)
 	return errors.Is(err, hawser.ErrNotFound) || transient.Is(err) || err == nil && transient.Unattended(before)
 }
 
@@ -310,9 +383,9 @@ func (c *Client) ForgetTxn(ctx context.Context, id string) error {
 	return err
 }
 
-// Txn returns the state of a transaction. The error matches hawser.ErrNotFound if the transaction
-// never began or has been removed. A transaction is removed after its deadline, once every
-// participant has acknowledged the decision.
+// Txn returns the newest transaction with an id. The transaction log keeps a decision for seven days
+// by default. The error matches hawser.ErrNotFound if the transaction never began or is older than the
+// log, and its text states how far back the log reaches.
 func (c *Client) Txn(ctx context.Context, id string) (info hawser.TxnInfo, err error) {
 	return c.showTxn(ctx, id, &hawserv1.ShowTransactionRequest{Read: &hawserv1.ReadOptions{}})
 }
@@ -325,10 +398,10 @@ func (c *Client) Txn(ctx context.Context, id string) (info hawser.TxnInfo, err e
 // A participant may call TxnOf long after its acknowledgement, for example after its database has
 // failed over to a replica in which the change is still prepared. For each namespace, the cluster
 // remembers the last 10,000 committed transactions in which a participant had work to do after the
-// decision.
+// decision, and all such transactions in its log.
 //
 // hawser.ErrNotFound means that any work that is still prepared is invalid: the transaction never
-// began, was aborted, or is older than those 10,000. hawser.ErrWrongGeneration means that the
+// began, was aborted, or is no longer remembered. hawser.ErrWrongGeneration means that the
 // outcome cannot be determined, because the id is from another generation, whose decision may
 // differ from the one recorded here.
 func (c *Client) TxnOf(ctx context.Context, id hawser.PreparedID) (hawser.TxnInfo, error) {

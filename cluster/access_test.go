@@ -557,6 +557,10 @@ func TestAccess_NamesOfOthersStayHidden(t *testing.T) {
 			resp, err := api.ShowTransaction(by(token), &hawserv1.ShowTransactionRequest{Id: id})
 			return resp.String(), err
 		},
+		"transaction log": func(token string) (string, error) {
+			resp, err := api.ListDecisions(by(token), &hawserv1.ListDecisionsRequest{Namespace: "default"})
+			return resp.String(), err
+		},
 		"cut": func(token string) (string, error) {
 			resp, err := hawserv1.NewCutsClient(conn).ShowCut(by(token), &hawserv1.ShowCutRequest{Name: &hawserv1.Agent{Namespace: "default", Name: "crew/cut"}})
 			return resp.String(), err

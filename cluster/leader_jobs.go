@@ -30,6 +30,7 @@ func (n *Node) startJobs() {
 		"janitor":  n.janitor.Run,
 		"sweeper":  gc.Sweep,
 		"streams":  gc.ExpireStreams,
+		"txnlog":   gc.TrimTxnLogs,
 		"handover": n.transferWhenSlow,
 		"digest":   n.digests.Propose,
 		"trail":    audit.ExpireEntries,

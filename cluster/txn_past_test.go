@@ -5,7 +5,6 @@ package cluster_test
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -32,10 +31,7 @@ func TestTxnOf_RemembersFinishedTransactions(t *testing.T) {
 			if _, err := c.Transact(t.Context(), client.Txn{ID: "t", Participants: tasks("a"), Timeout: 2 * time.Second}); err != nil {
 				t.Fatal(err)
 			}
-			waitFor(t, "it is over", func() bool {
-				_, err := c.Txn(t.Context(), "t")
-				return errors.Is(err, hawser.ErrNotFound)
-			})
+			awaitNoTxns(t, c)
 			info, err := c.TxnOf(t.Context(), last)
 			if err != nil || info.State != hawser.TxnCommitted || info.Participants[0].Epoch != last.Epoch || !info.Done {
 				t.Errorf("%+v %v", info, err)

@@ -356,11 +356,13 @@ func TestTransact_JoinedByIDAndDeadline(t *testing.T) {
 	if _, err := other.Transact(t.Context(), later); !errors.Is(err, hawser.ErrRequestMismatch) {
 		t.Errorf("with another deadline: %v", err)
 	}
-	waitFor(t, "it is over and forgotten", func() bool {
-		_, err := c.Txn(t.Context(), txn.ID)
-		return errors.Is(err, hawser.ErrNotFound)
-	})
-	if _, err := other.Transact(t.Context(), txn); !errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrOutcomeUnknown) {
+	awaitNoTxns(t, c)
+	if info, err := other.Transact(t.Context(), txn); err != nil || !info.Repeated {
+		t.Errorf("from the log: %+v, %v", info, err)
+	}
+	late := txn
+	late.ID = "order-4712"
+	if _, err := other.Transact(t.Context(), late); !errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrOutcomeUnknown) {
 		t.Errorf("past its deadline: %v", err)
 	}
 	if cp, err := c.Agent("a").Restore(t.Context()); err != nil || cp.Version.Number != 1 || cp.Version.Txn != txn.ID {

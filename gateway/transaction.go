@@ -21,7 +21,8 @@ type transactRequest struct {
 	lasting
 	Txn struct {
 		ID           string         `json:"id,omitempty" doc:"letters, digits, '-', '_' and '.'; the same id and deadline identify the same transaction"`
-		Deadline     time.Time      `json:"deadline,omitzero" doc:"a time on the cluster's clock, at most 10 minutes ahead; required with id"`
+		Deadline     time.Time      `json:"deadline,omitzero" doc:"a time on the cluster's clock, at most 10 minutes ahead; required with id, unless once is set"`
+		Once         bool           `json:"once,omitempty" doc:"let the id commit at most once while the transaction log has the commit; a repeat gets the first commit, whatever its deadline"`
 		Participants []participates `json:"participants" required:"true" doc:"1 to 64 agents; the owner of each agent votes"`
 	} `body:"json"`
 }
@@ -33,13 +34,13 @@ type participates struct {
 
 // transact starts a transaction and responds when it is decided.
 func (s *Server) transact(ctx context.Context, in *transactRequest) (*jsonview.Transaction, error) {
-	if (in.Txn.ID == "") != in.Txn.Deadline.IsZero() {
-		return nil, invalid("transaction", "specify id and deadline together: the cluster needs both to recognize a retry")
+	if !in.Txn.Once && (in.Txn.ID == "") != in.Txn.Deadline.IsZero() {
+		return nil, invalid("transaction", "specify id and deadline together, or id and once: the cluster needs them to recognize a retry")
 	}
 	ctx, end := s.untilClosing(ctx)
 	defer end()
 	t, err := in.client.Transact(ctx, client.Txn{
-		ID: in.Txn.ID, Deadline: in.Txn.Deadline,
+		ID: in.Txn.ID, Deadline: in.Txn.Deadline, Once: in.Txn.Once,
 		Participants: jsonview.All(in.Txn.Participants, func(p participates) client.TxnTask {
 			return client.TxnTask{Agent: p.Agent, Payload: p.Data()}
 		}),

@@ -53,7 +53,7 @@ func (p *policy) redactError(c *caller, err error) error {
 	}
 	if refusal, ok := errors.AsType[*hawser.Error](err); ok {
 		namespace, name, _ := strings.Cut(refusal.Key, "/")
-		if refusal.Reason == hawser.ReasonUnknownTxn {
+		if refusal.Reason == hawser.ReasonUnknownTxn && refusal.Op != twophase.OpLookup {
 			return twophase.Unknown(hawser.TxnID{Namespace: namespace, ID: name})
 		}
 		msg := p.withoutVote(c.Identity, namespace, refusal.Msg)
@@ -166,6 +166,8 @@ func (e *redactor) walk(m proto.Message) {
 				e.found = true
 			}
 		}
+	case *hawserv1.ListDecisionsResponse:
+		e.transactions(m.GetTransactions()...)
 	case *hawserv1.ListTransactionsResponse:
 		e.transactions(m.GetTransactions()...)
 	case *hawserv1.PlanRollbackResponse:

@@ -106,7 +106,7 @@ func (g *Guard) checkSession(c *caller, namespace string, id hawser.SessionID) e
 // read none of them, it returns the error for a missing transaction.
 func (g *Guard) participants(p *policy, c *caller, id hawser.TxnID) (all []hawser.TxnParticipant, err error) {
 	err = g.withView(func(view *fsm.View) error {
-		t, err := view.Txns().Info(id)
+		t, err := view.Txns().Lookup(id)
 		all = t.Participants
 		return err
 	})

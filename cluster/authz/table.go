@@ -222,6 +222,15 @@ var Table = []Row{
 	on(hawserv1.Transactions_ListTransactions_FullMethodName, auth.Read, "some agents of the namespace; shows the transactions with a participant that the caller may read", func(q *permissionCheck, r *hawserv1.ListTransactionsRequest) {
 		q.partly(r.GetNamespace(), "")
 	}).forSome(ofNamespace),
+	agentRow[*hawserv1.ReportFailureRequest](hawserv1.Transactions_ReportFailure_FullMethodName, auth.Write),
+	on(hawserv1.Transactions_ListDecisions_FullMethodName, auth.Read, "the agent, or some agents of the namespace; shows the transactions with a participant that the caller may read", func(q *permissionCheck, r *hawserv1.ListDecisionsRequest) {
+		q.partly(r.GetNamespace(), "")
+		if r.GetAgent() != "" {
+			q.agent(auth.Read, &hawserv1.Agent{Namespace: r.GetNamespace(), Name: r.GetAgent()})
+		}
+	}).forSome(ofNamespace),
+	namespaceRow[*hawserv1.ShowTransactionLogRequest](hawserv1.Transactions_ShowTransactionLog_FullMethodName, auth.Read),
+	namespaceRow[*hawserv1.SetTransactionLogRequest](hawserv1.Transactions_SetTransactionLog_FullMethodName, auth.Operate),
 
 	on(hawserv1.Messages_OpenSession_FullMethodName, auth.Write, "any agent of the namespace", func(q *permissionCheck, r *hawserv1.OpenSessionRequest) {
 		q.somewhere(auth.Write, inNamespace(r.GetNamespace()))
@@ -364,6 +373,11 @@ func checkKeepAlive(q *permissionCheck, r *hawserv1.KeepAliveRequest) {
 	for _, report := range r.GetReports() {
 		q.agent(auth.Write, report.GetAgent())
 	}
+}
+
+// namespaceRow returns a row of the access table for a method that needs a role for a whole namespace.
+func namespaceRow[R interface{ GetNamespace() string }](method string, role auth.Role) Row {
+	return on(method, role, "the namespace", func(q *permissionCheck, r R) { q.within(role, r.GetNamespace(), "") })
 }
 
 // transactionRow returns a row of the access table for a method that names a transaction. The Guard

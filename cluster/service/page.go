@@ -52,6 +52,7 @@ const (
 	pageWaiting
 	pageDeleted
 	pageTagged
+	pageDecisions
 )
 
 const (

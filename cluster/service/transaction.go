@@ -4,6 +4,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -68,13 +69,15 @@ func beginCommand(r *hawserv1.TransactRequest) (*twophase.BeginTxn, error) {
 		return nil, err
 	}
 	const op = "begin transaction"
-	deadline, why := deadlineOf(r.GetDeadline())
-	c := &twophase.BeginTxn{ID: id, Manual: r.GetManual(), Deadline: deadline, Generation: r.GetGeneration()}
+	deadline, why := deadlineOf(cmp.Or(r.GetOnceDeadline(), r.GetDeadline()))
+	c := &twophase.BeginTxn{ID: id, Manual: r.GetManual(), Deadline: deadline, Generation: r.GetGeneration(), Once: r.GetOnceDeadline() != nil}
 	switch n := len(r.GetParticipants()); {
 	case n == 0:
 		return nil, invalid(op, id, "the transaction has no participants")
 	case n > hawser.MaxParticipants:
 		return nil, invalid(op, id, "%d participants, the limit is %d", n, hawser.MaxParticipants)
+	case c.Once && r.GetDeadline() != nil:
+		return nil, invalid(op, id, "specify either deadline or once_deadline")
 	case why != "":
 		return nil, invalid(op, id, "%s", why)
 	}
@@ -157,7 +160,7 @@ func (s *Service) streamDecision(
 		return err
 	}
 	sub, err := b.Hub.Subscribe(watch.Filter{
-		Namespace: command.ID.Namespace, Name: command.Participants[0].Agent.Name,
+		Namespace: command.ID.Namespace, Name: last.GetTransaction().GetParticipants()[0].GetAgent().GetName(),
 		Kinds: []hawser.EventKind{hawser.EventTxnPrepared, hawser.EventTxnCommitted, hawser.EventTxnAborted},
 	}, begun)
 	if err != nil {
@@ -186,7 +189,7 @@ func (s *Service) streamDecision(
 		if err != nil {
 			return err
 		}
-		resp, err := b.transaction(view, command.ID)
+		resp, err := b.transaction(view, command.ID, last.GetTransaction().GetAttempt())
 		closeView(view)
 		if errors.Is(err, hawser.ErrNotFound) { // the transaction finished and was removed before this read
 			if changes.event.Kind != hawser.EventTxnAborted {
@@ -218,10 +221,14 @@ func abortedBy(last *hawserv1.TransactResponse, e hawser.Event) *hawserv1.Transa
 	return resp
 }
 
-func (b *Backend) transaction(view *fsm.View, id hawser.TxnID) (*hawserv1.TransactResponse, error) {
-	t, err := view.Txns().Info(id)
+// transaction returns the state of one attempt of a transaction.
+func (b *Backend) transaction(view *fsm.View, id hawser.TxnID, attempt uint64) (*hawserv1.TransactResponse, error) {
+	t, err := view.Txns().Lookup(id)
 	if err != nil {
 		return nil, err
+	}
+	if t.Attempt != attempt {
+		return nil, twophase.Unknown(id)
 	}
 	return &hawserv1.TransactResponse{Header: b.headerOf(view), Transaction: wire.TxnToProto(t)}, nil
 }
@@ -285,15 +292,10 @@ func (b *Backend) work(view *fsm.View, agent hawser.AgentID) (*hawserv1.Particip
 // sameWork reports whether two responses ask the participant for the same work. It ignores the
 // votes of other participants.
 func sameWork(a, b *hawserv1.ParticipateResponse) bool {
-	if len(a.GetOpen()) != len(b.GetOpen()) || a.GetTurn().GetId().GetId() != b.GetTurn().GetId().GetId() || a.GetHead().GetNumber() != b.GetHead().GetNumber() {
-		return false
+	same := func(x, y *hawserv1.Transaction) bool {
+		return x.GetId().GetId() == y.GetId().GetId() && x.GetAttempt() == y.GetAttempt()
 	}
-	for i, t := range a.GetOpen() {
-		if t.GetId().GetId() != b.GetOpen()[i].GetId().GetId() {
-			return false
-		}
-	}
-	return true
+	return same(a.GetTurn(), b.GetTurn()) && a.GetHead().GetNumber() == b.GetHead().GetNumber() && slices.EqualFunc(a.GetOpen(), b.GetOpen(), same)
 }
 
 // Decide implements hawserv1.TransactionsServer.
@@ -305,7 +307,7 @@ func (s *Service) Decide(ctx context.Context, r *hawserv1.DecideRequest) (*hawse
 	if err != nil {
 		return nil, err
 	}
-	c := &twophase.DecideTxn{ID: id, Commit: r.GetCommit(), Reason: r.GetReason(), Generation: r.GetGeneration()}
+	c := &twophase.DecideTxn{ID: id, Commit: r.GetCommit(), Reason: r.GetReason(), Generation: r.GetGeneration(), Attempt: r.GetAttempt()}
 	return executeTxn(ctx, s, r, "decide", id, c, func(h *hawserv1.Header, t *hawserv1.Transaction) *hawserv1.DecideResponse {
 		return &hawserv1.DecideResponse{Header: h, Transaction: t}
 	})
@@ -345,11 +347,14 @@ func (s *Service) ShowTransaction(ctx context.Context, r *hawserv1.ShowTransacti
 		return nil, err
 	}
 	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.ShowTransactionResponse, error) {
-		find := q.Txns().Info
+		find := q.Txns().Lookup
 		if r.GetPast() {
 			find = q.Txns().Past
 		}
 		t, err := find(id)
+		if err == nil && !r.GetPast() && !q.seesTxn(ctx)(t) {
+			return nil, q.Txns().NotLogged(id) // a hidden transaction must look like a missing one
+		}
 		return &hawserv1.ShowTransactionResponse{Header: q.header, Transaction: wire.TxnToProto(t)}, err
 	})
 }
@@ -362,10 +367,7 @@ func (s *Service) ListTransactions(ctx context.Context, r *hawserv1.ListTransact
 	}
 	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.ListTransactionsResponse, error) {
 		list := page{kind: pageTransactions, generation: q.Info().Generation, scope: namespace}
-		sees, name := q.node.Access.Sees(ctx), func(x hawser.TxnInfo) string { return x.ID.ID }
-		isVisible := func(x hawser.TxnInfo) bool {
-			return sees == nil || slices.ContainsFunc(x.Participants, func(p hawser.TxnParticipant) bool { return sees(p.Agent) })
-		}
+		isVisible, name := q.seesTxn(ctx), func(x hawser.TxnInfo) string { return x.ID.ID }
 		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.TxnInfo, error) {
 			return filterPage(after, limit, func(after string) ([]hawser.TxnInfo, error) { return q.Txns().List(namespace, after, limit) }, name, isVisible)
 		}, wire.TxnToProto, name)

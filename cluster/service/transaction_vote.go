@@ -41,6 +41,7 @@ func voteFromSave(command *history.Save, m *hawserv1.StagedVote) (*twophase.Vote
 	}
 	return &twophase.VoteTxn{
 		ID: id, Agent: command.Agent, Yes: true, Fence: command.Fence, Quiet: m.GetQuiet(), State: command, Generation: command.Request.Generation,
+		Attempt: m.GetAttempt(),
 	}, nil
 }
 
@@ -118,9 +119,26 @@ func (s *Service) Vote(ctx context.Context, r *hawserv1.VoteRequest) (*hawserv1.
 	}
 	c := &twophase.VoteTxn{
 		ID: id, Agent: agent, Yes: r.GetYes(), Fence: r.GetFence(), Reason: r.GetReason(), Quiet: r.GetQuiet(), Generation: r.GetGeneration(),
+		Attempt: r.GetAttempt(),
 	}
 	return executeTxn(ctx, s, r, "vote", id, c, func(h *hawserv1.Header, t *hawserv1.Transaction) *hawserv1.VoteResponse {
 		return &hawserv1.VoteResponse{Header: h, Transaction: t}
+	})
+}
+
+// ReportFailure implements hawserv1.TransactionsServer.
+func (s *Service) ReportFailure(ctx context.Context, r *hawserv1.ReportFailureRequest) (*hawserv1.ReportFailureResponse, error) {
+	const op = "report failure"
+	id, agent, err := txnParticipant(r.GetId(), r.GetAgent())
+	if err == nil {
+		err = checkReason(op, id, r.GetReason(), true)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c := &twophase.ReportFailure{ID: id, Agent: agent, Reason: r.GetReason(), Fence: r.GetFence(), Generation: r.GetGeneration(), Attempt: r.GetAttempt()}
+	return executeTxn(ctx, s, r, op, id, c, func(h *hawserv1.Header, _ *hawserv1.Transaction) *hawserv1.ReportFailureResponse {
+		return &hawserv1.ReportFailureResponse{Header: h}
 	})
 }
 
@@ -130,7 +148,7 @@ func (s *Service) Acknowledge(ctx context.Context, r *hawserv1.AcknowledgeReques
 	if err != nil {
 		return nil, err
 	}
-	c := &twophase.AcknowledgeTxn{ID: id, Agent: agent, Committed: r.GetCommitted(), Fence: r.GetFence(), Generation: r.GetGeneration()}
+	c := &twophase.AcknowledgeTxn{ID: id, Agent: agent, Committed: r.GetCommitted(), Fence: r.GetFence(), Generation: r.GetGeneration(), Attempt: r.GetAttempt()}
 	return executeTxn(ctx, s, r, "acknowledge", id, c, func(h *hawserv1.Header, _ *hawserv1.Transaction) *hawserv1.AcknowledgeResponse {
 		return &hawserv1.AcknowledgeResponse{Header: h}
 	})

@@ -559,7 +559,9 @@ type StagedVote struct {
 	// Id of the transaction, in the agent's namespace.
 	Txn string `protobuf:"bytes,1,opt,name=txn,proto3" json:"txn,omitempty"`
 	// Set if the agent has nothing to do after the decision, so it need not acknowledge it.
-	Quiet         bool `protobuf:"varint,2,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	Quiet bool `protobuf:"varint,2,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	// Transaction.attempt. If it is not 0, the call cannot affect a later transaction with the same id.
+	Attempt       uint64 `protobuf:"varint,3,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -606,6 +608,13 @@ func (x *StagedVote) GetQuiet() bool {
 		return x.Quiet
 	}
 	return false
+}
+
+func (x *StagedVote) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
 }
 
 // SavePartsRequest is one message of a SaveParts stream: first the save, then the parts, then the
@@ -4253,11 +4262,12 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x06create\x18\x04 \x01(\bR\x06create\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"4\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"N\n" +
 	"\n" +
 	"StagedVote\x12\x10\n" +
 	"\x03txn\x18\x01 \x01(\tR\x03txn\x12\x14\n" +
-	"\x05quiet\x18\x02 \x01(\bR\x05quiet\"\x8a\x01\n" +
+	"\x05quiet\x18\x02 \x01(\bR\x05quiet\x12\x18\n" +
+	"\aattempt\x18\x03 \x01(\x04R\aattempt\"\x8a\x01\n" +
 	"\x10SavePartsRequest\x12,\n" +
 	"\x04save\x18\x01 \x01(\v2\x16.hawser.v1.SaveRequestH\x00R\x04save\x12\x14\n" +
 	"\x04part\x18\x02 \x01(\fH\x00R\x04part\x12'\n" +

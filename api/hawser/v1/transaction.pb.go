@@ -12,6 +12,7 @@ package hawserv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -202,7 +203,17 @@ type Transaction struct {
 	Participants []*TransactionParticipant `protobuf:"bytes,10,rep,name=participants,proto3" json:"participants,omitempty"`
 	// Set if the transaction was resolved manually. The cluster then retains it until a caller
 	// removes it with Forget.
-	Kept          bool `protobuf:"varint,11,opt,name=kept,proto3" json:"kept,omitempty"`
+	Kept bool `protobuf:"varint,11,opt,name=kept,proto3" json:"kept,omitempty"`
+	// Set if the id commits at most once.
+	Once bool `protobuf:"varint,12,opt,name=once,proto3" json:"once,omitempty"`
+	// Set by Transact if the transaction had already committed when the request arrived.
+	Repeated bool `protobuf:"varint,13,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	// Set if a rollback has undone the commit for at least one participant.
+	Undone bool `protobuf:"varint,14,opt,name=undone,proto3" json:"undone,omitempty"`
+	// The number of earlier commits with this id.
+	EarlierCommits uint64 `protobuf:"varint,15,opt,name=earlier_commits,json=earlierCommits,proto3" json:"earlier_commits,omitempty"`
+	// Distinguishes transactions with the same id; 0 if the transaction began below feature level 7.
+	Attempt       uint64 `protobuf:"varint,16,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -314,11 +325,46 @@ func (x *Transaction) GetKept() bool {
 	return false
 }
 
+func (x *Transaction) GetOnce() bool {
+	if x != nil {
+		return x.Once
+	}
+	return false
+}
+
+func (x *Transaction) GetRepeated() bool {
+	if x != nil {
+		return x.Repeated
+	}
+	return false
+}
+
+func (x *Transaction) GetUndone() bool {
+	if x != nil {
+		return x.Undone
+	}
+	return false
+}
+
+func (x *Transaction) GetEarlierCommits() uint64 {
+	if x != nil {
+		return x.EarlierCommits
+	}
+	return 0
+}
+
+func (x *Transaction) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
 type TransactionParticipant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Vote  TransactionVote        `protobuf:"varint,2,opt,name=vote,proto3,enum=hawser.v1.TransactionVote" json:"vote,omitempty"`
-	// The reason for a no vote or a manual resolution.
+	// The reason for a no vote or a manual resolution. Without a vote, the last reported failure.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The epoch of the claim under which the participant voted, or 0 if it voted without a claim.
 	Epoch uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
@@ -327,7 +373,9 @@ type TransactionParticipant struct {
 	Acknowledged bool   `protobuf:"varint,6,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
 	Resolved     bool   `protobuf:"varint,7,opt,name=resolved,proto3" json:"resolved,omitempty"`
 	// The transaction that is ahead of this one in the agent's queue.
-	WaitingFor    string `protobuf:"bytes,8,opt,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty"`
+	WaitingFor string `protobuf:"bytes,8,opt,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty"`
+	// Set if the agent was rolled back to a version that does not include the commit.
+	Undone        bool `protobuf:"varint,9,opt,name=undone,proto3" json:"undone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -418,6 +466,13 @@ func (x *TransactionParticipant) GetWaitingFor() string {
 	return ""
 }
 
+func (x *TransactionParticipant) GetUndone() bool {
+	if x != nil {
+		return x.Undone
+	}
+	return false
+}
+
 type TransactRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    *TransactionID         `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -429,8 +484,12 @@ type TransactRequest struct {
 	Manual bool `protobuf:"varint,3,opt,name=manual,proto3" json:"manual,omitempty"`
 	// The cluster time at which the transaction times out. Compute it as Header.machine_time of the
 	// latest response plus the timeout, and send the same value with every retry.
-	Deadline      *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=deadline,proto3" json:"deadline,omitempty"`
-	Generation    uint64                 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
+	Deadline   *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	Generation uint64                 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Set this field instead of deadline to let the id commit at most once. A request with another
+	// deadline then gets the first commit. Nodes below feature level 7 reject the request, whereas
+	// they would ignore a flag.
+	OnceDeadline  *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=once_deadline,json=onceDeadline,proto3" json:"once_deadline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -498,6 +557,13 @@ func (x *TransactRequest) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *TransactRequest) GetOnceDeadline() *timestamppb.Timestamp {
+	if x != nil {
+		return x.OnceDeadline
+	}
+	return nil
 }
 
 // TransactionTask is one agent's part of a transaction. Only the initiator and the agent interpret
@@ -612,8 +678,10 @@ type DecideRequest struct {
 	// If true, the call commits the transaction. If false, it aborts the transaction.
 	Commit bool `protobuf:"varint,2,opt,name=commit,proto3" json:"commit,omitempty"`
 	// Explains why the transaction is aborted. An abort requires a reason.
-	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
+	Reason     string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Generation uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Transaction.attempt. If it is not 0, the call cannot affect a later transaction with the same id.
+	Attempt       uint64 `protobuf:"varint,5,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -672,6 +740,13 @@ func (x *DecideRequest) GetReason() string {
 func (x *DecideRequest) GetGeneration() uint64 {
 	if x != nil {
 		return x.Generation
+	}
+	return 0
+}
+
+func (x *DecideRequest) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
 	}
 	return 0
 }
@@ -863,8 +938,10 @@ type VoteRequest struct {
 	Fence uint64 `protobuf:"varint,5,opt,name=fence,proto3" json:"fence,omitempty"`
 	// Set if the agent has nothing to do after the transaction is decided, so the agent need not
 	// acknowledge the decision.
-	Quiet         bool   `protobuf:"varint,6,opt,name=quiet,proto3" json:"quiet,omitempty"`
-	Generation    uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
+	Quiet      bool   `protobuf:"varint,6,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	Generation uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Transaction.attempt. If it is not 0, the call cannot affect a later transaction with the same id.
+	Attempt       uint64 `protobuf:"varint,8,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -948,6 +1025,13 @@ func (x *VoteRequest) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *VoteRequest) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
 type VoteResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1005,9 +1089,11 @@ type AcknowledgeRequest struct {
 	Id    *TransactionID         `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Agent *Agent                 `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
 	// Whether the agent committed or rolled back. The call fails if that differs from the decision.
-	Committed     bool   `protobuf:"varint,5,opt,name=committed,proto3" json:"committed,omitempty"`
-	Fence         uint64 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
-	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
+	Committed  bool   `protobuf:"varint,5,opt,name=committed,proto3" json:"committed,omitempty"`
+	Fence      uint64 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
+	Generation uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Transaction.attempt. If it is not 0, the call cannot affect a later transaction with the same id.
+	Attempt       uint64 `protobuf:"varint,6,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1073,6 +1159,13 @@ func (x *AcknowledgeRequest) GetFence() uint64 {
 func (x *AcknowledgeRequest) GetGeneration() uint64 {
 	if x != nil {
 		return x.Generation
+	}
+	return 0
+}
+
+func (x *AcknowledgeRequest) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
 	}
 	return 0
 }
@@ -1341,7 +1434,8 @@ type ShowTransactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    *TransactionID         `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Read  *ReadOptions           `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
-	// Also return a finished, committed transaction, if the cluster still remembers it.
+	// Answer for a participant with prepared work: of the finished transactions, return only commits
+	// that needed an acknowledgement, including the newest 10,000 of any age.
 	Past          bool `protobuf:"varint,3,opt,name=past,proto3" json:"past,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1578,14 +1672,567 @@ func (x *ListTransactionsResponse) GetNextPageToken() string {
 	return ""
 }
 
+type ReportFailureRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    *TransactionID         `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Agent *Agent                 `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
+	// The error of the participant's last attempt to prepare.
+	Reason     string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Fence      uint64 `protobuf:"varint,4,opt,name=fence,proto3" json:"fence,omitempty"`
+	Generation uint64 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Transaction.attempt. If it is not 0, the call cannot affect a later transaction with the same id.
+	Attempt       uint64 `protobuf:"varint,6,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportFailureRequest) Reset() {
+	*x = ReportFailureRequest{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportFailureRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportFailureRequest) ProtoMessage() {}
+
+func (x *ReportFailureRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportFailureRequest.ProtoReflect.Descriptor instead.
+func (*ReportFailureRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ReportFailureRequest) GetId() *TransactionID {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *ReportFailureRequest) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *ReportFailureRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ReportFailureRequest) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
+	}
+	return 0
+}
+
+func (x *ReportFailureRequest) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *ReportFailureRequest) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+type ReportFailureResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportFailureResponse) Reset() {
+	*x = ReportFailureResponse{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportFailureResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportFailureResponse) ProtoMessage() {}
+
+func (x *ReportFailureResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportFailureResponse.ProtoReflect.Descriptor instead.
+func (*ReportFailureResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ReportFailureResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+type ListDecisionsRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Limit     uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	PageToken string                 `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Read      *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	// If set, only decisions from since and up to until are listed. Both are inclusive.
+	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	Until *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
+	// If set, only the transactions with this participant are listed.
+	Agent         string `protobuf:"bytes,7,opt,name=agent,proto3" json:"agent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDecisionsRequest) Reset() {
+	*x = ListDecisionsRequest{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDecisionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDecisionsRequest) ProtoMessage() {}
+
+func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDecisionsRequest.ProtoReflect.Descriptor instead.
+func (*ListDecisionsRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ListDecisionsRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ListDecisionsRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListDecisionsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListDecisionsRequest) GetRead() *ReadOptions {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+func (x *ListDecisionsRequest) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *ListDecisionsRequest) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *ListDecisionsRequest) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
+type ListDecisionsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Transactions  []*Transaction         `protobuf:"bytes,2,rep,name=transactions,proto3" json:"transactions,omitempty"`
+	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDecisionsResponse) Reset() {
+	*x = ListDecisionsResponse{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDecisionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDecisionsResponse) ProtoMessage() {}
+
+func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDecisionsResponse.ProtoReflect.Descriptor instead.
+func (*ListDecisionsResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ListDecisionsResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListDecisionsResponse) GetTransactions() []*Transaction {
+	if x != nil {
+		return x.Transactions
+	}
+	return nil
+}
+
+func (x *ListDecisionsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+type ShowTransactionLogRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Read          *ReadOptions           `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShowTransactionLogRequest) Reset() {
+	*x = ShowTransactionLogRequest{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShowTransactionLogRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShowTransactionLogRequest) ProtoMessage() {}
+
+func (x *ShowTransactionLogRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShowTransactionLogRequest.ProtoReflect.Descriptor instead.
+func (*ShowTransactionLogRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ShowTransactionLogRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ShowTransactionLogRequest) GetRead() *ReadOptions {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+type ShowTransactionLogResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Header   *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Keep     *durationpb.Duration   `protobuf:"bytes,2,opt,name=keep,proto3" json:"keep,omitempty"`
+	MaxBytes uint64                 `protobuf:"varint,3,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	Entries  uint64                 `protobuf:"varint,4,opt,name=entries,proto3" json:"entries,omitempty"`
+	Bytes    uint64                 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The part of bytes that is never dropped early.
+	ProtectedBytes uint64 `protobuf:"varint,6,opt,name=protected_bytes,json=protectedBytes,proto3" json:"protected_bytes,omitempty"`
+	// The time from which the log has every decision. It is absent if the log has never had an entry.
+	Since *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=since,proto3" json:"since,omitempty"`
+	// Set while the log lacks entries that are younger than keep, because of max_bytes.
+	Shortened bool `protobuf:"varint,8,opt,name=shortened,proto3" json:"shortened,omitempty"`
+	// Set if new transactions that commit at most once are refused.
+	Full          bool `protobuf:"varint,9,opt,name=full,proto3" json:"full,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShowTransactionLogResponse) Reset() {
+	*x = ShowTransactionLogResponse{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShowTransactionLogResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShowTransactionLogResponse) ProtoMessage() {}
+
+func (x *ShowTransactionLogResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShowTransactionLogResponse.ProtoReflect.Descriptor instead.
+func (*ShowTransactionLogResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ShowTransactionLogResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ShowTransactionLogResponse) GetKeep() *durationpb.Duration {
+	if x != nil {
+		return x.Keep
+	}
+	return nil
+}
+
+func (x *ShowTransactionLogResponse) GetMaxBytes() uint64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *ShowTransactionLogResponse) GetEntries() uint64 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
+func (x *ShowTransactionLogResponse) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ShowTransactionLogResponse) GetProtectedBytes() uint64 {
+	if x != nil {
+		return x.ProtectedBytes
+	}
+	return 0
+}
+
+func (x *ShowTransactionLogResponse) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *ShowTransactionLogResponse) GetShortened() bool {
+	if x != nil {
+		return x.Shortened
+	}
+	return false
+}
+
+func (x *ShowTransactionLogResponse) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
+type SetTransactionLogRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// A setting that is absent or 0 stays unchanged.
+	Keep          *durationpb.Duration `protobuf:"bytes,2,opt,name=keep,proto3" json:"keep,omitempty"`
+	MaxBytes      uint64               `protobuf:"varint,3,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetTransactionLogRequest) Reset() {
+	*x = SetTransactionLogRequest{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetTransactionLogRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetTransactionLogRequest) ProtoMessage() {}
+
+func (x *SetTransactionLogRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetTransactionLogRequest.ProtoReflect.Descriptor instead.
+func (*SetTransactionLogRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *SetTransactionLogRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *SetTransactionLogRequest) GetKeep() *durationpb.Duration {
+	if x != nil {
+		return x.Keep
+	}
+	return nil
+}
+
+func (x *SetTransactionLogRequest) GetMaxBytes() uint64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+type SetTransactionLogResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetTransactionLogResponse) Reset() {
+	*x = SetTransactionLogResponse{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetTransactionLogResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetTransactionLogResponse) ProtoMessage() {}
+
+func (x *SetTransactionLogResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetTransactionLogResponse.ProtoReflect.Descriptor instead.
+func (*SetTransactionLogResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *SetTransactionLogResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
 var File_hawser_v1_transaction_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\n" +
-	"\x1bhawser/v1/transaction.proto\x12\thawser.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"=\n" +
+	"\x1bhawser/v1/transaction.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"=\n" +
 	"\rTransactionID\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"\xd4\x03\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"\xdf\x04\n" +
 	"\vTransaction\x12(\n" +
 	"\x02id\x18\x01 \x01(\v2\x18.hawser.v1.TransactionIDR\x02id\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.hawser.v1.TransactionStateR\x05state\x12\x12\n" +
@@ -1600,7 +2247,12 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\brevision\x18\t \x01(\x04R\brevision\x12E\n" +
 	"\fparticipants\x18\n" +
 	" \x03(\v2!.hawser.v1.TransactionParticipantR\fparticipants\x12\x12\n" +
-	"\x04kept\x18\v \x01(\bR\x04kept\"\x99\x02\n" +
+	"\x04kept\x18\v \x01(\bR\x04kept\x12\x12\n" +
+	"\x04once\x18\f \x01(\bR\x04once\x12\x1a\n" +
+	"\brepeated\x18\r \x01(\bR\brepeated\x12\x16\n" +
+	"\x06undone\x18\x0e \x01(\bR\x06undone\x12'\n" +
+	"\x0fearlier_commits\x18\x0f \x01(\x04R\x0eearlierCommits\x12\x18\n" +
+	"\aattempt\x18\x10 \x01(\x04R\aattempt\"\xb1\x02\n" +
 	"\x16TransactionParticipant\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12.\n" +
 	"\x04vote\x18\x02 \x01(\x0e2\x1a.hawser.v1.TransactionVoteR\x04vote\x12\x16\n" +
@@ -1610,7 +2262,8 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\facknowledged\x18\x06 \x01(\bR\facknowledged\x12\x1a\n" +
 	"\bresolved\x18\a \x01(\bR\bresolved\x12\x1f\n" +
 	"\vwaiting_for\x18\b \x01(\tR\n" +
-	"waitingFor\"\xeb\x01\n" +
+	"waitingFor\x12\x16\n" +
+	"\x06undone\x18\t \x01(\bR\x06undone\"\xac\x02\n" +
 	"\x0fTransactRequest\x12(\n" +
 	"\x02id\x18\x01 \x01(\v2\x18.hawser.v1.TransactionIDR\x02id\x12>\n" +
 	"\fparticipants\x18\x02 \x03(\v2\x1a.hawser.v1.TransactionTaskR\fparticipants\x12\x16\n" +
@@ -1618,20 +2271,22 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\bdeadline\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x05 \x01(\x04R\n" +
-	"generation\"S\n" +
+	"generation\x12?\n" +
+	"\ronce_deadline\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\fonceDeadline\"S\n" +
 	"\x0fTransactionTask\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\"w\n" +
 	"\x10TransactResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x128\n" +
-	"\vtransaction\x18\x02 \x01(\v2\x16.hawser.v1.TransactionR\vtransaction\"\x89\x01\n" +
+	"\vtransaction\x18\x02 \x01(\v2\x16.hawser.v1.TransactionR\vtransaction\"\xa3\x01\n" +
 	"\rDecideRequest\x12(\n" +
 	"\x02id\x18\x01 \x01(\v2\x18.hawser.v1.TransactionIDR\x02id\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\bR\x06commit\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x04 \x01(\x04R\n" +
-	"generation\"u\n" +
+	"generation\x12\x18\n" +
+	"\aattempt\x18\x05 \x01(\x04R\aattempt\"u\n" +
 	"\x0eDecideResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x128\n" +
 	"\vtransaction\x18\x02 \x01(\v2\x16.hawser.v1.TransactionR\vtransaction\"<\n" +
@@ -1642,7 +2297,7 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x04open\x18\x02 \x03(\v2\x16.hawser.v1.TransactionR\x04open\x12*\n" +
 	"\x04turn\x18\x03 \x01(\v2\x16.hawser.v1.TransactionR\x04turn\x12\x18\n" +
 	"\apayload\x18\x04 \x01(\fR\apayload\x12&\n" +
-	"\x04head\x18\x05 \x01(\v2\x12.hawser.v1.VersionR\x04head\"\xd5\x01\n" +
+	"\x04head\x18\x05 \x01(\v2\x12.hawser.v1.VersionR\x04head\"\xef\x01\n" +
 	"\vVoteRequest\x12(\n" +
 	"\x02id\x18\x01 \x01(\v2\x18.hawser.v1.TransactionIDR\x02id\x12&\n" +
 	"\x05agent\x18\x02 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x10\n" +
@@ -1652,10 +2307,11 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x05quiet\x18\x06 \x01(\bR\x05quiet\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\"s\n" +
+	"generation\x12\x18\n" +
+	"\aattempt\x18\b \x01(\x04R\aattempt\"s\n" +
 	"\fVoteResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x128\n" +
-	"\vtransaction\x18\x02 \x01(\v2\x16.hawser.v1.TransactionR\vtransaction\"\xba\x01\n" +
+	"\vtransaction\x18\x02 \x01(\v2\x16.hawser.v1.TransactionR\vtransaction\"\xd4\x01\n" +
 	"\x12AcknowledgeRequest\x12(\n" +
 	"\x02id\x18\x01 \x01(\v2\x18.hawser.v1.TransactionIDR\x02id\x12&\n" +
 	"\x05agent\x18\x02 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x1c\n" +
@@ -1663,7 +2319,8 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x05fence\x18\x03 \x01(\x04R\x05fence\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x04 \x01(\x04R\n" +
-	"generation\"@\n" +
+	"generation\x12\x18\n" +
+	"\aattempt\x18\x06 \x01(\x04R\aattempt\"@\n" +
 	"\x13AcknowledgeResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x9a\x01\n" +
 	"\x0eResolveRequest\x12(\n" +
@@ -1699,7 +2356,50 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x18ListTransactionsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12:\n" +
 	"\ftransactions\x18\x02 \x03(\v2\x16.hawser.v1.TransactionR\ftransactions\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken*\xb4\x01\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xd0\x01\n" +
+	"\x14ReportFailureRequest\x12(\n" +
+	"\x02id\x18\x01 \x01(\v2\x18.hawser.v1.TransactionIDR\x02id\x12&\n" +
+	"\x05agent\x18\x02 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x05 \x01(\x04R\n" +
+	"generation\x12\x18\n" +
+	"\aattempt\x18\x06 \x01(\x04R\aattempt\"B\n" +
+	"\x15ReportFailureResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x8f\x02\n" +
+	"\x14ListDecisionsRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\x12*\n" +
+	"\x04read\x18\x04 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x120\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x14\n" +
+	"\x05agent\x18\a \x01(\tR\x05agent\"\xa6\x01\n" +
+	"\x15ListDecisionsResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12:\n" +
+	"\ftransactions\x18\x02 \x03(\v2\x16.hawser.v1.TransactionR\ftransactions\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"e\n" +
+	"\x19ShowTransactionLogRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12*\n" +
+	"\x04read\x18\x02 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\xd0\x02\n" +
+	"\x1aShowTransactionLogResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12-\n" +
+	"\x04keep\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04keep\x12\x1b\n" +
+	"\tmax_bytes\x18\x03 \x01(\x04R\bmaxBytes\x12\x18\n" +
+	"\aentries\x18\x04 \x01(\x04R\aentries\x12\x14\n" +
+	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\x12'\n" +
+	"\x0fprotected_bytes\x18\x06 \x01(\x04R\x0eprotectedBytes\x120\n" +
+	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1c\n" +
+	"\tshortened\x18\b \x01(\bR\tshortened\x12\x12\n" +
+	"\x04full\x18\t \x01(\bR\x04full\"\x84\x01\n" +
+	"\x18SetTransactionLogRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12-\n" +
+	"\x04keep\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04keep\x12\x1b\n" +
+	"\tmax_bytes\x18\x03 \x01(\x04R\bmaxBytes\"F\n" +
+	"\x19SetTransactionLogResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header*\xb4\x01\n" +
 	"\x10TransactionState\x12!\n" +
 	"\x1dTRANSACTION_STATE_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19TRANSACTION_STATE_PENDING\x10\x01\x12\x1e\n" +
@@ -1709,7 +2409,7 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x0fTransactionVote\x12\x19\n" +
 	"\x15TRANSACTION_VOTE_NONE\x10\x00\x12\x18\n" +
 	"\x14TRANSACTION_VOTE_YES\x10\x01\x12\x17\n" +
-	"\x13TRANSACTION_VOTE_NO\x10\x022\xa3\x05\n" +
+	"\x13TRANSACTION_VOTE_NO\x10\x022\x8e\b\n" +
 	"\fTransactions\x12E\n" +
 	"\bTransact\x12\x1a.hawser.v1.TransactRequest\x1a\x1b.hawser.v1.TransactResponse0\x01\x12=\n" +
 	"\x06Decide\x12\x18.hawser.v1.DecideRequest\x1a\x19.hawser.v1.DecideResponse\x12N\n" +
@@ -1719,7 +2419,11 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\aResolve\x12\x19.hawser.v1.ResolveRequest\x1a\x1a.hawser.v1.ResolveResponse\x12=\n" +
 	"\x06Forget\x12\x18.hawser.v1.ForgetRequest\x1a\x19.hawser.v1.ForgetResponse\x12X\n" +
 	"\x0fShowTransaction\x12!.hawser.v1.ShowTransactionRequest\x1a\".hawser.v1.ShowTransactionResponse\x12[\n" +
-	"\x10ListTransactions\x12\".hawser.v1.ListTransactionsRequest\x1a#.hawser.v1.ListTransactionsResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
+	"\x10ListTransactions\x12\".hawser.v1.ListTransactionsRequest\x1a#.hawser.v1.ListTransactionsResponse\x12R\n" +
+	"\rReportFailure\x12\x1f.hawser.v1.ReportFailureRequest\x1a .hawser.v1.ReportFailureResponse\x12R\n" +
+	"\rListDecisions\x12\x1f.hawser.v1.ListDecisionsRequest\x1a .hawser.v1.ListDecisionsResponse\x12a\n" +
+	"\x12ShowTransactionLog\x12$.hawser.v1.ShowTransactionLogRequest\x1a%.hawser.v1.ShowTransactionLogResponse\x12^\n" +
+	"\x11SetTransactionLog\x12#.hawser.v1.SetTransactionLogRequest\x1a$.hawser.v1.SetTransactionLogResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
 
 var (
 	file_hawser_v1_transaction_proto_rawDescOnce sync.Once
@@ -1734,104 +2438,136 @@ func file_hawser_v1_transaction_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_transaction_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_hawser_v1_transaction_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_hawser_v1_transaction_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_hawser_v1_transaction_proto_goTypes = []any{
-	(TransactionState)(0),            // 0: hawser.v1.TransactionState
-	(TransactionVote)(0),             // 1: hawser.v1.TransactionVote
-	(*TransactionID)(nil),            // 2: hawser.v1.TransactionID
-	(*Transaction)(nil),              // 3: hawser.v1.Transaction
-	(*TransactionParticipant)(nil),   // 4: hawser.v1.TransactionParticipant
-	(*TransactRequest)(nil),          // 5: hawser.v1.TransactRequest
-	(*TransactionTask)(nil),          // 6: hawser.v1.TransactionTask
-	(*TransactResponse)(nil),         // 7: hawser.v1.TransactResponse
-	(*DecideRequest)(nil),            // 8: hawser.v1.DecideRequest
-	(*DecideResponse)(nil),           // 9: hawser.v1.DecideResponse
-	(*ParticipateRequest)(nil),       // 10: hawser.v1.ParticipateRequest
-	(*ParticipateResponse)(nil),      // 11: hawser.v1.ParticipateResponse
-	(*VoteRequest)(nil),              // 12: hawser.v1.VoteRequest
-	(*VoteResponse)(nil),             // 13: hawser.v1.VoteResponse
-	(*AcknowledgeRequest)(nil),       // 14: hawser.v1.AcknowledgeRequest
-	(*AcknowledgeResponse)(nil),      // 15: hawser.v1.AcknowledgeResponse
-	(*ResolveRequest)(nil),           // 16: hawser.v1.ResolveRequest
-	(*ResolveResponse)(nil),          // 17: hawser.v1.ResolveResponse
-	(*ForgetRequest)(nil),            // 18: hawser.v1.ForgetRequest
-	(*ForgetResponse)(nil),           // 19: hawser.v1.ForgetResponse
-	(*ShowTransactionRequest)(nil),   // 20: hawser.v1.ShowTransactionRequest
-	(*ShowTransactionResponse)(nil),  // 21: hawser.v1.ShowTransactionResponse
-	(*ListTransactionsRequest)(nil),  // 22: hawser.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil), // 23: hawser.v1.ListTransactionsResponse
-	(*timestamppb.Timestamp)(nil),    // 24: google.protobuf.Timestamp
-	(*Agent)(nil),                    // 25: hawser.v1.Agent
-	(*Header)(nil),                   // 26: hawser.v1.Header
-	(*Version)(nil),                  // 27: hawser.v1.Version
-	(*ReadOptions)(nil),              // 28: hawser.v1.ReadOptions
+	(TransactionState)(0),              // 0: hawser.v1.TransactionState
+	(TransactionVote)(0),               // 1: hawser.v1.TransactionVote
+	(*TransactionID)(nil),              // 2: hawser.v1.TransactionID
+	(*Transaction)(nil),                // 3: hawser.v1.Transaction
+	(*TransactionParticipant)(nil),     // 4: hawser.v1.TransactionParticipant
+	(*TransactRequest)(nil),            // 5: hawser.v1.TransactRequest
+	(*TransactionTask)(nil),            // 6: hawser.v1.TransactionTask
+	(*TransactResponse)(nil),           // 7: hawser.v1.TransactResponse
+	(*DecideRequest)(nil),              // 8: hawser.v1.DecideRequest
+	(*DecideResponse)(nil),             // 9: hawser.v1.DecideResponse
+	(*ParticipateRequest)(nil),         // 10: hawser.v1.ParticipateRequest
+	(*ParticipateResponse)(nil),        // 11: hawser.v1.ParticipateResponse
+	(*VoteRequest)(nil),                // 12: hawser.v1.VoteRequest
+	(*VoteResponse)(nil),               // 13: hawser.v1.VoteResponse
+	(*AcknowledgeRequest)(nil),         // 14: hawser.v1.AcknowledgeRequest
+	(*AcknowledgeResponse)(nil),        // 15: hawser.v1.AcknowledgeResponse
+	(*ResolveRequest)(nil),             // 16: hawser.v1.ResolveRequest
+	(*ResolveResponse)(nil),            // 17: hawser.v1.ResolveResponse
+	(*ForgetRequest)(nil),              // 18: hawser.v1.ForgetRequest
+	(*ForgetResponse)(nil),             // 19: hawser.v1.ForgetResponse
+	(*ShowTransactionRequest)(nil),     // 20: hawser.v1.ShowTransactionRequest
+	(*ShowTransactionResponse)(nil),    // 21: hawser.v1.ShowTransactionResponse
+	(*ListTransactionsRequest)(nil),    // 22: hawser.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),   // 23: hawser.v1.ListTransactionsResponse
+	(*ReportFailureRequest)(nil),       // 24: hawser.v1.ReportFailureRequest
+	(*ReportFailureResponse)(nil),      // 25: hawser.v1.ReportFailureResponse
+	(*ListDecisionsRequest)(nil),       // 26: hawser.v1.ListDecisionsRequest
+	(*ListDecisionsResponse)(nil),      // 27: hawser.v1.ListDecisionsResponse
+	(*ShowTransactionLogRequest)(nil),  // 28: hawser.v1.ShowTransactionLogRequest
+	(*ShowTransactionLogResponse)(nil), // 29: hawser.v1.ShowTransactionLogResponse
+	(*SetTransactionLogRequest)(nil),   // 30: hawser.v1.SetTransactionLogRequest
+	(*SetTransactionLogResponse)(nil),  // 31: hawser.v1.SetTransactionLogResponse
+	(*timestamppb.Timestamp)(nil),      // 32: google.protobuf.Timestamp
+	(*Agent)(nil),                      // 33: hawser.v1.Agent
+	(*Header)(nil),                     // 34: hawser.v1.Header
+	(*Version)(nil),                    // 35: hawser.v1.Version
+	(*ReadOptions)(nil),                // 36: hawser.v1.ReadOptions
+	(*durationpb.Duration)(nil),        // 37: google.protobuf.Duration
 }
 var file_hawser_v1_transaction_proto_depIdxs = []int32{
 	2,  // 0: hawser.v1.Transaction.id:type_name -> hawser.v1.TransactionID
 	0,  // 1: hawser.v1.Transaction.state:type_name -> hawser.v1.TransactionState
-	24, // 2: hawser.v1.Transaction.begun_at:type_name -> google.protobuf.Timestamp
-	24, // 3: hawser.v1.Transaction.deadline_at:type_name -> google.protobuf.Timestamp
-	24, // 4: hawser.v1.Transaction.decided_at:type_name -> google.protobuf.Timestamp
+	32, // 2: hawser.v1.Transaction.begun_at:type_name -> google.protobuf.Timestamp
+	32, // 3: hawser.v1.Transaction.deadline_at:type_name -> google.protobuf.Timestamp
+	32, // 4: hawser.v1.Transaction.decided_at:type_name -> google.protobuf.Timestamp
 	4,  // 5: hawser.v1.Transaction.participants:type_name -> hawser.v1.TransactionParticipant
-	25, // 6: hawser.v1.TransactionParticipant.agent:type_name -> hawser.v1.Agent
+	33, // 6: hawser.v1.TransactionParticipant.agent:type_name -> hawser.v1.Agent
 	1,  // 7: hawser.v1.TransactionParticipant.vote:type_name -> hawser.v1.TransactionVote
 	2,  // 8: hawser.v1.TransactRequest.id:type_name -> hawser.v1.TransactionID
 	6,  // 9: hawser.v1.TransactRequest.participants:type_name -> hawser.v1.TransactionTask
-	24, // 10: hawser.v1.TransactRequest.deadline:type_name -> google.protobuf.Timestamp
-	25, // 11: hawser.v1.TransactionTask.agent:type_name -> hawser.v1.Agent
-	26, // 12: hawser.v1.TransactResponse.header:type_name -> hawser.v1.Header
-	3,  // 13: hawser.v1.TransactResponse.transaction:type_name -> hawser.v1.Transaction
-	2,  // 14: hawser.v1.DecideRequest.id:type_name -> hawser.v1.TransactionID
-	26, // 15: hawser.v1.DecideResponse.header:type_name -> hawser.v1.Header
-	3,  // 16: hawser.v1.DecideResponse.transaction:type_name -> hawser.v1.Transaction
-	25, // 17: hawser.v1.ParticipateRequest.agent:type_name -> hawser.v1.Agent
-	26, // 18: hawser.v1.ParticipateResponse.header:type_name -> hawser.v1.Header
-	3,  // 19: hawser.v1.ParticipateResponse.open:type_name -> hawser.v1.Transaction
-	3,  // 20: hawser.v1.ParticipateResponse.turn:type_name -> hawser.v1.Transaction
-	27, // 21: hawser.v1.ParticipateResponse.head:type_name -> hawser.v1.Version
-	2,  // 22: hawser.v1.VoteRequest.id:type_name -> hawser.v1.TransactionID
-	25, // 23: hawser.v1.VoteRequest.agent:type_name -> hawser.v1.Agent
-	26, // 24: hawser.v1.VoteResponse.header:type_name -> hawser.v1.Header
-	3,  // 25: hawser.v1.VoteResponse.transaction:type_name -> hawser.v1.Transaction
-	2,  // 26: hawser.v1.AcknowledgeRequest.id:type_name -> hawser.v1.TransactionID
-	25, // 27: hawser.v1.AcknowledgeRequest.agent:type_name -> hawser.v1.Agent
-	26, // 28: hawser.v1.AcknowledgeResponse.header:type_name -> hawser.v1.Header
-	2,  // 29: hawser.v1.ResolveRequest.id:type_name -> hawser.v1.TransactionID
-	25, // 30: hawser.v1.ResolveRequest.agent:type_name -> hawser.v1.Agent
-	26, // 31: hawser.v1.ResolveResponse.header:type_name -> hawser.v1.Header
-	3,  // 32: hawser.v1.ResolveResponse.transaction:type_name -> hawser.v1.Transaction
-	2,  // 33: hawser.v1.ForgetRequest.id:type_name -> hawser.v1.TransactionID
-	26, // 34: hawser.v1.ForgetResponse.header:type_name -> hawser.v1.Header
-	2,  // 35: hawser.v1.ShowTransactionRequest.id:type_name -> hawser.v1.TransactionID
-	28, // 36: hawser.v1.ShowTransactionRequest.read:type_name -> hawser.v1.ReadOptions
-	26, // 37: hawser.v1.ShowTransactionResponse.header:type_name -> hawser.v1.Header
-	3,  // 38: hawser.v1.ShowTransactionResponse.transaction:type_name -> hawser.v1.Transaction
-	28, // 39: hawser.v1.ListTransactionsRequest.read:type_name -> hawser.v1.ReadOptions
-	26, // 40: hawser.v1.ListTransactionsResponse.header:type_name -> hawser.v1.Header
-	3,  // 41: hawser.v1.ListTransactionsResponse.transactions:type_name -> hawser.v1.Transaction
-	5,  // 42: hawser.v1.Transactions.Transact:input_type -> hawser.v1.TransactRequest
-	8,  // 43: hawser.v1.Transactions.Decide:input_type -> hawser.v1.DecideRequest
-	10, // 44: hawser.v1.Transactions.Participate:input_type -> hawser.v1.ParticipateRequest
-	12, // 45: hawser.v1.Transactions.Vote:input_type -> hawser.v1.VoteRequest
-	14, // 46: hawser.v1.Transactions.Acknowledge:input_type -> hawser.v1.AcknowledgeRequest
-	16, // 47: hawser.v1.Transactions.Resolve:input_type -> hawser.v1.ResolveRequest
-	18, // 48: hawser.v1.Transactions.Forget:input_type -> hawser.v1.ForgetRequest
-	20, // 49: hawser.v1.Transactions.ShowTransaction:input_type -> hawser.v1.ShowTransactionRequest
-	22, // 50: hawser.v1.Transactions.ListTransactions:input_type -> hawser.v1.ListTransactionsRequest
-	7,  // 51: hawser.v1.Transactions.Transact:output_type -> hawser.v1.TransactResponse
-	9,  // 52: hawser.v1.Transactions.Decide:output_type -> hawser.v1.DecideResponse
-	11, // 53: hawser.v1.Transactions.Participate:output_type -> hawser.v1.ParticipateResponse
-	13, // 54: hawser.v1.Transactions.Vote:output_type -> hawser.v1.VoteResponse
-	15, // 55: hawser.v1.Transactions.Acknowledge:output_type -> hawser.v1.AcknowledgeResponse
-	17, // 56: hawser.v1.Transactions.Resolve:output_type -> hawser.v1.ResolveResponse
-	19, // 57: hawser.v1.Transactions.Forget:output_type -> hawser.v1.ForgetResponse
-	21, // 58: hawser.v1.Transactions.ShowTransaction:output_type -> hawser.v1.ShowTransactionResponse
-	23, // 59: hawser.v1.Transactions.ListTransactions:output_type -> hawser.v1.ListTransactionsResponse
-	51, // [51:60] is the sub-list for method output_type
-	42, // [42:51] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	32, // 10: hawser.v1.TransactRequest.deadline:type_name -> google.protobuf.Timestamp
+	32, // 11: hawser.v1.TransactRequest.once_deadline:type_name -> google.protobuf.Timestamp
+	33, // 12: hawser.v1.TransactionTask.agent:type_name -> hawser.v1.Agent
+	34, // 13: hawser.v1.TransactResponse.header:type_name -> hawser.v1.Header
+	3,  // 14: hawser.v1.TransactResponse.transaction:type_name -> hawser.v1.Transaction
+	2,  // 15: hawser.v1.DecideRequest.id:type_name -> hawser.v1.TransactionID
+	34, // 16: hawser.v1.DecideResponse.header:type_name -> hawser.v1.Header
+	3,  // 17: hawser.v1.DecideResponse.transaction:type_name -> hawser.v1.Transaction
+	33, // 18: hawser.v1.ParticipateRequest.agent:type_name -> hawser.v1.Agent
+	34, // 19: hawser.v1.ParticipateResponse.header:type_name -> hawser.v1.Header
+	3,  // 20: hawser.v1.ParticipateResponse.open:type_name -> hawser.v1.Transaction
+	3,  // 21: hawser.v1.ParticipateResponse.turn:type_name -> hawser.v1.Transaction
+	35, // 22: hawser.v1.ParticipateResponse.head:type_name -> hawser.v1.Version
+	2,  // 23: hawser.v1.VoteRequest.id:type_name -> hawser.v1.TransactionID
+	33, // 24: hawser.v1.VoteRequest.agent:type_name -> hawser.v1.Agent
+	34, // 25: hawser.v1.VoteResponse.header:type_name -> hawser.v1.Header
+	3,  // 26: hawser.v1.VoteResponse.transaction:type_name -> hawser.v1.Transaction
+	2,  // 27: hawser.v1.AcknowledgeRequest.id:type_name -> hawser.v1.TransactionID
+	33, // 28: hawser.v1.AcknowledgeRequest.agent:type_name -> hawser.v1.Agent
+	34, // 29: hawser.v1.AcknowledgeResponse.header:type_name -> hawser.v1.Header
+	2,  // 30: hawser.v1.ResolveRequest.id:type_name -> hawser.v1.TransactionID
+	33, // 31: hawser.v1.ResolveRequest.agent:type_name -> hawser.v1.Agent
+	34, // 32: hawser.v1.ResolveResponse.header:type_name -> hawser.v1.Header
+	3,  // 33: hawser.v1.ResolveResponse.transaction:type_name -> hawser.v1.Transaction
+	2,  // 34: hawser.v1.ForgetRequest.id:type_name -> hawser.v1.TransactionID
+	34, // 35: hawser.v1.ForgetResponse.header:type_name -> hawser.v1.Header
+	2,  // 36: hawser.v1.ShowTransactionRequest.id:type_name -> hawser.v1.TransactionID
+	36, // 37: hawser.v1.ShowTransactionRequest.read:type_name -> hawser.v1.ReadOptions
+	34, // 38: hawser.v1.ShowTransactionResponse.header:type_name -> hawser.v1.Header
+	3,  // 39: hawser.v1.ShowTransactionResponse.transaction:type_name -> hawser.v1.Transaction
+	36, // 40: hawser.v1.ListTransactionsRequest.read:type_name -> hawser.v1.ReadOptions
+	34, // 41: hawser.v1.ListTransactionsResponse.header:type_name -> hawser.v1.Header
+	3,  // 42: hawser.v1.ListTransactionsResponse.transactions:type_name -> hawser.v1.Transaction
+	2,  // 43: hawser.v1.ReportFailureRequest.id:type_name -> hawser.v1.TransactionID
+	33, // 44: hawser.v1.ReportFailureRequest.agent:type_name -> hawser.v1.Agent
+	34, // 45: hawser.v1.ReportFailureResponse.header:type_name -> hawser.v1.Header
+	36, // 46: hawser.v1.ListDecisionsRequest.read:type_name -> hawser.v1.ReadOptions
+	32, // 47: hawser.v1.ListDecisionsRequest.since:type_name -> google.protobuf.Timestamp
+	32, // 48: hawser.v1.ListDecisionsRequest.until:type_name -> google.protobuf.Timestamp
+	34, // 49: hawser.v1.ListDecisionsResponse.header:type_name -> hawser.v1.Header
+	3,  // 50: hawser.v1.ListDecisionsResponse.transactions:type_name -> hawser.v1.Transaction
+	36, // 51: hawser.v1.ShowTransactionLogRequest.read:type_name -> hawser.v1.ReadOptions
+	34, // 52: hawser.v1.ShowTransactionLogResponse.header:type_name -> hawser.v1.Header
+	37, // 53: hawser.v1.ShowTransactionLogResponse.keep:type_name -> google.protobuf.Duration
+	32, // 54: hawser.v1.ShowTransactionLogResponse.since:type_name -> google.protobuf.Timestamp
+	37, // 55: hawser.v1.SetTransactionLogRequest.keep:type_name -> google.protobuf.Duration
+	34, // 56: hawser.v1.SetTransactionLogResponse.header:type_name -> hawser.v1.Header
+	5,  // 57: hawser.v1.Transactions.Transact:input_type -> hawser.v1.TransactRequest
+	8,  // 58: hawser.v1.Transactions.Decide:input_type -> hawser.v1.DecideRequest
+	10, // 59: hawser.v1.Transactions.Participate:input_type -> hawser.v1.ParticipateRequest
+	12, // 60: hawser.v1.Transactions.Vote:input_type -> hawser.v1.VoteRequest
+	14, // 61: hawser.v1.Transactions.Acknowledge:input_type -> hawser.v1.AcknowledgeRequest
+	16, // 62: hawser.v1.Transactions.Resolve:input_type -> hawser.v1.ResolveRequest
+	18, // 63: hawser.v1.Transactions.Forget:input_type -> hawser.v1.ForgetRequest
+	20, // 64: hawser.v1.Transactions.ShowTransaction:input_type -> hawser.v1.ShowTransactionRequest
+	22, // 65: hawser.v1.Transactions.ListTransactions:input_type -> hawser.v1.ListTransactionsRequest
+	24, // 66: hawser.v1.Transactions.ReportFailure:input_type -> hawser.v1.ReportFailureRequest
+	26, // 67: hawser.v1.Transactions.ListDecisions:input_type -> hawser.v1.ListDecisionsRequest
+	28, // 68: hawser.v1.Transactions.ShowTransactionLog:input_type -> hawser.v1.ShowTransactionLogRequest
+	30, // 69: hawser.v1.Transactions.SetTransactionLog:input_type -> hawser.v1.SetTransactionLogRequest
+	7,  // 70: hawser.v1.Transactions.Transact:output_type -> hawser.v1.TransactResponse
+	9,  // 71: hawser.v1.Transactions.Decide:output_type -> hawser.v1.DecideResponse
+	11, // 72: hawser.v1.Transactions.Participate:output_type -> hawser.v1.ParticipateResponse
+	13, // 73: hawser.v1.Transactions.Vote:output_type -> hawser.v1.VoteResponse
+	15, // 74: hawser.v1.Transactions.Acknowledge:output_type -> hawser.v1.AcknowledgeResponse
+	17, // 75: hawser.v1.Transactions.Resolve:output_type -> hawser.v1.ResolveResponse
+	19, // 76: hawser.v1.Transactions.Forget:output_type -> hawser.v1.ForgetResponse
+	21, // 77: hawser.v1.Transactions.ShowTransaction:output_type -> hawser.v1.ShowTransactionResponse
+	23, // 78: hawser.v1.Transactions.ListTransactions:output_type -> hawser.v1.ListTransactionsResponse
+	25, // 79: hawser.v1.Transactions.ReportFailure:output_type -> hawser.v1.ReportFailureResponse
+	27, // 80: hawser.v1.Transactions.ListDecisions:output_type -> hawser.v1.ListDecisionsResponse
+	29, // 81: hawser.v1.Transactions.ShowTransactionLog:output_type -> hawser.v1.ShowTransactionLogResponse
+	31, // 82: hawser.v1.Transactions.SetTransactionLog:output_type -> hawser.v1.SetTransactionLogResponse
+	70, // [70:83] is the sub-list for method output_type
+	57, // [57:70] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_transaction_proto_init() }
@@ -1847,7 +2583,7 @@ func file_hawser_v1_transaction_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_transaction_proto_rawDesc), len(file_hawser_v1_transaction_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   22,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

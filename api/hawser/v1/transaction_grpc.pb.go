@@ -22,15 +22,19 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Transactions_Transact_FullMethodName         = "/hawser.v1.Transactions/Transact"
-	Transactions_Decide_FullMethodName           = "/hawser.v1.Transactions/Decide"
-	Transactions_Participate_FullMethodName      = "/hawser.v1.Transactions/Participate"
-	Transactions_Vote_FullMethodName             = "/hawser.v1.Transactions/Vote"
-	Transactions_Acknowledge_FullMethodName      = "/hawser.v1.Transactions/Acknowledge"
-	Transactions_Resolve_FullMethodName          = "/hawser.v1.Transactions/Resolve"
-	Transactions_Forget_FullMethodName           = "/hawser.v1.Transactions/Forget"
-	Transactions_ShowTransaction_FullMethodName  = "/hawser.v1.Transactions/ShowTransaction"
-	Transactions_ListTransactions_FullMethodName = "/hawser.v1.Transactions/ListTransactions"
+	Transactions_Transact_FullMethodName           = "/hawser.v1.Transactions/Transact"
+	Transactions_Decide_FullMethodName             = "/hawser.v1.Transactions/Decide"
+	Transactions_Participate_FullMethodName        = "/hawser.v1.Transactions/Participate"
+	Transactions_Vote_FullMethodName               = "/hawser.v1.Transactions/Vote"
+	Transactions_Acknowledge_FullMethodName        = "/hawser.v1.Transactions/Acknowledge"
+	Transactions_Resolve_FullMethodName            = "/hawser.v1.Transactions/Resolve"
+	Transactions_Forget_FullMethodName             = "/hawser.v1.Transactions/Forget"
+	Transactions_ShowTransaction_FullMethodName    = "/hawser.v1.Transactions/ShowTransaction"
+	Transactions_ListTransactions_FullMethodName   = "/hawser.v1.Transactions/ListTransactions"
+	Transactions_ReportFailure_FullMethodName      = "/hawser.v1.Transactions/ReportFailure"
+	Transactions_ListDecisions_FullMethodName      = "/hawser.v1.Transactions/ListDecisions"
+	Transactions_ShowTransactionLog_FullMethodName = "/hawser.v1.Transactions/ShowTransactionLog"
+	Transactions_SetTransactionLog_FullMethodName  = "/hawser.v1.Transactions/SetTransactionLog"
 )
 
 // TransactionsClient is the client API for Transactions service.
@@ -58,11 +62,21 @@ type TransactionsClient interface {
 	Resolve(ctx context.Context, in *ResolveRequest, opts ...grpc.CallOption) (*ResolveResponse, error)
 	// Forget removes a transaction that is retained because it was resolved manually.
 	Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error)
-	// ShowTransaction returns a transaction. "Not found" means that it never began, or that it was
-	// removed after all participants acknowledged the decision.
+	// ShowTransaction returns the newest transaction with an id. "Not found" means that it never
+	// began, or that it is older than the transaction log.
 	ShowTransaction(ctx context.Context, in *ShowTransactionRequest, opts ...grpc.CallOption) (*ShowTransactionResponse, error)
 	// ListTransactions lists the transactions of a namespace, sorted by id.
 	ListTransactions(ctx context.Context, in *ListTransactionsRequest, opts ...grpc.CallOption) (*ListTransactionsResponse, error)
+	// ReportFailure records why a participant cannot vote yet. This call and the following ones need
+	// feature level 7.
+	ReportFailure(ctx context.Context, in *ReportFailureRequest, opts ...grpc.CallOption) (*ReportFailureResponse, error)
+	// ListDecisions lists the entries of a namespace's transaction log, oldest first. A page may be
+	// empty although more pages follow.
+	ListDecisions(ctx context.Context, in *ListDecisionsRequest, opts ...grpc.CallOption) (*ListDecisionsResponse, error)
+	// ShowTransactionLog returns the settings and the size of a namespace's transaction log.
+	ShowTransactionLog(ctx context.Context, in *ShowTransactionLogRequest, opts ...grpc.CallOption) (*ShowTransactionLogResponse, error)
+	// SetTransactionLog changes the settings of a namespace's transaction log.
+	SetTransactionLog(ctx context.Context, in *SetTransactionLogRequest, opts ...grpc.CallOption) (*SetTransactionLogResponse, error)
 }
 
 type transactionsClient struct {
@@ -181,6 +195,46 @@ func (c *transactionsClient) ListTransactions(ctx context.Context, in *ListTrans
 	return out, nil
 }
 
+func (c *transactionsClient) ReportFailure(ctx context.Context, in *ReportFailureRequest, opts ...grpc.CallOption) (*ReportFailureResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportFailureResponse)
+	err := c.cc.Invoke(ctx, Transactions_ReportFailure_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionsClient) ListDecisions(ctx context.Context, in *ListDecisionsRequest, opts ...grpc.CallOption) (*ListDecisionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListDecisionsResponse)
+	err := c.cc.Invoke(ctx, Transactions_ListDecisions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionsClient) ShowTransactionLog(ctx context.Context, in *ShowTransactionLogRequest, opts ...grpc.CallOption) (*ShowTransactionLogResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ShowTransactionLogResponse)
+	err := c.cc.Invoke(ctx, Transactions_ShowTransactionLog_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionsClient) SetTransactionLog(ctx context.Context, in *SetTransactionLogRequest, opts ...grpc.CallOption) (*SetTransactionLogResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetTransactionLogResponse)
+	err := c.cc.Invoke(ctx, Transactions_SetTransactionLog_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TransactionsServer is the server API for Transactions service.
 // All implementations must embed UnimplementedTransactionsServer
 // for forward compatibility.
@@ -206,11 +260,21 @@ type TransactionsServer interface {
 	Resolve(context.Context, *ResolveRequest) (*ResolveResponse, error)
 	// Forget removes a transaction that is retained because it was resolved manually.
 	Forget(context.Context, *ForgetRequest) (*ForgetResponse, error)
-	// ShowTransaction returns a transaction. "Not found" means that it never began, or that it was
-	// removed after all participants acknowledged the decision.
+	// ShowTransaction returns the newest transaction with an id. "Not found" means that it never
+	// began, or that it is older than the transaction log.
 	ShowTransaction(context.Context, *ShowTransactionRequest) (*ShowTransactionResponse, error)
 	// ListTransactions lists the transactions of a namespace, sorted by id.
 	ListTransactions(context.Context, *ListTransactionsRequest) (*ListTransactionsResponse, error)
+	// ReportFailure records why a participant cannot vote yet. This call and the following ones need
+	// feature level 7.
+	ReportFailure(context.Context, *ReportFailureRequest) (*ReportFailureResponse, error)
+	// ListDecisions lists the entries of a namespace's transaction log, oldest first. A page may be
+	// empty although more pages follow.
+	ListDecisions(context.Context, *ListDecisionsRequest) (*ListDecisionsResponse, error)
+	// ShowTransactionLog returns the settings and the size of a namespace's transaction log.
+	ShowTransactionLog(context.Context, *ShowTransactionLogRequest) (*ShowTransactionLogResponse, error)
+	// SetTransactionLog changes the settings of a namespace's transaction log.
+	SetTransactionLog(context.Context, *SetTransactionLogRequest) (*SetTransactionLogResponse, error)
 	mustEmbedUnimplementedTransactionsServer()
 }
 
@@ -247,6 +311,18 @@ func (UnimplementedTransactionsServer) ShowTransaction(context.Context, *ShowTra
 }
 func (UnimplementedTransactionsServer) ListTransactions(context.Context, *ListTransactionsRequest) (*ListTransactionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListTransactions not implemented")
+}
+func (UnimplementedTransactionsServer) ReportFailure(context.Context, *ReportFailureRequest) (*ReportFailureResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportFailure not implemented")
+}
+func (UnimplementedTransactionsServer) ListDecisions(context.Context, *ListDecisionsRequest) (*ListDecisionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListDecisions not implemented")
+}
+func (UnimplementedTransactionsServer) ShowTransactionLog(context.Context, *ShowTransactionLogRequest) (*ShowTransactionLogResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ShowTransactionLog not implemented")
+}
+func (UnimplementedTransactionsServer) SetTransactionLog(context.Context, *SetTransactionLogRequest) (*SetTransactionLogResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetTransactionLog not implemented")
 }
 func (UnimplementedTransactionsServer) mustEmbedUnimplementedTransactionsServer() {}
 func (UnimplementedTransactionsServer) testEmbeddedByValue()                      {}
@@ -417,6 +493,78 @@ func _Transactions_ListTransactions_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Transactions_ReportFailure_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportFailureRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).ReportFailure(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_ReportFailure_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).ReportFailure(ctx, req.(*ReportFailureRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Transactions_ListDecisions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListDecisionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).ListDecisions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_ListDecisions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).ListDecisions(ctx, req.(*ListDecisionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Transactions_ShowTransactionLog_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ShowTransactionLogRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).ShowTransactionLog(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_ShowTransactionLog_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).ShowTransactionLog(ctx, req.(*ShowTransactionLogRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Transactions_SetTransactionLog_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetTransactionLogRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).SetTransactionLog(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_SetTransactionLog_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).SetTransactionLog(ctx, req.(*SetTransactionLogRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Transactions_ServiceDesc is the grpc.ServiceDesc for Transactions service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -451,6 +599,22 @@ var Transactions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListTransactions",
 			Handler:    _Transactions_ListTransactions_Handler,
+		},
+		{
+			MethodName: "ReportFailure",
+			Handler:    _Transactions_ReportFailure_Handler,
+		},
+		{
+			MethodName: "ListDecisions",
+			Handler:    _Transactions_ListDecisions_Handler,
+		},
+		{
+			MethodName: "ShowTransactionLog",
+			Handler:    _Transactions_ShowTransactionLog_Handler,
+		},
+		{
+			MethodName: "SetTransactionLog",
+			Handler:    _Transactions_SetTransactionLog_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -23,18 +23,25 @@ type Transaction struct {
 	DecidedAt    time.Time     `json:"decided_at,omitzero"`
 	Kept         bool          `json:"kept" doc:"whether the transaction was resolved manually, and stays listed until it is forgotten"`
 	Manual       bool          `json:"manual" doc:"whether the initiator decides the transaction"`
+
+	Once           bool   `json:"once,omitempty" doc:"whether the id commits at most once"`
+	Repeated       bool   `json:"repeated,omitempty" doc:"whether an earlier request made this commit, so this request changed nothing"`
+	Undone         bool   `json:"undone,omitempty" doc:"whether a rollback has undone the commit for at least one participant"`
+	EarlierCommits uint64 `json:"earlier_commits,omitempty" doc:"the number of earlier commits with this id; use once to prevent them"`
+	Attempt        uint64 `json:"attempt,omitempty" doc:"distinguishes transactions with the same id; pass it with votes and acknowledgements"`
 }
 
 // Participant is an agent in a transaction.
 type Participant struct {
 	Agent        string `json:"agent"`
 	Vote         string `json:"vote"`
-	Reason       string `json:"reason,omitempty"`
+	Reason       string `json:"reason,omitempty" doc:"the reason for a no vote or a manual resolution; without a vote, the last error of the preparation"`
 	Version      uint64 `json:"version,omitempty" doc:"the version that the commit created"`
 	Acknowledged bool   `json:"acknowledged"`
 	WaitingFor   string `json:"waiting_for,omitempty" doc:"an earlier transaction that the agent must finish first"`
 	Epoch        uint64 `json:"epoch" doc:"the ownership epoch in which the participant voted"`
 	Resolved     bool   `json:"resolved" doc:"whether the decision was acknowledged on the participant's behalf"`
+	Undone       bool   `json:"undone,omitempty" doc:"whether the agent was rolled back to a version that does not include the commit"`
 }
 
 // OfTransaction returns the JSON form of a transaction.
@@ -42,8 +49,30 @@ func OfTransaction(t hawser.TxnInfo) Transaction {
 	return Transaction{
 		Namespace: t.ID.Namespace, Txn: t.ID.ID, State: t.State.String(), Done: t.Done, Kept: t.Kept, Manual: t.Manual,
 		BegunAt: t.BegunAt.UTC(), DeadlineAt: t.DeadlineAt.UTC(), DecidedAt: t.DecidedAt.UTC(), Reason: t.Reason, Revision: uint64(t.Revision),
+		Once: t.Once, Repeated: t.Repeated, Undone: t.Undone, EarlierCommits: t.EarlierCommits, Attempt: t.Attempt,
 		Participants: All(t.Participants, func(p hawser.TxnParticipant) Participant {
-			return Participant{p.Agent.Name, p.Vote.String(), p.Reason, p.Version, p.Acknowledged, p.Waiting.ID, p.Epoch, p.Resolved}
+			return Participant{p.Agent.Name, p.Vote.String(), p.Reason, p.Version, p.Acknowledged, p.Waiting.ID, p.Epoch, p.Resolved, p.Undone}
 		}),
+	}
+}
+
+// TransactionLog describes the transaction log of a namespace.
+type TransactionLog struct {
+	Namespace      string    `json:"namespace"`
+	KeepMS         int64     `json:"keep_ms" doc:"how long the log keeps a decision"`
+	MaxBytes       uint64    `json:"max_bytes" doc:"the size above which the oldest unprotected entries are dropped"`
+	Entries        uint64    `json:"entries"`
+	Bytes          uint64    `json:"bytes"`
+	ProtectedBytes uint64    `json:"protected_bytes" doc:"the part of bytes that is never dropped early"`
+	Since          time.Time `json:"since,omitzero" doc:"the time from which the log has every decision"`
+	Shortened      bool      `json:"shortened" doc:"whether entries were dropped early because of max_bytes"`
+	Full           bool      `json:"full" doc:"whether new transactions with once are refused"`
+}
+
+// OfTransactionLog returns the JSON form of a log's status.
+func OfTransactionLog(s hawser.TxnLogStatus) TransactionLog {
+	return TransactionLog{
+		Namespace: s.Namespace, KeepMS: s.Keep.Milliseconds(), MaxBytes: s.MaxBytes, Entries: s.Entries, Bytes: s.Bytes,
+		ProtectedBytes: s.ProtectedBytes, Since: s.Since.UTC(), Shortened: s.Shortened, Full: s.Full,
 	}
 }
