@@ -241,5 +241,5 @@ func PrintVersion(env *Env, json bool, v hawser.Version) error {
 		"stored size", strconv.FormatInt(v.StoredSize, 10), "sha256", v.SHA256.String(), "parent", FormatNonZero(v.Parent),
 		"epoch", FormatNonZero(v.Epoch), "instance", v.Instance, "labels", FormatLabels(v.Labels), "content type", v.ContentType,
 		"schema", v.Schema, "created at", FormatTimestamp(v.CreatedAt), "revision", FormatUint(uint64(v.Revision)), "state", FormatVersionState(v),
-		"repeats", formatOrigin(v), "derived from", strings.Join(formatRefs(v.DerivedFrom), ", "))
+		"repeats", formatOrigin(v), "derived from", strings.Join(formatRefs(v.DerivedFrom), ", "), "transaction", v.Txn)
 }

@@ -106,6 +106,12 @@ var ProblemKinds = []condition.Kind{
 		Do:      "hawser lock list   # the holders of runs/series/NAME/... are the workers of each definition; rename one series",
 		More:    "reference/durable.md#recurring-runs",
 	},
+	{
+		Name: "txn-log-full", Help: "The transaction log of a namespace has reached its size limit.",
+		Follows: "The log drops its oldest entries early, so lookups do not find them. Commits that must not be repeated stay; if they fill the log, new transactions that commit at most once are refused.",
+		Do:      "hawser txn log show\nhawser txn log set --max-size SIZE   # or shorten the time with --keep",
+		More:    "reference/transaction-log.md#limits",
+	},
 }
 
 // HintKinds lists the findings that need no action.

@@ -36,6 +36,8 @@ type agentScan struct {
 	// now is the cluster time.
 	now     time.Time
 	timeout time.Duration
+	// level is the feature level of the cluster.
+	level uint32
 	// hasAllTokens is true if the tokens of all identities were checked. It is set before the
 	// concurrent checks begin.
 	hasAllTokens bool
@@ -60,7 +62,7 @@ func (e *report) scanAgents(c *cli.Context) {
 		}
 	}
 	cfg, err := cmdutil.ClientConfig(c, addresses)
-	s := &agentScan{cfg: cfg, now: e.now(), timeout: e.timeout, counts: map[[2]string]int{}}
+	s := &agentScan{cfg: cfg, now: e.now(), timeout: e.timeout, level: newestStatus(e.replies).FeatureLevel, counts: map[[2]string]int{}}
 	var namespaces []string
 	if err == nil {
 		namespaces, err = s.begin(c.Context)

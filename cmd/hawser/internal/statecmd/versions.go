@@ -43,11 +43,11 @@ func VersionsCommand(env *cmdutil.Env) *cli.Command {
 
 // VersionColumns are the columns of "hawser state versions".
 var VersionColumns = cmdutil.Columns[hawser.Version]{
-	Header: []string{"VERSION", "CREATED", "SIZE", "STORED", "STATE", "SHA256", "INSTANCE", "LABELS"},
+	Header: []string{"VERSION", "CREATED", "SIZE", "STORED", "STATE", "SHA256", "INSTANCE", "LABELS", "TXN"},
 	Row: func(v hawser.Version) []string {
 		return []string{
 			cmdutil.FormatUint(v.Number), cmdutil.FormatTime(v.CreatedAt), strconv.FormatInt(v.Size, 10), strconv.FormatInt(v.StoredSize, 10),
-			cmdutil.FormatVersionState(v), v.SHA256.String()[:12], v.Instance, cmdutil.FormatLabels(v.Labels),
+			cmdutil.FormatVersionState(v), v.SHA256.String()[:12], v.Instance, cmdutil.FormatLabels(v.Labels), v.Txn,
 		}
 	},
 }

@@ -19,18 +19,29 @@ import (
 
 // Command returns the "hawser txn" command.
 func Command(env *cmdutil.Env) *cli.Command {
-	return cmdutil.Group("txn", "inspect, abort and resolve transactions", listCommand(env), showCommand(env), abortCommand(env), resolveCommand(env), forgetCommand(env))
+	return cmdutil.Group("txn", "inspect, abort and resolve transactions", listCommand(env), showCommand(env), abortCommand(env), resolveCommand(env), forgetCommand(env), logCommand(env))
 }
 
 func listCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list the unfinished transactions of a namespace",
-		Description: "A transaction is finished when it is decided, all participants have acknowledged the decision,\nand its deadline has passed.\n\n" +
-			"Examples:\n   hawser txn list\n   hawser txn list -o json",
-		Flags: []cli.Flag{cmdutil.LimitFlag()},
-		Action: cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
-			return conn.Txns(ctx, cmdutil.LimitPlusOne(limit))
-		}, jsonview.OfTransaction, txnColumns),
+		Name: "list", Usage: "list the unfinished transactions of a namespace, or its transaction log",
+		Description: `A transaction is finished when it is decided, all participants have acknowledged the decision,
+and its deadline has passed. With --log, --since, --until or --agent, the command lists the
+decisions in the transaction log instead, oldest first.
+
+Examples:
+   hawser txn list
+   hawser txn list --since 2h --agent alice
+   hawser txn list --log --limit 0 -o json`,
+		Flags: append(logFilterFlags(), cmdutil.LimitFlag()),
+		Action: func(c *cli.Context) error {
+			if selectsLog(c) {
+				return listLog(env, c)
+			}
+			return cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
+				return conn.Txns(ctx, cmdutil.LimitPlusOne(limit))
+			}, jsonview.OfTransaction, txnColumns)(c)
+		},
 	}
 }
 
@@ -44,6 +55,8 @@ var txnColumns = cmdutil.Columns[hawser.TxnInfo]{
 // stateOf returns a short description of a transaction's state.
 func stateOf(t hawser.TxnInfo) string {
 	switch {
+	case t.Undone:
+		return t.State.String() + ", undone by a rollback"
 	case t.Kept:
 		return t.State.String() + ", kept"
 	case t.Done:
@@ -74,7 +87,7 @@ func waitsFor(t hawser.TxnInfo) string {
 func showCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "show a transaction and the participants that it is waiting for", ArgsUsage: "TXN",
-		Description: "A transaction that is not found has either finished or never begun.\n\nExamples:\n   hawser txn show order-4711\n   hawser txn show order-4711 -o json",
+		Description: "A transaction that is not found has never begun, or is older than the transaction log.\nIf an id was used several times, the command shows its newest transaction.\n\nExamples:\n   hawser txn show order-4711\n   hawser txn show order-4711 -o json",
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			t, err := conn.Txn(ctx, c.Args().First())
 			if err != nil {
@@ -93,6 +106,12 @@ func printTxn(env *cmdutil.Env, c *cli.Context, t hawser.TxnInfo) error {
 	if t.State.Decided() {
 		pairs = append(pairs, "decided", fmt.Sprintf("%s, revision %d", cmdutil.FormatTime(t.DecidedAt), t.Revision))
 	}
+	if t.Once {
+		pairs = append(pairs, "commits", "at most once")
+	}
+	if t.EarlierCommits > 0 {
+		pairs = append(pairs, "earlier commits", cmdutil.FormatUint(t.EarlierCommits))
+	}
 	pairs = append(pairs, "reason", t.Reason, "waits for", waitsFor(t))
 	if err := cmdutil.WriteFields(env.Stdout, pairs...); err != nil {
 		return err
@@ -108,7 +127,11 @@ func printTxn(env *cmdutil.Env, c *cli.Context, t hawser.TxnInfo) error {
 		case !t.State.Decided():
 			acknowledged = ""
 		}
-		table.Add(participant.Agent.Name, participant.Vote.String(), cmdutil.FormatUint(participant.Epoch), cmdutil.FormatUint(participant.Version), acknowledged, participant.Reason)
+		version := cmdutil.FormatUint(participant.Version)
+		if participant.Undone {
+			version += " (undone)"
+		}
+		table.Add(participant.Agent.Name, participant.Vote.String(), cmdutil.FormatUint(participant.Epoch), version, acknowledged, participant.Reason)
 	}
 	return table.Write(env.Stdout)
 }
