@@ -444,6 +444,9 @@ func (e *TxnLockedError) Is(target error) bool { return target == ErrTxnLocked }
 type UnknownTxnError struct {
 	ID  TxnID
 	Err error
+	// Deadline is the deadline of the call, or zero if it is unknown. A transaction with this ID and
+	// another DeadlineAt belongs to another call.
+	Deadline time.Time
 }
 
 // Error implements error.

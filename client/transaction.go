@@ -66,6 +66,8 @@ type TxnTask struct {
 	Payload []byte
 }
 
+const opBeginOnce = "begin a transaction that commits at most once"
+
 // decisionSlack limits how long after the deadline the initiator keeps querying for the decision.
 const decisionSlack = 5 * time.Second
 
@@ -74,7 +76,9 @@ const decisionSlack = 5 * time.Second
 //
 // A *hawser.TxnAbortedError reports which participant voted no and why, or that the transaction
 // timed out. A *hawser.UnknownTxnError means that ctx ended first or no node responded. The
-// transaction is then decided by its deadline, and [Client.Txn] returns the decision.
+// transaction is then decided by its deadline, and [Client.Txn] returns the decision. If the id was
+// used before, that decision belongs to this call only if it has the error's deadline. With Once,
+// simply call Transact again.
 //
 // Any other error means that this call began nothing: hawser.ErrNotFound if an agent does not exist,
 // hawser.ErrInvalid, or hawser.ErrRequestMismatch if the id belongs to a different transaction.
@@ -212,7 +216,7 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 		return refuse(hawser.CodeTooLarge, "the payloads have %d bytes, the limit is %d", size, hawser.MaxTxnPayload)
 	}
 	if t.Once {
-		if err := c.requireTxnLog(ctx, "begin a transaction that commits at most once"); err != nil {
+		if err := c.requireTxnLog(ctx, opBeginOnce); err != nil {
 			return nil, err
 		}
 	}
@@ -299,19 +303,28 @@ func (x *initiator) decide(ctx context.Context, ask func(context.Context, hawser
 // failure returns the error that Transact reports if it could not learn whether the transaction
 // committed or aborted.
 func (x *initiator) failure(ctx context.Context, err error) error {
-	if errors.Is(err, hawser.ErrTxnUndone) {
-		return err
+	if errors.Is(err, hawser.ErrTxnUndone) || errors.Is(err, hawser.ErrRequestMismatch) && x.isTaken(ctx) {
+		return err // no earlier request of this call can commit either
 	}
 	if !x.maybeBegun {
 		if ctx.Err() != nil && hawser.CodeOf(err) != hawser.CodeOutcomeUnknown {
 			return notStarted("begin transaction", x.id.String(), joinCause(ctx.Err(), err))
+		}
+		if x.once && errors.Is(err, hawser.ErrInvalid) && !x.client.hasTxnLog.Load() { // a node below level 7 finds no deadline in the request
+			return cmp.Or(x.client.requireTxnLog(ctx, opBeginOnce), err)
 		}
 		if errors.Is(err, hawser.ErrRequestMismatch) && !x.once && x.followsUnattended(ctx) {
 			return notRunningError{err}
 		}
 		return err
 	}
-	return &hawser.UnknownTxnError{ID: x.id, Err: joinCause(ctx.Err(), err)}
+	return &hawser.UnknownTxnError{ID: x.id, Deadline: x.deadline, Err: joinCause(ctx.Err(), err)}
+}
+
+// isTaken reports whether the id has committed and cannot commit again.
+func (x *initiator) isTaken(ctx context.Context) bool {
+	before, err := x.client.Txn(ctx, x.id.ID)
+	return err == nil && before.State == hawser.TxnCommitted && (x.once || before.Once)
 }
 
 // followsUnattended reports whether the transaction ID can be reused now or soon. The cluster frees

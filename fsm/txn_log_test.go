@@ -46,6 +46,9 @@ func TestTxnLog_DelayedCommands(t *testing.T) {
 			t.Errorf("a copy of a request got %+v, want the abort", res.Txn)
 		}
 	}
+	if err := m.try(22, newOnce(40, "a", "b")); hawser.ReasonOf(err) != hawser.ReasonTxnIDInUse {
+		t.Errorf("a request that may have seen the abort: %v", err)
+	}
 	if got := m.at(22, newOnce(60, "a", "b"))[0].Txn; got.State != hawser.TxnPending {
 		t.Fatalf("a new request got %+v", got)
 	}

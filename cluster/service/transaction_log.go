@@ -19,8 +19,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// maxScannedDecisions limits the entries that are read for one page, including the hidden ones.
-const maxScannedDecisions = 10_000
+// maxDecisionScan limits the time for one page. Entries may be hidden from the caller, or have
+// participants with many rollbacks.
+const maxDecisionScan = 100 * time.Millisecond
 
 // seesTxn returns a function that reports whether the caller may read a participant of a transaction.
 func (q reader) seesTxn(ctx context.Context) func(hawser.TxnInfo) bool {
@@ -47,15 +48,14 @@ func (s *Service) ListDecisions(ctx context.Context, r *hawserv1.ListDecisionsRe
 		}
 		copy(selected.After[:], last)
 		resp := &hawserv1.ListDecisionsResponse{Header: q.header}
-		isVisible, scanned, size := q.seesTxn(ctx), 0, 0
+		isVisible, start, size := q.seesTxn(ctx), time.Now(), 0
 		return resp, q.Txns().ScanLog(namespace, selected, func(at txnlog.Position, t hawser.TxnInfo) bool {
-			scanned++
 			if isVisible(t) {
 				m := wire.TxnToProto(t)
 				resp.Transactions = append(resp.Transactions, m)
 				size += proto.Size(m)
 			}
-			if len(resp.GetTransactions()) < pageLimit(r.GetLimit()) && size < maxPageBytes && scanned < maxScannedDecisions {
+			if len(resp.GetTransactions()) < pageLimit(r.GetLimit()) && size < maxPageBytes && time.Since(start) < maxDecisionScan {
 				return true
 			}
 			resp.NextPageToken = list.token(string(at[:]))

@@ -42,8 +42,8 @@ func (b *BeginTxn) newRecord(level uint32, commit *table.TxnRecord) table.TxnRec
 //	a commit, if it or the request has Once   that commit, or a mismatch for other content
 //	the same request, with its deadline       that transaction
 //	an abort that the request waited for      that abort
+//	a recent abort, if the request has Once   the ID is still in use
 //	none that occupies the ID                 none: the request begins a transaction
-//	an abort, if the request has Once         the ID is still in use
 //	undecided, equal content, both have Once  that transaction
 //	any other                                 a mismatch
 func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res table.Result, isAnswered bool, err error) {
@@ -55,21 +55,30 @@ func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res 
 		res, err = b.repeatCommit(c, asked, used)
 	case same != nil && (same.Repeat.Once || !b.Once):
 		res, err = c.repeated(same)
-	case used.abort != nil && isEqual(used.abort) && b.Deadline <= used.abort.Repeat.Joined:
-		// The caller may have seen this abort, so a late copy of its request must not commit.
+	case used.abort != nil && isEqual(used.abort) && b.Deadline == used.abort.Repeat.Joined:
 		res, err = c.repeated(used.abort)
+	case b.Once && used.isHeldByAbort(b.Deadline):
+		res, err = c.Refuse(hawser.Errorf(hawser.CodeTxnLocked, opBegin, b.ID.String(),
+			"an aborted attempt occupies this id until %s, and until its participants have acknowledged the abort; retry then with a new deadline",
+			table.Unix(max(used.abort.Deadline, used.abort.Repeat.Joined)).Format(time.RFC3339)).WithReason(hawser.ReasonTxnIDInUse))
 	case live == nil:
 		return res, false, nil
-	case b.Once && live.State == hawser.TxnAborted:
-		res, err = c.Refuse(hawser.Errorf(hawser.CodeTxnLocked, opBegin, b.ID.String(),
-			"an aborted attempt occupies this id until its deadline, %s, has passed and its participants have acknowledged the abort; retry then",
-			table.Unix(live.Deadline).Format(time.RFC3339)).WithReason(hawser.ReasonTxnIDInUse))
 	case isEqual(&live.TxnRecord):
 		res, err = b.join(c, live)
 	default:
 		res, err = c.Refuse(b.mismatch("a transaction with this id has different participants, payloads or deadline"))
 	}
 	return res, true, err
+}
+
+// isHeldByAbort reports whether an abort keeps a request with the given deadline from beginning. That
+// includes a request that may have waited for the abort: its caller may have seen the abort, so a late
+// copy of it must not commit.
+func (u uses) isHeldByAbort(deadline int64) bool {
+	if u.live != nil {
+		return u.live.State == hawser.TxnAborted
+	}
+	return u.abort != nil && deadline <= u.abort.Repeat.Joined
 }
 
 func (b *BeginTxn) mismatch(why string) error {
