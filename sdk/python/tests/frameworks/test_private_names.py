@@ -43,6 +43,7 @@ CLEAR_ERROR = re.compile(
 # An optional library; a copy checks it when it starts.
 POSTGRES_CURSOR = "langgraph.checkpoint.postgres.PostgresSaver._cursor"
 NOT_NAMES = {
+    "_before_model_request_step",  # checked only with Pydantic AI before 2.84, which has it
     "_call_output",  # the end of item types in OpenAI's public API
     "_blob_payloads",  # a channel that a graph may have
     "__is_for_execution__",  # a key that projects read from their config

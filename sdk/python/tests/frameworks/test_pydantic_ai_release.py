@@ -62,14 +62,14 @@ def test_other_agents_keep_the_keywords_of_a_later_release(monkeypatch: pytest.M
 
     context, combined = (type("Later", (kind,), {}) for kind in (RunContext, CombinedCapability))
     monkeypatch.setattr(context, "_publish_event", later)
-    monkeypatch.setattr(combined, "_before_model_request_step", later)
+    monkeypatch.setattr(combined, compat._FIRST_HOOK, later)
     monkeypatch.setattr(compat, "RunContext", context)
     monkeypatch.setattr(compat, "CombinedCapability", combined)
     compat.watch_contexts.__wrapped__(changes.note)
     compat.surround_hooks.__wrapped__(request.request_of)
     ctx = types.SimpleNamespace(root_capability=None, run_id="other")
     asyncio.run(vars(context)["_publish_event"](ctx, None, new=1))
-    asyncio.run(vars(combined)["_before_model_request_step"](object(), ctx, None, new=2))
+    asyncio.run(vars(combined)[compat._FIRST_HOOK](object(), ctx, None, new=2))
     assert got == [1, 2]
 
 

@@ -10,6 +10,7 @@ reapplies them.
 from __future__ import annotations
 
 import contextvars
+import copy
 from typing import Any
 
 from pydantic import TypeAdapter
@@ -123,7 +124,7 @@ class Changes:
         self._history = History(ctx, ctx.messages) if with_history else None
         self._waiting = [(pending, pending.priority) for pending in self._queue]
         self._loads, self._compaction = (
-            list(compat.capability_loads(self._queue)),
+            [copy.copy(load) for load in compat.capability_loads(self._queue)],
             compat.compactions(ctx).requested,
         )
         self._effects = UnitSideEffects(execution_id="")
@@ -148,7 +149,11 @@ class Changes:
                 [item.enqueue_id, stable_parts(item.messages), priorities.get(item.enqueue_id)]
                 for item in moved
             ]
-        loads = [item for item in compat.capability_loads(self._queue) if item not in self._loads]
+        queued = compat.capability_loads(self._queue)
+        loads = [item for item in queued if item not in self._loads]
+        if any(item not in queued for item in self._loads):
+            # An unload can cancel or change an earlier record, so a replay replaces all of them.
+            changes["withdrawn"], loads = LOADS.dump_python(self._loads, mode="json"), queued
         if loads:
             changes["loads"] = LOADS.dump_python(loads, mode="json")
         wanted = compat.compactions(self._ctx).requested
@@ -185,6 +190,9 @@ async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
             queue.set_enqueue_priority(same[0].enqueue_id, priority)
         elif same:
             queue.dequeue(same[0].enqueue_id)
+    for load in LOADS.validate_python(changes.get("withdrawn", [])):
+        if load in compat.capability_loads(queue):
+            compat.capability_loads(queue).remove(load)
     for load in LOADS.validate_python(changes.get("loads", [])):
         if load not in compat.capability_loads(queue):
             compat.capability_loads(queue).append(load)
@@ -216,14 +224,17 @@ def _capabilities(ctx: RunContext[Any]) -> list[Any]:
     return [item for root in roots if root for item in leaf_capabilities(root)]
 
 
+def collecting(ctx: RunContext[Any]) -> list[Changes]:
+    """Return the changes of the run's steps that enclose the caller."""
+    return [item for item in _open.get() if not item._has_ended and item._ctx.run_id == ctx.run_id]
+
+
 def note(ctx: RunContext[Any], what: object) -> None:
     """Record a message or event in the enclosing steps.
 
     An event that asks listeners for a decision is not replayed.
     """
-    for changes in (
-        item for item in _open.get() if not item._has_ended and item._ctx.run_id == ctx.run_id
-    ):
+    for changes in collecting(ctx):
         if isinstance(what, PendingMessage):
             changes._effects.enqueued.append(what)
         elif isinstance(what, CustomEvent) or (

@@ -20,13 +20,18 @@ from typing import Any, Protocol
 from .._adapters.context import TrackedStep
 from .._adapters.release import Release
 
-RELEASE = Release("Pydantic AI", "pydantic-ai-slim", "2.82.0")
+RELEASE = Release("Pydantic AI", "pydantic-ai-slim", "2.85.0", oldest="2.82")
+_IS_2_84 = RELEASE.is_at_least("2.84")
+# The first and the last call of the root capability before a model request.
+_FIRST_HOOK = "_process_history_step" if _IS_2_84 else "_before_model_request_step"
+_LAST_HOOK = "before_model_request" if _IS_2_84 else _FIRST_HOOK
 
 _PATCHED = {
     "RunContext._publish_event": "self event",
     "RunContext._queue_pending": "self pending",
     "capabilities.AbstractCapability.process_history": "self ctx messages",
-    "capabilities.CombinedCapability._before_model_request_step": "self ctx request_context",
+    f"capabilities.CombinedCapability.{_FIRST_HOOK}": "self ctx request_context",
+    f"capabilities.CombinedCapability.{_LAST_HOOK}": "self ctx request_context",
     "capabilities.CombinedCapability.after_model_request": "self ctx",
     "capabilities.CombinedCapability.on_model_request_error": "self ctx",
     "capabilities.CombinedCapability.prepare_model_request": "self ctx request_context",
@@ -49,6 +54,9 @@ _READ = {  # in addition to the names that the adapter imports
         "_bind_to_agent _bind_models _find_model_id __init__._models_by_id"
     ),
 }
+if _IS_2_84:
+    _PATCHED["capabilities.CapabilityState._get"] = "self capability ctx"
+    _READ["_enqueue"] = "record_hook_enqueue"
 PARTS = {
     **{f"pydantic_ai.{path}": parameters for path, parameters in _PATCHED.items()},
     **{f"pydantic_ai.{path}.{name}": "" for path, names in _READ.items() for name in names.split()},
@@ -60,7 +68,9 @@ with RELEASE.checked(PARTS):
         ModelResponse,
         RunContext,
         UserError,
+        _enqueue,
         _usage_attribution,
+        capabilities,
         external_events,
     )
     from pydantic_ai._agent_graph import _OutputSubmitted
@@ -214,6 +224,8 @@ def enqueue(ctx: RunContext[Any], pending: PendingMessage) -> None:
     The messages of parallel tools keep the order of the calls.
     """
     queue = run_queue(ctx)
+    if _IS_2_84:
+        _enqueue.record_hook_enqueue(queue, pending.enqueue_id)
     order = ctx._tool_call_order()
     queue.append_in_call_order(pending, order) if order else queue.append(pending)
 
@@ -247,13 +259,37 @@ def watch_contexts(note: Callable[[RunContext[Any], object], None]) -> None:
     RunContext._queue_pending, RunContext._publish_event = queued, published  # type: ignore[method-assign,assignment]
 
 
+@functools.cache
+def guard_capability_state(is_in_step: Callable[[RunContext[Any]], bool]) -> None:
+    """Refuse a ``CapabilityState`` inside a step, because a replay would lose its changes."""
+    if not _IS_2_84:
+        return
+    kind: Any = capabilities.CapabilityState
+    get = kind._get
+    retry_states = vars(capabilities.RetryOnModelErrors).values()  # they last for one request
+
+    def guarded(self: Any, capability: Any, ctx: RunContext[Any]) -> Any:
+        if is_in_step(ctx) and self not in retry_states:
+            raise UserError(
+                f"{type(capability).__name__} uses a CapabilityState in a tool call or a model "
+                "request, where HawserDurability cannot record it; keep the value in deps instead"
+            )
+        return get(self, capability, ctx)
+
+    kind._get = guarded
+
+
 class Phases(Protocol):
     """A model request that records or replays the hooks of its two phases."""
 
     tracked: TrackedStep
 
-    async def begin(self, phase: int, ctx: RunContext[Any]) -> bool:
-        """Begin a phase, and report whether its hooks have to run."""
+    @property
+    def is_replayed(self) -> bool:
+        """Whether the record replaces the hooks."""
+
+    async def begin(self, phase: int, ctx: RunContext[Any]) -> None:
+        """Begin a phase."""
 
     def end_phase(self) -> None:
         """Record the changes of the current phase."""
@@ -266,11 +302,7 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
     Calls outside of an agent with HawserDurability pass through.
     """
     kind: Any = CombinedCapability
-    wrap, before, prepare = (
-        kind.wrap_model_request,
-        kind._before_model_request_step,
-        kind.prepare_model_request,
-    )
+    wrap, prepare = kind.wrap_model_request, kind.prepare_model_request
 
     async def wrapped(
         self: Any, ctx: RunContext[Any], *, request_context: Any, handler: Any
@@ -280,20 +312,6 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
             return await wrap(self, ctx, request_context=request_context, handler=handler)
         finally:
             bare_handler.reset(token)
-
-    async def first(self: Any, ctx: RunContext[Any], request_context: Any, **kwargs: Any) -> Any:
-        request = request_of(ctx) if self is ctx.root_capability else None
-        if not request:
-            return await before(self, ctx, request_context, **kwargs)
-        if not resumes_suspended_response(request_context):
-            # Pydantic AI's own hook does this first.
-            request_context = deliver_asap_messages(ctx, request_context)
-        if await request.begin(0, ctx):
-            request_context = await before(self, ctx, request_context, **kwargs)
-            request.end_phase()
-        else:
-            request_context.messages = list(ctx.messages)
-        return request_context
 
     async def second(self: Any, ctx: RunContext[Any], request_context: Any) -> Any:
         request = request_of(ctx) if self is ctx.root_capability else None
@@ -316,15 +334,37 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
 
         return resumed
 
-    kind.wrap_model_request, kind._before_model_request_step, kind.prepare_model_request = (
-        wrapped,
-        first,
-        second,
-    )
+    for name in {_FIRST_HOOK, _LAST_HOOK}:
+        setattr(kind, name, _in_first_phase(name, request_of))
+    kind.wrap_model_request, kind.prepare_model_request = wrapped, second
     kind.after_model_request, kind.on_model_request_error = (
         resuming(kind.after_model_request),
         resuming(kind.on_model_request_error),
     )
+
+
+def _in_first_phase(name: str, request_of: Callable[[RunContext[Any]], Phases | None]) -> Any:
+    """Return a replacement for a method that the root capability runs before a model request."""
+    hook = getattr(CombinedCapability, name)
+
+    async def first(self: Any, ctx: RunContext[Any], request_context: Any, **kwargs: Any) -> Any:
+        request = request_of(ctx) if self is ctx.root_capability else None
+        if not request:
+            return await hook(self, ctx, request_context, **kwargs)
+        if name == _FIRST_HOOK:
+            if not resumes_suspended_response(request_context):
+                # Pydantic AI's own hook does this first.
+                request_context = deliver_asap_messages(ctx, request_context)
+            await request.begin(0, ctx)
+        if request.is_replayed:
+            request_context.messages = list(ctx.messages)
+            return request_context
+        request_context = await hook(self, ctx, request_context, **kwargs)
+        if name == _LAST_HOOK:
+            request.end_phase()
+        return request_context
+
+    return first
 
 
 def wrap_instrumentation(hook: str, around: Callable[..., Awaitable[Any]]) -> None:

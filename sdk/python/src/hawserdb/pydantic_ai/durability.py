@@ -48,7 +48,7 @@ from ..durable._journal.failure import unpack_error
 from ..durable.run import current
 from . import compat, spans
 from .changes import Changes, note, replay
-from .request import Request, record_history, request_of
+from .request import Request, is_in_step, record_history, request_of
 from .steps import Steps, outcome_of, raise_recorded
 
 # Without a type parameter, the adapter supports images and files.
@@ -95,6 +95,7 @@ class HawserDurability(compat._Durability):
         with _patching:
             compat.watch_contexts(note)
             compat.surround_hooks(request_of)
+            compat.guard_capability_state(is_in_step)
             spans.defer_instrumentation(_has_traced_steps)
 
     @property

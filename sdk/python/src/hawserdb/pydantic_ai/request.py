@@ -22,7 +22,7 @@ from .._adapters.context import ignores_instructions
 from .._adapters.text_stream import StepText
 from ..durable._driver.policy import Policy
 from . import compat
-from .changes import Changes, History, replay, stable_parts, without_instructions
+from .changes import Changes, History, collecting, replay, stable_parts, without_instructions
 from .order import asked_last, result_ids, sort_results
 from .steps import HANDLER, Steps, outcome_of, raise_recorded
 
@@ -135,8 +135,13 @@ class Request:
         raise_recorded(outcome, [])
         return ANSWER.validate_python(outcome)
 
-    async def begin(self, phase: int, ctx: RunContext[Any]) -> bool:
-        """Begin the first or second phase, and report whether its hooks have to run.
+    @property
+    def is_replayed(self) -> bool:
+        """Whether the record replaces the hooks."""
+        return self._recorded is not None
+
+    async def begin(self, phase: int, ctx: RunContext[Any]) -> None:
+        """Begin the first or second phase.
 
         A replay ends with its last phase.
         """
@@ -146,7 +151,6 @@ class Request:
                 raise SkipModelRequest(self._recorded_answer(self._recorded))
         elif phase == self._begun:  # otherwise this is a retry
             self._begun, self._changes = phase + 1, Changes(ctx, with_history=True)
-        return self._recorded is None
 
     def end_phase(self) -> None:
         """Record the changes of the current phase."""
@@ -159,6 +163,11 @@ def request_of(ctx: RunContext[Any]) -> Request | None:
     """Return the request that a hook belongs to. An agent that a hook runs has its own."""
     request = _request.get()
     return request if request and request.ctx.run_id == ctx.run_id else None
+
+
+def is_in_step(ctx: RunContext[Any]) -> bool:
+    """Report whether the caller is inside a model request or a tool call of a durable agent."""
+    return bool(request_of(ctx) or collecting(ctx))
 
 
 async def record_history(
