@@ -51,7 +51,7 @@ from .version import AgentInfo, Change, Diff, Version
 from .votes import TxnRequest
 from .watch import Event, Watch
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 __all__ = [
     "Aborted",
