@@ -11,6 +11,8 @@ import { finish, type ModelPart, type Prompt, streamOf, text } from "../model.js
 
 /** The calls that the application makes. */
 export interface Services {
+  /** Called before the provider accepts a request. An error is its refusal. */
+  request?(prompt: Prompt): void;
   /** Called before the model answers. The model has sent `start-step` by then. */
   model(chat: string, prompt: Prompt): unknown;
   pay(chat: string): unknown;
@@ -49,7 +51,12 @@ export function application(services: Services): Respond<ToolSet> {
       },
     });
     return streamText<ToolSet>({
-      model: new MockLanguageModelV4({ doStream: async ({ prompt }) => ({ stream: streamOf(answer(prompt)) }) }),
+      model: new MockLanguageModelV4({
+        async doStream({ prompt }) {
+          services.request?.(prompt);
+          return { stream: streamOf(answer(prompt)) };
+        },
+      }),
       messages: await convertToModelMessages(messages),
       abortSignal,
       stopWhen: isStepCount(5),

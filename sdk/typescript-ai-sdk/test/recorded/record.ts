@@ -6,13 +6,11 @@
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { startServer } from "hawserdb/testing";
 import { HawserChats } from "../../src/index.js";
 import { eventually } from "../faults.js";
 import { approve, lines, load, type Page } from "../page.js";
-import { fileName, read, releases, type StoredChat } from "./stored.js";
+import { fileName, writeRecording } from "./stored.js";
 
 const commit = process.argv[2];
 assert.ok(commit, "pass the commit of the release");
@@ -47,10 +45,6 @@ await once(worker, "exit");
 void unanswered.sendMessage({ text: "two" });
 await eventually(async () => lines(await chats.messages("unanswered")).at(-1), "two");
 
-const recording: Record<string, StoredChat> = {};
-for (const id of ids) recording[id] = await read(hawser, chats.agent(id).name);
-mkdirSync(join(releases, commit), { recursive: true });
-const rows = Object.entries(recording).map(([id, chat]) => `${JSON.stringify(id)}: ${JSON.stringify(chat)}`);
-writeFileSync(join(releases, commit, fileName), `{\n${rows.join(",\n")}\n}\n`);
+await writeRecording(hawser, ids, commit, fileName);
 await hawser.stop();
 process.exit(); // the pages still wait for their answers

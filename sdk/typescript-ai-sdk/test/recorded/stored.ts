@@ -4,8 +4,11 @@
 // Copies a chat's agent out of a cluster, and into another one.
 
 import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Server } from "hawserdb/testing";
+import { HawserChats } from "../../src/index.js";
 
 /** The folder that has one folder for each release. */
 export const releases = fileURLToPath(new URL("../../../../../internal/testutil/compat/testdata", import.meta.url));
@@ -27,7 +30,7 @@ async function request(hawser: Server, path: string, init: RequestInit = {}): Pr
 }
 
 /** Returns the stored data of an agent. */
-export async function read(hawser: Server, name: string): Promise<StoredChat> {
+async function read(hawser: Server, name: string): Promise<StoredChat> {
   const agent = hawser.agent(name);
   const inbox: unknown[] = [];
   for (let message = await agent.receive({ timeout: 0 }); message; message = await agent.receive({ timeout: 0 }))
@@ -40,6 +43,16 @@ export async function read(hawser: Server, name: string): Promise<StoredChat> {
       effects.push({ id, state, policy, description, result });
   }
   return { state: await agent.load(), labels: (await agent.show()).version?.labels ?? {}, inbox, effects };
+}
+
+/** Writes the stored data of chats to a file in the folder of a release. */
+export async function writeRecording(hawser: Server, ids: string[], commit: string, file: string): Promise<void> {
+  const chats = new HawserChats({ hawser });
+  const recording: Record<string, StoredChat> = {};
+  for (const id of ids) recording[id] = await read(hawser, chats.agent(id).name);
+  mkdirSync(join(releases, commit), { recursive: true });
+  const rows = Object.entries(recording).map(([id, chat]) => `${JSON.stringify(id)}: ${JSON.stringify(chat)}`);
+  writeFileSync(join(releases, commit, file), `{\n${rows.join(",\n")}\n}\n`);
 }
 
 /** Creates an agent with the stored data. */
