@@ -35,17 +35,9 @@ func TestReleased_Data(t *testing.T) {
 		recordData(t)
 	}
 	for _, file := range compat.Files(t, "answers.json") {
-		answers := decode[[]releasedAnswer](t, string(compat.Read(t, file)))
 		compare := func(t *testing.T, c *hawsertest.Cluster, isRestored bool) {
 			t.Helper()
-			for _, a := range answers {
-				if isRestored && !a.Archived {
-					continue
-				}
-				if got := printed(t, c, a.Command); !containsReleased(got, a.Printed, isRestored) {
-					t.Errorf("hawser %s printed\n%v\nand the release printed\n%v", a.Command, got, a.Printed)
-				}
-			}
+			compareAnswers(t, c, file, isRestored)
 			printed(t, c, "state verify crew/a")
 			printed(t, c, "state rollback crew/a 1")
 		}
@@ -59,6 +51,29 @@ func TestReleased_Data(t *testing.T) {
 			compare(t, c, true)
 		})
 	}
+}
+
+// compareAnswers checks that a cluster prints the answers in a recorded file.
+func compareAnswers(t *testing.T, c *hawsertest.Cluster, file string, isRestored bool) {
+	t.Helper()
+	answers := decode[[]releasedAnswer](t, string(compat.Read(t, file)))
+	for _, a := range answers {
+		if isRestored && !a.Archived {
+			continue
+		}
+		if got := printed(t, c, a.Command); !containsReleased(got, a.Printed, isRestored) {
+			t.Errorf("hawser %s printed\n%v\nand the release printed\n%v", a.Command, got, a.Printed)
+		}
+	}
+}
+
+func writeAnswers(t *testing.T, name string, answers []releasedAnswer) {
+	t.Helper()
+	text, err := json.MarshalIndent(answers, "", " ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	compat.Write(t, name, append(text, '\n'))
 }
 
 // containsReleased reports whether the current JSON value contains everything in the JSON value that a release
@@ -164,11 +179,7 @@ func recordData(t *testing.T) {
 	for _, line := range []string{"agent list --all-namespaces", "limits show --namespace other", "token list", "access list"} {
 		answers = append(answers, releasedAnswer{line, false, printed(t, c, line)})
 	}
-	text, err := json.MarshalIndent(answers, "", " ")
-	if err != nil {
-		t.Fatal(err)
-	}
-	compat.Write(t, "answers.json", append(text, '\n'))
+	writeAnswers(t, "answers.json", answers)
 	c.Kill(0)
 	compat.WriteData(t, c.Config(0).DataDir)
 }

@@ -22,6 +22,12 @@ const dataFile = "data.tar.zst"
 // that the tests are recording.
 func WriteData(t testing.TB, dir string) {
 	t.Helper()
+	Write(t, dataFile, Pack(t, dir))
+}
+
+// Pack returns a directory as a compressed tar file.
+func Pack(t testing.TB, dir string) []byte {
+	t.Helper()
 	var packed bytes.Buffer
 	compressed, err := zstd.NewWriter(&packed, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
 	if err != nil {
@@ -31,13 +37,19 @@ func WriteData(t testing.TB, dir string) {
 	if err := errors.Join(files.AddFS(os.DirFS(dir)), files.Close(), compressed.Close()); err != nil {
 		t.Fatal(err)
 	}
-	Write(t, dataFile, packed.Bytes())
+	return packed.Bytes()
 }
 
 // Data returns a temporary copy of the data directory recorded for a released commit.
 func Data(t testing.TB, commit string) string {
 	t.Helper()
-	unpacked, err := zstd.NewReader(bytes.NewReader(Read(t, filepath.Join(Dir(t), commit, dataFile))))
+	return Unpack(t, filepath.Join(Dir(t), commit, dataFile))
+}
+
+// Unpack extracts a file with the result of [Pack], and returns the temporary directory.
+func Unpack(t testing.TB, file string) string {
+	t.Helper()
+	unpacked, err := zstd.NewReader(bytes.NewReader(Read(t, file)))
 	if err != nil {
 		t.Fatal(err)
 	}
