@@ -113,6 +113,17 @@ def test_a_question_takes_its_answer(old, name, graph, order):
     ]
 
 
+def test_a_default_assistant_keeps_its_id(old):
+    [run] = old.responses[f"/threads/{old.ids['failed']}/runs"]
+    assistant_id = run["assistant_id"]
+    assert texts(old.ada.runs.wait(None, assistant_id, input=say("by id"))) == turns("by id")
+    thread = old.ada.threads.create()["thread_id"]
+    started = old.ada.runs.create(thread, "chat", input=say("by name"))
+    old.ada.runs.join(thread, started["run_id"])
+    old.ada.threads.delete(thread)
+    assert started["assistant_id"] == assistant_id
+
+
 def test_a_breakpoint_takes_its_approval(old):
     assert texts(old.ada.runs.wait(old.ids["breakpoint"], "chat")) == turns("later")
 
