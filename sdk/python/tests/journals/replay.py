@@ -50,7 +50,11 @@ class Mismatch(Exception):
 
 def load_workflows(folder: pathlib.Path) -> ModuleType:
     """Import the workflows of a recording, under the module name that their runs contain."""
-    spec = importlib.util.spec_from_file_location("recorded_workflows", folder / SOURCE)
+    return load_module("recorded_workflows", folder / SOURCE)
+
+
+def load_module(name: str, source: pathlib.Path) -> ModuleType:
+    spec = importlib.util.spec_from_file_location(name, source)
     assert spec
     assert spec.loader
     module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
