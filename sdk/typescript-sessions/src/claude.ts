@@ -92,19 +92,20 @@ export class HawserSessionStore implements SessionStore {
   /** Returns a transcript, or `null` if it does not exist. */
   async load(key: SessionKey): Promise<SessionStoreEntry[] | null> {
     const lines = await this.#transcript(key).read();
-    if (!lines && !this.#project && !key.subpath) {
+    if (!lines?.length && !this.#project && !key.subpath) {
       const hint =
         "if the session started in another directory, pass that directory's project key to HawserSessionStore as project";
       process.emitWarning(`project ${key.projectKey} has no session ${key.sessionId}; ${hint}`);
     }
-    return lines ? lines.map((line) => entryOf(line, key.sessionId)) : null;
+    return lines?.length ? lines.map((line) => entryOf(line, key.sessionId)) : null;
   }
 
   /** Returns the sessions of a project, without those of its subagents. */
   async listSessions(projectKey: string): Promise<{ sessionId: string; mtime: number }[]> {
     const sessions: { sessionId: string; mtime: number }[] = [];
     for await (const { rest, version } of this.#below(this.#name(projectKey))) {
-      if (rest.length === 1) sessions.push({ sessionId: rest[0] as string, mtime: Date.parse(version.created_at) });
+      if (rest.length === 1 && version.size > 0)
+        sessions.push({ sessionId: rest[0] as string, mtime: Date.parse(version.created_at) });
     }
     return sessions;
   }
@@ -136,8 +137,8 @@ export class HawserSessionStore implements SessionStore {
   /** Returns the subpaths of a session, which are the transcripts of its subagents. */
   async listSubkeys({ projectKey, sessionId }: { projectKey: string; sessionId: string }): Promise<string[]> {
     const subpaths: string[] = [];
-    for await (const { rest } of this.#below(this.#name(projectKey, sessionId))) {
-      if (rest.length > 0) subpaths.push(rest.join("/"));
+    for await (const { rest, version } of this.#below(this.#name(projectKey, sessionId))) {
+      if (rest.length > 0 && version.size > 0) subpaths.push(rest.join("/"));
     }
     return subpaths;
   }

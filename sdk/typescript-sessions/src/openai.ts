@@ -47,7 +47,7 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
   constructor(sessionId: string, options: HawserSessionOptions = {}) {
     const { hawser = new Hawser(), prefix = "sessions" } = optionsOf(options);
     this.#id = sessionId;
-    this.#lines = new Lines(hawser, nameOf(prefix, sessionId), { beginsEmpty: true });
+    this.#lines = new Lines(hawser, nameOf(prefix, sessionId));
   }
 
   /** Returns the session's id. */

@@ -83,3 +83,12 @@ test("a session continues in another folder", async () => {
   await store.append(key, [entry("1")]);
   assert.deepEqual(await store.load({ ...key, projectKey: "-srv-shop" }), [entry("1")]);
 });
+
+test("a transcript that a crash has left empty does not exist", async () => {
+  const store = new HawserSessionStore({ hawser, prefix: "empty", project: "p" });
+  const key = { projectKey: "p", sessionId: "s" };
+  for (const name of ["empty/p/s", "empty/p/s/sub"]) await hawser.agent(name).save(new Uint8Array());
+  assert.deepEqual([await store.load(key), await store.listSessions("p"), await store.listSubkeys(key)], [null, [], []]);
+  await store.delete(key);
+  for await (const { agent } of hawser.agents({ prefix: "empty" })) assert.fail(`${agent} is left`);
+});

@@ -48,7 +48,7 @@ test("two processes lose no row, and an id without rows has no agent", async () 
   await Promise.all([0, 1, 2, 3, 4, 5].map((i) => (i % 2 ? a : b).change(id, (rows) => [...rows, i].sort())));
   for await (const rows of a.readAll([a.nameOf("none"), a.nameOf(id)])) assert.deepEqual(rows, [0, 1, 2, 3, 4, 5]);
   await a.change(id, (rows) => rows);
-  assert.equal((await hawser.agent(a.nameOf(id)).show()).head, 6);
+  assert.equal((await hawser.agent(a.nameOf(id)).show()).head, 7);
 
   // This change would delete all rows, but a row that is added concurrently must survive.
   await a.change(id, async (rows) => {

@@ -63,7 +63,8 @@ class _Task(Lines):
     """The agent that stores a task as a single line."""
 
     def __init__(self, agent: Agent) -> None:
-        super().__init__(agent, content_type=_state.JSON)
+        # Only one process may create a task, and released readers cannot parse an empty one.
+        super().__init__(agent, begins_empty=False, content_type=_state.JSON)
         # The last version that this store has read or saved, and the last that it has saved.
         self.seen = self.saved = 0
 
@@ -258,10 +259,7 @@ class HawserPushNotificationConfigStore(PushNotificationConfigStore):
         self._prefix, self._owner_of = prefix, owner_resolver
 
     def _lines(self, task_id: str, context: ServerCallContext) -> Lines:
-        return Lines(
-            self._db.agent(name_of(self._prefix, task_id, self._owner_of(context))),
-            begins_empty=True,
-        )
+        return Lines(self._db.agent(name_of(self._prefix, task_id, self._owner_of(context))))
 
     async def set_info(
         self,

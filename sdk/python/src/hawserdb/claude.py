@@ -77,7 +77,7 @@ class HawserSessionStore(SessionStore):
 
     async def load(self, key: SessionKey) -> list[SessionStoreEntry] | None:
         """Return a transcript, or None if it does not exist."""
-        lines = await _call(self._transcript(key).read)
+        lines = await _call(self._transcript(key).read) or None
         if lines is None and not self._project and not key.get("subpath"):
             hint = (
                 "if the session started in another directory, "
@@ -94,7 +94,7 @@ class HawserSessionStore(SessionStore):
         return [
             {"session_id": text_of(rest[0]), "mtime": _milliseconds(version)}
             for rest, version in transcripts
-            if len(rest) == 1
+            if len(rest) == 1 and version.size
         ]
 
     async def list_session_summaries(self, project_key: str) -> list[SessionSummaryEntry]:
@@ -130,7 +130,11 @@ class HawserSessionStore(SessionStore):
         transcripts = await _call(
             lambda: list(self._below(self._name(key["project_key"], key["session_id"])))
         )
-        return ["/".join(map(text_of, rest)) for rest, _ in transcripts if rest != [""]]
+        return [
+            "/".join(map(text_of, rest))
+            for rest, version in transcripts
+            if rest != [""] and version.size
+        ]
 
 
 class _Transcript(Lines):

@@ -5,6 +5,8 @@
 
 import { createHash } from "node:crypto";
 import { hasCode } from "../base/errors.js";
+import { tagHeaders } from "../base/tags.js";
+import { labelHeader, type Version } from "../base/version.js";
 import type { Hawser } from "../client/client.js";
 import type { Agent } from "../store/agent.js";
 import { Remembered, savable, segmentOf, textOfId } from "./shared.js";
@@ -41,14 +43,16 @@ export class Lines extends Remembered {
   readonly #hawser: Hawser;
   #agent: Agent;
   readonly #beginsEmpty: boolean;
+  /** @internal Whether the empty first version gets the labels of the first lines. */
+  labelsEmptyVersion = false;
   #lines: readonly string[] = []; // the lines in the version that #agent last loaded or saved
 
   /**
-   * If `beginsEmpty` is true, a new agent is created with an empty first version. If the response
-   * to that first save is lost, the cluster may still apply the save after the agent was deleted.
-   * Because the save is empty, it then brings back no data.
+   * A new agent gets an empty first version, so that several processes can create it at once, and
+   * each can determine after a lost response whether its lines were saved. A crash can leave the
+   * agent empty. Set `beginsEmpty` to false only if one process alone creates the agent.
    */
-  constructor(hawser: Hawser, name: string, { beginsEmpty = false } = {}) {
+  constructor(hawser: Hawser, name: string, { beginsEmpty = true } = {}) {
     super();
     this.#hawser = hawser;
     this.#agent = hawser.agent(name);
@@ -70,6 +74,25 @@ export class Lines extends Remembered {
     }
   }
 
+  /**
+   * Creates the agent without lines, or throws a conflict if it exists. A late or repeated request
+   * brings back no lines. It therefore needs no idempotency key, with which the node could not
+   * decide a retry after another process has created the agent.
+   */
+  async #createEmpty(labels: Record<string, string>, tags: string[] | undefined): Promise<void> {
+    const agent = this.#agent;
+    const headers = {
+      "Content-Type": contentType,
+      "If-None-Match": "*",
+      "Hawser-Instance": agent.db.instance,
+      ...(this.labelsEmptyVersion && labelHeader(labels)),
+      ...tagHeaders({ tags }),
+      ...agent.fence(),
+    };
+    const answer = await agent.db.call("PUT", `state/${agent.name}`, { headers, body: new Uint8Array() });
+    agent.setBase((answer.json() as Version).version, answer.headers.get("Hawser-Seen"));
+  }
+
   /** Returns the newest lines, `undefined` if there is no agent. */
   read(): Promise<readonly string[] | undefined> {
     return this.inTurn(async () => {
@@ -87,12 +110,12 @@ export class Lines extends Remembered {
     labels: () => Record<string, string> = () => ({}),
     tags?: () => string[] | undefined,
   ): Promise<void> {
+    const isCreating = () => this.#beginsEmpty && this.#agent.head === 0;
     return this.inTurn(async () => {
       for (;;) {
         await this.#refresh();
         const lines = await edit(this.#lines);
         if (lines === undefined || (lines === null && this.#agent.head === 0)) return;
-        const begins = this.#beginsEmpty && this.#agent.head === 0;
         try {
           if (lines === null) {
             await this.#agent.delete();
@@ -100,17 +123,16 @@ export class Lines extends Remembered {
             this.size = 0;
             return;
           }
-          if (begins) {
-            await this.#agent.save(new Uint8Array(), { contentType });
-            continue;
-          }
+          const options = { contentType, labels: labels(), tags: tags?.() };
+          if (isCreating()) await this.#createEmpty(options.labels, options.tags);
           const state = new TextEncoder().encode(lines.map((line) => `${line}\n`).join(""));
-          await this.#agent.save(state, { contentType, labels: labels(), tags: tags?.() });
+          await this.#agent.save(state, options);
           this.#lines = lines;
           this.size = state.length;
           return;
         } catch (error) {
-          if (!hasCode(error, "conflict", "not_found", ...(begins ? ["outcome_unknown"] : []))) throw error;
+          if (isCreating() && hasCode(error, "outcome_unknown")) continue; // no lines were sent
+          if (!hasCode(error, "conflict", "not_found")) throw error;
         }
       }
     });

@@ -45,7 +45,7 @@ export interface RowsOf {
 
 /**
  * Stores a list of rows for each id, in one agent per id below a prefix. An id without rows has no
- * agent.
+ * agent, unless a crash during its first change has left an empty one.
  */
 export class Rows<T> {
   readonly #hawser: Hawser;
@@ -58,7 +58,11 @@ export class Rows<T> {
     this.#hawser = hawser;
     this.#prefix = prefix;
     this.#labels = labels;
-    this.#lines = new Recent((name) => new Lines(hawser, name));
+    this.#lines = new Recent((name) => {
+      const lines = new Lines(hawser, name);
+      lines.labelsEmptyVersion = true; // labels can determine when an agent expires
+      return lines;
+    });
   }
 
   /**
@@ -110,14 +114,17 @@ export class Rows<T> {
    */
   async list(): Promise<RowsOf[]> {
     const found: RowsOf[] = [];
-    const all = this.#hawser.agents({ prefix: this.#prefix, limit: Number.MAX_SAFE_INTEGER }); // a high limit makes each page as large as possible
-    for await (const { agent, version } of all) if (version) found.push({ name: agent, labels: version.labels });
+    for await (const { agent, version } of this.#agents()) if (version?.size) found.push({ name: agent, labels: version.labels });
     return found;
   }
 
+  #agents(): ReturnType<Hawser["agents"]> {
+    return this.#hawser.agents({ prefix: this.#prefix, limit: Number.MAX_SAFE_INTEGER }); // a high limit makes each page as large as possible
+  }
+
   /**
-   * Yields the rows of each named agent, in the order of `names`. It skips agents that do not
-   * exist.
+   * Yields the rows of each named agent, in the order of `names`. It skips agents that have no
+   * rows.
    */
   async *readAll(names: string[]): AsyncGenerator<T[]> {
     for await (const [, rows] of this.readNamed(names)) yield rows;
@@ -128,7 +135,7 @@ export class Rows<T> {
     for (let at = 0; at < names.length; at += batchSize) {
       const states = await this.#hawser.loadAll(names.slice(at, at + batchSize).map((agent) => ({ agent, version: 0 })));
       for (const [i, state] of states.entries()) {
-        if (!(state instanceof Uint8Array)) continue;
+        if (!(state instanceof Uint8Array) || state.length === 0) continue;
         const lines = new TextDecoder().decode(state).split("\n").slice(0, -1);
         yield [names[at + i] as string, lines.map(decodeRow<T>)];
       }
@@ -137,6 +144,6 @@ export class Rows<T> {
 
   /** Deletes the agents of all ids. */
   async clear(): Promise<void> {
-    for (const { name } of await this.list()) await this.#lines.get(name).delete();
+    for await (const { agent } of this.#agents()) await this.#lines.get(agent).delete();
   }
 }

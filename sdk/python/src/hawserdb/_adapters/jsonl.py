@@ -71,16 +71,33 @@ def line_of(value: Any) -> bytes:
         return text.encode(errors="backslashreplace")
 
 
+def create_empty(agent: Agent, content_type: str, empty: bytes = b"") -> None:
+    """Create an agent with an empty state, or raise Conflict if it exists.
+
+    If the response to a creating save is lost, the save may still be applied after another
+    process deletes the agent. That is harmless for an empty state. The request therefore needs
+    no idempotency key, and a retry fails immediately because the agent exists.
+    """
+    headers = {
+        "Content-Type": content_type,
+        "If-None-Match": "*",
+        "Hawser-Instance": agent._db.instance,
+        **agent._fence(),
+    }
+    agent._made(agent._db.call("PUT", "state/" + agent.name, headers=headers, body=empty))
+
+
 class Lines:
     """Thread-safe access to the lines of an agent.
 
     Lines that other processes add concurrently are preserved. With ``begins_empty``, a new agent
     gets an empty first version. Several processes can then create the agent concurrently during an
-    outage, and each can determine whether its own lines were saved.
+    outage, and each can determine whether its own lines were saved. A crash can leave the agent
+    empty.
     """
 
     def __init__(
-        self, agent: Agent, *, begins_empty: bool = False, content_type: str = CONTENT_TYPE
+        self, agent: Agent, *, begins_empty: bool = True, content_type: str = CONTENT_TYPE
     ) -> None:
         self._agent, self._content_type = agent, content_type
         self._begins_empty = begins_empty
@@ -129,22 +146,6 @@ class Lines:
         except NotFound:
             self._lines, self.size = [], 0
 
-    def _create_empty(self) -> None:
-        """Create the agent without lines, or raise Conflict if it exists.
-
-        If the response to a creating save is lost, the save may still be applied after another
-        process deletes the agent. That is harmless for an empty state. The request therefore needs
-        no idempotency key, and a retry fails immediately because the agent exists.
-        """
-        agent = self._agent
-        headers = {
-            "Content-Type": self._content_type,
-            "If-None-Match": "*",
-            "Hawser-Instance": agent._db.instance,
-            **agent._fence(),
-        }
-        agent._made(agent._db.call("PUT", "state/" + agent.name, headers=headers, body=b""))
-
     def change(
         self,
         edit: Callable[[list[bytes]], list[bytes] | None],
@@ -170,7 +171,7 @@ class Lines:
                     continue
                 try:
                     if self._begins_empty and not self._agent.head:
-                        self._create_empty()
+                        create_empty(self._agent, self._content_type)
                     data, others = b"".join(line + b"\n" for line in lines), beside()
                     if others:
                         save_all(

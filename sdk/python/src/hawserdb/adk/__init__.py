@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from .._adapters.cache import LRUCache
-from .._adapters.jsonl import HASHED, Lines, id_in, line_of, name_of
+from .._adapters.jsonl import HASHED, Lines, create_empty, id_in, line_of, name_of
 from .._adapters.label import labels_of, text_in
 from .._adapters.segment import savable
 from .._base.errors import Invalid, TooLarge
@@ -64,7 +64,8 @@ class HawserSessionService(BaseSessionService):
     ) -> None:
         self._db = _client_at(uri) if uri and hawser is None else client_of(hawser)
         self._prefix = prefix
-        self._open = LRUCache(lambda name: Lines(self._db.agent(name)))
+        # Only one process may create a session, and released readers cannot parse an empty one.
+        self._open = LRUCache(lambda name: Lines(self._db.agent(name), begins_empty=False))
 
     def _name(self, *parts: str) -> str:
         return name_of(self._prefix, *parts)
@@ -277,6 +278,8 @@ class HawserSessionService(BaseSessionService):
                 if changed:
                     agent = self._shared_agent(name)
                     state = agent.load(default={}) | changed
+                    if not agent.head:  # other sessions may create the agent at the same time
+                        create_empty(agent, _state.JSON, b"{}")
                     savings.append(Saving(agent, line_of(state), _state.JSON))
             return savings
 

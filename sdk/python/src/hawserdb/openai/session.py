@@ -42,7 +42,7 @@ class HawserSession(SessionABC):
             raise Invalid("the session id must not be empty")
         self.session_id = session_id
         self.session_settings = coerce_session_settings(session_settings or {})
-        self._lines = Lines(client_of(hawser).agent(name_of(prefix, session_id)), begins_empty=True)
+        self._lines = Lines(client_of(hawser).agent(name_of(prefix, session_id)))
 
     async def get_items(self, limit: int | None = None) -> list[TResponseInputItem]:
         """Return the history, or its newest ``limit`` items, oldest first."""

@@ -56,7 +56,7 @@ class HawserConversationStore(ConversationStore):
         if not prefix:
             raise Invalid('the prefix must not be empty: use a name such as "conversations"')
         self._db, self._prefix = client_of(hawser), prefix
-        self._open = LRUCache(lambda name: Lines(self._db.agent(name), begins_empty=True))
+        self._open = LRUCache(lambda name: Lines(self._db.agent(name)))
 
     def _lines(self, conversation_id: str) -> Lines:
         return self._open[name_of(self._prefix, conversation_id)]
