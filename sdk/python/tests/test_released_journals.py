@@ -16,16 +16,16 @@ from journals.replay import JOURNALS, load_journals
 from outside import python
 from released import RECORDINGS
 
-RELEASE_0_3_0 = "3e359e39"  # its replay is too slow for the gate
+OLDER = ("3e359e39", "0c0f2053")  # the gate has time for only one release
 COMMITS = sorted(
-    {RELEASE_0_3_0, "0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
+    {*OLDER, "aa4609b9", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
 )
 BASIC = 131  # the first runs of a recording, which use each feature alone
 
 
 @pytest.mark.parametrize(
     "commit",
-    [pytest.param(each, marks=[pytest.mark.full] * (each == RELEASE_0_3_0)) for each in COMMITS],
+    [pytest.param(each, marks=[pytest.mark.full] * (each in OLDER)) for each in COMMITS],
 )
 @pytest.mark.parametrize(
     "runs",
