@@ -40,7 +40,7 @@ await mkdir(folder, { recursive: true });
 const common = { bundle: true, format: "esm", outdir: folder, logLevel: "warning", legalComments: "eof" };
 
 if (process.argv.includes("--tests")) {
-  const entryPoints = (await readdir("test")).filter((name) => /\.(test|run)\.ts$/.test(name)).map((name) => `test/${name}`);
+  const entryPoints = (await readdir("test")).filter((name) => /\.(test|long|run)\.ts$/.test(name)).map((name) => `test/${name}`);
   await build({ ...common, entryPoints, platform: "node", target: "node20", packages: "external", sourcemap: "inline" });
 } else {
   const { metafile } = await build({
