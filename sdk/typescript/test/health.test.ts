@@ -5,14 +5,14 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { done, probe, serveProbes, type Turn } from "../src/index.js";
 import { HangDetector, hang, rule } from "../src/leases/hang.js";
-import { lookup } from "../src/leases/takeover.js";
 import { sleep } from "../src/tasks/waits.js";
 import { type Server, startServer } from "../src/testing.js";
+import { endLease, expiringTtl, leaseOf, useLongLeases } from "./leases.js";
 import { until } from "./relay.js";
 
 let hawser: Server;
 before(async () => {
-  lookup.timeout = 60_000; // a pause of a busy machine must not drop the log message of a takeover
+  useLongLeases();
   hawser = await startServer();
 });
 after(() => hawser.stop());
@@ -116,11 +116,14 @@ test("a step that hangs fails the probes, stays visible without its claim, and l
     wake = resolve;
   });
   const warn = t.mock.method(console, "warn", () => {});
-  const ttl = 6000; // the hang must end the claim, and not a pause of a busy machine
-  const first = hawser.run("hangs", () => woken, { start: {}, once: true, ttl });
+  const first = hawser.run("hangs", () => woken, { start: {}, once: true });
   await until(async () => (await status("/health")) === 503);
   await until(async () => (await instances("hangs"))[0]?.state === "unhealthy");
-  assert.deepEqual(await hawser.run("hangs", () => done, { start: { by: "second" }, ttl }), { by: "second" });
+  const hung = await leaseOf(hawser, "hangs");
+  const second = hawser.run("hangs", () => done, { start: { by: "second" } });
+  await until(() => warn.mock.calls.some((call) => call.arguments[0].includes("no longer owned")));
+  await endLease(hawser, hung);
+  assert.deepEqual(await second, { by: "second" });
   await until(
     async () => (await instances("hangs"))[0]?.problem?.includes("seems to hang: the step is still running after") ?? false,
   );
@@ -143,10 +146,9 @@ for (const hasStandby of [true, false]) {
       turn.progress();
       await until(() => isTaken);
     };
-    const first = hawser.run(name, hang, { ...options, stepLimit: 2000 });
+    const first = hawser.run(name, hang, { ...options, stepLimit: 2000, ttl: expiringTtl });
     await until(async () => (await instances(name)).length > 0);
-    const holders = async () => ((await hawser.call("GET", `claims/${name}`)).json() as { holders: object[] }).holders;
-    await until(async () => hasStandby || (await holders()).length === 0);
+    await until(async () => hasStandby || !(await leaseOf(hawser, name)));
     await hawser.run(name, () => done, options);
     isTaken = true;
     await first;
@@ -179,7 +181,7 @@ test("checks measure, and one that fails moves the agent", async () => {
     return { free: 7, odd: Number.NaN };
   };
   const checks = { disk: { run: disk, interval: 20, timeout: 60_000 }, model: { run: () => false, readyOnly: true } };
-  const first = hawser.run("checked", () => sleep(20), { start: {}, checks, once: true, ttl: 1000 });
+  const first = hawser.run("checked", () => sleep(20), { start: {}, checks, once: true });
   await until(async () => (await instances("checked"))[0]?.metrics?.["disk free"] === 7);
   assert.deepEqual([probe("/health").status, probe("/ready").status], [200, 503]);
   isIll = true;
@@ -189,7 +191,7 @@ test("checks measure, and one that fails moves the agent", async () => {
     turn.state = { by: "second" };
     return done;
   };
-  await hawser.run("checked", finish, { start: {}, ttl: 1000 });
+  await hawser.run("checked", finish, { start: {} });
   assert.deepEqual(await first, { by: "second" });
 });
 

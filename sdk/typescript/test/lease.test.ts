@@ -8,10 +8,12 @@ import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { Hawser, type Owned } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import { expiringTtl, useLongLeases } from "./leases.js";
 import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
 before(async () => {
+  useLongLeases();
   hawser = await startServer();
 });
 after(() => hawser.stop());
@@ -47,10 +49,10 @@ test("a short claim is renewed beside a long one", { timeout: 60_000 }, async ()
   await using relay = await relayTo(hawser.url);
   const client = new Hawser({ url: relay.url });
   const work = async (own: Owned) => {
-    await until(() => relay.requests.filter(({ path }) => path.startsWith("/v1/renew")).length > 1);
+    await until(() => relay.requests.filter(({ path }) => path.startsWith("/v1/renew")).length > 4);
     await own.save(1);
   };
-  await client.lock("long", () => client.agent("short").claim(work), { ttl: 60_000 });
+  await client.lock("long", () => client.agent("short").claim(work), { ttl: 3_600_000 });
 });
 
 test("who is cut off writes nothing", { timeout: 60_000 }, async () => {
@@ -67,7 +69,8 @@ test("who is cut off writes nothing", { timeout: 60_000 }, async () => {
     relay.faults = [];
     await assert.rejects(own.save(3), { code: "ownership_lost", message: /no renewal was confirmed/ });
   };
-  await client.lock("cut", (other) => client.agent("cut").claim((own) => work(own, other)));
+  const options = { ttl: expiringTtl };
+  await client.lock("cut", (other) => client.agent("cut").claim((own) => work(own, other), options), options);
   assert.equal(await hawser.agent("cut").load(), 2);
 });
 
@@ -80,7 +83,7 @@ test("a frozen process writes nothing later", { timeout: 60_000 }, async () => {
       console.log("owns");
       await new Promise((resolve) => process.stdin.once("data", resolve));
       console.log(await own.save("late").catch((error) => error.code));
-    });
+    }, { ttl: ${expiringTtl} });
     process.exit();`;
   const env = { ...process.env, HAWSER_URL: hawser.url };
   const frozen = spawn(process.execPath, ["--input-type=module", "-e", program], { env, stdio: ["pipe", "pipe", "inherit"] });

@@ -9,10 +9,12 @@ import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { done, type Turn } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import { endLease, leaseOf, longTtl, useLongLeases } from "./leases.js";
 import { until } from "./relay.js";
 
 let hawser: Server;
 before(async () => {
+  useLongLeases();
   hawser = await startServer();
 });
 after(() => hawser.stop());
@@ -39,7 +41,7 @@ test("a question is asked once though its process dies", { timeout: 60_000 }, as
       for (let i = 0; i < 2; i++) turn.state.push((await turn.ask("researcher", "What is a rope?")).json());
       return done;
     };
-    console.log(JSON.stringify(await new Hawser().run("asker", step, { start: [], ttl: 1000 })));`;
+    console.log(JSON.stringify(await new Hawser().run("asker", step, { start: [], ttl: ${longTtl} })));`;
   const run = () => {
     const env = { ...process.env, HAWSER_URL: hawser.url };
     return spawn(process.execPath, ["--input-type=module", "-e", program], { env, stdio: ["ignore", "pipe", "inherit"] });
@@ -50,6 +52,8 @@ test("a question is asked once though its process dies", { timeout: 60_000 }, as
   const lines: string[] = [];
   const output = createInterface({ input: second.stdout }).on("line", (line) => lines.push(line));
   first.kill("SIGKILL");
+  await once(first, "exit");
+  await endLease(hawser, await leaseOf(hawser, "asker"));
   await until(() => lines.length > 0);
   assert.deepEqual(await answerer("researcher"), { answered: 2 });
   await once(output, "close");

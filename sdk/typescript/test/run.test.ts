@@ -8,10 +8,12 @@ import { promisify } from "node:util";
 import { isTransient } from "../src/agents/run.js";
 import { done, HawserError } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import { endLease, leaseOf, useLongLeases } from "./leases.js";
 import { until } from "./relay.js";
 
 let hawser: Server;
 before(async () => {
+  useLongLeases();
   hawser = await startServer();
 });
 after(() => hawser.stop());
@@ -82,18 +84,21 @@ test("run continues from the last save when the agent was lost", async () => {
 
 test("a hung step loses the agent", { timeout: 60_000 }, async () => {
   let isTaken = false;
+  let hung: AbortSignal | undefined;
   const hang = hawser.run<string[]>(
     "hung",
     async (turn) => {
       if (!isTaken) {
+        hung = turn.signal;
         await until(() => isTaken);
         turn.state.push("late");
       }
       return done;
     },
-    { start: [], ttl: 1000, stepLimit: 200 },
+    { start: [], stepLimit: 200 },
   );
-  await until(async () => ((await hawser.call("GET", "claims/hung")).json() as { holders: object[] }).holders.length > 0);
+  await until(() => hung?.aborted);
+  await endLease(hawser, await leaseOf(hawser, "hung"));
   const work = hawser.run<string[]>(
     "hung",
     (turn) => {

@@ -9,10 +9,12 @@ import { tmpdir } from "node:os";
 import { after, before, test } from "node:test";
 import { type Agent, done, Hawser, probe, type ServeOptions, type ServeStep } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import { endLease, leaseOf, useLongLeases } from "./leases.js";
 import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
 before(async () => {
+  useLongLeases();
   hawser = await startServer();
 });
 after(() => hawser.stop());
@@ -115,12 +117,14 @@ test("steps that fail, hang or take no message block no other agent, and are rep
     if (isFirst && kind === "nobody") turn.send("missing", 1);
     if (isFirst && kind === "hang") {
       hung = turn.signal;
+      const lease = await leaseOf(hawser, turn.agent.name);
       turn.progress(100);
       await once(turn.signal, "abort");
+      await endLease(hawser, lease);
       await until(() => calls.filter((other) => other === "hang").length > 1);
     }
   };
-  await using served = serving("faults", step, { concurrency: 1, ttl: 2000 });
+  await using served = serving("faults", step, { concurrency: 1 });
   for (const kind of kinds) await idle(hawser.agent(`faults/${kind}`), [kind]);
   assert.ok(hung?.aborted);
   for (const text of ["broken", "no progress", "did not receive message 1"]) assert.match(served.logged.join(), RegExp(text));

@@ -55,6 +55,9 @@ export interface Lock {
   progress(ms?: number): void;
 }
 
+/** The default TTL in ms, and the number of renewals per TTL. Tests raise both. */
+export const timing = { ttl: 3000, renewals: 6 };
+
 const safeFraction = 0.9; // the fraction of the TTL that is relied on, to allow for clock drift
 export const longPoll = 20_000;
 const maxRenewals = 4096; // max leases that one request renews
@@ -191,7 +194,7 @@ async function borrow(db: LeaseConnection, name: string, options: HoldOptions): 
   const { holders } = (await db.call("GET", `claims/${name}`)).json() as { holders: { fence: string; ending: boolean }[] };
   const holder = holders.find(({ fence, ending }) => fence === db.given(name) && !ending);
   if (!holder) return undefined;
-  const held = new Hold(name, options.ttl ?? 3000);
+  const held = new Hold(name, options.ttl ?? timing.ttl);
   options.onHold?.(held);
   held.fence = holder.fence;
   held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // never expire locally, because `hawser agent run` stops this process when the claim ends
@@ -213,7 +216,7 @@ async function acquire(
   query: Call["query"],
 ): Promise<Hold> {
   const began = now();
-  let held = new Hold(name, options.ttl ?? 3000);
+  let held = new Hold(name, options.ttl ?? timing.ttl);
   try {
     let warnAfter = Number.isFinite(options.timeout) ? Number.POSITIVE_INFINITY : selfDeadlockDelay;
     for (let late = 0; ; ) {
@@ -367,7 +370,10 @@ export class LeaseKeeper {
 
   /** Returns the time in ms until the lease's next renewal, or until the claim or lock ends. */
   #nextDelay(held: Hold): number {
-    const next = Math.max(held.ttl / 6 - since(held.lastSent), this.#late * held.ttl - since(held.times.get("confirmed")));
+    const next = Math.max(
+      held.ttl / timing.renewals - since(held.lastSent),
+      this.#late * held.ttl - since(held.times.get("confirmed")),
+    );
     return Math.min(next, held.left, -since(held.times.get("due")));
   }
 
