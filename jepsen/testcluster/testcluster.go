@@ -14,7 +14,6 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -22,7 +21,6 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
-	"github.com/hawserdb/hawser/internal/proc/procfs"
 	"github.com/hawserdb/hawser/jepsen/clientproc"
 	"github.com/hawserdb/hawser/jepsen/faultclock"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
@@ -326,71 +324,6 @@ func (r *Cluster) Kill(i int) (err error) {
 		err = r.Explain(i)
 	}
 	return errors.Join(err, p.Kill())
-}
-
-// Stuck reports whether node i cannot exit by itself because it is paused or its disk hangs.
-func (r *Cluster) Stuck(i int) bool {
-	return r.Paused(i) || r.Disks != nil && r.Disks[i].Hangs()
-}
-
-// Pause stops node i, and waits until the kernel reports it as stopped. Pauses nest: each needs a
-// matching Resume. A failed Pause has no effect.
-func (r *Cluster) Pause(i int) error {
-	p := r.Process(i)
-	r.slots.change(i, func(at *slot) {
-		if at.stops++; at.stops == 1 {
-			at.since = time.Now()
-		}
-	})
-	err := Freeze(p)
-	if err != nil {
-		err = errors.Join(err, r.Resume(i))
-	}
-	return err
-}
-
-// longPause is the min pause after which a node's view of its peers is out of date.
-const longPause = 2 * time.Second
-
-// Begun returns the times at which node i started, or resumed after a long pause.
-func (r *Cluster) Begun(i int) []time.Time { return slices.Clone(r.slots.get(i).begun) }
-
-// Freeze sends SIGSTOP to p, and waits until the kernel reports it as stopped.
-func Freeze(p *localcluster.Process) error {
-	if err := p.Signal(syscall.SIGSTOP); err != nil {
-		return err
-	}
-	for range 100 {
-		if isStopped(p.PID()) {
-			return nil
-		}
-		time.Sleep(time.Millisecond)
-	}
-	return fmt.Errorf("process %d did not stop", p.PID())
-}
-
-// Paused reports whether the process of node i is stopped.
-func (r *Cluster) Paused(i int) bool { return isStopped(r.Process(i).PID()) }
-
-// Resume undoes one Pause. The process continues after the last one.
-func (r *Cluster) Resume(i int) (err error) {
-	r.slots.change(i, func(at *slot) { // hold the lock on the nodes' state, to exclude a concurrent Pause
-		if at.stops == 1 {
-			if stood := time.Since(at.since); stood > longPause {
-				at.begun = append(at.begun, time.Now())
-			}
-			at.stood = max(at.stood, time.Since(at.since))
-		}
-		if at.stops = max(at.stops-1, 0); at.stops == 0 {
-			err = r.Process(i).Signal(syscall.SIGCONT)
-		}
-	})
-	return err
-}
-
-func isStopped(pid int) bool {
-	p, _ := procfs.FindProcess(pid)
-	return p.State == "T"
 }
 
 // Close stops all nodes and removes the network, even if ctx is done. It returns an error for any
