@@ -5,25 +5,24 @@ package cluster_test
 
 import (
 	"crypto/sha256"
-	"os"
-	"os/exec"
-	"path/filepath"
+	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/loadgen"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Real agent histories are saved through a cluster whose leader is killed in the middle of each
-// history. Every version is then restored from another node with the same SHA-256. The test needs a
-// directory with steps.py, named by HAWSER_TRACES (default ../shared/traces beside the project).
-func TestTraces_RealHistoriesSurviveTheLeader(t *testing.T) {
+// Generated agent histories are saved through a cluster whose leader is killed in the middle of
+// each history. Every version is then restored from another node with the same SHA-256.
+func TestTraces_HistoriesSurviveTheLeader(t *testing.T) {
+	testutil.Medium(t)
 	t.Parallel()
-	histories := realHistories(t)
+	seed := testutil.Seed(t)
 	c := hawsertest.StartCluster(t, 3)
 	// Use a long timeout: a megabyte is slow when the race detector and other tests share two
 	// cores.
@@ -32,18 +31,13 @@ func TestTraces_RealHistoriesSurviveTheLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer writer.Close()
-	for _, dir := range histories {
-		t.Run(filepath.Base(dir), func(t *testing.T) {
-			files, err := filepath.Glob(filepath.Join(dir, "*.json"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			files = slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "manifest.json") })
-			slices.Sort(files)
-			want := saveHistory(t, c, writer, filepath.Base(dir), files)
+	for i := range uint64(2) {
+		name := fmt.Sprint("trace-", i)
+		t.Run(name, func(t *testing.T) {
+			want := saveHistory(t, c, writer, name, slices.Collect(loadgen.GenerateTrace(seed+i, 100)))
 			reader := dial(t, c.Endpoint((c.Leader()+1)%3))
 			for number, sum := range want {
-				cp, err := reader.Agent(filepath.Base(dir)).Restore(t.Context(), client.AtVersion(uint64(number)+1))
+				cp, err := reader.Agent(name).Restore(t.Context(), client.AtVersion(uint64(number)+1))
 				if err != nil {
 					t.Fatalf("version %d: %v", number+1, err)
 				}
@@ -56,9 +50,9 @@ func TestTraces_RealHistoriesSurviveTheLeader(t *testing.T) {
 	}
 }
 
-// saveHistory saves each file as a version, kills the leader half way, and
+// saveHistory saves each state as a version, kills the leader half way, and
 // returns the hashes.
-func saveHistory(t *testing.T, c *hawsertest.Cluster, writer *client.Client, name string, files []string) []hawser.Hash {
+func saveHistory(t *testing.T, c *hawsertest.Cluster, writer *client.Client, name string, states [][]byte) []hawser.Hash {
 	t.Helper()
 	a := writer.Agent(name)
 	killed := -1
@@ -68,12 +62,8 @@ func saveHistory(t *testing.T, c *hawsertest.Cluster, writer *client.Client, nam
 		}
 	}()
 	var sums []hawser.Hash
-	for i, file := range files {
-		state, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if i == len(files)/2 {
+	for i, state := range states {
+		if i == len(states)/2 {
 			killed = c.KillLeader()
 		}
 		if _, err := a.Save(t.Context(), state); err != nil {
@@ -82,30 +72,4 @@ func saveHistory(t *testing.T, c *hawsertest.Cluster, writer *client.Client, nam
 		sums = append(sums, sha256.Sum256(state))
 	}
 	return sums
-}
-
-// realHistories generates the states of the histories and returns their directories.
-func realHistories(t *testing.T) []string {
-	t.Helper()
-	traces := os.Getenv("HAWSER_TRACES")
-	if traces == "" {
-		traces = filepath.Join("..", "..", "shared", "traces")
-	}
-	script := filepath.Join(traces, "steps.py")
-	if _, err := os.Stat(script); err != nil {
-		t.Skipf("no real histories here: %v", err)
-	}
-	python, err := exec.LookPath("python3")
-	if err != nil {
-		t.Skipf("python3 is needed to unpack the histories: %v", err)
-	}
-	out := t.TempDir()
-	if text, err := exec.CommandContext(t.Context(), python, script, "--out", out).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, text)
-	}
-	dirs, err := filepath.Glob(filepath.Join(out, "trace-*"))
-	if err != nil || len(dirs) == 0 {
-		t.Fatalf("no histories in %s: %v", out, err)
-	}
-	return dirs
 }

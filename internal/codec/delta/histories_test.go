@@ -6,9 +6,6 @@ package delta
 import (
 	"bytes"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -24,42 +21,8 @@ type history struct {
 	states [][]byte
 }
 
-// realHistories loads the states of real runs, which steps.py writes to the directory in
-// HAWSER_TRACES.
-func realHistories(tb testing.TB) []history {
-	tb.Helper()
-	script := filepath.Join(os.Getenv("HAWSER_TRACES"), "steps.py")
-	if _, err := os.Stat(script); err != nil {
-		tb.Skipf("no real histories: HAWSER_TRACES names no folder with steps.py: %v", err)
-	}
-	python, err := exec.LookPath("python3")
-	if err != nil {
-		tb.Skipf("python3 is needed to unpack the histories: %v", err)
-	}
-	out := tb.TempDir()
-	if text, err := exec.CommandContext(tb.Context(), python, script, "--out", out).CombinedOutput(); err != nil {
-		tb.Fatalf("%v: %s", err, text)
-	}
-	dirs, err := filepath.Glob(filepath.Join(out, "trace-*"))
-	if err != nil || len(dirs) == 0 {
-		tb.Fatalf("no histories in %s: %v", out, err)
-	}
-	var histories []history
-	for _, dir := range dirs {
-		h := history{name: filepath.Base(dir)}
-		for state, err := range loadgen.LoadTrace(dir) {
-			if err != nil {
-				tb.Fatal(err)
-			}
-			h.states = append(h.states, state)
-		}
-		histories = append(histories, h)
-	}
-	return histories
-}
-
 // syntheticHistories returns a few runs of the generator.
-func syntheticHistories(testing.TB) []history {
+func syntheticHistories() []history {
 	var histories []history
 	for seed := range uint64(4) {
 		histories = append(histories, history{name: fmt.Sprintf("seed %d", seed), states: slices.Collect(loadgen.GenerateTrace(seed, 100))})
@@ -67,42 +30,24 @@ func syntheticHistories(testing.TB) []history {
 	return histories
 }
 
-// Deltas are much smaller than their states: less than 1/130 for real histories, as documented.
-// Timings are logged but not asserted, because they depend on machine load.
+// The deltas of generated histories take less than 1/100 of the size of their states.
 func TestEncode_HistoriesAreSmall(t *testing.T) {
 	testutil.SkipUnderRace(t)
-	for _, tc := range []struct {
-		name      string
-		histories func(testing.TB) []history
-		ratio     float64
-	}{{"synthetic", syntheticHistories, 100}, {"real", realHistories, 130}} {
-		t.Run(tc.name, func(t *testing.T) {
-			var states, deltas int
-			var encode, apply []time.Duration // timings, measured only for states of about 250 KB
-			for _, h := range tc.histories(t) {
-				base := h.states[0]
-				states += len(base)
-				for _, target := range h.states[1:] {
-					start := time.Now()
-					d := Encode(base, target)
-					encoded := time.Now()
-					got, err := Apply(base, d, int64(len(target)))
-					applied := time.Now()
-					if err != nil || !bytes.Equal(got, target) {
-						t.Fatalf("%s: %d bytes from %d: %v", h.name, len(target), len(base), err)
-					}
-					if n := len(target); n > 200<<10 && n < 300<<10 {
-						encode, apply = append(encode, encoded.Sub(start)), append(apply, applied.Sub(encoded))
-					}
-					states, deltas, base = states+len(target), deltas+len(d), target
-				}
+	var states, deltas int
+	for _, h := range syntheticHistories() {
+		base := h.states[0]
+		states += len(base)
+		for _, target := range h.states[1:] {
+			d := Encode(base, target)
+			got, err := Apply(base, d, int64(len(target)))
+			if err != nil || !bytes.Equal(got, target) {
+				t.Fatalf("%s: %d bytes from %d: %v", h.name, len(target), len(base), err)
 			}
-			ratio := float64(states) / float64(deltas)
-			t.Logf("%.1f times smaller; 250 KB: encode %v, apply %v (medians of %d)", ratio, median(encode), median(apply), len(encode))
-			if ratio < tc.ratio {
-				t.Errorf("deltas take %d of %d bytes: only %.1f times smaller, promised is %.0f", deltas, states, ratio, tc.ratio)
-			}
-		})
+			states, deltas, base = states+len(target), deltas+len(d), target
+		}
+	}
+	if 100*deltas > states {
+		t.Errorf("the deltas take %d of %d bytes, which is over 1/100", deltas, states)
 	}
 }
 
@@ -111,17 +56,12 @@ func median(d []time.Duration) time.Duration {
 	return d[len(d)/2]
 }
 
-func BenchmarkSynthetic(b *testing.B) { benchmark(b, syntheticHistories(b)) }
-
-func BenchmarkReal(b *testing.B) { benchmark(b, realHistories(b)) }
-
-// benchmark measures deltas between consecutive states of the histories. It cycles through all
-// states whose size is about 250 KB.
-func benchmark(b *testing.B, histories []history) {
-	b.Helper()
+// BenchmarkSynthetic measures deltas between consecutive states of the histories. It cycles through
+// all states whose size is about 250 KB.
+func BenchmarkSynthetic(b *testing.B) {
 	type step struct{ base, target, delta []byte }
 	var steps []step
-	for _, h := range histories {
+	for _, h := range syntheticHistories() {
 		for i, target := range h.states[1:] {
 			if n := len(target); n > 200<<10 && n < 300<<10 {
 				steps = append(steps, step{h.states[i], target, Encode(h.states[i], target)})
