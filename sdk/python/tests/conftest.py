@@ -8,6 +8,7 @@ import socket
 from collections.abc import Iterator
 
 import pytest
+from leases import long_leases  # noqa: F401  # a fixture
 from outside import outside  # noqa: F401  # a fixture
 from runs import db, each_format, format_3  # noqa: F401  # fixtures
 

@@ -17,6 +17,7 @@ from typing import Any
 import orders
 import pytest
 from outside import Outside, command, output, python, working
+from seed import chosen_seed
 from wait import until
 
 from hawserdb import Hawser, Invalid, NotFound, durable, testing
@@ -43,8 +44,10 @@ def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: O
     HAWSER_KILLS sets the number of kills.
     """
     kills = int(os.environ.get("HAWSER_KILLS", "4"))
-    # So that some kills hit a call in flight.
-    outside.hook = lambda _: time.sleep(random.uniform(0, 0.02))
+    seed = chosen_seed()
+    rng = random.Random(seed)
+    # So that some kills hit a call in flight. A delay does not depend on the order of the calls.
+    outside.hook = lambda path: time.sleep(random.Random(f"{seed} {path}").uniform(0, 0.02))
     runs: dict[str, WorkflowFunction] = {}
     work = ("work", "orders", "--threads", "4", "--ttl", "1")
     workers = {worker.pid: worker for worker in (command(*work), command(*work))}
@@ -54,12 +57,12 @@ def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: O
                 run = f"kills/{len(runs)}"
                 workflow.start(run, 8)
                 runs[run] = workflow
-            target = outside.calls.total() + random.randint(1, 25)
+            target = outside.calls.total() + rng.randint(1, 25)
             until(
                 lambda target=target: outside.calls.total() >= target and outside.caller in workers
             )
             # Picks a random point of the run; waits for nothing.
-            time.sleep(random.uniform(0, 0.03))
+            time.sleep(rng.uniform(0, 0.03))
             with workers.pop(outside.caller) as killed:
                 killed.kill()
             worker = command(*work)

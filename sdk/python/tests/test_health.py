@@ -19,6 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
+from leases import EXPIRING_TTL, end_lease, holders
 from wait import until
 
 from hawserdb import (
@@ -37,6 +38,8 @@ from hawserdb import (
 from hawserdb._tasks import hang as _hang
 from hawserdb._tasks.hang import HangDetector
 from hawserdb._workers import health
+
+pytestmark = pytest.mark.usefixtures("long_leases")
 
 
 @pytest.fixture(autouse=True)
@@ -160,11 +163,15 @@ def test_a_hang_fails_the_probes_and_moves_the_agent(
         try:
             assert [status("/health"), status("/other")] == [200, 404]
             first = threads.submit(
-                hawser.run, agent.name, lambda _: woken.wait(), start="", once=True, ttl=1
+                hawser.run, agent.name, lambda _: woken.wait(), start="", once=True
             )
             until(lambda: owner(agent).get("state") == "unhealthy")
             assert [status("/health"), status("/ready")] == [503, 503]
-            assert hawser.run(agent.name, finish, start="", ttl=1) == "by the second"
+            [hung] = holders(hawser, agent.name)
+            second = threads.submit(hawser.run, agent.name, finish, start="")
+            until(lambda: "this process lost ownership" in caplog.text)
+            end_lease(hawser, hung["lease"])
+            assert second.result() == "by the second"
             until(lambda: owner(agent).get("problem", "").endswith("after the claim was lost"))
             # While the step still hangs.
             for start in ("this process lost ownership", "this process is taking over"):
@@ -194,13 +201,11 @@ def test_both_processes_log_the_end_of_a_step_limit(hawser, agent, caplog, has_s
 
     with ThreadPoolExecutor() as threads:
         try:
-            first = threads.submit(hawser.run, agent.name, hang, start="", once=True, step_limit=2)
-            until(lambda: owner(agent))
-            until(
-                lambda: (
-                    has_standby or not hawser.call("GET", "claims/" + agent.name).json()["holders"]
-                )
+            first = threads.submit(
+                hawser.run, agent.name, hang, start="", once=True, step_limit=2, ttl=EXPIRING_TTL
             )
+            until(lambda: owner(agent))
+            until(lambda: has_standby or not holders(hawser, agent.name))
             hawser.run(agent.name, lambda _: Done, start="")
         finally:
             woken.set()
@@ -298,7 +303,7 @@ def test_checks_measure_and_one_that_fails_moves_the_agent(
         "disk": Check(disk, interval=0.02, timeout=60),
         "model": Check(lambda: False, ready_only=True),
     }
-    first = AsyncHawser(hawser.url).run(agent.name, step, start="", checks=checks, once=True, ttl=1)
+    first = AsyncHawser(hawser.url).run(agent.name, step, start="", checks=checks, once=True)
     results: list[str] = []
     threading.Thread(target=lambda: results.append(asyncio.run(first)), daemon=True).start()
     until(lambda: owner(agent).get("metrics") == {"disk free": 7, "disk Free": 8})
@@ -306,7 +311,7 @@ def test_checks_measure_and_one_that_fails_moves_the_agent(
     ill.set()
     until(lambda: owner(agent).get("problem", "").startswith("disk: ?é"))
     assert probe("/health")[0] == 503
-    hawser.run(agent.name, finish, start="", ttl=1)
+    hawser.run(agent.name, finish, start="")
     until(lambda: results == ["by the second"])
 
 

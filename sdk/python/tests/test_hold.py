@@ -10,11 +10,14 @@ import sys
 import threading
 
 import pytest
+from leases import EXPIRING_TTL
 from relay import Relay
 from wait import until
 
 from hawserdb import Agent, Busy, Fenced, Hawser, OwnershipLost, testing
 from hawserdb._leases import hold
+
+pytestmark = pytest.mark.usefixtures("long_leases")
 
 
 def test_one_owner_at_a_time(hawser: testing.Server, agent: Agent) -> None:
@@ -65,23 +68,24 @@ def test_locks(hawser: testing.Server) -> None:
 def test_one_loss_leaves_the_others(hawser: testing.Server) -> None:
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         relay.delay = 0.05
-        with client.lock("lost", ttl=2) as lost, client.lock("kept", ttl=2) as kept:
+        with client.lock("lost") as lost, client.lock("kept") as kept:
             lost._lose("a test says so")
-            granted = hold.now()
-            # The claim lasts this long only if it is renewed.
-            until(lambda: hold.now() > granted + 2.5)
+            for _ in range(3):
+                since = hold.now()
+                until(lambda since=since: kept._confirmed > since)
             kept.check()
 
 
 def test_writes_nothing_when_cut_off(hawser: testing.Server, agent: Agent) -> None:
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         lost = threading.Event()
-        with client.agent(agent.name).claim(ttl=2) as own:
+        with client.agent(agent.name).claim(ttl=EXPIRING_TTL) as own:
             own.hold.on_lost = lost.set
             own.save(1)
             relay.faults = ["page"] * 10_000
-            with agent.claim(ttl=2) as successor:
-                assert lost.is_set()  # before another process gets the agent
+            with agent.claim() as successor:
+                assert own.hold.left <= 0  # before another process gets the agent
+                until(lost.is_set)  # although the owner makes no call
                 successor.save(2)
             relay.faults = []
             with pytest.raises(OwnershipLost, match="no renewal was confirmed"):
@@ -103,10 +107,10 @@ def test_counts_the_time_that_the_machine_sleeps(
             own.save(2)
 
 
-FROZEN = """
+FROZEN = f"""
 import sys
 from hawserdb import Hawser, OwnershipLost
-with Hawser().agent(sys.argv[1]).claim(ttl=2) as own:
+with Hawser().agent(sys.argv[1]).claim(ttl={EXPIRING_TTL}) as own:
     own.save("mine")
     print("owns", flush=True)
     sys.stdin.readline()

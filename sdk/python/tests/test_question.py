@@ -12,9 +12,12 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
+from leases import LONG_TTL, end_lease, holders
 from wait import until
 
 from hawserdb import Agent, AsyncHawser, Done, NotFound, Turn, dev, testing
+
+pytestmark = pytest.mark.usefixtures("long_leases")
 
 ASKER = """
 import sys
@@ -25,7 +28,7 @@ def step(turn):
     turn.state["facts"] = [turn.ask(sys.argv[2], "What is a rope?").json() for _ in range(2)]
     raise Done
 
-print(Hawser().run(sys.argv[1], step, start={}, ttl=1))
+print(Hawser().run(sys.argv[1], step, start={}, ttl=int(sys.argv[3])))
 """
 
 
@@ -47,14 +50,17 @@ def test_a_question_is_asked_once_though_its_process_dies(
 ) -> None:
     researcher = hawser.agent(agent.name + "/researcher")
     researcher.save({"answered": 0})
-    command = [sys.executable, "-c", ASKER, agent.name, researcher.name]
+    command = [sys.executable, "-c", ASKER, agent.name, researcher.name, str(LONG_TTL)]
     environment = {**os.environ, "HAWSER_URL": hawser.url}
     with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as first:
         until(lambda: not is_empty(researcher))
         with subprocess.Popen(
             command, env=environment, stdout=subprocess.PIPE, text=True
         ) as second:
+            [killed] = holders(hawser, agent.name)
             first.kill()
+            first.wait()
+            end_lease(hawser, killed["lease"])
             assert next(second.stdout or iter(())) == "asking\n"
             assert hawser.run(researcher.name, answer_one, start={}) == {"answered": 2}
             assert (

@@ -19,6 +19,7 @@ from urllib.parse import urlsplit
 
 import pytest
 from http_errors import http_error
+from leases import EXPIRING_TTL, end_lease, holders
 from seed import chosen_seed
 from wait import until
 
@@ -39,6 +40,8 @@ from hawserdb import (
 )
 from hawserdb._agents.run import Runner, is_transient
 from hawserdb._tasks.waits import block
+
+pytestmark = pytest.mark.usefixtures("long_leases")
 
 EXAMPLE = pathlib.Path(__file__).parents[1] / "examples/researcher.py"
 
@@ -67,7 +70,7 @@ def test_the_example_survives_kill_9(hawser: testing.Server) -> None:
 
 
 CREW = """
-import logging, os, sys
+import logging, os, sys, time
 from hawserdb import Done, Hawser
 
 logging.basicConfig(format="%(asctime)s %(process)d %(message)s")
@@ -83,12 +86,14 @@ def step(turn):
     if len(turn.state) == int(sys.argv[3]):
         raise Done
     number = len(turn.state)
+    while number >= os.path.getsize(sys.argv[4]):
+        time.sleep(0.01)
     result = turn.effect(f"call {number}", call, number, on_unknown="retry")
     say("result", number, os.getpid())
     turn.state.append(result)
 
 log = os.open(sys.argv[2], os.O_WRONLY | os.O_APPEND)
-print(Hawser().run(sys.argv[1], step, start=[], ttl=0.5, once=True))
+print(Hawser().run(sys.argv[1], step, start=[], ttl=int(sys.argv[5]), once=True))
 """
 
 
@@ -105,36 +110,47 @@ def test_loses_and_repeats_nothing_while_processes_die(tmp_path: pathlib.Path) -
 
 
 def survive(hawser: testing.Server, faults: int, log: pathlib.Path) -> None:
-    steps = 20 * faults
+    batch = 15
+    steps = 2 * batch * faults
     agent = hawser.agent("test/crew")
     log.touch()
-    command = ("-c", CREW, agent.name, log, steps)
+    # The size of this file limits the steps, so that the agent cannot finish before the last fault.
+    allowed = log.with_suffix(".allowed")
+    allowed.touch()
+    command = ("-c", CREW, agent.name, log, steps, allowed, EXPIRING_TTL)
     crew = [start(hawser, *command) for _ in range(2)]
     thawed: list[tuple[int, int]] = []  # each process, with the length of the log when it resumed
 
     def lines() -> list[str]:
         return log.read_text().splitlines()
 
+    def advance() -> None:
+        """Allow another batch of steps, and wait for its first call."""
+        first = allowed.stat().st_size
+        os.truncate(allowed, first + batch)
+        until(lambda: f"call {first} " in log.read_text())
+
     try:
         rng = random.Random(chosen_seed())
         leader_dies = rng.randrange(faults)
         for fault in range(faults):
-            before = len(lines())
             if fault == leader_dies:
                 hawser.kill_leader()
-            until(lambda before=before: len(lines()) > before)
+            advance()
+            [owner] = holders(hawser, agent.name)
+            [i] = [i for i, process in enumerate(crew) if f"-{process.pid}-" in owner["instance"]]
             time.sleep(rng.uniform(0, 0.05))  # picks a random point of a step; waits for nothing
-            working = int(lines()[-1].split()[2])
-            [i] = [i for i, process in enumerate(crew) if process.pid == working]
             if fault % 2:
                 crew[i].send_signal(signal.SIGSTOP)
-                until(lambda working=working: int(lines()[-1].split()[2]) != working)
-                thawed.append((working, len(lines())))
+                advance()  # waits for the expiry, which the frozen process must notice by itself
+                thawed.append((crew[i].pid, len(lines())))
                 crew[i].send_signal(signal.SIGCONT)
             else:
                 crew[i].kill()
                 crew[i].communicate()
                 crew[i] = start(hawser, *command)
+                end_lease(hawser, owner["lease"])
+                advance()
         squares = [n * n for n in range(steps)]
         for process in crew:
             output, _ = process.communicate(timeout=120 + steps / 5)
@@ -263,11 +279,12 @@ def test_goes_on_elsewhere_when_the_claim_is_lost(hawser: testing.Server, agent:
 
 def test_a_hung_step_loses_the_agent(hawser: testing.Server, agent: Agent) -> None:
     successor = threading.Event()
-    states = []
+    hung, states = [], []
 
     def hang(turn: Turn[list[str]]) -> None:
         if not successor.is_set():
             turn.progress()
+            hung.append(turn.agent.hold)
             successor.wait(120)
             turn.state.append("late")
             turn.save()
@@ -279,11 +296,12 @@ def test_a_hung_step_loses_the_agent(hawser: testing.Server, agent: Agent) -> No
         raise Done
 
     def run(step: Callable[[Turn[list[str]]], None], limit: float | None) -> None:
-        states.append(hawser.run(agent.name, step, start=[], ttl=1, step_limit=limit))
+        states.append(hawser.run(agent.name, step, start=[], step_limit=limit))
 
     threads = [threading.Thread(target=run, args=(hang, 0.2))]
     threads[0].start()
-    until(lambda: hawser.call("GET", f"claims/{agent.name}").json()["holders"])
+    until(lambda: hung and hung[0].left <= 0)
+    end_lease(hawser, hung[0].lease)
     threads.append(threading.Thread(target=run, args=(work, None)))
     threads[1].start()
     for thread in threads:

@@ -16,6 +16,7 @@ import threading
 import time
 
 import pytest
+from leases import end_lease
 from wait import until
 
 import hawserdb
@@ -24,6 +25,8 @@ from hawserdb._base.errors import from_problem
 from hawserdb._store.message import ANSWERS
 from hawserdb._tasks.calls import in_thread
 from hawserdb._workers.queue import Claimer
+
+pytestmark = pytest.mark.usefixtures("long_leases")
 
 TTL = 120  # long enough that no claim expires on a busy machine
 HOUR = datetime.timedelta(hours=1)
@@ -176,13 +179,16 @@ def test_a_hanging_step_loses_its_agent_and_its_slot(hawser, agent):
     def step(turn):
         calls.append(None)
         if len(calls) <= 2:
+            hold = turn.agent.hold
             turn.progress(0.1)
+            until(lambda: hold.left <= 0)
+            end_lease(hawser, hold.lease)
             end.wait(120)
             turn.state.append("late")
         collect(turn)
 
     agent.send("once", create=True)
-    with serving(hawser, agent.name, step, concurrency=1, ttl=1.5):
+    with serving(hawser, agent.name, step, concurrency=1):
         until(lambda: is_idle(agent, ["once"]))
         end.set()
     assert agent.load() == ["once"]

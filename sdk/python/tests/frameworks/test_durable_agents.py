@@ -18,6 +18,7 @@ from typing import Any
 import pytest
 from forking import FRAMEWORKS, new_process
 from outside import Outside, output, python
+from seed import chosen_seed
 
 from hawserdb import durable, testing
 from hawserdb.durable._journal.journal import DIED
@@ -44,6 +45,7 @@ def test_repeats_nothing_that_was_recorded(
     environment = {name: os.environ[name] for name in ("HAWSER_URL", "TEST_SERVER")}
     processes: dict[str, Any] = {}
     killed: list[str] = []
+    seed = chosen_seed()
 
     def kill(path: str) -> None:
         process = processes[path.rpartition("/")[0]]
@@ -52,7 +54,8 @@ def test_repeats_nothing_that_was_recorded(
             process.kill()
         elif outside.calls[path] == 2:
             killed.append(path)
-            threading.Timer(random.uniform(0, 0.05), process.kill).start()
+            delay = random.Random(f"{seed} {path}").uniform(0, 0.05)
+            threading.Timer(delay, process.kill).start()
 
     def live(run: str) -> None:
         while True:
