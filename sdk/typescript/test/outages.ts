@@ -3,17 +3,20 @@
 
 // Runs a command against three nodes in $HAWSER_URL, whose leader is killed again and again.
 //
-//   node outages.js COMMAND [ARGUMENT...]    fails if the command fails, or ends before the third kill
+//   node outages.js COMMAND [ARGUMENT...]    fails if the command fails, or causes fewer than $TEST_MIN_KILLS (3) kills
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startServer } from "../src/testing.js";
+import { until } from "./relay.js";
 
-const period = 5000; // ms between a node's restart and the next kill
-// A new leader gives every lease its whole TTL again. Without a longer pause, the lease of a killed worker would never end.
-const longPeriod = 20_000;
+// Kills follow the growth of the log, so that a command causes `minKills` on a machine of any speed. Each gap has this
+// many entries more than the previous one. A killed worker's lease thus expires, although each new leader extends it.
+const gapIncrease = 50;
+const minInterval = 5000; // ms between the later kills, so that a command with many writes is not mostly without a leader
+const minKills = Number(process.env.TEST_MIN_KILLS ?? 3);
 
 const cluster = await startServer({ nodes: 3 });
 const [urls, pids] = [cluster.url.split(","), [...cluster.pids]];
@@ -23,27 +26,36 @@ const command = spawn(program, args, { stdio: "inherit", env: { ...process.env, 
 const isRunning = () => command.exitCode === null && command.signalCode === null;
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => command.kill()); // the code below then stops the nodes
 
-/** Returns the index of the leader, or -1 unless all nodes are ready. */
-async function leader(): Promise<number> {
-  for (const url of urls) if (!(await fetch(`${url}/readyz`)).ok) return -1;
-  const answer = await cluster.call("GET", "cluster", { query: { namespace: undefined } });
-  const { members } = answer.json() as { members: { leader: boolean; http_address: string }[] };
-  return urls.indexOf(`http://${members.find((member) => member.leader)?.http_address}`);
+interface Status {
+  commit_index: number;
+  members: { leader: boolean; http_address: string }[];
+}
+
+/** Returns the cluster's status if the log has reached `index` and all nodes are ready. */
+async function statusAt(index: number): Promise<Status | undefined> {
+  const status = (await cluster.call("GET", "cluster", { query: { namespace: undefined } })).json() as Status;
+  if (status.commit_index < index) return undefined;
+  for (const url of urls) if (!(await fetch(`${url}/readyz`)).ok) return undefined;
+  return status;
 }
 
 let kills = 0;
-for (await sleep(period); isRunning(); await sleep(kills > 0 && kills % 3 === 0 ? longPeriod : period)) {
-  const node = await leader().catch(() => -1);
-  if (node < 0 || !isRunning()) continue;
+let nextKill = gapIncrease;
+for (; isRunning(); await sleep(100)) {
+  const status = await statusAt(nextKill).catch(() => undefined);
+  const node = urls.indexOf(`http://${status?.members.find((member) => member.leader)?.http_address}`);
+  if (!status || node < 0 || !isRunning()) continue;
   const [hawser, ...flags] = readFileSync(`/proc/${pids[node]}/cmdline`, "utf8").split("\0").slice(0, -1);
   process.kill(pids[node] as number, "SIGKILL");
   kills++;
-  await sleep(500); // wait until the killed node's ports and directory are free
+  nextKill = status.commit_index + (kills + 1) * gapIncrease;
+  await until(() => !existsSync(`/proc/${pids[node]}`), 120); // the node's ports and directory are then free
   const again = spawn(hawser as string, flags, { stdio: ["pipe", "ignore", "ignore"] }); // the node exits when its stdin closes
   restarted.set(node, again);
   pids[node] = again.pid as number;
+  if (kills >= minKills) await sleep(minInterval);
 }
 await Promise.all([...restarted.values()].map((node) => node.kill() && once(node, "exit")));
 await cluster.stop();
 console.log(`the leader was killed ${kills} times`);
-process.exitCode = command.exitCode === 0 && kills >= 3 ? 0 : 1;
+process.exitCode = command.exitCode === 0 && kills >= minKills ? 0 : 1;
