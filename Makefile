@@ -192,9 +192,10 @@ workflows-next: # run the Workflow SDK in a Next.js build, through a kill and a 
 client-model: # play generated programs against the Go client for DURATION (10m)
 	$(GO) test -count=1 -v -timeout 0 ./client/internal/model -model.time $(or $(DURATION),10m)
 
-# The test of the git URL installs the last commit.
+# The test of the git URL installs the last commit. The variables apply the lock to the environments that the tests create.
 install-test: # install the packages outside the checkout, and run the README's agent through a kill -9
 	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
+	lock=$$("$$tools/bin/python" -m pip config get global.constraint); export PIP_CONSTRAINT=$$lock PIP_BUILD_CONSTRAINT=$$lock; \
 	cd sdk/python; PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=src "$$tools/bin/python" -m pytest -p no:cacheprovider --durations 5 \
 		-m '$(or $(MARKER),not full)' tests/test_install.py
 
@@ -235,6 +236,9 @@ alerts: # check and test the alerts for Prometheus (needs promtool, of Debian's 
 costs: # record the costs of saves and restores for TestCosts, and update the tables of docs/performance.md from them
 	$(GO) test -count=1 -run '^TestCosts$$' ./client ./fsm ./cluster/consensus -args -costs.write
 	$(GO) -C tools test -count=1 -run '^TestPage$$' ./capacity -args -write
+
+locks: # write the locks of the Python environments from their requirements; NEWEST=1 also raises the indirect dependencies
+	bash .ci/locks '$(PYTHON_DIR)'
 
 console-build: # write the files of the web console that are embedded, from their source (needs Node.js)
 	cd gateway/console && npm ci --no-audit --no-fund && npm run build
