@@ -74,6 +74,11 @@ long: medium long-only ## run the medium and long tests too: half an hour
 race: ## run the quick tests of every package under the race detector (SIZE=medium runs the medium tests)
 	@bash .ci/race
 
+# $(value) keeps make from expanding a $ in the title of a test.
+stress: export STRESS_TEST := $(value TEST)
+stress: ## repeat the Go, Python or TypeScript test TEST under CPU load and pauses (COUNT, LOAD, PAUSE)
+	@bash .ci/stress '$(PYTHON_DIR)' "$$STRESS_TEST"
+
 fuzz: ## run every fuzz target for FUZZ_TIME (30s)
 	bash .ci/fuzz $(FUZZ_TIME)
 
