@@ -204,6 +204,10 @@ install-test: # install the packages outside the checkout, and run the README's 
 	cd sdk/python; PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=src "$$tools/bin/python" -m pytest -p no:cacheprovider --durations 5 \
 		-m '$(or $(MARKER),not full)' tests/test_install.py
 
+extras: build # install each extra of the Python package with the newest releases that it allows, and run a program with it
+	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
+	cd sdk/python; PYTHONPATH=src HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" -m pytest -p no:cacheprovider -m full tests/extras
+
 jepsen-short: # run jepsen with the committed seed
 	$(AT_MOST_4M) $(GO) run ./jepsen -duration 30s -seed $(TEST_SEED)
 
@@ -213,6 +217,12 @@ AT_MOST_4M := $(if $(shell command -v timeout),timeout --signal=INT --kill-after
 tools-test: # test the programs in tools, and the S3 client against a server
 	$(GO) -C tools test -vet=off ./...
 	$(GO) -C internal/backupstore/s3/servertest test -vet=off ./...
+
+MINIO ?= $(CACHE)hawser-minio/bin/minio
+
+minio: # test the S3 client against the program MINIO, which micromamba installs by default
+	command -v '$(MINIO)' || micromamba create -q -y -p '$(CACHE)hawser-minio' -c conda-forge minio-server
+	$(GO) -C internal/backupstore/s3/servertest test -count=1 -v -vet=off -run 'MinIO$$' . -args -minio '$(MINIO)'
 
 source-check: # check that the modules are tidy, and the generated code is current
 	$(GO) mod tidy -diff

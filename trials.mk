@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Trials and measurements, which `make trials` lists. They take minutes to hours, and CI runs only some seeds of `sim`.
+# Each target must be a step of .ci/full or .ci/explore, or be listed in docs/releasing.md.
 
 BENCH ?= .
 PROMETHEUS ?= prometheus
-# The commit of the release from which `make operator` upgrades: 0.4.0, the last one with a lower feature level.
-RELEASED ?= 0c0f2053
+# The commit of the release from which `make operator` upgrades: 0.5.0, the last one with a lower feature level.
+RELEASED ?= aa4609b9
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) $(if $(SEED),-seed $(SEED)) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
@@ -40,6 +41,12 @@ takeover: ## kill the owner of an agent TRIALS (50) times, and judge how soon it
 
 failover: ## kill, freeze, stop and cut off the leader TRIALS (30) times each, and judge the gaps in writes
 	$(GO) test -count=1 -v -timeout 60m -run '^TestFailover_' ./cmd/hawser -args -failover.trials=$(or $(TRIALS),30)
+
+calm: ## check that no election happens while a cluster is idle, loaded or starved, for DURATION (1m) each
+	$(GO) test -count=1 -v -timeout 60m -run '^TestCalm$$' ./cmd/hawser -args -calm.duration=$(or $(DURATION),1m)
+
+postgres-soak: ## move money between agents and PostgreSQL under faults, for DURATION (1m)
+	$(GO) -C examples/postgres test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestSoak$$' . -args -soak.duration=$(or $(DURATION),1m)
 
 alerts-live: build ## cause alerts on a cluster that Prometheus watches: a minute (needs Debian's package prometheus)
 	$(GO) build -o bin/badsave ./deploy/packaging/prometheus/badsave
