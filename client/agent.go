@@ -40,7 +40,7 @@ type Agent struct {
 	sem chan struct{}
 
 	mu  sync.Mutex
-	pos position // guarded by mu; written only while sem is held
+	pos position // guarded by mu; moved only while sem is held
 
 	// absence is the error of the last restore that found the agent deleted, or nil. It is separate
 	// from pos because it must not tie the handle to a generation of the cluster.
@@ -53,7 +53,7 @@ type position struct {
 	// exist or has not been read.
 	head uint64
 	// seen is the highest version number that the handle has observed. It exceeds head after a
-	// delete, because a delete also consumes a version number.
+	// delete, which also consumes a version number, and after a transaction.
 	seen uint64
 	// byTxns counts the versions that transactions have created since the agent's own last save.
 	byTxns uint64
@@ -65,6 +65,13 @@ type position struct {
 	size int64
 	// pending is the last write whose outcome is unknown, or nil.
 	pending *hawser.RequestID
+	// schema is the schema of head.
+	schema string
+	// hasState is set once the program has restored or saved through the handle, so that its next
+	// state may be based on an earlier one.
+	hasState bool
+	// skipped is set if the handle has moved to head although the program has not seen that version.
+	skipped hazard
 }
 
 // fence returns the fencing token for a write: given if it is nonzero, and otherwise the token from
@@ -146,7 +153,7 @@ func (a *Agent) adopt(v hawser.Version, generation hawser.Generation) {
 }
 
 func positionAt(v hawser.Version, generation hawser.Generation) position {
-	p := position{head: v.Number, seen: v.Number, generation: generation, size: v.Size}
+	p := position{head: v.Number, seen: v.Number, generation: generation, size: v.Size, schema: v.Schema, hasState: true}
 	if v.Txn == "" {
 		return p
 	}

@@ -27,7 +27,9 @@ type Claim struct {
 
 // Claim blocks until this process owns the agent, or ctx ends. The agent need not exist. Claim
 // moves the handle to the head at the time of the grant, as Restore would, so the first save
-// follows the previous owner's last save. Call Restore if you need the state.
+// follows the previous owner's last save. Call Restore if you need the state. If the claim moves
+// the handle away from a version that the program has restored or saved, a save without another
+// Restore logs a warning, once per agent.
 //
 // Once an agent has been claimed, every write to it requires a claim, until [Agent.Unclaim] is
 // called.
@@ -69,8 +71,19 @@ func (a *Agent) newClaim(h *hold) *Claim {
 		c.head, p = &head, positionAt(head, generation)
 		p.seen = h.grant.GetSeen()
 	}
-	a.setPosition(p)
+	a.setPosition(a.position().afterClaim(p))
 	return c
+}
+
+// afterClaim returns the position of a handle that a claim moves from p to next. A claim returns no
+// state, so the program knows no more than before.
+func (p position) afterClaim(next position) position {
+	next.hasState, next.skipped = p.hasState, p.skipped
+	moved := next.head != p.head || p.head != 0 && next.generation != p.generation
+	if p.hasState && moved {
+		next.skipped = skippedByClaim
+	}
+	return next
 }
 
 func claimOf(id hawser.AgentID) hawser.Resource {
@@ -174,12 +187,20 @@ func (a *Agent) inherit(ctx context.Context) (*Claim, error) {
 		return nil, err
 	}
 	c := &Claim{hold: &hold{resource: claimOf(a.id), grant: &hawserv1.AcquireResponse{Token: a.token}}, agent: a}
-	switch head, err := a.Restore(ctx, WithoutMessages()); {
+	if err := a.lock(ctx, "claim"); err != nil {
+		return nil, err
+	}
+	defer a.unlock()
+	reader := a.client.Agent(a.id.Name) // the program does not get this state
+	reader.setPosition(a.position())
+	switch head, err := reader.Restore(ctx, WithoutMessages()); {
 	case err == nil:
 		c.head = &head.Version
 	case !errors.Is(err, hawser.ErrNotFound) && !errors.Is(err, hawser.ErrCorrupt):
 		return nil, err
 	}
+	a.setPosition(a.position().afterClaim(reader.position()))
+	a.absence.Store(reader.absence.Load())
 	c.ctx, c.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	return c, nil
 }

@@ -37,6 +37,7 @@ type shared struct {
 	// receipts holds effect outcomes that the cluster's journal does not have yet. They are kept
 	// after a claim ends, because this client may own the agent again.
 	receipts receipts
+	warnings warnings
 }
 
 // Dial returns a client for the cluster at cfg.Endpoints. It does not block: connections are opened

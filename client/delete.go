@@ -50,13 +50,11 @@ func (a *Agent) Delete(ctx context.Context, opts ...DeleteOption) error {
 
 // delete deletes the agent if its head meets the write condition in o.
 func (a *Agent) delete(ctx context.Context, o *writeOptions) error {
-	if o.condition == conditionHandle {
-		if err := a.resolvePending(ctx, "delete"); err != nil {
-			return err
-		}
-		if a.position().head == 0 {
-			o.condition = conditionNone
-		}
+	if err := a.resolveCondition(ctx, "delete", o); err != nil {
+		return err
+	}
+	if o.condition == conditionHandle && a.position().head == 0 {
+		o.condition = conditionNone
 	}
 	for renewals := 0; ; renewals++ {
 		id, err := a.newDeleteID(ctx, o)

@@ -86,6 +86,7 @@ type saveOptions struct {
 	tags        *hawserv1.Tags // nil keeps the agent's tags
 	contentType string
 	schema      string
+	hasSchema   bool // set by Schema, even for an empty schema
 	derivedFrom []hawser.VersionRef
 	consume     []uint64
 	emit        []emission
@@ -234,7 +235,7 @@ func ContentType(contentType string) SaveOption {
 // Schema records which schema or code version wrote the content, so that a
 // later reader knows how to read it.
 func Schema(schema string) SaveOption {
-	return saveOption(func(o *saveOptions) { o.schema = schema })
+	return saveOption(func(o *saveOptions) { o.schema, o.hasSchema = schema, true })
 }
 
 // ExpectSHA256 makes a save fail with hawser.ErrInvalid if the state's SHA-256 differs from sha.

@@ -36,6 +36,9 @@ type Participant struct {
 	// Schema and ContentType are recorded with the versions that transactions create, like the
 	// options [Schema] and [ContentType] of a save.
 	Schema, ContentType string
+	// KeepPosition stops transactions from moving the handle although Commit is set; see
+	// [Claim.Participate]. Set it unless Commit updates the state that the program saves.
+	KeepPosition bool
 }
 
 // TxnRequest asks an agent to take part in a transaction.
@@ -72,7 +75,15 @@ func VoteNo(reason string) error { return &voteNoError{reason} }
 // cause. The agent's next owner completes any unfinished transaction, because a yes vote binds the
 // agent rather than the process.
 //
-// A version that a transaction creates becomes the handle's head, as if the handle had saved it.
+// A transaction does not move the handle, and neither does a restore with a callback's context. A
+// save that is based on a version before the transaction therefore fails with a
+// *hawser.ConflictError; restore, and try again.
+//
+// The exception is a participant with Commit and without KeepPosition, which may keep the program's
+// state current in Commit. The handle then follows each transaction. A save that relies on this can
+// overwrite a commit, so it logs a warning, once per agent. A save with [ExpectVersion] is always
+// safe.
+//
 // Between a yes vote and the decision, other writes to the agent fail with *hawser.TxnLockedError.
 func (c *Claim) Participate(ctx context.Context, p Participant) error {
 	return c.Do(ctx, func(ctx context.Context) error {
@@ -99,7 +110,9 @@ func (a *Agent) participate(ctx context.Context, p Participant, fence uint64) er
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	w := &participantRunner{agent: a, fence: fence, participant: p, updates: newMailbox()}
+	view := a.newView(ctx, p)
+	ctx = context.WithValue(ctx, viewKey{a}, view)
+	w := &participantRunner{agent: a, fence: fence, participant: p, view: view, updates: newMailbox()}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -117,6 +130,7 @@ type participantRunner struct {
 	agent       *Agent
 	fence       uint64
 	participant Participant
+	view        *participantView
 	updates     *mailbox
 
 	// The fields below belong to the goroutine that runs [participantRunner.run].
@@ -188,7 +202,7 @@ func (w *participantRunner) run(ctx context.Context) error {
 	}
 }
 
-// adopt makes the version that a committed transaction created the agent handle's head, if that
+// adopt records and caches the version that a committed transaction created, if that
 // version has the state that this participant sent with its vote. If the transaction ended without
 // creating such a version, adopt discards that state.
 func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateResponse) error {
@@ -205,7 +219,7 @@ func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateRe
 	if err := w.agent.lock(ctx, "participate"); err != nil {
 		return err
 	}
-	w.agent.adopt(v, w.staged.at.generation)
+	w.view.observe(positionAt(v, w.staged.at.generation))
 	w.agent.unlock()
 	at := w.staged.at
 	at.number = v.Number
@@ -291,7 +305,8 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 	defer w.updates.watch(t.ID.ID, cancel)()
 	b := &ballot{
 		w: w, id: t.ID, generation: hawser.Generation(m.GetHeader().GetGeneration()), askedRevision: m.GetHeader().GetRevision(),
-		req: TxnRequest{ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: w.prepared(m, t.ID), Head: m.GetHead().GetNumber()},
+		headSchema: m.GetHead().GetSchema(),
+		req:        TxnRequest{ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: w.prepared(m, t.ID), Head: m.GetHead().GetNumber()},
 	}
 	cast, err := b.cast(preparing, voting)
 	switch {

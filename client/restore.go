@@ -41,7 +41,8 @@ type Checkpoint struct {
 // Restore returns the agent's head, or the version given by [AtVersion], after verifying its
 // content against its SHA-256. Restoring the head moves the handle's position, on which the next
 // save is conditional. If the agent does not exist, the next save expects it not to exist.
-// Restoring with AtVersion does not move the position.
+// Restoring with AtVersion does not move the position. For a restore in a participant's callback,
+// see [Claim.Participate].
 //
 // Errors: hawser.ErrNotFound, hawser.ErrVersionGone, hawser.ErrCorrupt.
 func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint, error) {
@@ -56,6 +57,9 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 	defer cancel()
 	if o.version != 0 {
 		cp, _, err := a.restore(ctx, o)
+		if err == nil {
+			a.recordRead(ctx, o.version)
+		}
 		return cp, err
 	}
 	if err := a.lock(ctx, "restore"); err != nil {
@@ -65,11 +69,12 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 	cp, generation, err := a.restore(ctx, o)
 	switch {
 	case err == nil:
-		a.setPosition(positionAt(cp.Version, generation))
+		a.recordRestore(ctx, positionAt(cp.Version, generation))
 	case errors.Is(err, hawser.ErrNotFound) && !o.stale:
 		p := a.position()
 		p.head, p.pending = 0, nil
-		a.setPosition(p)
+		p.hasState, p.schema, p.skipped = true, "", ""
+		a.recordRestore(ctx, p)
 	}
 	return cp, err
 }

@@ -18,6 +18,9 @@ import (
 // Save stores state as the agent's next version, and returns that version. By default, it is
 // conditional on the head that the handle last restored or saved. Save does not retain state.
 //
+// The version inherits no schema, labels or wake time. If the handle's last version had a schema,
+// a save without [Schema] logs a warning, once per agent.
+//
 // Errors:
 //   - *hawser.ConflictError if the head has changed. The handle keeps its position; restore, then
 //     decide what to save.
@@ -55,11 +58,13 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 	}
 	defer a.unlock()
 	a.fetchBase(ctx, &o, len(state))
+	before := a.position()
 	for {
 		v, err := a.write(ctx, hawser.RequestSave, &o.writeOptions, func(ctx context.Context, id hawser.RequestID, repeat bool) (hawser.Version, error) {
 			return a.sendSave(ctx, out, req, id, repeat)
 		})
 		if err == nil {
+			a.warnOfSave(before, &o)
 			for _, q := range asked {
 				q.closeSessions()
 			}

@@ -177,10 +177,8 @@ func (j *jointSave) unlock() {
 // holds the locks of all handles.
 func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 	for _, p := range j.parts {
-		if p.o.id == nil && p.o.condition == conditionHandle {
-			if err := p.agent.resolvePending(ctx, "save all"); err != nil {
-				return nil, err
-			}
+		if err := p.agent.resolveCondition(ctx, "save all", &p.o.writeOptions); err != nil {
+			return nil, err
 		}
 		p.agent.fetchBase(ctx, &p.o, len(p.out.state))
 	}
@@ -304,6 +302,7 @@ func (j *jointSave) adopt(resp *hawserv1.SaveAllResponse) ([]hawser.Version, err
 		}
 	}
 	for i, p := range j.parts {
+		p.agent.warnOfSave(p.agent.position(), &p.o)
 		p.agent.saved(p.out, versions[i], resp.GetHeader(), resp.GetSaves()[i].GetChain())
 	}
 	return versions, nil

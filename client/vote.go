@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -85,6 +86,8 @@ type ballot struct {
 	generation hawser.Generation
 	// askedRevision is the revision at which the cluster asked the agent to vote.
 	askedRevision uint64
+	// headSchema is the schema of the agent's newest version at that revision.
+	headSchema string
 	// prepared is set once Prepare has succeeded.
 	prepared bool
 }
@@ -152,7 +155,7 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	}
 	a, p := b.w.agent, b.w.participant
 	o := &saveOptions{writeOptions: writeOptions{fence: b.w.fence}, schema: p.Schema, contentType: p.ContentType}
-	if at := a.position(); b.w.fence != 0 && at.head == b.req.Head {
+	if at := a.position(); b.w.fence != 0 && (at.head == b.req.Head || at.seen == b.req.Head) {
 		o.labels = map[string]string{labelLastSave: strconv.FormatUint(at.lastSave(), 10)}
 	}
 	if err := o.check(a, len(next)); err != nil {
@@ -179,6 +182,9 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 		return err
 	}
 	b.w.staged.at.chain, b.w.staged.answered = wire.ChainFromProto(resp.GetChain()), true
+	if b.headSchema != "" && p.Schema == "" && !stepping.AppliesCommits(ctx, a.id) {
+		a.warnOnce(schemaDroppedByVote, head)
+	}
 	return nil
 }
 

@@ -23,10 +23,8 @@ type writeFunc func(ctx context.Context, id hawser.RequestID, repeat bool) (haws
 // generates one. After a rejection, write resends the request with a new id if
 // [Agent.shouldReissue] allows that. The caller holds the handle's lock.
 func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOptions, send writeFunc) (hawser.Version, error) {
-	if o.id == nil && o.condition == conditionHandle {
-		if err := a.resolvePending(ctx, kind.String()); err != nil {
-			return hawser.Version{}, err
-		}
+	if err := a.resolveCondition(ctx, kind.String(), o); err != nil {
+		return hawser.Version{}, err
 	}
 	for renewals := 0; ; renewals++ {
 		id, repeat := a.newRequestID(kind, o), false

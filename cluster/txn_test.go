@@ -200,7 +200,6 @@ func TestTransact_ManualLocksUntilDecided(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1).Client()
 	own := attend(t, c, "a", client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) { return []byte("next"), nil }})
 	for _, decision := range []error{nil, errors.New("changed my mind")} {
-		before := own.Agent().Head()
 		_, err := c.Transact(t.Context(), client.Txn{Participants: tasks("a"), Decide: func(ctx context.Context, info hawser.TxnInfo) error {
 			_, err := own.Save(ctx, []byte("meanwhile"))
 			var locked *hawser.TxnLockedError
@@ -212,8 +211,8 @@ func TestTransact_ManualLocksUntilDecided(t *testing.T) {
 		if decision == nil && err != nil || decision != nil && !errors.Is(err, hawser.ErrTxnAborted) {
 			t.Errorf("%v: %v", decision, err)
 		}
-		if decision == nil {
-			waitFor(t, "the handle goes on", func() bool { return own.Agent().Head() == before+1 })
+		if _, err := own.Restore(t.Context()); err != nil {
+			t.Fatal(err)
 		}
 	}
 	if _, err := own.Save(t.Context(), []byte("free again")); err != nil {

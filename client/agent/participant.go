@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/unknown"
 )
 
@@ -35,6 +36,7 @@ type Participant[S any] struct {
 
 // participate takes part in transactions until the ownership ends.
 func (t *ownership[S]) participate(ctx context.Context) error {
+	ctx = stepping.WithCommitsApplied(ctx, t.claim.Agent().ID())
 	return t.claim.Participate(ctx, client.Participant{
 		Prepare: t.prepare, Commit: t.commit, Rollback: t.rollback,
 		Schema: t.cfg.Schema, ContentType: t.cfg.Codec.ContentType(),

@@ -6,6 +6,7 @@ package cmdutil
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"time"
 
@@ -121,7 +122,7 @@ func ClientConfig(c *cli.Context, addresses []string) (client.Config, error) {
 		return client.Config{}, UsageErrorf("--%s %s: must be positive", FlagTimeout, c.Duration(FlagTimeout))
 	}
 	if f := Folder(c); f != nil {
-		return f.Configure(client.Config{Namespace: c.String(FlagNamespace), RequestTimeout: c.Duration(FlagTimeout), Stale: c.Bool(FlagStale)}), nil
+		return f.Configure(client.Config{Namespace: c.String(FlagNamespace), RequestTimeout: c.Duration(FlagTimeout), Stale: c.Bool(FlagStale), Logger: NoLog()}), nil
 	}
 	if len(addresses) == 0 {
 		return client.Config{}, UsageErrorf("--%s: contains no address", FlagEndpoints)
@@ -142,9 +143,12 @@ func ClientConfig(c *cli.Context, addresses []string) (client.Config, error) {
 	return client.Config{
 		Endpoints: addresses, Cluster: c.String(FlagCluster), Namespace: c.String(FlagNamespace), RequestTimeout: c.Duration(FlagTimeout), TLS: trust,
 		Token: creds.token, Files: client.Files{CA: c.String(FlagTLSCA), Certificate: c.String(FlagClientCert), Key: c.String(FlagClientKey), Token: creds.file},
-		Stale: c.Bool(FlagStale),
+		Stale: c.Bool(FlagStale), Logger: NoLog(),
 	}, err
 }
+
+// NoLog returns the logger for a command's clients. Commands report failures themselves.
+func NoLog() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 // checkPort rejects an address with an invalid port, which the client would retry until --timeout.
 // The client validates the rest of the address.

@@ -78,7 +78,7 @@ func runDemo(ctx context.Context, out io.Writer, dir string, states [][]byte) er
 		return errors.Join(err, local.KillAll())
 	}
 	cmdutil.Notef(out, "%d nodes are ready after %s\n", demoNodes, milliseconds(time.Since(started)))
-	conn, err := client.Dial(client.Config{Endpoints: local.Endpoints(), RequestTimeout: demoTimeout})
+	conn, err := client.Dial(client.Config{Endpoints: local.Endpoints(), RequestTimeout: demoTimeout, Logger: cmdutil.NoLog()})
 	if err != nil {
 		return errors.Join(err, local.KillAll())
 	}
@@ -193,7 +193,7 @@ func (d *demo) restart(ctx context.Context) error {
 		return fmt.Errorf("restart of the killed node: %w", err)
 	}
 	cmdutil.Notef(d.out, "restarted %s; it was ready after %s\n", node.Name, milliseconds(time.Since(started)))
-	conn, err := client.Dial(client.Config{Endpoints: []string{node.Client}, RequestTimeout: demoTimeout})
+	conn, err := client.Dial(client.Config{Endpoints: []string{node.Client}, RequestTimeout: demoTimeout, Logger: cmdutil.NoLog()})
 	if err != nil {
 		return err
 	}
@@ -263,7 +263,7 @@ func (d *demo) takeOver(ctx context.Context) error {
 		_ = active.Process.Kill() // the process is still running only after an early return
 		_ = active.Wait()
 	}()
-	passive, err := client.Dial(client.Config{Endpoints: d.local.Endpoints(), Instance: "passive"})
+	passive, err := client.Dial(client.Config{Endpoints: d.local.Endpoints(), Instance: "passive", Logger: cmdutil.NoLog()})
 	if err != nil {
 		return err
 	}

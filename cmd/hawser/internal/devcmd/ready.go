@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
@@ -34,7 +35,7 @@ func awaitServing(ctx context.Context, local *localcluster.Cluster) error {
 }
 
 func awaitNode(ctx context.Context, n localcluster.Node, nodes []localcluster.Node) error {
-	conn, err := client.Dial(client.Config{Endpoints: []string{n.Client}})
+	conn, err := client.Dial(client.Config{Endpoints: []string{n.Client}, Logger: cmdutil.NoLog()})
 	if err != nil {
 		return err
 	}

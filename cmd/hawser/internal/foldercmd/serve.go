@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/async"
@@ -169,7 +170,7 @@ func (s *server) awaitReady(ctx context.Context, node *cluster.Node) error {
 			return nil
 		}
 	}
-	conn, err := client.Dial(client.Config{Endpoints: []string{node.ClientAddr()}, Token: token})
+	conn, err := client.Dial(client.Config{Endpoints: []string{node.ClientAddr()}, Token: token, Logger: cmdutil.NoLog()})
 	if err != nil {
 		return err
 	}

@@ -160,7 +160,7 @@ func testRestore(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive) (err err
 	if err := devcmd.StartLocalCluster(c.Context, local); err != nil {
 		return err
 	}
-	conn, err := client.Dial(client.Config{Endpoints: local.Endpoints()})
+	conn, err := client.Dial(client.Config{Endpoints: local.Endpoints(), Logger: cmdutil.NoLog()})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,232 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
+)
+
+// account is an agent with 100 credits, and a client whose warnings are recorded.
+type account struct {
+	t      *testing.T
+	client *client.Client
+	handle *client.Agent
+
+	mu       sync.Mutex
+	warnings []string // guarded by mu
+}
+
+func withAccount(t *testing.T, test func(t *testing.T, a *account)) {
+	t.Helper()
+	simtest.Run(t, func(t *testing.T) {
+		a := &account{t: t}
+		logger := slog.New(slog.NewTextHandler(a, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		c, err := simtest.Client(client.Config{Endpoints: []string{simtest.StartCluster(t, 1).Endpoint(0)}, Logger: logger})
+		a.must(c, err)
+		t.Cleanup(func() { _ = c.Close() })
+		a.client, a.handle = c, c.Agent("bob")
+		a.overwrite(100)
+		test(t, a)
+	})
+}
+
+func (a *account) Write(line []byte) (int, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.warnings = append(a.warnings, string(line))
+	return len(line), nil
+}
+
+func (a *account) must(_ any, err error) {
+	a.t.Helper()
+	if err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+// overwrite saves through another handle.
+func (a *account) overwrite(credits int, opts ...client.SaveOption) {
+	a.must(client.SaveJSON(a.t.Context(), a.client.Agent("bob"), credits, append(opts, client.Overwrite())...))
+}
+
+// background runs f until the test ends.
+func (a *account) background(f func(context.Context) error) {
+	var group sync.WaitGroup
+	group.Go(func() { _ = f(a.t.Context()) })
+	a.t.Cleanup(group.Wait)
+}
+
+func (a *account) participate(p client.Participant) {
+	a.background(func(ctx context.Context) error { return a.handle.Participate(ctx, p) })
+}
+
+// deposit restores through the program's handle and adds 30 credits, unless the payload is "no".
+func (a *account) deposit(ctx context.Context, req client.TxnRequest) ([]byte, error) {
+	credits, err := client.RestoreJSON[int](ctx, a.handle)
+	if string(req.Payload) == "no" {
+		return nil, client.VoteNo("no")
+	}
+	return fmt.Append(nil, credits+30), err
+}
+
+// transact runs a transaction, and waits in virtual time until the participant has its outcome.
+func (a *account) transact(payload string) {
+	a.t.Helper()
+	_, err := a.client.Transact(a.t.Context(), client.Txn{Participants: []client.TxnTask{{Agent: "bob", Payload: []byte(payload)}}})
+	if (err != nil) != (payload == "no") {
+		a.t.Fatalf("transaction %q: %v", payload, err)
+	}
+	time.Sleep(time.Second)
+}
+
+// check compares the balance, and expects one warning with the given text, or none if it is empty.
+func (a *account) check(credits int, warning string) {
+	a.t.Helper()
+	if got, err := client.RestoreJSON[int](a.t.Context(), a.client.Agent("bob")); got != credits {
+		a.t.Errorf("got %d credits (%v), want %d", got, err, credits)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.warnings) != min(len(warning), 1) || !strings.Contains(strings.Join(a.warnings, ""), warning) {
+		a.t.Errorf("got the warnings %q, want %q", a.warnings, warning)
+	}
+}
+
+func ignoreCommit(context.Context, hawser.TxnID, uint64) error { return nil }
+
+// Claim: a save from a load before a transaction conflicts, even if a later Prepare has restored
+// the transaction's version through the same handle.
+func TestHandle_SaveConflictsWithATransaction(t *testing.T) {
+	for name, p := range map[string]client.Participant{"plain": {}, "KeepPosition": {Commit: ignoreCommit, KeepPosition: true}} {
+		t.Run(name, func(t *testing.T) {
+			withAccount(t, func(t *testing.T, a *account) {
+				p.Prepare = a.deposit
+				a.participate(p)
+				a.must(a.handle.Restore(t.Context()))
+				for _, payload := range []string{"yes", "no"} {
+					a.transact(payload)
+					if _, err := client.SaveJSON(t.Context(), a.handle, 101); !errors.Is(err, hawser.ErrConflict) {
+						t.Fatalf("after %q: got %v, want a conflict", payload, err)
+					}
+				}
+				a.must(a.handle.Restore(t.Context()))
+				a.must(client.SaveJSON(t.Context(), a.handle, 131))
+				a.check(131, "")
+			})
+		})
+	}
+}
+
+// Claim: a callback can save on top of its own restore.
+func TestHandle_CallbackSavesAfterItsRestore(t *testing.T) {
+	withAccount(t, func(_ *testing.T, a *account) {
+		a.participate(client.Participant{Prepare: func(ctx context.Context, req client.TxnRequest) ([]byte, error) {
+			next, err := a.deposit(ctx, req)
+			if err == nil {
+				_, err = a.handle.Save(ctx, next)
+			}
+			return nil, err
+		}})
+		a.transact("yes")
+		a.check(130, "")
+	})
+}
+
+// Claim: with Commit, the handle follows transactions. Only a save that relies on this warns, once.
+func TestHandle_FollowsAParticipantWithCommit(t *testing.T) {
+	withAccount(t, func(t *testing.T, a *account) {
+		a.participate(client.Participant{Prepare: a.deposit, Commit: ignoreCommit})
+		a.transact("yes")
+		a.must(client.SaveJSON(t.Context(), a.handle, 131, client.ExpectVersion(2)))
+		a.transact("yes")
+		a.must(a.handle.Restore(t.Context()))
+		a.must(client.SaveJSON(t.Context(), a.handle, 162))
+		a.check(162, "")
+		for _, credits := range []int{193, 224} {
+			a.transact("yes")
+			a.transact("no")
+			a.must(client.SaveJSON(t.Context(), a.handle, credits))
+			a.check(credits, "ExpectVersion")
+		}
+	})
+}
+
+// Claim: Run saves after a transaction without a conflict or a warning.
+func TestHandle_RunIsSilent(t *testing.T) {
+	withAccount(t, func(t *testing.T, a *account) {
+		cfg := agent.Config[int]{Name: "bob", Logger: slog.New(slog.DiscardHandler)}
+		cfg.Participant.Prepare = func(_ context.Context, credits *int, _ client.TxnRequest) (*int, error) {
+			return new(*credits + 30), nil
+		}
+		a.must(nil, agent.Run(t.Context(), a.client, cfg, func(_ context.Context, turn *agent.Turn[int]) error {
+			a.transact("yes")
+			*turn.State++
+			return agent.Done
+		}))
+		a.check(131, "")
+	})
+}
+
+// Claim: a save warns if a claim has skipped a version that the program has not loaded since, or if
+// the save drops a schema.
+func TestHandle_WarnsOfASave(t *testing.T) {
+	for script, warning := range map[string]string{
+		"load other claim save":               "Restore after Claim",
+		"load other claim save-all":           "Restore after Claim",
+		"load other claim release claim save": "Restore after Claim",
+		"load other claim load save":          "",
+		"load other claim load-2 save":        "",
+		"load claim save":                     "",
+		"other claim save":                    "",
+		"schema load claim save":              "client.Schema",
+		"schema claim load save-all":          "client.Schema",
+		"schema claim load save-no-schema":    "",
+	} {
+		t.Run(script, func(t *testing.T) {
+			withAccount(t, func(t *testing.T, a *account) {
+				var own *client.Claim
+				var err error
+				ctx := t.Context()
+				steps := map[string]func(){
+					"load":           func() { _, err = a.handle.Restore(ctx) },
+					"load-2":         func() { _, err = a.handle.Restore(ctx, client.AtVersion(2)) },
+					"other":          func() { a.overwrite(130) },
+					"schema":         func() { a.overwrite(130, client.Schema("cents")) },
+					"claim":          func() { own, err = a.handle.Claim(ctx) },
+					"release":        func() { err = own.Release(ctx) },
+					"save":           func() { _, err = own.SaveJSON(ctx, 1) },
+					"save-no-schema": func() { _, err = own.SaveJSON(ctx, 1, client.Schema("")) },
+					"save-all":       func() { _, err = a.client.SaveAll(ctx, client.SaveOf(own, []byte("1"))) },
+				}
+				for step := range strings.FieldsSeq(script) {
+					steps[step]()
+					a.must(nil, err)
+				}
+				a.check(1, warning)
+			})
+		})
+	}
+}
+
+// Claim: a vote that drops the schema warns.
+func TestHandle_WarnsOfAVoteWithoutTheSchema(t *testing.T) {
+	withAccount(t, func(_ *testing.T, a *account) {
+		a.overwrite(100, client.Schema("cents"))
+		a.participate(client.Participant{Prepare: a.deposit})
+		a.transact("yes")
+		a.check(130, "Participant.Schema")
+	})
+}

@@ -1,0 +1,96 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+
+	"github.com/hawserdb/hawser/client/internal/stepping"
+)
+
+// participantView separates the versions that a participant has seen from those that the rest of
+// the program has seen. Both use one handle, but only the latter may become the condition of the
+// program's next save. The context of the participant's callbacks carries the view.
+type participantView struct {
+	agent *Agent
+	// movesHandle is set if the program may keep its state current in Commit.
+	movesHandle bool
+	// hazard is logged by a save that relies on movesHandle. It is empty for package agent, which is
+	// known to keep its state current.
+	hazard hazard
+	// restored is the last head that a callback has restored. The handle's lock guards it.
+	restored uint64
+}
+
+// viewKey is the context key of a handle's participantView.
+type viewKey struct{ agent *Agent }
+
+func (a *Agent) newView(ctx context.Context, p Participant) *participantView {
+	v := &participantView{agent: a, movesHandle: p.Commit != nil && !p.KeepPosition}
+	if !stepping.AppliesCommits(ctx, a.id) {
+		v.hazard = skippedByTxn
+	}
+	return v
+}
+
+// viewOf returns the view of the handle's participant if ctx belongs to one of its callbacks, and
+// nil otherwise.
+func (a *Agent) viewOf(ctx context.Context) *participantView {
+	v, _ := ctx.Value(viewKey{a}).(*participantView)
+	return v
+}
+
+// observe records a head that only the participant has seen. The caller holds the handle's lock.
+func (v *participantView) observe(next position) {
+	p := v.agent.position()
+	sameGeneration := p.generation == next.generation
+	switch {
+	case sameGeneration && (next.seen < p.seen || next.head == p.head):
+		return
+	case v.movesHandle:
+		p = next
+		p.skipped = v.hazard
+	case sameGeneration || p.generation == 0:
+		p.seen, p.byTxns = next.seen, next.byTxns
+		p.generation, p.size = next.generation, next.size
+	}
+	v.agent.setPosition(p)
+}
+
+// recordRestore records the result of restoring the head. The caller holds the handle's lock.
+func (a *Agent) recordRestore(ctx context.Context, next position) {
+	v := a.viewOf(ctx)
+	if v == nil {
+		a.setPosition(next)
+		return
+	}
+	v.restored = next.head
+	v.observe(next)
+}
+
+// recordRead records that the program has restored a version by its number. If the handle is at
+// that version, the next save overwrites nothing that the program has not seen.
+func (a *Agent) recordRead(ctx context.Context, number uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if number == a.pos.head && a.viewOf(ctx) == nil {
+		a.pos.hasState, a.pos.skipped = true, ""
+	}
+}
+
+// resolveCondition determines the version that a write expects, unless its options specify one. A
+// callback's write follows the callback's own restore. The caller holds the handle's lock.
+func (a *Agent) resolveCondition(ctx context.Context, op string, o *writeOptions) error {
+	if o.id != nil || o.condition != conditionHandle {
+		return nil
+	}
+	if err := a.resolvePending(ctx, op); err != nil {
+		return err
+	}
+	p := a.position()
+	if v := a.viewOf(ctx); v != nil && v.restored == p.seen && (v.restored > p.head || p.skipped != "") {
+		o.condition, o.expect = conditionVersion, v.restored
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/hawserdb/hawser"
+)
+
+// hazard describes a way in which a successful write may have lost data, and names the remedy.
+type hazard string
+
+const (
+	skippedByClaim hazard = "Claim moved the handle past versions that the program has not restored; " +
+		"call Restore after Claim, or save with client.ExpectVersion"
+	skippedByTxn hazard = "Participate moved the handle past a transaction, because the participant has a Commit function; " +
+		"save with client.ExpectVersion and the number of the version on which the state is based, " +
+		"or set Participant.KeepPosition and call Restore after a conflict"
+	schemaDroppedBySave hazard = "the new version lacks the schema of the previous one, so a migration may run again; " +
+		`save with client.Schema, or with client.Schema("") to remove the schema`
+	schemaDroppedByVote hazard = "the transaction's version lacks the schema of the previous one, so a migration may run again; " +
+		"set Participant.Schema"
+)
+
+// maxWarnedAgents is the number of agents for which a client logs each hazard. Further agents are
+// not logged.
+const maxWarnedAgents = 100
+
+// warnings records the hazards that a client has logged.
+type warnings struct {
+	mu     sync.Mutex
+	agents map[hazard]map[hawser.AgentID]bool // guarded by mu
+}
+
+// add records a hazard of an agent, and reports whether to log it.
+func (w *warnings) add(h hazard, agent hawser.AgentID) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.agents[h][agent] || len(w.agents[h]) == maxWarnedAgents {
+		return false
+	}
+	if w.agents == nil {
+		w.agents = make(map[hazard]map[hawser.AgentID]bool)
+	}
+	if w.agents[h] == nil {
+		w.agents[h] = make(map[hawser.AgentID]bool)
+	}
+	w.agents[h][agent] = true
+	return true
+}
+
+// warnOnce logs that a write on top of the version previous may have lost data.
+func (a *Agent) warnOnce(h hazard, previous uint64) {
+	if a.client.warnings.add(h, a.id) {
+		a.client.cfg.Logger.Warn("a save may have overwritten data", "agent", a.id.String(), "previous_version", previous, "reason", string(h))
+	}
+}
+
+// warnOfSave logs the hazards of a successful save. before is the handle's position before the
+// save.
+func (a *Agent) warnOfSave(before position, o *saveOptions) {
+	if before.skipped != "" && o.id == nil && o.condition == conditionHandle {
+		a.warnOnce(before.skipped, before.head)
+	}
+	if before.hasState && before.schema != "" && !o.hasSchema {
+		a.warnOnce(schemaDroppedBySave, before.head)
+	}
+}
+
+// defaultHandler passes warnings and errors to the logger that is slog.Default() at that time.
+type defaultHandler struct{}
+
+func (defaultHandler) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn && slog.Default().Enabled(ctx, level)
+}
+
+func (defaultHandler) Handle(ctx context.Context, r slog.Record) error {
+	r.Message = "hawser: " + r.Message
+	return slog.Default().Handler().Handle(ctx, r)
+}
+
+func (defaultHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return slog.Default().Handler().WithAttrs(attrs)
+}
+
+func (defaultHandler) WithGroup(name string) slog.Handler {
+	return slog.Default().Handler().WithGroup(name)
+}
