@@ -128,14 +128,21 @@ class Turn(Generic[S]):
     def state(self) -> S:
         """The agent's state, for the step to change."""
         if self._voter:
-            self._voter.read(self._state)
-        return self._state
+            self._voter.is_exposed = True
+        return self._checked_state()
 
     @state.setter
     def state(self, state: S) -> None:
         if self._voter:
             self._voter.assign()
+            self._voter.is_exposed = True
         self._state = state
+
+    def _checked_state(self) -> S:
+        """Return the state, unless the step has certainly overwritten a transaction."""
+        if self._voter:
+            self._voter.read(self._state)
+        return self._state
 
     def progress(self, limit: float | None = None) -> None:
         """Report that the step is making progress, so that it does not count as hung.
@@ -223,7 +230,7 @@ class Turn(Generic[S]):
         ``is_operand`` means that its result may be the operand of a ``+=``.
         """
         if self._voter:
-            self._voter.open(self.state, is_operand=is_operand)
+            self._voter.open(self._checked_state(), is_operand=is_operand)
         try:
             yield
         finally:
@@ -234,7 +241,7 @@ class Turn(Generic[S]):
         voter = self._voter
         if voter:
             with self._waiting("a transaction"):
-                self._state = await voter.resume(self.state)
+                self._state = await voter.resume(self._checked_state())
 
     def _consume(self, message: Message) -> None:
         """Mark a message as consumed by the next save."""
@@ -749,7 +756,7 @@ class Runner(Generic[S]):
         await self._write(own, data, content_type, labels | turn._stream.labels(), turn._messages())
         self._saved, self._pause = data, MIN_BACKOFF
         if self._voter:
-            self._voter.saved = data
+            self._voter.record_save(data)
         self._steps, self._last_error = self._steps + 1, ""
         turn._forget()
 

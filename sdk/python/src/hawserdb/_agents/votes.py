@@ -35,12 +35,14 @@ from .._codec.schema import StateSchema
 from .._codec.unknown import UnknownFields
 from .._leases.hold import LONG_POLL
 from .._store.agent import Owned
+from .._store.hazards import CHANGED_AGAIN, warn_once
 from .._store.message import part_of, payload_of
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import blocking
 from .._tasks.waits import Notifier, Wait
 from .._transport.connection import Connection
 from .._transport.http import Interrupt
+from .changed_fields import ChangedFields
 
 log = logging.getLogger("hawserdb")
 
@@ -172,6 +174,9 @@ class Voter:
         self._is_operand = False
         # The state before and after a wait that is an operand, until the step reads the state.
         self._unread: tuple[bytes, bytes] | None = None
+        self.is_exposed = False
+        """Whether the step has accessed its state, so that it may keep a value across a wait."""
+        self._fields = ChangedFields()
         self._changed = Notifier()
         self._interrupt = Interrupt(time.monotonic)
         own.hold._on_end += [self._changed.notify, self._interrupt.abort]
@@ -216,12 +221,28 @@ class Voter:
                     "the step and a transaction both changed the state while the step was waiting",
                     retry="backoff",
                 )
+            if self.is_exposed:
+                self._warn_of_changes(self._before)
+                self._fields.add(self._plain(self._before), self._plain(self._unsaved))
             state = _patch(state, self._state_schema.decode(self._unsaved))
             if self._unknown is not None:
                 self._unknown.find(self._unsaved, state)
             self._unread = (self._before, self._unsaved) if self._is_operand else None
         self._before = None
         return state
+
+    def record_save(self, data: bytes) -> None:
+        """Record the state that the step has saved."""
+        self.saved = data
+        self._warn_of_changes(data)
+
+    def _warn_of_changes(self, data: bytes) -> None:
+        """Warn if the step's state differs in a field that a transaction has changed."""
+        if self._fields and (path := self._fields.changed_in(self._plain(data))):
+            warn_once(self._own, CHANGED_AGAIN, f"field {path!r}")
+
+    def _plain(self, data: bytes) -> Any:
+        return _state.decode(data, self._state_schema.content_type)
 
     def read(self, state: Any) -> None:
         """Fail a step that has changed a transaction's value without reading it.
@@ -230,12 +251,7 @@ class Voter:
         """
         unread = self._unread
         if unread:
-            if _overwrites(
-                *(
-                    _state.decode(data, self._state_schema.content_type)
-                    for data in (*unread, _state.encode(state)[0])
-                )
-            ):
+            if _overwrites(*map(self._plain, (*unread, _state.encode(state)[0]))):
                 raise HawserError(OVERWRITTEN, retry="backoff")
             self._unread = None
 
@@ -251,6 +267,7 @@ class Voter:
         """Allow transactions while ``pause`` runs between two steps, and return the saved state."""
         await self.close()
         self._before, self._unread, self._unsaved = None, None, self.saved
+        self.is_exposed, self._fields = False, ChangedFields()
         self._open()
         if pause:
             await pause()

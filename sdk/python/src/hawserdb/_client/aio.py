@@ -393,7 +393,7 @@ class AsyncAgent:
         """
         hold = Hold(self.sync._db, "claims", self.name, ttl, {"priority": priority})
         async with _held(hold, timeout):
-            yield AsyncOwned(Owned(self.sync._db, hold))
+            yield AsyncOwned(Owned(self.sync._db, hold, self.sync._known))
 
 
 class AsyncOwned(AsyncAgent):
@@ -440,7 +440,7 @@ class AsyncTurn(Generic[S]):
         ``is_operand`` means that its result may be the operand of a ``+=``.
         """
         if self.sync._voter:
-            self.sync._voter.open(self.state, is_operand=is_operand)
+            self.sync._voter.open(self.sync._checked_state(), is_operand=is_operand)
         try:
             yield
         finally:

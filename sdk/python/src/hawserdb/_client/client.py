@@ -28,6 +28,7 @@ from .._base.version import AgentInfo, Version
 from .._codec import state as _state
 from .._leases.hold import TTL, Hold, Keeper, held
 from .._store.agent import Agent, Client
+from .._store.hazards import warn_once
 from .._store.message import Message, Sender
 from .._store.several import Saving, save_all
 from .._store.streams import MAX_STREAM_DAYS, ttl_millis
@@ -345,19 +346,24 @@ class Hawser:
                 "such as tags={agent: ['user=anna']}"
             )
         taggings = {agent: Tagging.of(tags.get(agent), order.get(agent)) for agent in states}
-        return save_all(
+        hazards = [(agent, hazard) for agent in states for hazard in agent._hazards()]
+        versions = save_all(
             self,
             [
                 Saving(agent, *_state.encode(state), tagging=taggings[agent])
                 for agent, state in states.items()
             ],
         )
+        for agent, hazard in hazards:
+            warn_once(agent, hazard)
+        return versions
 
     @contextmanager
     def transaction(self) -> Iterator[Transaction]:
         """Change several agents atomically in a ``with`` block.
 
-        If the block raises an exception, nothing is changed.
+        If the block raises an exception, nothing is changed. Each agent keeps its schema, labels
+        and wake time. An agent that the block only reads gets a version with the same bytes.
 
         >>> with hawser.transaction() as t:
         ...     t["alice"], t["bob"] = {"balance": 100}, {"balance": 0}

@@ -33,6 +33,7 @@ from .._tasks.waits import block
 from .._transport.http import BYTES_PER_SECOND, Answer
 from .batch import MAX_PART, SaveBatcher
 from .effect import Policy, Scalar, bind, resolution_of, run_once
+from .hazards import SCHEMA_DROPPED, SKIPPED, KnownVersion, warn_once
 from .message import ANSWERS, NO_MESSAGES, Message, Messages, Sender
 from .several import Saving, save_all
 from .stream_writer import StreamWriter
@@ -97,9 +98,6 @@ class Client(Holder, Protocol):
     def agents(self, prefix: str = "", *, limit: int | None = None) -> Iterator[AgentInfo]:
         """List the agents below a prefix."""
 
-    def save_all(self, states: Mapping[Agent, Any]) -> object:
-        """Save several agents atomically."""
-
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = ...) -> dict[str, int]:
         """Ask the owners of agents to change them atomically."""
 
@@ -126,6 +124,7 @@ class Agent:
         """
         self._seen: str | None = None
         self._lost: _UnconfirmedSave | None = None
+        self._known = KnownVersion()
         self._saves_often = False
         """Whether the handle makes frequent small changes.
 
@@ -152,7 +151,7 @@ class Agent:
         state: Any,
         *,
         labels: Mapping[str, str] | None = None,
-        schema: str = "",
+        schema: str | None = None,
         overwrite: bool = False,
         consume: Iterable[Message] = (),
         send: Iterable[tuple[str, Any]] = (),
@@ -171,7 +170,8 @@ class Agent:
             state: The state. Dicts, lists, dataclasses and pydantic models are stored as JSON, and
                 bytes unchanged.
             labels: Labels for the version.
-            schema: The name of the state's format.
+            schema: The name of the state's format. It is not inherited: a save that omits it
+                after a version with a schema logs a warning, once per agent.
             overwrite: Save even if another writer has saved since the last load.
             consume: Messages to remove from the agent's inbox.
             send: Messages to send, as pairs of an agent's name and a payload.
@@ -203,15 +203,32 @@ class Agent:
             [m.number for m in consume],
             [(to, _state.encode(payload)[0], {}) for to, payload in send],
         )
-        return self._save_encoded(
+        hazards = self._hazards(schema, overwrite)
+        version = self._save_encoded(
             data,
             content_type,
             labels=labels,
-            schema=schema,
+            schema=schema or "",
             overwrite=overwrite,
             messages=messages,
             tagging=Tagging.of(tags, order),
         )
+        for hazard in hazards:
+            warn_once(self, hazard)
+        return version
+
+    def _hazards(self, schema: str | None = None, overwrite: bool = False) -> list[str]:
+        """Return the warnings to log if the program's next save succeeds."""
+        hazards = []
+        if self._has_skipped() and not overwrite:
+            hazards.append(SKIPPED)
+        if self._known.schema and schema is None:
+            hazards.append(SCHEMA_DROPPED)
+        return hazards
+
+    def _has_skipped(self) -> bool:
+        """Report whether a claim has moved the handle away from the program's last version."""
+        return False
 
     def _save_encoded(
         self,
@@ -262,6 +279,7 @@ class Agent:
             current = conflict.version
             if lost and current and lost.made(current, self._db.instance):
                 self.head = current.number
+                self._known.record(current.number, current.schema)
                 if lost == this:
                     return current
             elif not overwrite:  # otherwise another process has just created the agent
@@ -357,9 +375,10 @@ class Agent:
         fence = self._fence()
         return {**part, "fence": fence["Hawser-Fence"]} if fence else part
 
-    def _at(self, head: int, seen: str | None, state: bytes = b"") -> None:
+    def _at(self, head: int, seen: str | None, state: bytes = b"", schema: str = "") -> None:
         """Record the version on which the next save builds, and its state if known."""
         self.head, self._seen, self._lost = head, seen, None
+        self._known.record(head, schema)
         self._cache.keep(head, state, may_search=self._may_search(state))
 
     def _may_search(self, base: bytes) -> bool:
@@ -377,7 +396,7 @@ class Agent:
 
     def _made(self, answer: Answer, state: bytes = b"") -> Version:
         version = Version.of(answer.json())
-        self._at(version.number, answer._fields.get("hawser-seen"), state)
+        self._at(version.number, answer._fields.get("hawser-seen"), state, version.schema)
         return version
 
     @overload
@@ -467,6 +486,7 @@ class Agent:
         except NotFound as error:
             if not query:
                 self.head, self._seen, self._lost = 0, error._seen, None
+                self._known.record(0)
             raise
         if answer.status == 304:
             generations = {
@@ -485,8 +505,11 @@ class Agent:
         if f"sha-256=:{digest}:" != answer._fields.get("repr-digest"):
             raise Corrupt(f"version {number} of {self.name!r} does not match its SHA-256 checksum")
         state = read(answer.body, answer._fields.get("content-type", ""))
+        schema = answer._fields.get("hawser-schema", "")
         if not query:
-            self._at(number, answer._fields.get("hawser-seen"), answer.body)
+            self._at(number, answer._fields.get("hawser-seen"), answer.body, schema)
+        elif number == self.head:
+            self._known.record(number, schema)
         return state
 
     def show(self) -> AgentInfo:
@@ -547,6 +570,7 @@ class Agent:
                 write=True,
             )
         self.head, self._seen = 0, answer._fields.get("hawser-seen")
+        self._known.record(0)
         if count := answer._fields.get("hawser-remaining"):
             names = unquote(answer._fields.get("hawser-remaining-agents", ""))
             rest = f"{names} ({count} in total)" if names else _UNLISTED_REST
@@ -566,6 +590,7 @@ class Agent:
         """
         answer = self._db.call("POST", "erase/" + self.name, write=True)
         self.head, self._seen = 0, None
+        self._known.record(0)
         return list(answer.json()["warnings"])
 
     def undelete(self) -> Version:
@@ -976,6 +1001,9 @@ class Agent:
     ) -> Iterator[Owned]:
         """Own the agent during a ``with`` block. No other process can write to it in that time.
 
+        The claim starts at the newest version, so load inside the block. A save that overwrites
+        versions after this handle's last load logs a warning, once per agent.
+
         >>> with agent.claim() as own:
         ...     state = own.load(default={"step": 0})
         ...     own.save({"step": state["step"] + 1}).number
@@ -997,7 +1025,7 @@ class Agent:
         with held(
             Hold(self._db, "claims", self.name, ttl, {"priority": priority}), timeout
         ) as hold:
-            yield Owned(self._db, hold)
+            yield Owned(self._db, hold, self._known)
 
 
 class Owned(Agent):
@@ -1006,8 +1034,9 @@ class Owned(Agent):
     It starts at the newest version.
     """
 
-    def __init__(self, db: Client, hold: Hold) -> None:
+    def __init__(self, db: Client, hold: Hold, known: KnownVersion | None = None) -> None:
         super().__init__(db, hold.name)
+        self._known = known or self._known
         self.hold = hold
         self._writer: StreamWriter | None = None  # created when a turn first streams
         self.head, self._seen = hold._grant["head"], hold._seen
@@ -1025,6 +1054,9 @@ class Owned(Agent):
         """
         number, last_save = self._by_txn
         return last_save if number == self.head else self.head
+
+    def _has_skipped(self) -> bool:
+        return self._known.number not in (None, self.head)
 
     def check(self) -> None:
         """Check that this process still owns the agent.

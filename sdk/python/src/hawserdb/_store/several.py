@@ -78,7 +78,7 @@ def save_all(db: Connection, savings: Sequence[Saving]) -> list[Version]:
     results = db.call("POST", "save-all", headers=headers, body=body, write=True).json()["versions"]
     versions = [Version.of(result) for result in results]
     for saving, version, result in zip(savings, versions, results, strict=True):
-        saving.agent._at(version.number, result["seen"], saving.data)
+        saving.agent._at(version.number, result["seen"], saving.data, version.schema)
     return versions
 
 

@@ -6,9 +6,36 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, MutableMapping
+from dataclasses import dataclass
 from typing import Any
 
+from .._base.errors import Conflict, Invalid, NotFound
+from .._base.version import FINISHED, Version
+from .._base.wake import QUEUE
+from .._codec import state as _state
 from .agent import Agent, Client
+from .several import Saving, save_all
+
+ARCHIVE = "hawser.archive"  # a save with this label counts as a restore from an archive
+LEASE = "hawser.lease"
+
+
+@dataclass(frozen=True)
+class _Stored:
+    """A state as it was loaded."""
+
+    data: bytes
+    content_type: str
+
+    def decode(self) -> Any:
+        return _state.decode(self.data, self.content_type)
+
+    def equals(self, data: bytes, content_type: str) -> bool:
+        """Report whether an encoded state has this value, whichever language has stored it."""
+        try:
+            return _state.encode(self.decode()) == (data, content_type)
+        except Invalid:  # the block has replaced a value that Python cannot encode
+            return False
 
 
 class Transaction(MutableMapping[str, Any]):
@@ -22,11 +49,16 @@ class Transaction(MutableMapping[str, Any]):
         self._db = db
         self._agents: dict[str, Agent] = {}
         self._states: dict[str, Any] = {}
+        self._stored: dict[str, _Stored] = {}
 
     def __getitem__(self, name: str) -> Any:
         if name not in self._agents:
             agent = self._db.agent(name)
-            self._states[name] = agent.load(default=None)
+            try:
+                self._stored[name] = agent._load(_Stored)
+                self._states[name] = self._stored[name].decode()
+            except NotFound:
+                self._states[name] = None
             self._agents[name] = agent
         return self._states[name]
 
@@ -66,10 +98,44 @@ class Transaction(MutableMapping[str, Any]):
 
     def _commit(self) -> None:
         """Save all accessed states atomically, unless one has changed since it was loaded."""
-        states = {
-            agent: self._states[name]
-            for name, agent in self._agents.items()
-            if self._states[name] is not None
-        }
-        if states:
-            self._db.save_all(states)
+        savings = [self._saving(name) for name in self._agents if self._states[name] is not None]
+        if savings:
+            save_all(self._db, savings)
+
+    def _saving(self, name: str) -> Saving:
+        """Return a save that differs from the loaded version only by the block's changes.
+
+        An unchanged agent is saved too, because only a save checks its version atomically.
+        """
+        agent, stored = self._agents[name], self._stored.get(name)
+        data, content_type = _state.encode(self._states[name])
+        if stored is None:
+            return Saving(agent, data, content_type)
+        version = _loaded_version(agent)
+        was_json = stored.content_type.partition(";")[0].strip() == _state.JSON
+        if stored.equals(data, content_type):
+            data, content_type = stored.data, version.content_type
+        elif was_json == (content_type == _state.JSON):
+            content_type = stored.content_type
+        return Saving(agent, data, content_type, _kept_labels(version), version.schema)
+
+
+def _loaded_version(agent: Agent) -> Version:
+    """Describe the version that a handle has loaded. Raise Conflict unless it is the newest."""
+    try:
+        newest = agent.show().version
+    except NotFound:
+        newest = None
+    if newest and newest.number == agent.head:
+        return newest
+    error = Conflict(f"agent {agent.name!r} has changed since version {agent.head} was loaded")
+    error.head, error.version = newest.number if newest else 0, newest
+    raise error
+
+
+def _kept_labels(version: Version) -> dict[str, str]:
+    """Return the labels of a version, except those that would gain an effect in a new save."""
+    dropped = {ARCHIVE}
+    if version.origin:  # a rollback or a fork is neither finished nor running
+        dropped |= {FINISHED, LEASE, QUEUE} if LEASE in version.labels else {FINISHED}
+    return {key: value for key, value in version.labels.items() if key not in dropped}
