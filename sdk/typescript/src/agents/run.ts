@@ -93,7 +93,8 @@ export interface RunOptions<S> extends HealthOptions {
   waitForResolution?: boolean;
   /**
    * Called with a message when `run` waits or retries. Without it, only takeovers, waits for a
-   * resolution and retries of the output stream are logged, with `console.warn`.
+   * resolution, retries of the output stream, errors of `prepare` and steps that may have overwritten
+   * a transaction are logged, with `console.warn`.
    */
   log?: (message: string) => void;
   /** Stops the run after the current step, and interrupts a wait for a message. */
@@ -175,12 +176,24 @@ export class Turn<S> {
    * discarded if the step fails.
    */
   get state(): S {
-    this.voter?.read(this.#state);
-    return this.#state;
+    if (this.voter) this.voter.isExposed = true;
+    return this.checkedState;
   }
 
   /** Replaces the state. */
   set state(state: S) {
+    if (this.voter) this.voter.isExposed = true;
+    this.checkedState = state;
+  }
+
+  /** @internal The state. An access throws if the step has certainly overwritten a transaction. */
+  get checkedState(): S {
+    this.voter?.read(this.#state);
+    return this.#state;
+  }
+
+  /** @internal */
+  set checkedState(state: S) {
     this.voter?.assign();
     this.#state = state;
   }
@@ -299,7 +312,7 @@ export class Turn<S> {
    * turn.wait(f)`.
    */
   async #allowTransactions<T>(work: () => Promise<T> | T, isOperand = true): Promise<T> {
-    this.voter?.open(this.state, isOperand);
+    this.voter?.open(this.checkedState, isOperand);
     try {
       return await work();
     } finally {
@@ -548,6 +561,7 @@ export class Runner<S> {
       decode: (state) => this.#decode(state),
       unknown: this.#unknown,
       log: (text) => this.#log(text),
+      warn: this.warn,
       schema,
     });
   }
@@ -686,7 +700,7 @@ export class Runner<S> {
       ),
     );
     this.saved = state;
-    if (this.#voter) this.#voter.saved = state;
+    this.#voter?.recordSave(state);
     this.#pause = minBackoff;
     this.#steps++;
     this.#lastFailure = "";

@@ -3,18 +3,20 @@
 
 // Voted transactions: starting one, and taking part in one from `run`.
 
-import { type Bytes, fromBase64, random } from "../base/bytes.js";
+import { type Bytes, base64, fromBase64, random } from "../base/bytes.js";
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
 import { isTransient } from "../base/transient.js";
 import { type AgentInfo, labelHeader, lastSave } from "../base/version.js";
-import { decode, decodeJson, type Encoded, encode, isSame } from "../codec/state.js";
+import { decode, decodeJson, type Encoded, encode, isJson, isSame } from "../codec/state.js";
 import type { UnknownFields } from "../codec/unknown.js";
 import { longPoll } from "../leases/lease.js";
 import type { Owned } from "../store/agent.js";
+import { changedAgain, warnOnce } from "../store/hazards.js";
 import { partOf } from "../store/message.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
 import type { Connection } from "../transport/connection.js";
+import { ChangedFields } from "./changed-fields.js";
 
 const maxTimeout = 600_000;
 const slack = 5000;
@@ -115,6 +117,8 @@ export interface Voting {
   /** Tracks the unknown fields of the step's state, if the agent has any. */
   unknown: UnknownFields | undefined;
   log(message: string): void;
+  /** Logs a message even without the option `log`. */
+  warn(message: string): void;
   schema: string | undefined;
 }
 
@@ -129,6 +133,9 @@ export interface Voting {
 export class Voter {
   /** The state of the newest version. */
   saved: Encoded;
+  /** Whether the step has accessed its state, so that it may keep a value across a wait. */
+  isExposed = false;
+  #fields = new ChangedFields();
   readonly #own: Owned;
   readonly #run: Voting;
   /** The waiting step's state, with the changes of transactions applied. */
@@ -187,20 +194,36 @@ export class Voter {
    * Stops accepting transactions, and applies the changes of the committed transactions to the
    * step's state.
    */
-  async resume(step: { state: unknown }): Promise<void> {
+  async resume(step: { checkedState: unknown }): Promise<void> {
     do await this.#close();
     while (this.#isOpen); // repeat if a concurrent wait of the same step has allowed transactions again
-    const { state } = step;
+    const state = step.checkedState;
     if (this.#before && !isSame(this.#unsaved, this.#before)) {
       const detail = "the step and a transaction both changed the state while the step was waiting";
       // A step cannot ignore this conflict. If the step catches the error, the check throws again
       // before the next save.
       if (!isSame(this.#encode(state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
-      step.state = patch(state, this.#run.decode(this.#unsaved));
-      this.#run.unknown?.find(this.#unsaved, step.state);
+      if (this.isExposed) {
+        this.#warnOfChanges(this.#before);
+        this.#fields.add(comparable(this.#before), comparable(this.#unsaved));
+      }
+      step.checkedState = patch(state, this.#run.decode(this.#unsaved));
+      this.#run.unknown?.find(this.#unsaved, step.checkedState);
       if (this.#isOperand) this.#unread = [this.#before, this.#unsaved];
     }
     this.#before = undefined;
+  }
+
+  /** Records the state that the step has saved. */
+  recordSave(state: Encoded): void {
+    this.saved = state;
+    this.#warnOfChanges(state);
+  }
+
+  /** Warns if the step's state differs in a field that a transaction has changed. */
+  #warnOfChanges(state: Encoded): void {
+    const path = this.#fields.isEmpty ? undefined : this.#fields.changedIn(comparable(state));
+    if (path) warnOnce(this.#own, changedAgain, (text) => this.#run.warn(`${text} (field ${JSON.stringify(path)})`));
   }
 
   /**
@@ -226,6 +249,8 @@ export class Voter {
   async betweenSteps(rest: () => Promise<void>): Promise<Encoded> {
     await this.#close();
     this.#unread = undefined;
+    this.isExposed = false;
+    this.#fields = new ChangedFields();
     this.#before = this.#unsaved = this.saved;
     this.open(undefined);
     await rest();
@@ -309,7 +334,7 @@ export class Voter {
     } catch (error) {
       const isNo = error instanceof VoteNo;
       if (!isNo && isTransient(error)) throw error;
-      if (!isNo) this.#run.log(`voting no because prepare failed: ${scrub(String(error))}`);
+      if (!isNo) this.#run.warn(`voting no because prepare failed: ${scrub(String(error))}`);
       const reason = isNo ? error.message : `prepare failed with ${(error as Error)?.name}`;
       return this.#cast("POST", request.id, {}, JSON.stringify({ reason: reasonOf(reason) }));
     }
@@ -421,6 +446,9 @@ function overwrites(before: unknown, after: unknown, now: unknown): boolean {
     return typeof after !== "object" && before !== after && after !== now;
   return Object.keys(before).some((key) => key in after && key in now && overwrites(before[key], after[key], now[key]));
 }
+
+/** Decodes a state for `ChangedFields`. A binary state is a single field. */
+const comparable = ({ data, type }: Encoded) => (isJson(type) ? decodeJson(data) : base64(data));
 
 function overwritten(): HawserError {
   const detail = "the step overwrote the change of a transaction; wait first, and read turn.state in the next statement";

@@ -15,6 +15,7 @@ import { encode, json } from "../codec/state.js";
 import { hold, LeaseKeeper, type Lock, type LockOptions } from "../leases/lease.js";
 import { Agent, type ReceiveOptions } from "../store/agent.js";
 import { loadAll, saveAll } from "../store/batch.js";
+import { warnOnce } from "../store/hazards.js";
 import { type Message, Sender } from "../store/message.js";
 import { type RetentionOptions, rulesOf } from "../store/retention.js";
 import { checkedTtl } from "../store/stream-reader.js";
@@ -183,10 +184,13 @@ export class Hawser {
     for (const agent of options.keys())
       if (!all.some(([saved]) => saved === agent))
         throw new TypeError("tagging must be pairs of a handle in states and its tags, such as [[agent, { tags }]]");
-    return saveAll(
+    const hazards = all.flatMap(([agent]) => agent.hazards().map((hazard) => ({ agent, hazard })));
+    const versions = await saveAll(
       this,
       all.map(([agent, state]) => [agent, { ...encode(state), ...checkedTags(options.get(agent) ?? {}) }]),
     );
+    for (const { agent, hazard } of hazards) warnOnce(agent, hazard);
+    return versions;
   }
 
   /**
@@ -201,7 +205,8 @@ export class Hawser {
   /**
    * Atomically saves the agents that `work` has loaded and changed. If another writer has saved one
    * of them meanwhile, it changes nothing and throws an error with the code `conflict`. You can
-   * then call it again.
+   * then call it again. Each agent keeps its schema, labels and wake time. An agent that `work` only
+   * reads gets a version with the same bytes.
    */
   async transaction<T>(work: (transaction: Transaction) => Promise<T>): Promise<T> {
     const transaction = new Transaction(this);

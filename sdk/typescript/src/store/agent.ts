@@ -23,6 +23,7 @@ import {
   runOnce,
 } from "./effect.js";
 import type { StoreConnection } from "./handle.js";
+import { KnownVersion, schemaDropped, skipped, warnOnce } from "./hazards.js";
 import { answers, Message } from "./message.js";
 import { warnAboutRemaining } from "./remaining.js";
 import { type FollowStreamOptions, followStream, type StreamEvent, type StreamURL, signStream } from "./stream-reader.js";
@@ -37,7 +38,10 @@ const maxDelta = 16 << 20; // max bytes of a state that a save searches to build
 export interface SaveOptions extends TagOptions {
   /** Labels by which `load` and `versions` can find the version. */
   labels?: Record<string, string>;
-  /** Identifies the format of the state, for later readers. */
+  /**
+   * Identifies the format of the state, for later readers. It is not inherited: a save that omits it
+   * after a version with a schema logs a warning, once per agent.
+   */
   schema?: string;
   /** The content type of a binary state. Default: `application/octet-stream`. */
   contentType?: string;
@@ -83,6 +87,8 @@ export class Agent {
   loadTime = 0;
   /** @internal */
   readonly cache = new SaveCache();
+  /** @internal */
+  known = new KnownVersion();
   #head = 0;
   #seen: string | undefined;
   /** A save whose response was lost. The next save finds out whether it was applied. */
@@ -114,7 +120,8 @@ export class Agent {
   }
 
   /** @internal Sets the version that the next save is based on. */
-  setBase(head: number, seen?: string | null, state?: Encoded["data"]): void {
+  setBase(head: number, seen?: string | null, state?: Encoded["data"], schema?: string): void {
+    this.known.record(head, schema);
     this.cache.keep(state, this.#maySearch(state?.length ?? 0));
     this.#head = head;
     this.#seen = seen ?? undefined;
@@ -139,7 +146,19 @@ export class Agent {
       consume: Array.from(consume, (message) => message.number),
       send: Array.from(send, ([to, payload]): Sending => [to, encode(payload).data]),
     };
-    return this.write({ ...encoded, labels, schema, ...messages, ...checkedTags(options) }, overwrite);
+    const hazards = this.hazards(options);
+    const version = await this.write({ ...encoded, labels, schema, ...messages, ...checkedTags(options) }, overwrite);
+    for (const hazard of hazards) warnOnce(this, hazard);
+    return version;
+  }
+
+  /** @internal Returns the warnings to log if the program's next save succeeds. */
+  hazards({ schema, overwrite }: SaveOptions = {}): string[] {
+    const hazards: string[] = [];
+    const hasSkipped = this instanceof Owned && (this.known.number ?? this.head) !== this.head;
+    if (hasSkipped && !overwrite) hazards.push(skipped);
+    if (this.known.schema && schema === undefined) hazards.push(schemaDropped);
+    return hazards;
   }
 
   /** @internal Saves an encoded state. */
@@ -171,6 +190,7 @@ export class Agent {
           found && found.parent === lost?.parent && found.sha256 === lost.sha256 && found.instance === this.db.instance;
         if (isOwn) {
           this.#head = found.version;
+          this.known.record(found.version, found.schema);
           this.cache.clear();
           if (found.sha256 === hex(digest) && lost.what === what()) return found;
         } else if (!overwrite) throw error; // with overwrite, retry: another writer has just created the agent
@@ -242,7 +262,7 @@ export class Agent {
 
   #recordVersion(answer: Answer, state?: Encoded["data"]): Version {
     const version = answer.json() as Version;
-    this.setBase(version.version, answer.headers.get("Hawser-Seen"), state);
+    this.setBase(version.version, answer.headers.get("Hawser-Seen"), state, version.schema);
     return version;
   }
 
@@ -289,7 +309,9 @@ export class Agent {
     if (answer.status === 304) return undefined;
     const number = Number(answer.headers.get("ETag")?.replace(/^W\/|"/g, "")); // a proxy may make the ETag weak
     if (digestHeader(await sha256(answer.body)) !== answer.headers.get("Repr-Digest")) throw corrupt(number, this.name);
-    if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), answer.body);
+    const schema = answer.headers.get("Hawser-Schema") ?? "";
+    if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), answer.body, schema);
+    else if (number === this.#head) this.known.record(number, schema);
     return { data: answer.body, type: answer.headers.get("Content-Type") ?? "" };
   }
 
@@ -475,10 +497,13 @@ export class Agent {
   /**
    * Waits until the agent is free, and owns it while `work` runs, so that no other process can save
    * it. If ownership is lost, `own.signal` aborts and further writes fail.
+   *
+   * The claim starts at the newest version, so load inside `work`. A save that overwrites versions
+   * after this handle's last load logs a warning, once per agent.
    */
   async claim<T>(work: (own: Owned) => Promise<T>, options: ClaimOptions = {}): Promise<T> {
     const query = { priority: options.priority };
-    return hold(this.db, "claims", this.name, options, query, (held) => work(new Owned(this.db, held)));
+    return hold(this.db, "claims", this.name, options, query, (held) => work(new Owned(this.db, held, this.known)));
   }
 
   /**
@@ -551,9 +576,10 @@ export class Owned extends Agent {
   byTxn: [version: number, lastSave: number];
 
   /** @internal */
-  constructor(db: StoreConnection, held: Hold) {
+  constructor(db: StoreConnection, held: Hold, known = new KnownVersion()) {
     super(db, held.name);
     this.setBase(held.version?.version ?? 0, held.seen);
+    this.known = known; // after setBase, because the program has not loaded the version of the grant
     this.hold = held;
     this.signal = held.signal;
     this.stop = held.signal;

@@ -52,7 +52,7 @@ export async function saveAll(db: Connection, savings: [Handle, Saving][]): Prom
   const answer = await db.call("POST", "save-all", { headers, body: join(parts), write: true });
   const { versions } = answer.json() as { versions: (Version & { seen: string })[] };
   return versions.map(({ seen, ...version }, i) => {
-    savings[i]?.[0].setBase(version.version, seen, savings[i]?.[1].data);
+    savings[i]?.[0].setBase(version.version, seen, savings[i]?.[1].data, version.schema);
     return version;
   });
 }

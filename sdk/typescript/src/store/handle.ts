@@ -24,7 +24,7 @@ export interface Handle {
   readonly db: StoreConnection;
   fence(): Record<string, string>;
   condition(): object;
-  setBase(head: number, seen?: string | null, state?: Bytes): void;
+  setBase(head: number, seen?: string | null, state?: Bytes, schema?: string): void;
 }
 
 /** A handle to an agent that this process owns. */

@@ -1,17 +1,23 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-import { hasCode } from "../base/errors.js";
-import { encode } from "../codec/state.js";
+import { HawserError, hasCode } from "../base/errors.js";
+import { finished, type Version } from "../base/version.js";
+import { queueLabel } from "../base/wake.js";
+import { decode, type Encoded, encode, isJson, isSame } from "../codec/state.js";
 import { Agent, type LoadOptions } from "./agent.js";
 import { type Saving, saveAll } from "./batch.js";
 import type { StoreConnection } from "./handle.js";
+
+const archiveLabel = "hawser.archive"; // a save with this label counts as a restore from an archive
+const leaseLabel = "hawser.lease";
 
 /** The states of agents, which are saved together at the end of `Hawser.transaction`. */
 export class Transaction {
   readonly #db: StoreConnection;
   readonly #agents = new Map<string, Promise<Agent>>();
   readonly #states = new Map<string, unknown>();
+  readonly #stored = new Map<string, Encoded>();
 
   /** @internal */
   constructor(db: StoreConnection) {
@@ -50,7 +56,9 @@ export class Transaction {
   async #load(name: string): Promise<Agent> {
     const agent = new Agent(this.#db, name);
     try {
-      this.#states.set(name, await agent.load());
+      const stored = await agent.read();
+      this.#stored.set(name, stored);
+      this.#states.set(name, decode(stored.data, stored.type));
     } catch (error) {
       if (!hasCode(error, "not_found")) throw error;
     }
@@ -62,11 +70,51 @@ export class Transaction {
    *   loaded.
    */
   async commit(): Promise<void> {
-    const savings: [Agent, Saving][] = [];
+    const changes: [Agent, Encoded, Encoded | undefined][] = [];
     for (const [name, agent] of this.#agents) {
       const opened = await agent;
-      if (this.#states.has(name)) savings.push([opened, encode(this.#states.get(name))]);
+      if (this.#states.has(name)) changes.push([opened, encode(this.#states.get(name)), this.#stored.get(name)]);
     }
-    if (savings.length > 0) await saveAll(this.#db, savings);
+    if (changes.length > 0) await saveAll(this.#db, await Promise.all(changes.map((change) => savingOf(...change))));
   }
+}
+
+/**
+ * Returns a save that differs from the loaded version only by the changes of the state. An unchanged
+ * agent is saved too, because only a save checks its version atomically.
+ */
+async function savingOf(agent: Agent, next: Encoded, stored: Encoded | undefined): Promise<[Agent, Saving]> {
+  if (!stored) return [agent, next];
+  const version = await loadedVersion(agent);
+  const kept = { labels: keptLabels(version), schema: version.schema };
+  if (isJson(next.type) !== isJson(stored.type)) return [agent, { ...kept, ...next }];
+  if (hasValue(stored, next)) return [agent, { ...kept, data: stored.data, type: version.content_type }];
+  return [agent, { ...kept, data: next.data, type: stored.type }];
+}
+
+/** Reports whether a stored state has the value of `next`, whichever language has stored it. */
+function hasValue(stored: Encoded, next: Encoded): boolean {
+  try {
+    return isSame(encode(decode(stored.data, stored.type)), next);
+  } catch {
+    return false; // the program has replaced a value that JavaScript cannot encode
+  }
+}
+
+/** Describes the version that a handle has loaded. It throws `conflict` unless that version is the newest. */
+async function loadedVersion(agent: Agent): Promise<Version> {
+  const version = await agent.newest();
+  if (version?.version === agent.head) return version;
+  const detail = `agent ${agent.name} has changed since version ${agent.head} was loaded`;
+  const newest = version ? { head: version.version, version } : { head: 0 };
+  throw new HawserError({ code: "conflict", retry: "never", detail, agent: agent.name, ...newest });
+}
+
+/** Returns the labels of a version, except those that would gain an effect in a new save. */
+function keptLabels({ labels, origin }: Version): Record<string, string> {
+  const dropped = [archiveLabel];
+  // A rollback or a fork is neither finished nor running.
+  if (origin) dropped.push(finished);
+  if (origin && leaseLabel in labels) dropped.push(leaseLabel, queueLabel);
+  return Object.fromEntries(Object.entries(labels).filter(([key]) => !dropped.includes(key)));
 }

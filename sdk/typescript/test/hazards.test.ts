@@ -1,0 +1,149 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Tests that a save does not silently erase a change or a schema.
+
+import assert from "node:assert/strict";
+import { after, before, beforeEach, mock, test } from "node:test";
+import { ChangedFields } from "../src/agents/changed-fields.js";
+import { done, type Owned, type Step, type TxnRequest } from "../src/index.js";
+import { changedAgain, schemaDropped, skipped } from "../src/store/hazards.js";
+import { type Server, startServer } from "../src/testing.js";
+
+let hawser: Server;
+before(async () => {
+  hawser = await startServer();
+});
+after(() => hawser.stop());
+
+const warn = mock.method(console, "warn", () => {});
+beforeEach(() => warn.mock.resetCalls());
+const lines = () => warn.mock.calls.map((call) => String(call.arguments[0]));
+const logged = () => lines().flatMap((line) => [changedAgain, schemaDropped, skipped].filter((text) => line.includes(text)));
+const long = { timeout: 120_000, ttl: 30_000 }; // nothing may expire on a busy machine
+const saveElsewhere = (name: string) => hawser.agent(name).claim((own) => own.save(1), long);
+
+test("a claim that skips versions warns once", async () => {
+  const saves = { single: (own: Owned) => own.save(2), batch: (own: Owned) => hawser.saveAll([[own, 2]]) };
+  for (const [name, save] of Object.entries(saves)) {
+    warn.mock.resetCalls();
+    const agent = hawser.agent(name);
+    await agent.load({ default: 0 });
+    for (let i = 0; i < 2; i++) {
+      await saveElsewhere(name);
+      await agent.claim<unknown>(save, long);
+      assert.deepEqual(logged(), [skipped]);
+    }
+  }
+});
+
+test("a claim with a current state is silent", async () => {
+  const agent = hawser.agent("current");
+  await agent.save(0);
+  for (const load of [(own: Owned) => own.load(), (own: Owned) => own.load({ version: own.head }), () => agent.load()]) {
+    await saveElsewhere(agent.name);
+    await agent.claim(async (own) => own.save(await load(own)), long);
+    await agent.claim((own) => own.save(2), long);
+  }
+  assert.deepEqual(lines(), []);
+});
+
+test("a dropped schema warns once", async () => {
+  for (const options of [{ schema: "" }, {}, {}]) {
+    await hawser.agent("price").save(1, { schema: "cents", overwrite: true });
+    const agent = hawser.agent("price");
+    assert.equal((await agent.save(await agent.load(), options)).schema, "");
+    assert.deepEqual(logged(), "schema" in options ? [] : [schemaDropped]);
+  }
+});
+
+type Wallet = { credits: number; seen: number };
+function prepare(state: Wallet, request: TxnRequest): void {
+  state.credits += request.json<number>().valueOf();
+}
+const run = (name: string, step: Step<Wallet>) => hawser.run(name, step, { start: { credits: 100, seen: 0 }, prepare, ...long });
+
+for (const [name, readsFirst, field, expected] of [
+  ["overwrites", true, "credits", [changedAgain]],
+  ["changes-another-field", true, "seen", []],
+  ["reads-after-its-wait", false, "credits", []],
+] as const) {
+  test(`a step that ${name}`, async () => {
+    await run(name, async (turn) => {
+      const kept = readsFirst ? turn.state.credits : undefined;
+      await turn.wait(() => hawser.transact({ [name]: 30 }, long));
+      turn.state[field] = (kept ?? turn.state.credits) + 1;
+      return done;
+    });
+    assert.deepEqual(logged(), expected);
+  });
+}
+
+test("a failing prepare is logged by default", async () => {
+  await run("failing", async (turn) => {
+    await assert.rejects(turn.transact({ failing: null }, long), { code: "txn_aborted" });
+    return done;
+  });
+  assert.match(lines().join(), /prepare failed: TypeError/);
+});
+
+test("changed fields", () => {
+  const cases: [states: unknown[], now: unknown, path?: string][] = [
+    [[1, 2], 3, "/"],
+    [
+      [[1], [1, 2]],
+      [1, 2, 3],
+    ],
+    [[[1], [1, 2]], [1, 3], "/1"],
+    [[{ a: 1 }, {}], { a: 1 }, "/a"],
+    [[{}, { a: { b: 1 } }], {}, "/a/b"],
+    [[{ a: 1 }, { a: 2 }, { a: [3] }], { a: [3, 4] }],
+  ];
+  for (const [states, now, path] of cases) {
+    const fields = new ChangedFields();
+    for (let i = 1; i < states.length; i++) fields.add(states[i - 1], states[i]);
+    assert.equal(fields.changedIn(now), path);
+  }
+});
+
+test("a block changes only what it changed", async () => {
+  const bytes = (text: string) => new TextEncoder().encode(text);
+  const wake = { queue: "cart", at: Date.now() + 86_400_000 };
+  const versions = [
+    await hawser.agent("cart").save({ sum: 0 }, { schema: "cart", labels: { a: "b, c" }, wake }),
+    await hawser
+      .agent("read")
+      .save(bytes('{ "amount": 5.00, "id": 9007199254740993 }'), { contentType: "application/json", schema: "cents" }),
+    await hawser.agent("text").save(bytes("a"), { contentType: "text/plain" }),
+  ];
+  await hawser.transaction(async (t) => {
+    (await t.load<{ sum: number }>("cart")).sum += (await t.load<{ amount: number }>("read")).amount;
+    await t.save("text", bytes("b"));
+  });
+  for (const old of versions) {
+    const now = await hawser.agent(old.agent).newest();
+    for (const field of ["schema", "labels", "content_type"] as const) assert.deepEqual(now?.[field], old[field]);
+    assert.equal(now?.sha256 === old.sha256, old.agent === "read");
+  }
+  assert.deepEqual(lines(), []);
+});
+
+test("a block conflicts on an agent that it only read", async () => {
+  const source = hawser.agent("source");
+  await source.save(1);
+  for (const interfere of [() => source.save(2), () => source.delete()]) {
+    const copying = hawser.transaction(async (t) => {
+      await t.save("copy", await t.load("source"));
+      await interfere();
+    });
+    await assert.rejects(copying, { code: "conflict" });
+  }
+});
+
+test("a block does not finish a fork", async () => {
+  const agent = hawser.agent("finished");
+  const { labels } = await agent.save(1, { labels: { "hawser.finished": "true" } });
+  const fork = await agent.fork("fork");
+  await hawser.transaction(async (t) => t.save("fork", await t.load("finished")));
+  assert.deepEqual([(await agent.newest())?.labels, (await fork.newest())?.labels], [labels, {}]);
+});
