@@ -170,7 +170,7 @@ func (c *crew) transfer(id, from, to string) client.Txn {
 }
 
 // book is the Prepare function with which every agent votes on a transfer. It rejects a second
-// payment for the same job, as the manual advises. It accepts all other transfers, so that the test
+// payment for the same job. It accepts all other transfers, so that the test
 // would detect a duplicate.
 func book(_ context.Context, l *ledger, req client.TxnRequest) (*ledger, error) {
 	id, text, _ := strings.Cut(string(req.Payload), " ")
