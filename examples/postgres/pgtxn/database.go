@@ -26,6 +26,7 @@ const (
 	codeInsufficientPrivilege = "42501"
 	codeUndefinedStatement    = "26000"
 	codeDuplicateStatement    = "42P05"
+	classIntegrityViolation   = "23"
 )
 
 // unnamed is the pgx query mode that uses unnamed prepared statements. By default pgx uses named
@@ -99,17 +100,27 @@ func (d database) prepare(ctx context.Context, work Work, req client.TxnRequest)
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 		defer cancel()
 		_ = tx.Rollback(ending) // if the rollback fails, the connection is closed
-		return nil, err
+		return nil, voteOnViolation(err)
 	}
 	tag, err := conn.Exec(ctx, "PREPARE TRANSACTION "+quote(req.Prepared))
 	if err != nil {
-		return nil, fmt.Errorf("pgtxn: prepare %s: %w", req.Prepared, err)
+		return nil, voteOnViolation(fmt.Errorf("pgtxn: prepare %s: %w", req.Prepared, err)) // deferred constraints are checked here
 	}
 	// For a failed transaction, PostgreSQL answers ROLLBACK instead of an error.
 	if tag.String() != "PREPARE TRANSACTION" {
 		return nil, fmt.Errorf("pgtxn: prepare %s: PostgreSQL returned %s: a statement in Work failed, or Work ended the transaction", req.Prepared, tag)
 	}
 	return next, nil
+}
+
+// voteOnViolation converts the violation of a constraint into a no vote, because a retry would
+// violate it again. It returns other errors unchanged. The reason omits the values of the row.
+func voteOnViolation(err error) error {
+	failed, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok || !strings.HasPrefix(failed.Code, classIntegrityViolation) {
+		return err
+	}
+	return client.VoteNo(fmt.Sprintf("PostgreSQL: %s (SQLSTATE %s)", failed.Message, failed.Code))
 }
 
 // perform runs the work and records it in hawser_transactions.

@@ -36,8 +36,8 @@
 // loss, replicate synchronously (synchronous_standby_names).
 //
 // A transaction that was prepared in another generation of the cluster is in doubt. The participant
-// reports it and leaves the decision to a person. It does the same with a transaction that an
-// operator has resolved on the agent's behalf.
+// reports it and leaves the decision to a person. If an operator has resolved a transaction on the
+// agent's behalf, the agent's next owner still commits or rolls back the prepared work as decided.
 //
 // Names of prepared transactions are unique across a server, so an agent can use only one database
 // on each server.

@@ -21,8 +21,8 @@ import (
 
 // Work performs the agent's part of a transaction inside a PostgreSQL transaction, which it must
 // not end. It returns the agent's next state, or nil for no change. Returning client.VoteNo aborts
-// the whole transaction. After any other error, Work is retried in a new PostgreSQL transaction
-// until the deadline.
+// the whole transaction, and so does a violated constraint (SQLSTATE class 23), deferred or not.
+// After any other error, Work is retried in a new PostgreSQL transaction until the deadline.
 type Work func(ctx context.Context, tx pgx.Tx, req client.TxnRequest) (next []byte, err error)
 
 // Config configures a Participant.
@@ -36,6 +36,8 @@ type Config struct {
 	Pool *pgxpool.Pool
 	// Work performs the agent's part of each transaction in PostgreSQL. Required.
 	Work Work
+	// Schema and ContentType are recorded with the states that Work returns.
+	Schema, ContentType string
 	// Every is the interval between scans for leftover prepared transactions. If zero, it is 10 s.
 	Every time.Duration
 	// LockTimeout is the time that Work waits for a lock before it fails and is retried. If zero,
@@ -134,7 +136,10 @@ func (p *Participant) Participate(ctx context.Context) error {
 	defer group.Wait()
 	defer cancel()
 	group.Go(func() { p.keepRecovering(ctx) })
-	return p.cfg.Claim.Participate(ctx, client.Participant{Prepare: p.Prepare, Commit: p.Commit, Rollback: p.Rollback})
+	return p.cfg.Claim.Participate(ctx, client.Participant{
+		Prepare: p.Prepare, Commit: p.Commit, Rollback: p.Rollback,
+		Schema: p.cfg.Schema, ContentType: p.cfg.ContentType, KeepPosition: true,
+	})
 }
 
 // Prepare runs Work and prepares its changes under the name req.Prepared. It implements

@@ -323,3 +323,23 @@ func TestCommit_NoticesWhatWasLost(t *testing.T) {
 		t.Error("what was rolled back is said to be committed")
 	}
 }
+
+// Claim: a violated constraint is a no vote that names the constraint, even if PostgreSQL checks it
+// only at PREPARE TRANSACTION.
+func TestParticipant_VotesNoOnAViolation(t *testing.T) {
+	for _, mode := range []string{"deferred", "immediate"} {
+		t.Run(mode, func(t *testing.T) {
+			f := prepareDatabase(t)
+			f.exec(t, "ALTER TABLE numbers ADD CONSTRAINT distinct_n UNIQUE (n) INITIALLY "+mode)
+			f.cfg.Work = func(ctx context.Context, tx pgx.Tx, _ client.TxnRequest) ([]byte, error) {
+				_, err := tx.Exec(ctx, "INSERT INTO numbers VALUES (0)")
+				return nil, err
+			}
+			_, err := f.Prepare(t.Context(), f.pend("t"))
+			if !errors.Is(err, client.VoteNo("")) || !strings.Contains(err.Error(), "distinct_n") {
+				t.Errorf("got %v, want a no vote that names the constraint", err)
+			}
+			f.wants(t, 0)
+		})
+	}
+}
