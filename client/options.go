@@ -87,6 +87,7 @@ type saveOptions struct {
 	contentType string
 	schema      string
 	hasSchema   bool // set by Schema, even for an empty schema
+	txnAttempt  uint64
 	derivedFrom []hawser.VersionRef
 	consume     []uint64
 	emit        []emission

@@ -24,8 +24,9 @@ import (
 type Participant struct {
 	// Prepare does the reversible part of the agent's work, and returns the state that the agent
 	// gets if the transaction commits. A nil state means no change. Return [VoteNo] to vote no.
-	// After any other error, Prepare is retried until the deadline. Its context is canceled if the
-	// transaction is decided without this vote. Prepare is required.
+	// After any other error, Prepare is retried until the deadline, and the error of the timeout
+	// names the last error. Its context is canceled if the transaction is decided without this vote.
+	// Prepare is required.
 	Prepare func(ctx context.Context, req TxnRequest) (next []byte, err error)
 	// Commit finalizes the work after the transaction has committed. version is the agent's new
 	// version, or 0 if its state did not change. Commit is retried after an error. It may be nil.
@@ -144,13 +145,17 @@ type participantRunner struct {
 	finished map[txnKey]bool
 }
 
-// txnKey identifies a transaction uniquely, even if its id is reused after it is forgotten.
+// txnKey identifies a transaction uniquely, even if its id is reused.
 type txnKey struct {
 	id    string
 	begun int64 // cluster time in nanoseconds
 }
 
 func keyOf(t hawser.TxnInfo) txnKey { return txnKey{t.ID.ID, t.BegunAt.UnixNano()} }
+
+func keyOfProto(t *hawserv1.Transaction) txnKey {
+	return txnKey{t.GetId().GetId(), t.GetBegunAt().AsTime().UnixNano()}
+}
 
 // stagedState is the state that a vote has staged.
 type stagedState struct {
@@ -210,7 +215,8 @@ func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateRe
 		return nil
 	}
 	v := wire.VersionFromProto(m.GetHead())
-	if v.Txn != w.staged.txn || v.SHA256 != w.staged.at.sha {
+	isOlder := uint64(v.Revision) <= w.staged.askedRevision // an earlier transaction may have had the same id
+	if isOlder || v.Txn != w.staged.txn || v.SHA256 != w.staged.at.sha {
 		if m.GetTurn().GetId().GetId() != w.staged.txn && m.GetHeader().GetRevision() >= w.staged.askedRevision {
 			w.staged = nil
 		}
@@ -235,7 +241,7 @@ func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateRe
 func (w *participantRunner) pruneFinished(m *hawserv1.ParticipateResponse) {
 	listed := make(map[txnKey]bool, len(m.GetOpen()))
 	for _, t := range m.GetOpen() {
-		listed[txnKey{t.GetId().GetId(), t.GetBegunAt().AsTime().UnixNano()}] = true
+		listed[keyOfProto(t)] = true
 	}
 	maps.DeleteFunc(w.finished, func(t txnKey, _ bool) bool { return !listed[t] })
 }
@@ -251,7 +257,7 @@ func (w *participantRunner) finish(ctx context.Context, t hawser.TxnInfo, genera
 	}
 	req := &hawserv1.AcknowledgeRequest{
 		Id: wire.TxnIDToProto(t.ID), Agent: wire.AgentToProto(w.agent.id), Committed: t.State == hawser.TxnCommitted, Fence: w.fence,
-		Generation: generation,
+		Generation: generation, Attempt: t.Attempt,
 	}
 	err := retry(ctx, isRetryable, func() error {
 		_, err := hawserv1.NewTransactionsClient(w.agent.client.change("acknowledge", t.ID.String())).Acknowledge(ctx, req)
@@ -302,11 +308,11 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 	defer end()
 	preparing, cancel := context.WithCancel(voting)
 	defer cancel()
-	defer w.updates.watch(t.ID.ID, cancel)()
+	defer w.updates.watch(keyOf(t), cancel)()
 	b := &ballot{
 		w: w, id: t.ID, generation: hawser.Generation(m.GetHeader().GetGeneration()), askedRevision: m.GetHeader().GetRevision(),
-		headSchema: m.GetHead().GetSchema(),
-		req:        TxnRequest{ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: w.prepared(m, t.ID), Head: m.GetHead().GetNumber()},
+		headSchema: m.GetHead().GetSchema(), attempt: t.Attempt,
+		req: TxnRequest{ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: w.prepared(m, t.ID), Head: m.GetHead().GetNumber()},
 	}
 	cast, err := b.cast(preparing, voting)
 	switch {
@@ -319,7 +325,7 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 		return err
 	}
 	w.voted = keyOf(t)
-	return w.rollbackIfAborted(ctx, t.ID, b.generation)
+	return w.rollbackIfAborted(ctx, t, b.generation)
 }
 
 // rollbackIfAborted waits for the outcome of a transaction in which the agent has no confirmed
@@ -328,14 +334,14 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 // The cluster may have accepted a yes vote after all: the response may have been lost, or a
 // previous owner may have voted. Such a vote is binding, so rollbackIfAborted keeps the work, and
 // the decision arrives as a normal update.
-func (w *participantRunner) rollbackIfAborted(ctx context.Context, id hawser.TxnID, generation hawser.Generation) error {
-	aborted := false
+func (w *participantRunner) rollbackIfAborted(ctx context.Context, asked hawser.TxnInfo, generation hawser.Generation) error {
+	id, aborted := asked.ID, false
 	err := retry(ctx, isRetryable, func() error {
 		t, err := w.agent.client.showTxn(ctx, id.ID, &hawserv1.ShowTransactionRequest{Past: true, Read: &hawserv1.ReadOptions{
 			Consistency: hawserv1.Consistency_CONSISTENCY_LINEARIZABLE, Generation: uint64(generation), // a lagging node may not have the transaction yet
 		}})
 		switch {
-		case errors.Is(err, hawser.ErrNotFound) || err == nil && t.State == hawser.TxnAborted:
+		case errors.Is(err, hawser.ErrNotFound) || err == nil && (t.State == hawser.TxnAborted || w.isOtherAttempt(t, asked)):
 			aborted = true
 			return nil
 		case err == nil && t.State == hawser.TxnPending && !w.hasVoted(t):
@@ -347,6 +353,16 @@ func (w *participantRunner) rollbackIfAborted(ctx context.Context, id hawser.Txn
 		return err
 	}
 	return w.retry(ctx, id, func() error { return w.rollback(ctx, id) })
+}
+
+// isOtherAttempt reports whether t only shares its id with the transaction asked, which has therefore
+// ended without this agent's vote. It excludes a later attempt in which the agent has voted, because a
+// rollback would undo that work.
+func (w *participantRunner) isOtherAttempt(t, asked hawser.TxnInfo) bool {
+	if t.BegunAt.IsZero() {
+		return false
+	}
+	return t.BegunAt.Before(asked.BegunAt) || t.BegunAt.After(asked.BegunAt) && !w.hasVoted(t)
 }
 
 // hasVoted reports whether the cluster has recorded a vote of this agent in the transaction t.
@@ -397,7 +413,7 @@ type mailbox struct {
 	update *hawserv1.ParticipateResponse // guarded by mu
 	// turn is the transaction that is being prepared, and cancel stops the preparation. Both are
 	// guarded by mu.
-	turn   string
+	turn   txnKey
 	cancel context.CancelFunc
 }
 
@@ -409,7 +425,7 @@ func (m *mailbox) put(update *hawserv1.ParticipateResponse) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.update = update
-	if m.cancel != nil && update.GetTurn().GetId().GetId() != m.turn {
+	if m.cancel != nil && keyOfProto(update.GetTurn()) != m.turn {
 		m.cancel()
 	}
 	select {
@@ -431,15 +447,15 @@ func (m *mailbox) next(ctx context.Context) (*hawserv1.ParticipateResponse, erro
 }
 
 // watch calls cancel when txn is no longer first in the agent's queue, unless stop is called first.
-func (m *mailbox) watch(txn string, cancel context.CancelFunc) (stop func()) {
+func (m *mailbox) watch(txn txnKey, cancel context.CancelFunc) (stop func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.turn, m.cancel = txn, cancel; m.update.GetTurn().GetId().GetId() != txn {
+	if m.turn, m.cancel = txn, cancel; keyOfProto(m.update.GetTurn()) != txn {
 		cancel()
 	}
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.turn, m.cancel = "", nil
+		m.turn, m.cancel = txnKey{}, nil
 	}
 }

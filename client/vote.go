@@ -47,13 +47,19 @@ func (a *Agent) VoteYes(ctx context.Context, txn string, state []byte, quiet boo
 	defer a.unlock()
 	a.fetchBase(ctx, &o, len(state))
 	req := a.saveRequest(&o)
-	req.Vote = &hawserv1.StagedVote{Txn: txn, Quiet: quiet}
+	req.Vote = &hawserv1.StagedVote{Txn: txn, Quiet: quiet, Attempt: o.txnAttempt}
 	out := a.outgoing(state)
 	if err := o.checkHash(a.id, out); err != nil {
 		return err
 	}
 	_, err = a.sendState(ctx, out, req, id, repeat)
 	return err
+}
+
+// TxnAttempt restricts [Agent.VoteYes] to the transaction with this TxnInfo.Attempt, so that a late
+// vote cannot count for a later transaction with the same id. Other calls ignore it.
+func TxnAttempt(attempt uint64) SaveOption {
+	return saveOption(func(o *saveOptions) { o.txnAttempt = attempt })
 }
 
 // voteID takes the vote's request id from the options or generates one, and reports whether the id
@@ -90,6 +96,8 @@ type ballot struct {
 	headSchema string
 	// prepared is set once Prepare has succeeded.
 	prepared bool
+	// attempt is TxnInfo.Attempt.
+	attempt uint64
 }
 
 // cast calls Prepare and votes, and retries until the cluster accepts a vote. It returns false and
@@ -100,6 +108,8 @@ type ballot struct {
 // ctx, and that decision can arrive before the response.
 func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 	b.req.Head = max(b.req.Head, b.w.agent.Head()) // this process may have saved a newer version since the cluster sent the request to vote
+	reporter := failureReporter{ballot: b}
+	defer reporter.close()
 	for failures, pauses := 0, 0; ctx.Err() == nil; {
 		state, err := b.w.participant.Prepare(ctx, b.req)
 		if no, ok := errors.AsType[*voteNoError](err); ok {
@@ -119,6 +129,7 @@ func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 			}
 		} else if failures++; ctx.Err() == nil {
 			b.w.logFailure(b.id, failures, err)
+			reporter.report(ctx, err)
 		}
 		backOff(ctx, pauses, maxWorkBackoff)
 		pauses++
@@ -163,7 +174,7 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	}
 	out := a.outgoing(next)
 	req := a.saveRequest(o)
-	req.Vote = &hawserv1.StagedVote{Txn: b.id.ID, Quiet: b.quiet()}
+	req.Vote = &hawserv1.StagedVote{Txn: b.id.ID, Quiet: b.quiet(), Attempt: b.attempt}
 	head := b.req.Head
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestTxn, Agent: a.id, Generation: b.generation, Seen: head, Expect: &head}
 	// Record the staged state before sending the vote, because the transaction's decision may
@@ -192,7 +203,7 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 func (b *ballot) send(ctx context.Context, yes bool, reason string) error {
 	req := &hawserv1.VoteRequest{
 		Id: wire.TxnIDToProto(b.id), Agent: wire.AgentToProto(b.w.agent.id), Yes: yes, Reason: reason, Fence: b.w.fence,
-		Quiet: yes && b.quiet(), Generation: uint64(b.generation),
+		Quiet: yes && b.quiet(), Generation: uint64(b.generation), Attempt: b.attempt,
 	}
 	_, err := hawserv1.NewTransactionsClient(b.w.agent.client.change("vote", b.id.String())).Vote(ctx, req)
 	return err

@@ -156,6 +156,8 @@ var routes = []route{
 		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeFenced, hawser.CodeTxnLocked, hawser.CodeRequestMismatch, hawser.CodeOutcomeUnknown),
 	on("DELETE", "/v1/votes/{name...}", "Acknowledge", http.StatusNoContent, "Acknowledge a decision", (*Server).acknowledge,
 		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeFenced, hawser.CodeOutcomeUnknown),
+	on("POST", "/v1/vote-failures/{name...}", "ReportFailure", http.StatusNoContent, "Report why an agent cannot vote yet", (*Server).reportFailure,
+		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeFenced, hawser.CodeOutcomeUnknown, hawser.CodeUnimplemented),
 	on("GET", "/v1/health", "ListHealth", http.StatusOK, "Show the health of agent instances", (*Server).health),
 	on("POST", "/v1/metrics/{name...}", "ObserveMetrics", http.StatusOK, "Record a set of an agent's metrics, and check it for anomalies against earlier sets", (*Server).observeMetrics,
 		hawser.CodeOutcomeUnknown, hawser.CodeStorageFull, hawser.CodeUnimplemented),

@@ -159,7 +159,8 @@ func viewDuties(m *hawserv1.ParticipateResponse, id hawser.AgentID) *dutiesAnswe
 // inTxn names a transaction of an agent.
 type inTxn struct {
 	named
-	Txn string `query:"txn" required:"true" doc:"the transaction's id"`
+	Txn        string `query:"txn" required:"true" doc:"the transaction's id"`
+	TxnAttempt uint64 `query:"attempt" doc:"the transaction's attempt, if it has one; the request then cannot affect a later transaction with the same id"`
 }
 
 func (in *inTxn) txnID() *hawserv1.TransactionID {
@@ -183,7 +184,7 @@ type voteStateRequest struct {
 func (s *Server) voteState(ctx context.Context, in *voteStateRequest) (*nothing, error) {
 	a := in.agent()
 	return nil, in.perform(ctx, s, hawser.RequestTxn, a, func(writes []client.WriteOption) error {
-		options := withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase())
+		options := withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase(), client.TxnAttempt(in.TxnAttempt))
 		return a.VoteYes(ctx, in.Txn, in.State, !in.Acknowledges, in.withTags(options)...)
 	})
 }
@@ -205,7 +206,24 @@ func (s *Server) vote(ctx context.Context, in *voteRequest) (*nothing, error) {
 	}
 	_, err := callNode(ctx, s.transactions.Vote, &hawserv1.VoteRequest{
 		Id: in.txnID(), Agent: wire.AgentToProto(in.id), Yes: in.Vote.Yes, Reason: in.Vote.Reason, Fence: uint64(in.Fence), Quiet: in.Vote.Yes && !in.Vote.Acknowledges,
-		Generation: uint64(s.client.Generation()),
+		Generation: uint64(s.client.Generation()), Attempt: in.TxnAttempt,
+	})
+	return nil, err
+}
+
+type voteFailureRequest struct {
+	inTxn
+	Fence   jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent votes"`
+	Failure struct {
+		Reason string `json:"reason" required:"true" doc:"the participant's last error, as one line of at most 256 bytes"`
+	} `body:"json"`
+}
+
+// reportFailure records why an agent cannot vote yet, so that a timeout can name the cause.
+func (s *Server) reportFailure(ctx context.Context, in *voteFailureRequest) (*nothing, error) {
+	_, err := callNode(ctx, s.transactions.ReportFailure, &hawserv1.ReportFailureRequest{
+		Id: in.txnID(), Agent: wire.AgentToProto(in.id), Reason: in.Failure.Reason, Fence: uint64(in.Fence),
+		Generation: uint64(s.client.Generation()), Attempt: in.TxnAttempt,
 	})
 	return nil, err
 }
@@ -220,6 +238,7 @@ type acknowledgeRequest struct {
 func (s *Server) acknowledge(ctx context.Context, in *acknowledgeRequest) (*nothing, error) {
 	_, err := callNode(ctx, s.transactions.Acknowledge, &hawserv1.AcknowledgeRequest{
 		Id: in.txnID(), Agent: wire.AgentToProto(in.id), Committed: in.Committed, Fence: uint64(in.Fence), Generation: uint64(s.client.Generation()),
+		Attempt: in.TxnAttempt,
 	})
 	return nil, err
 }

@@ -13,7 +13,10 @@ import (
 )
 
 type duties struct {
-	Turn    struct{ Txn string }
+	Turn struct {
+		Txn     string
+		Attempt uint64
+	}
 	Payload string
 	Head    uint64
 	Decided []struct{ Txn, State string }
@@ -138,6 +141,37 @@ func TestResolveTransaction(t *testing.T) {
 		}
 		if got := a.call("GET", "/v1/audit", "").want(t, 200, ""); !strings.Contains(got.body, "moved by hand") {
 			t.Errorf("the audit trail has %s", got.body)
+		}
+	})
+}
+
+// Claim: a request for another attempt of a transaction changes nothing. A reported failure is no
+// vote, and the timeout names it.
+func TestVotes_AttemptsAndFailures(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1, simtest.InMemory)
+		simtest.AwaitLevel(t, c.Client())
+		a := serve(t, c, 0)
+		a.call("PUT", "/v1/state/alice", "100").want(t, 201, "")
+		decided := make(chan answer, 1)
+		go func() {
+			got, err := a.try(t.Context(), "POST", "/v1/transactions", `{"id":"move","once":true,"participants":[{"agent":"alice"}]}`)
+			if err != nil {
+				t.Error(err)
+			}
+			decided <- got
+		}()
+		var d duties
+		a.call("GET", "/v1/votes/alice?wait_ms=60000", "").want(t, 200, "").decode(t, &d)
+		const target = "alice?txn=move&attempt="
+		own, other := fmt.Sprint(target, d.Turn.Attempt), fmt.Sprint(target, d.Turn.Attempt+1)
+		a.call("POST", "/v1/vote-failures/"+own, `{"reason":"the bank is down"}`).want(t, 204, "")
+		a.call("POST", "/v1/vote-failures/"+other, `{"reason":"late"}`).want(t, 404, "not_found")
+		a.call("POST", "/v1/votes/"+other, `{"yes":true}`).want(t, 404, "not_found")
+		a.call("PUT", "/v1/votes/"+other, "70", `If-Match: "1"`).want(t, 404, "not_found")
+		a.call("DELETE", "/v1/votes/"+other, "").want(t, 404, "not_found")
+		if got := (<-decided).want(t, 409, "txn_aborted"); !strings.Contains(got.body, "the bank is down") {
+			t.Errorf("aborted: %s", got.body)
 		}
 	})
 }

@@ -38,6 +38,7 @@ func withAccount(t *testing.T, test func(t *testing.T, a *account)) {
 		a.must(c, err)
 		t.Cleanup(func() { _ = c.Close() })
 		a.client, a.handle = c, c.Agent("bob")
+		simtest.AwaitLevel(t, c)
 		a.overwrite(100)
 		test(t, a)
 	})
@@ -228,5 +229,39 @@ func TestHandle_WarnsOfAVoteWithoutTheSchema(t *testing.T) {
 		a.participate(client.Participant{Prepare: a.deposit})
 		a.transact("yes")
 		a.check(130, "Participant.Schema")
+	})
+}
+
+// Claim: the error of a timeout names the last error of Prepare.
+func TestParticipate_ReportsTheLastFailure(t *testing.T) {
+	withAccount(t, func(t *testing.T, a *account) {
+		next := errors.New("no route")
+		a.participate(client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) {
+			err := next
+			next = errors.New("the bank is down")
+			return nil, err
+		}})
+		_, err := a.client.Transact(t.Context(), client.Txn{Participants: []client.TxnTask{{Agent: "bob"}}})
+		if !errors.Is(err, hawser.ErrTxnAborted) || !strings.Contains(err.Error(), "the bank is down") {
+			t.Errorf("got %v, want a timeout that names the last error", err)
+		}
+	})
+}
+
+// Claim: a participant that is still preparing an aborted attempt votes in the id's next attempt.
+func TestParticipate_VotesInTheNextAttempt(t *testing.T) {
+	withAccount(t, func(t *testing.T, a *account) {
+		var slow sync.Once
+		a.participate(client.Participant{Prepare: func(ctx context.Context, req client.TxnRequest) ([]byte, error) {
+			slow.Do(func() { time.Sleep(10 * time.Second) })
+			return a.deposit(ctx, req)
+		}})
+		txn := client.Txn{ID: "order", Once: true, Timeout: time.Second, Participants: []client.TxnTask{{Agent: "bob"}}}
+		if _, err := a.client.Transact(t.Context(), txn); !errors.Is(err, hawser.ErrTxnAborted) {
+			t.Fatalf("got %v, want a timeout", err)
+		}
+		txn.Timeout = time.Minute
+		a.must(a.client.Transact(t.Context(), txn))
+		a.check(130, "")
 	})
 }
