@@ -26,6 +26,7 @@ EXPORTED = (
     "_agents/serve",
     "_store/message",
     "_store/transaction",
+    "_agents/transact",
     "_agents/votes",
     "_workers/health",
     "_tasks/calls",

@@ -36,6 +36,7 @@ from .errors import (
     OwnershipLost,
     TooLarge,
     Unavailable,
+    Undone,
     VersionGone,
     VoteNo,
 )
@@ -48,7 +49,7 @@ from .serve import ServeTurn
 from .several import Transaction
 from .streams import StreamEvent, StreamReader, StreamURL
 from .version import AgentInfo, Change, Diff, Version
-from .votes import TxnRequest
+from .votes import Committed, TxnInfo, TxnParticipant, TxnRequest
 from .watch import Event, Watch
 
 __version__ = "0.6.0"
@@ -71,6 +72,7 @@ __all__ = [
     "CallPolicy",
     "Change",
     "Check",
+    "Committed",
     "Conflict",
     "Corrupt",
     "Diff",
@@ -100,8 +102,11 @@ __all__ = [
     "TooLarge",
     "Transaction",
     "Turn",
+    "TxnInfo",
+    "TxnParticipant",
     "TxnRequest",
     "Unavailable",
+    "Undone",
     "Version",
     "VersionGone",
     "VoteNo",

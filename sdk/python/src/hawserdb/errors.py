@@ -22,6 +22,7 @@ from ._base.errors import (
     OwnershipLost,
     TooLarge,
     Unavailable,
+    Undone,
     VersionGone,
     VoteNo,
 )
@@ -46,6 +47,7 @@ __all__ = [
     "OwnershipLost",
     "TooLarge",
     "Unavailable",
+    "Undone",
     "VersionGone",
     "VoteNo",
 ]

@@ -45,7 +45,8 @@ from .._tasks.scheduler import blocking, spawn_background
 from .._tasks.waits import Flag, block, can_suspend, resolve
 from .._workers.health import HealthMonitor
 from .question import Questions
-from .votes import TIMEOUT, Prepare, Voter
+from .transact import TIMEOUT, Committed, transact
+from .votes import Prepare, Voter
 
 S = TypeVar("S")
 T = TypeVar("T")
@@ -206,14 +207,20 @@ class Turn(Generic[S]):
         with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
             return block(voter.await_change(head))
 
-    def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+    def transact(
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str | None = None,  # noqa: A002
+    ) -> Committed:
         """Start a transaction in which this agent may take part.
 
         See :meth:`Hawser.transact` for parameters, result and errors. A committed transaction
-        remains if the step fails, so have ``prepare`` record it in the state.
+        remains if the step fails, so pass an ``id`` that a repeated step computes again.
         """
         with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
-            return self.agent._db.transact(payloads, timeout=timeout)
+            return block(transact(self.agent._db, payloads, timeout, id))
 
     def _voting(self) -> Voter:
         if not self._voter:

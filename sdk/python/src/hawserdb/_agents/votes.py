@@ -1,13 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Transactions on which the owners of agents vote, for initiators and participants."""
+"""Votes in transactions for an agent that this process owns."""
 
 from __future__ import annotations
 
 import contextlib
 import dataclasses
-import datetime
 import json
 import logging
 import secrets
@@ -17,7 +16,6 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
 from .._base.errors import (
-    Aborted,
     Conflict,
     Fenced,
     HawserError,
@@ -29,28 +27,24 @@ from .._base.errors import (
 )
 from .._base.scrub import scrub
 from .._base.transient import is_transient
-from .._base.version import LAST_SAVE, Version, header_of, moment
+from .._base.version import LAST_SAVE, Version, header_of
 from .._codec import state as _state
 from .._codec.schema import StateSchema
 from .._codec.unknown import UnknownFields
 from .._leases.hold import LONG_POLL
 from .._store.agent import Owned
 from .._store.hazards import CHANGED_AGAIN, warn_once
-from .._store.message import part_of, payload_of
+from .._store.message import payload_of
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import blocking
 from .._tasks.waits import Notifier, Wait
-from .._transport.connection import Connection
 from .._transport.http import Interrupt
+from .attempt import Attempt, FailureReporter
 from .changed_fields import ChangedFields
 
 log = logging.getLogger("hawserdb")
 
-TIMEOUT, MAX_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
-MOST_TIMEOUT = MAX_TIMEOUT  # deprecated alias
 PREPARE_TIME = 30.0  # seconds; a hung prepare must not lock the steps out of the state
-# The prefix of the reason when a Go agent votes no only because it is busy.
-IN_STEP = "it is in the middle of a step"
 MAX_REASON = 256  # bytes
 OVERWRITTEN = (
     "the step overwrote the change of a transaction; "
@@ -80,66 +74,6 @@ class TxnRequest:
 
 
 Prepare = Callable[[Any, TxnRequest], Any]
-
-
-async def transact(db: Connection, payloads: Mapping[str, Any], timeout: float) -> dict[str, int]:
-    """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
-    if not 0 < timeout <= MAX_TIMEOUT:
-        raise Invalid(
-            f"the transaction timeout must be greater than 0 and at most {MAX_TIMEOUT:g} s, "
-            f"not {timeout!r}"
-        )
-    parts = [
-        {"agent": db._name_of(name), **part_of(_state.encode(payload, "payload")[0])}
-        for name, payload in payloads.items()
-    ]
-    deadline = moment(
-        db._transport.call("GET", "cluster").json()["machine_time"]
-    ) + datetime.timedelta(seconds=timeout)
-    txn = secrets.token_hex(16)
-    body = json.dumps({"id": txn, "deadline": deadline.isoformat(), "participants": parts}).encode()
-    # A retry at another node joins the same transaction; no attempt starts exactly at the deadline.
-    try:
-        decided = (
-            await db._request(
-                "POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout
-            )
-        ).json()
-    except NotFound as error:
-        raise NotFound(error.detail, retry="backoff") from None  # agents start at different times
-    except HawserError as error:
-        if error.code == "txn_aborted":
-            raise _aborted(db, txn, error.detail) from None
-        if error.retry == "never" and error.code != "request_expired":
-            raise
-        raise OutcomeUnknown(
-            f"transaction {txn} may have committed; check the states of its agents: {error.detail}"
-        ) from error
-    return {part["agent"]: part.get("version", 0) for part in decided["participants"]}
-
-
-def _aborted(db: Connection, txn: str, detail: str) -> Aborted:
-    """Return the error for an aborted transaction.
-
-    It is transient unless a participant rejected the transaction.
-    """
-    votes = []
-    with contextlib.suppress(HawserError):  # the cluster forgets a transaction after its deadline
-        votes = db.call("GET", "transactions/" + txn).json()["participants"]
-    against = [
-        vote
-        for vote in votes
-        if vote["vote"] == "no" and not vote.get("reason", "").startswith(IN_STEP)
-    ]
-    if not against:
-        hint = (
-            "An owner votes only if it runs with prepare=. "
-            "It votes between steps, and in turn.wait, turn.receive and turn.transact"
-        )
-        return Aborted(f"{detail}. {hint}", retry="backoff")
-    error = Aborted(detail)
-    error.agent, error.reason = against[0]["agent"], against[0].get("reason", "")
-    return error
 
 
 class Voter:
@@ -177,6 +111,7 @@ class Voter:
         self.is_exposed = False
         """Whether the step has accessed its state, so that it may keep a value across a wait."""
         self._fields = ChangedFields()
+        self._reporter = FailureReporter(own)
         self._changed = Notifier()
         self._interrupt = Interrupt(time.monotonic)
         own.hold._on_end += [self._changed.notify, self._interrupt.abort]
@@ -335,7 +270,10 @@ class Voter:
             raise
         duties = answer.json()
         for txn in duties["decided"]:
-            query = {"txn": txn["txn"], "committed": json.dumps(txn["state"] == "COMMITTED")}
+            query = {
+                **Attempt.of(txn).query(),
+                "committed": json.dumps(txn["state"] == "COMMITTED"),
+            }
             with contextlib.suppress(NotFound):
                 own._db.call("DELETE", "votes/" + own.name, query=query, headers=own._fence())
         return duties
@@ -350,9 +288,9 @@ class Voter:
             raise OwnershipLost(
                 f"version {duties['head']}, which a previous owner voted for, must be loaded first"
             )
-        if duties.get("turn"):
+        if turn := duties.get("turn"):
             with blocking():  # prepare and the decision may depend on other agents of this process
-                self._vote(TxnRequest(duties["turn"]["txn"], payload_of(duties, "payload")))
+                self._vote(Attempt.of(turn), TxnRequest(turn["txn"], payload_of(duties, "payload")))
 
     def _change(self, data: bytes, request: TxnRequest) -> bytes:
         """Apply prepare to a state, and return the validated result."""
@@ -371,7 +309,7 @@ class Voter:
         self._state_schema.verify(self._state_schema.decode(data))
         return data
 
-    def _vote(self, request: TxnRequest) -> None:
+    def _vote(self, attempt: Attempt, request: TxnRequest) -> None:
         try:
             saved = self._change(self.saved, request)
             unsaved = saved if self._unsaved == self.saved else self._change(self._unsaved, request)
@@ -379,6 +317,8 @@ class Voter:
             if not isinstance(error, VoteNo):
                 self._own.check()
                 if is_transient(error):
+                    text = scrub(f"{type(error).__name__}: {error}")
+                    self._reporter.report(attempt, _one_line(text))
                     raise
                 log.exception("agent %r votes no because prepare failed", self._own.name)
             reason = (
@@ -386,21 +326,13 @@ class Voter:
                 if isinstance(error, VoteNo)
                 else f"prepare failed with {type(error).__name__}"
             )
-            text = (
-                "".join(c if c.isprintable() else " " for c in reason)
-                .encode()[:MAX_REASON]
-                .decode(errors="ignore")
-                .strip()
-            )
-            self._cast(
-                "POST", request, {}, json.dumps({"reason": text or "for no reason given"}).encode()
-            )
+            self._cast("POST", attempt, {}, json.dumps({"reason": _one_line(reason)}).encode())
             return
-        self._vote_yes(request, saved)
-        if self._settle(request):
+        self._vote_yes(attempt, saved)
+        if self._settle(attempt):
             self.saved, self._unsaved = saved, unsaved
 
-    def _vote_yes(self, request: TxnRequest, state: bytes) -> None:
+    def _vote_yes(self, attempt: Attempt, state: bytes) -> None:
         own = self._own
         headers = {
             "Content-Type": self._state_schema.content_type,
@@ -413,14 +345,12 @@ class Voter:
         }
         try:
             self._cast(
-                "PUT", request, {**headers, **header_of({LAST_SAVE: str(own._last_save)})}, state
+                "PUT", attempt, {**headers, **header_of({LAST_SAVE: str(own._last_save)})}, state
             )
         except Invalid:  # a node of an earlier release accepts no label
-            self._cast("PUT", request, headers, state)
+            self._cast("PUT", attempt, headers, state)
 
-    def _cast(
-        self, method: str, request: TxnRequest, headers: Mapping[str, str], body: bytes
-    ) -> None:
+    def _cast(self, method: str, attempt: Attempt, headers: Mapping[str, str], body: bytes) -> None:
         """Retry a vote until a node accepts it or rejects it as too late."""
         own = self._own
         while True:
@@ -429,7 +359,7 @@ class Voter:
                 own._db.call(
                     method,
                     "votes/" + own.name,
-                    query={"txn": request.id},
+                    query=attempt.query(),
                     headers=all_headers,
                     body=body,
                     write=method == "PUT",
@@ -446,7 +376,7 @@ class Voter:
             else:
                 return
 
-    def _settle(self, request: TxnRequest) -> bool:
+    def _settle(self, attempt: Attempt) -> bool:
         """Wait for the decision, and report whether it was a commit.
 
         After a commit, move the handle to the new version.
@@ -455,7 +385,7 @@ class Voter:
         while True:
             own.check()
             try:
-                if not self._is_undecided(request.id):
+                if not self._is_undecided(attempt):
                     answer = own._db.call("GET", "agents/" + own.name)
                     break
             except HawserError as error:
@@ -466,20 +396,24 @@ class Voter:
         newest = Version.of(answer.json()["version"])
         if newest.number == own.head:
             return False
-        if newest.txn != request.id:
+        if newest.txn != attempt.txn:
             raise OwnershipLost(f"version {newest.number} must be loaded first")
         own._by_txn = (newest.number, own._last_save)
         own._at(newest.number, answer.headers["Hawser-Seen"])
         return True
 
-    def _is_undecided(self, txn: str) -> bool:
+    def _is_undecided(self, attempt: Attempt) -> bool:
         try:
-            return self._own._db.call("GET", "transactions/" + txn).json()["state"] in (
-                "PENDING",
-                "PREPARED",
-            )
+            found = self._own._db.call("GET", "transactions/" + attempt.txn).json()
         except NotFound:
             return False
+        return Attempt.of(found) == attempt and found["state"] in ("PENDING", "PREPARED")
+
+
+def _one_line(text: str) -> str:
+    """Truncate a reason and remove control characters, so that a node accepts it."""
+    printable = "".join(c if c.isprintable() else " " for c in text)
+    return printable.encode()[:MAX_REASON].decode(errors="ignore").strip() or "for no reason given"
 
 
 def _overwrites(before: Any, after: Any, now: Any) -> bool:

@@ -205,6 +205,15 @@ class Aborted(HawserError):
     reason: str = ""
 
 
+class Undone(HawserError):
+    """A transaction with this id has committed, but a rollback has undone the commit.
+
+    Nothing was changed. To make the change again, use a new id.
+    """
+
+    code = "txn_undone"
+
+
 _BY_CODE: dict[str, type[HawserError]] = {
     kind.code: kind
     for kind in (
@@ -223,6 +232,7 @@ _BY_CODE: dict[str, type[HawserError]] = {
         EffectSkipped,
         EffectFailed,
         EffectResultGone,
+        Undone,
     )
 }
 _BY_CODE["lease_expired"] = OwnershipLost

@@ -31,7 +31,8 @@ from .._agents.question import Questions
 from .._agents.registry import AsyncService, Registration
 from .._agents.run import Runner, Turn, is_transient, require_functions
 from .._agents.serve import ServeTurn
-from .._agents.votes import TIMEOUT, TxnRequest, transact
+from .._agents.transact import TIMEOUT, Committed, TxnInfo, transact
+from .._agents.votes import TxnRequest
 from .._agents.worker import GRACE, STEP_LIMIT, Worker
 from .._base.errors import OwnershipLost
 from .._base.version import Version
@@ -49,6 +50,7 @@ from .._tasks.calls import in_thread
 from .._tasks.scheduler import MAX_WORKERS as MAX_WORKERS
 from .._tasks.scheduler import Task, blocking, scheduler
 from .._tasks.waits import Pending, block, resolve
+from .._transport.connection import Connection
 from .._workers.health import Checks, HealthMonitor
 from .aio_effect import LoopCall
 from .client import ASKER_TTL, Hawser
@@ -142,6 +144,14 @@ async def _poll(coroutine: Coroutine[Any, Any, T], *, leave: bool = True) -> T:
     """Do what :func:`_run` does for a coroutine that a cancellation may interrupt at any wait."""
     task = Task(coroutine)
     return await _finish(task.outcome, task.cancel, leave=leave)
+
+
+async def _transact(
+    db: Connection, payloads: Mapping[str, Any], timeout: float, once_id: str | None
+) -> Committed:
+    """Await a transaction. A call that is cancelled while it waits for its id begins nothing."""
+    call = transact(db, payloads, timeout, once_id)
+    return await (_poll(call) if once_id else _run(call, leave=True))
 
 
 async def _throttle(writer: StreamWriter) -> None:
@@ -469,12 +479,16 @@ class AsyncTurn(Generic[S]):
                 return await _poll(voter.await_change(head))
 
     async def transact(
-        self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT
-    ) -> dict[str, int]:
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str | None = None,  # noqa: A002
+    ) -> Committed:
         """Start a transaction in which this agent may take part. See :meth:`Turn.transact`."""
         async with self._allow_transactions(is_operand=False):
             with self.sync._waiting("a transaction"):
-                return await _run(transact(self.sync.agent._db, payloads, timeout), leave=True)
+                return await _transact(self.sync.agent._db, payloads, timeout, id)
 
     @overload
     async def effect(
@@ -819,10 +833,18 @@ class AsyncHawser:
         await _call(transaction._commit)
 
     async def transact(
-        self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT
-    ) -> dict[str, int]:
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str | None = None,  # noqa: A002
+    ) -> Committed:
         """Ask the owners of agents to change them together. See :meth:`Hawser.transact`."""
-        return await _run(transact(self.sync, payloads, timeout), leave=True)
+        return await _transact(self.sync, payloads, timeout, id)
+
+    async def show_transaction(self, id: str) -> TxnInfo:  # noqa: A002
+        """Look up a transaction. See :meth:`Hawser.show_transaction`."""
+        return await _call(self.sync.show_transaction, id)
 
     @contextlib.asynccontextmanager
     async def register(

@@ -19,7 +19,8 @@ from .._agents.question import Questions
 from .._agents.registry import Registration, Service
 from .._agents.run import Runner, Turn, is_transient
 from .._agents.serve import ServeTurn
-from .._agents.votes import TIMEOUT, TxnRequest, transact
+from .._agents.transact import TIMEOUT, Committed, TxnInfo, show_transaction, transact
+from .._agents.votes import TxnRequest
 from .._agents.worker import GRACE, STEP_LIMIT, Worker
 from .._base.errors import Invalid
 from .._base.setting import parse_addresses
@@ -566,7 +567,13 @@ class Hawser:
         )
         worker.run((stop or threading.Event()).is_set)
 
-    def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+    def transact(
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str | None = None,  # noqa: A002
+    ) -> Committed:
         """Ask the owners of agents to change them atomically.
 
         Each owner, in any language, gets its payload in ``prepare`` of :meth:`Hawser.run` and
@@ -575,18 +582,37 @@ class Hawser:
         Args:
             payloads: The payload for each agent, by name.
             timeout: The seconds to wait for the votes.
+            id: Makes the transaction commit at most once. A repeat returns the first commit, and
+                an abort may be tried again. The guarantee lasts as long as the transaction log
+                (seven days by default), and ends at a restore from a backup.
 
         Returns:
-            The number of each agent's new version, by name.
+            The number of each agent's new version, by name, with the attribute ``repeated``.
 
         Raises:
             Aborted: An owner voted no, or did not vote in time. Nothing is changed.
-            OutcomeUnknown: The transaction may have committed. The states of the agents show
-                whether it did.
+            OutcomeUnknown: The transaction may have committed. With an ``id``, repeat the call.
+            Undone: A rollback has undone the commit of this ``id``.
+            HawserError: With the code ``"request_mismatch"``, if the ``id`` belongs to other agents
+                or payloads.
             NotFound: One of the agents does not exist.
-            Invalid: ``timeout`` is out of range.
+            Invalid: ``timeout`` is out of range, or ``id`` is not valid.
         """
-        return block(transact(self, payloads, timeout))
+        return block(transact(self, payloads, timeout, id))
+
+    def show_transaction(self, id: str) -> TxnInfo:  # noqa: A002
+        """Look up a transaction of :meth:`Hawser.transact`.
+
+        Args:
+            id: The id of the transaction.
+
+        Returns:
+            The transaction's state and votes.
+
+        Raises:
+            NotFound: The transaction never began, or is older than the transaction log.
+        """
+        return show_transaction(self, id)
 
     @contextmanager
     def register(

@@ -98,9 +98,6 @@ class Client(Holder, Protocol):
     def agents(self, prefix: str = "", *, limit: int | None = None) -> Iterator[AgentInfo]:
         """List the agents below a prefix."""
 
-    def transact(self, payloads: Mapping[str, Any], *, timeout: float = ...) -> dict[str, int]:
-        """Ask the owners of agents to change them atomically."""
-
 
 class Agent:
     """A handle that loads and saves the state of one agent. Get it from :meth:`Hawser.agent`.

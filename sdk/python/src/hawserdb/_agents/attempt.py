@@ -1,0 +1,74 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Identifies one attempt of a transaction, and reports why an agent cannot vote in it."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from concurrent.futures import Future
+from dataclasses import dataclass, field
+from typing import Any
+
+from .._base.monotonic import now
+from .._store.agent import Owned
+from .._tasks.calls import in_thread
+
+REPORT_INTERVAL = 1.0  # min seconds between two reports for one attempt
+
+
+@dataclass(frozen=True)
+class Attempt:
+    """One of the transactions with an id. ``number`` is 0 below feature level 7."""
+
+    txn: str
+    begun_at: str
+    number: int = field(compare=False)  # an upgrade may add it while the attempt is undecided
+
+    @classmethod
+    def of(cls, found: Mapping[str, Any]) -> Attempt:
+        """Identify a transaction in a node's response."""
+        return cls(found["txn"], found["begun_at"], found.get("attempt", 0))
+
+    def query(self) -> dict[str, Any]:
+        """Return the query parameters that restrict a request to this attempt."""
+        return {"txn": self.txn, "attempt": self.number} if self.number else {"txn": self.txn}
+
+
+@dataclass(frozen=True)
+class _Report:
+    attempt: Attempt
+    reason: str
+    at: float
+    sending: Future[None]
+
+    def suppresses(self, attempt: Attempt, reason: str) -> bool:
+        """Report whether another report would be too early, or would add nothing."""
+        if not self.sending.done():
+            return True
+        is_known = reason == self.reason and not self.sending.exception()
+        return attempt == self.attempt and (is_known or now() - self.at < REPORT_INTERVAL)
+
+
+class FailureReporter:
+    """Sends the errors of prepare to a node, which names them if the transaction times out.
+
+    It sends one report at a time, in the background, and ignores failures.
+    """
+
+    def __init__(self, own: Owned) -> None:
+        self._own = own
+        self._last: _Report | None = None
+
+    def report(self, attempt: Attempt, reason: str) -> None:
+        """Begin to send an error, unless the last report suppresses it."""
+        if attempt.number and not (self._last and self._last.suppresses(attempt, reason)):
+            self._last = _Report(attempt, reason, now(), in_thread(self._send, attempt, reason))
+
+    def _send(self, attempt: Attempt, reason: str) -> None:
+        own, body = self._own, json.dumps({"reason": reason}).encode()
+        headers = {"Hawser-Fence": own.hold.fence}
+        own._db.call(
+            "POST", "vote-failures/" + own.name, query=attempt.query(), headers=headers, body=body
+        )

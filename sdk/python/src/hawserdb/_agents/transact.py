@@ -1,0 +1,209 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Begins and looks up the transactions on which the owners of agents vote."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import datetime
+import json
+import secrets
+from collections.abc import Mapping
+from typing import Any, Literal
+
+from .._base.errors import Aborted, HawserError, Invalid, NotFound, OutcomeUnknown, from_problem
+from .._base.version import moment
+from .._codec import state as _state
+from .._store.message import part_of
+from .._tasks.waits import Wait
+from .._transport.connection import Connection
+
+TIMEOUT, MAX_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
+MOST_TIMEOUT = MAX_TIMEOUT  # deprecated alias
+MIN_PAUSE, MAX_PAUSE = 0.2, 2.0  # seconds between two requests for an occupied id
+ONCE_LEVEL = 7  # the feature level of transactions with an id
+# The prefix of the reason when a Go agent votes no only because it is busy.
+IN_STEP = "it is in the middle of a step"
+
+
+class Committed(dict[str, int]):
+    """The result of :meth:`Hawser.transact`: a dict of each agent's new version, by name."""
+
+    id: str = ""
+    """The id of the transaction."""
+    repeated: bool = False
+    """Whether an earlier call with this id made the commit, so that this call changed nothing."""
+
+
+@dataclasses.dataclass(frozen=True)
+class TxnParticipant:
+    """One agent's part in a transaction."""
+
+    agent: str
+    vote: str
+    """``"yes"``, ``"no"`` or ``"none"``."""
+    reason: str
+    """The reason for a no vote. Without a vote, the last error of ``prepare``."""
+    version: int
+    """The version that the commit created, or 0 for none."""
+
+
+@dataclasses.dataclass(frozen=True)
+class TxnInfo:
+    """A transaction, as :meth:`Hawser.show_transaction` returns it."""
+
+    id: str
+    state: Literal["PENDING", "PREPARED", "COMMITTED", "ABORTED"]
+    reason: str
+    """The reason for an abort."""
+    once: bool
+    """Whether the id commits at most once."""
+    undone: bool
+    """Whether a rollback has undone the commit."""
+    begun_at: datetime.datetime
+    deadline_at: datetime.datetime
+    decided_at: datetime.datetime | None
+    participants: tuple[TxnParticipant, ...]
+
+
+def show_transaction(db: Connection, txn: str) -> TxnInfo:
+    """Look up a transaction. See :meth:`Hawser.show_transaction`."""
+    found = db.call("GET", "transactions/" + _checked_id(txn)).json()
+    return TxnInfo(
+        id=found["txn"],
+        state=found["state"],
+        reason=found.get("reason", ""),
+        once=found.get("once", False),
+        undone=found.get("undone", False),
+        begun_at=moment(found["begun_at"]),
+        deadline_at=moment(found["deadline_at"]),
+        decided_at=moment(found["decided_at"]) if "decided_at" in found else None,
+        participants=tuple(
+            TxnParticipant(
+                agent=part["agent"],
+                vote=part["vote"],
+                reason=part.get("reason", ""),
+                version=part.get("version", 0),
+            )
+            for part in found["participants"]
+        ),
+    )
+
+
+def _checked_id(txn: object) -> str:
+    """Reject an id that a URL cannot carry. The node checks the other rules."""
+    if not isinstance(txn, str) or txn in ("", ".", "..") or "/" in txn:
+        raise Invalid(f"a transaction id must be a string such as 'order-42', not {txn!r}")
+    return txn
+
+
+def _new_deadline(now: datetime.datetime, timeout: float) -> str:
+    """Return a deadline as a node prints it. Its random nanoseconds identify one call."""
+    end = now + datetime.timedelta(seconds=timeout, milliseconds=-1)
+    nanos = end.microsecond // 1000 * 10**6 + 1 + secrets.randbelow(10**6 - 1)
+    return f"{end:%Y-%m-%dT%H:%M:%S}.{nanos:09}".rstrip("0") + "Z"
+
+
+async def transact(
+    db: Connection, payloads: Mapping[str, Any], timeout: float, once_id: str | None = None
+) -> Committed:
+    """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
+    if not 0 < timeout <= MAX_TIMEOUT:
+        raise Invalid(
+            f"the transaction timeout must be greater than 0 and at most {MAX_TIMEOUT:g} s, "
+            f"not {timeout!r}"
+        )
+    parts = [
+        {"agent": db._name_of(name), **part_of(_state.encode(payload, "payload")[0])}
+        for name, payload in payloads.items()
+    ]
+    while True:
+        try:
+            return await _attempt(db, parts, timeout, once_id)
+        except HawserError as error:
+            if not once_id or error.reason_code != "txn_id_in_use":
+                raise
+            if not await _await_id(db, once_id, timeout):
+                error.retry = "backoff"  # a participant is down
+                raise
+
+
+async def _await_id(db: Connection, txn: str, timeout: float) -> bool:
+    """Pause while an aborted attempt occupies an id.
+
+    Return False if the abort is still unacknowledged ``timeout`` seconds after its deadline.
+    """
+    before = db.call("GET", "transactions/" + txn).json()
+    now = moment(db._transport.call("GET", "cluster").json()["machine_time"])
+    left = (moment(before["deadline_at"]) - now).total_seconds()
+    if not before["done"] and -left > timeout:
+        return False
+    await Wait(min(max(left, MIN_PAUSE), MAX_PAUSE))
+    return True
+
+
+async def _attempt(
+    db: Connection, parts: list[dict[str, Any]], timeout: float, once_id: str | None
+) -> Committed:
+    """Send a transaction with a new deadline, and wait for its decision."""
+    txn = secrets.token_hex(16) if once_id is None else _checked_id(once_id)
+    cluster = db._transport.call("GET", "cluster").json()
+    deadline = _new_deadline(moment(cluster["machine_time"]), timeout)
+    once = {"once": True} if once_id else {}
+    body = json.dumps({"id": txn, "deadline": deadline, "participants": parts, **once}).encode()
+    # A retry at another node joins the same transaction; no attempt starts exactly at the deadline.
+    try:
+        decided = (
+            await db._request(
+                "POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout
+            )
+        ).json()
+    except NotFound as error:
+        raise NotFound(error.detail, retry="backoff") from None  # agents start at different times
+    except HawserError as error:
+        if error.code == "txn_aborted":
+            raise _aborted(db, txn, error.detail) from None
+        if once and error.code == "invalid" and cluster.get("feature_level", 0) < ONCE_LEVEL:
+            detail = (
+                f"a transaction with an id needs feature level {ONCE_LEVEL}; "
+                f"upgrade all nodes to 0.6.0 or later: {error.detail}"
+            )
+            problem = {"code": "unimplemented", "reason_code": "feature_level", "detail": detail}
+            raise from_problem(problem) from error
+        if error.retry == "never" and error.code != "request_expired":
+            raise
+        remedy = "repeat the call" if once else "look it up with show_transaction()"
+        raise OutcomeUnknown(
+            f"transaction {txn} may have committed; {remedy}: {error.detail}"
+        ) from error
+    result = Committed({part["agent"]: part.get("version", 0) for part in decided["participants"]})
+    result.id = txn
+    # After a lost response, the node marks this call's own commit as a repeat.
+    result.repeated = decided.get("repeated", False) and decided["deadline_at"] != deadline
+    return result
+
+
+def _aborted(db: Connection, txn: str, detail: str) -> Aborted:
+    """Return the error for an aborted transaction.
+
+    It is transient unless a participant rejected the transaction.
+    """
+    votes = []
+    with contextlib.suppress(HawserError):  # older nodes forget a transaction after its deadline
+        votes = db.call("GET", "transactions/" + txn).json()["participants"]
+    against = [
+        vote
+        for vote in votes
+        if vote["vote"] == "no" and not vote.get("reason", "").startswith(IN_STEP)
+    ]
+    if not against:
+        hint = (
+            "An owner votes only if it runs with prepare=. "
+            "It votes between steps, and in turn.wait, turn.receive and turn.transact"
+        )
+        return Aborted(f"{detail}. {hint}", retry="backoff")
+    error = Aborted(detail)
+    error.agent, error.reason = against[0]["agent"], against[0].get("reason", "")
+    return error
