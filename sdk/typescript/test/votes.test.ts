@@ -6,10 +6,10 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { isTransient } from "../src/base/transient.js";
-import { done, type Step, type Turn, type TxnRequest, VoteNo } from "../src/index.js";
+import { done, Hawser, type Step, type Turn, type TxnRequest, VoteNo } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { awaitUndelete } from "./copies.js";
-import { until } from "./relay.js";
+import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
 before(async () => {
@@ -196,4 +196,70 @@ test("run goes back to a version that the check accepts", async () => {
     async () => hawser.run("notes", () => done, { start, check: { disk() {} } as never }),
     /must be a single function/,
   );
+});
+
+/** Returns the options for a transaction with an id, once the cluster supports it. */
+async function once(id: string) {
+  const status = () => hawser.call("GET", "cluster", { query: { namespace: undefined } });
+  await until(async () => ((await status()).json() as { feature_level: number }).feature_level >= 7);
+  return { id, ...long };
+}
+
+test("a repeat returns the first commit, unless a rollback has undone it", async () => {
+  const [order, stop] = [await once("order-1"), await wallet("buyer")];
+  await assert.rejects(hawser.showTransaction(order.id), { code: "not_found" });
+  for (const repeated of [false, true])
+    assert.deepEqual(await hawser.transact({ buyer: -30 }, order), { versions: { buyer: 2 }, repeated });
+  await assert.rejects(hawser.transact({ buyer: -31 }, order), { code: "request_mismatch" });
+  assert.equal(await stop(), 70);
+  assert.equal((await hawser.showTransaction(order.id)).state, "COMMITTED");
+
+  await hawser.agent("buyer").claim((own) => own.rollback(1), { ttl: options.ttl });
+  await assert.rejects(hawser.transact({ buyer: -30 }, order), { code: "txn_undone" });
+  assert.equal((await hawser.showTransaction(order.id)).undone, true);
+});
+
+test("an abort may be tried again", async () => {
+  const [order, payer, payee] = [await once("order-2"), await wallet("payer"), await wallet("payee")];
+  const pay = () => hawser.transact({ payer: -101, payee: 101 }, order);
+  // The id stays occupied until the deadline. On a starved machine, the call times out.
+  const refused = hawser.transact({ payer: -1000, payee: 1000 }, { ...order, timeout: 2000 });
+  await assert.rejects(refused, { code: /txn_aborted|outcome_unknown/ });
+  await hawser.transact({ payer: 1 }, long);
+  assert.equal((await pay()).repeated, false);
+  assert.deepEqual([await payer(), await payee()], [0, 201]);
+});
+
+test("a lost response is no repeat", async () => {
+  const [order, stop] = [await once("order-3"), await wallet("unanswered")];
+  await using relay = await relayTo(hawser.url);
+  const client = new Hawser({ url: relay.url });
+  const call = client.call.bind(client);
+  client.call = (method, ...rest) => {
+    if (method === "POST") relay.faults = ["lose"];
+    return call(method, ...rest);
+  };
+  assert.equal((await client.transact({ unanswered: -30 }, order)).repeated, false);
+  assert.deepEqual([relay.lost, await stop()], [1, 70]);
+});
+
+test("an invalid id is refused", async () => {
+  for (const id of ["", "..", "a/b", "a b?"]) {
+    await assert.rejects(hawser.transact({ buyer: 1 }, await once(id)), { code: "invalid" });
+    await assert.rejects(hawser.showTransaction(id), { code: "invalid" });
+  }
+});
+
+test("a failing prepare is logged and reported", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const order = await once("order-4");
+  const failing = async (state: Wallet, { id }: TxnRequest) => {
+    const failure = (await hawser.showTransaction(id)).participants[0]?.reason;
+    if (!failure) throw Object.assign(new Error("the bank\nis down"), { transient: true });
+    state.log.push(failure);
+  };
+  const step: Step<Wallet> = (turn) => turn.transact({ reporter: 1 }, order).then(() => done);
+  const { log } = await hawser.run("reporter", step, { ...options, prepare: failing });
+  assert.deepEqual(log, ["Error: the bank is down"]);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /the bank is down/);
 });

@@ -21,7 +21,8 @@ import { TurnStream } from "../store/turn-stream.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { answerTo, Questions } from "./question.js";
-import { overtaken, type TransactOptions, type TxnRequest, transact, Voter } from "./votes.js";
+import { type Committed, type TransactOnceOptions, type TransactOptions, transact } from "./transact.js";
+import { overtaken, type TxnRequest, Voter } from "./votes.js";
 
 export { isTransient };
 
@@ -296,12 +297,14 @@ export class Turn<S> {
 
   /**
    * Starts a transaction in which this agent may take part: see `Hawser.transact`. A committed
-   * transaction is not undone if the step fails. Let `prepare` record the transaction in the
-   * agent's state, so that a retry of the step can detect it.
+   * transaction is not undone if the step fails, so pass an `id` that a repeated step computes again.
    */
-  async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>> {
+  transact(payloads: Record<string, unknown>, options: TransactOnceOptions): Promise<Committed>;
+  /** Starts a transaction without an id, which commits again if the step is repeated. */
+  transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>>;
+  async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<unknown> {
     return this.#allowTransactions(
-      () => this.#wait("a transaction", () => transact(this.agent.db, payloads, options ?? {})),
+      () => this.#wait("a transaction", () => transact(this.agent.db, payloads, options ?? {}, this.signal)),
       false,
     );
   }

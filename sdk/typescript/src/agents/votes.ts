@@ -1,10 +1,10 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Voted transactions: starting one, and taking part in one from `run`.
+// Votes in transactions for an agent that this process owns.
 
 import { type Bytes, base64, fromBase64, random } from "../base/bytes.js";
-import { HawserError, hasCode, invalid } from "../base/errors.js";
+import { HawserError, hasCode } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
 import { isTransient } from "../base/transient.js";
 import { type AgentInfo, labelHeader, lastSave } from "../base/version.js";
@@ -13,14 +13,11 @@ import type { UnknownFields } from "../codec/unknown.js";
 import { longPoll } from "../leases/lease.js";
 import type { Owned } from "../store/agent.js";
 import { changedAgain, warnOnce } from "../store/hazards.js";
-import { partOf } from "../store/message.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
-import type { Connection } from "../transport/connection.js";
 import { ChangedFields } from "./changed-fields.js";
+import { findTransaction, type TxnInfo } from "./transact.js";
 
-const maxTimeout = 600_000;
-const slack = 5000;
-const inStep = "it is in the middle of a step"; // prefix of the reason with which a busy Go agent votes no
+const reportInterval = 1000; // min ms between two reports of a failed `prepare`
 const maxReason = 256; // max bytes of the reason for a no vote
 const minPollInterval = 5; // ms between the first polls for a decision
 const maxPollInterval = 250;
@@ -38,73 +35,7 @@ export interface TxnRequest {
 /** Thrown by `prepare` to abort a transaction. The initiator receives the message. */
 export class VoteNo extends Error {}
 
-/** Options for `Hawser.transact`. */
-export interface TransactOptions {
-  /** The time in ms after which a missing vote aborts the transaction. Default: 10,000. */
-  timeout?: number;
-}
-
-type Txn = { txn: string; state: string; participants: { agent: string; vote: string; reason?: string; version?: number }[] };
-type VoteRequests = { turn?: Txn; payload?: string; payload_base64?: string; head: number; decided: Txn[] };
-
-/** Begins a transaction and waits for its decision. */
-export async function transact(
-  db: Connection,
-  payloads: object,
-  { timeout = 10_000 }: TransactOptions,
-): Promise<Record<string, number>> {
-  if (!(timeout > 0 && timeout <= maxTimeout))
-    throw invalid(`the transaction timeout must be between 1 and ${maxTimeout} ms, not ${timeout}`);
-  const participants = Object.entries(payloads).map(([name, payload]) => ({
-    agent: db.nameOf(name),
-    ...partOf(encode(payload).data),
-  }));
-  const { machine_time } = (await db.call("GET", "cluster", { query: { namespace: undefined } })).json() as {
-    machine_time: string;
-  };
-  const id = random(16);
-  const body = JSON.stringify({ id, deadline: new Date(Date.parse(machine_time) + timeout), participants });
-  try {
-    // A retry at another node joins the same transaction, because it sends the same id. The timeout
-    // per attempt is chosen so that no retry starts just as the transaction's deadline passes.
-    const decided = (
-      await db.call("POST", "transactions", { body, timeout: timeout + slack, attempt: 0.4 * timeout })
-    ).json() as Txn;
-    return Object.fromEntries(decided.participants.map(({ agent, version = 0 }) => [agent, version]));
-  } catch (error) {
-    if (!(error instanceof HawserError)) throw error;
-    const { code, detail } = error;
-    if (code === "not_found") throw new HawserError({ code, retry: "backoff", detail }); // the agent may not have started yet
-    if (code === "txn_aborted") throw await aborted(db, id, detail);
-    if (error.retry === "never" && code !== "request_expired") throw error;
-    const unknown = `transaction ${id} may have committed; check the states of its agents: ${detail}`;
-    throw new HawserError({ code: "outcome_unknown", retry: "same-id", detail: unknown }, { cause: error });
-  }
-}
-
-/**
- * Returns the error for an aborted transaction. It is transient unless a participant rejected the
- * transaction.
- */
-async function aborted(db: Connection, id: string, detail: string): Promise<HawserError> {
-  const txn = await show(db, id).catch(() => undefined);
-  const against = txn?.participants.find(({ vote, reason }) => vote === "no" && !reason?.startsWith(inStep));
-  if (against)
-    return new HawserError({ code: "txn_aborted", retry: "never", detail, agent: against.agent, reason: against.reason ?? "" });
-  const hint =
-    "An owner votes only if it runs with prepare. It votes between steps, and in turn.wait, turn.receive and turn.transact";
-  return new HawserError({ code: "txn_aborted", retry: "backoff", detail: `${detail}. ${hint}` });
-}
-
-/** Returns a transaction, or `undefined` if the cluster no longer has it. */
-async function show(db: Connection, id: string): Promise<Txn | undefined> {
-  try {
-    return (await db.call("GET", `transactions/${id}`)).json() as Txn;
-  } catch (error) {
-    if (hasCode(error, "not_found")) return undefined;
-    throw error;
-  }
-}
+type VoteRequests = { turn?: TxnInfo; payload?: string; payload_base64?: string; head: number; decided: TxnInfo[] };
 
 /** The functions and settings of `Hawser.run` that a `Voter` needs. */
 export interface Voting {
@@ -156,6 +87,8 @@ export class Voter {
   #isOpen = false;
   /** Whether a transaction is using the agent's state, or is waiting for the step to allow that. */
   #isWanted = false;
+  /** The last error of `prepare` that was sent to a node. */
+  #reported: { key: string; reason: string; at: number } | undefined;
   #failure: unknown;
   #waiting: (() => void)[] = [];
 
@@ -304,8 +237,8 @@ export class Voter {
   async #pollRequests(wait: number): Promise<VoteRequests> {
     const { db, name, signal } = this.#own;
     const duties = (await db.call("GET", `votes/${name}`, { query: { wait_ms: wait }, wait, signal })).json() as VoteRequests;
-    for (const { txn, state } of duties.decided) {
-      const call = { query: { txn, committed: String(state === "COMMITTED") }, headers: this.#own.fence() };
+    for (const { txn, attempt, state } of duties.decided) {
+      const call = { query: { txn, attempt, committed: String(state === "COMMITTED") }, headers: this.#own.fence() };
       await db.call("DELETE", `votes/${name}`, call).catch((error) => hasCode(error, "not_found") || Promise.reject(error));
     }
     return duties;
@@ -322,10 +255,10 @@ export class Voter {
     if (head > this.#own.head) return this.#own.hold.lose(overtaken(head));
     if (!turn) return;
     const payload = text === undefined ? fromBase64(payload_base64) : new TextEncoder().encode(text);
-    await this.#vote({ id: turn.txn, payload, json: <T>() => decodeJson(payload) as T });
+    await this.#vote(turn, { id: turn.txn, payload, json: <T>() => decodeJson(payload) as T });
   }
 
-  async #vote(request: TxnRequest): Promise<void> {
+  async #vote(turn: TxnInfo, request: TxnRequest): Promise<void> {
     let saved: Encoded;
     let unsaved: Encoded;
     try {
@@ -333,16 +266,41 @@ export class Voter {
       unsaved = isSame(this.#unsaved, this.saved) ? saved : await this.#run.change(this.#unsaved, request);
     } catch (error) {
       const isNo = error instanceof VoteNo;
-      if (!isNo && isTransient(error)) throw error;
+      if (!isNo && isTransient(error)) {
+        this.#reportFailure(turn, error);
+        throw error;
+      }
       if (!isNo) this.#run.warn(`voting no because prepare failed: ${scrub(String(error))}`);
       const reason = isNo ? error.message : `prepare failed with ${(error as Error)?.name}`;
-      return this.#cast("POST", request.id, {}, JSON.stringify({ reason: reasonOf(reason) }));
+      return this.#cast("POST", turn, {}, JSON.stringify({ reason: reasonOf(reason) }));
     }
-    await this.#voteYes(request.id, saved);
-    if (await this.#settle(request.id)) [this.saved, this.#unsaved] = [saved, unsaved];
+    await this.#voteYes(turn, saved);
+    if (await this.#settle(turn)) [this.saved, this.#unsaved] = [saved, unsaved];
   }
 
-  async #voteYes(txn: string, { data, type }: Encoded): Promise<void> {
+  /** Logs an error of `prepare`, and reports it to a node, which names it if the transaction times out. */
+  #reportFailure({ txn, attempt, begun_at }: TxnInfo, error: unknown): void {
+    const last = this.#reported;
+    const report = { key: `${txn} ${begun_at}`, reason: reasonOf(scrub(String(error))), at: performance.now() };
+    if (last?.key === report.key && (last.reason === report.reason || report.at - last.at < reportInterval)) return;
+    this.#reported = report;
+    this.#run.warn(`prepare failed in transaction ${txn}, and will be retried: ${report.reason}`);
+    if (!attempt) return; // the cluster is below feature level 7
+    const { db, name, hold, signal } = this.#own;
+    const body = JSON.stringify({ reason: report.reason });
+    const call = { query: { txn, attempt }, headers: { "Hawser-Fence": hold.fence }, body, signal };
+    db.call("POST", `vote-failures/${name}`, call).catch((failure) => {
+      if (isTransient(failure)) report.reason = ""; // send it again after the next error
+    });
+  }
+
+  async #isUndecided(txn: string, begunAt: string): Promise<boolean> {
+    const found = await findTransaction(this.#own.db, txn);
+    // After an abort, the id may name a new attempt, which waits for this agent's vote.
+    return found?.begun_at === begunAt && ["PENDING", "PREPARED"].includes(found.state);
+  }
+
+  async #voteYes(txn: TxnInfo, { data, type }: Encoded): Promise<void> {
     const [own, { schema }] = [this.#own, this.#run];
     const { if_match, seen } = own.condition();
     const headers = {
@@ -359,12 +317,17 @@ export class Voter {
   }
 
   /** Sends a vote, and retries until a node accepts it or rejects it as too late. */
-  async #cast(method: string, txn: string, headers: Record<string, string>, body: Bytes | string): Promise<void> {
+  async #cast(method: string, { txn, attempt }: TxnInfo, headers: Record<string, string>, body: Bytes | string): Promise<void> {
     const own = this.#own;
     const write = method === "PUT";
     for (;;) {
       try {
-        await own.db.call(method, `votes/${own.name}`, { query: { txn }, headers: { ...headers, ...own.fence() }, body, write });
+        await own.db.call(method, `votes/${own.name}`, {
+          query: { txn, attempt },
+          headers: { ...headers, ...own.fence() },
+          body,
+          write,
+        });
         return;
       } catch (error) {
         if (hasCode(error, "conflict", "refused", "not_found", "request_mismatch", "request_expired")) return;
@@ -379,12 +342,12 @@ export class Voter {
    * Waits for the transaction's decision. After a commit, it bases the agent's next save on the
    * committed version, and returns true.
    */
-  async #settle(txn: string): Promise<boolean> {
+  async #settle({ txn, begun_at }: TxnInfo): Promise<boolean> {
     const own = this.#own;
     for (let pause = minPollInterval; ; pause = Math.min(2 * pause, maxPollInterval)) {
       await sleep(pause, own.signal);
       try {
-        if (["PENDING", "PREPARED"].includes((await show(own.db, txn))?.state ?? "")) continue;
+        if (await this.#isUndecided(txn, begun_at)) continue;
         const answer = await own.db.call("GET", `agents/${own.name}`);
         const { version } = answer.json() as AgentInfo;
         const head = version?.version ?? 0; // not the field `head`, which after an undelete is the delete's version number

@@ -5,7 +5,14 @@ import { Questions } from "../agents/question.js";
 import { type RegisterOptions, type Registration, register, Service } from "../agents/registry.js";
 import { Runner, type RunOptions, type Step } from "../agents/run.js";
 import { type ServeOptions, type ServeStep, serve } from "../agents/serve.js";
-import { type TransactOptions, transact } from "../agents/votes.js";
+import {
+  type Committed,
+  showTransaction,
+  type TransactOnceOptions,
+  type TransactOptions,
+  type TxnInfo,
+  transact,
+} from "../agents/transact.js";
 import { random } from "../base/bytes.js";
 import { variable } from "../base/runtime.js";
 import { parseAddresses } from "../base/setting.js";
@@ -240,11 +247,26 @@ export class Hawser {
   /**
    * Asks the owners of agents to change them atomically, and returns the new version of each agent.
    * Each owner, in any language, receives its payload in the `prepare` function of `run`, and
-   * votes. A no vote or a missing vote changes nothing and throws `txn_aborted`. After
-   * `outcome_unknown`, read the agents' states to find the outcome. In a step, use `Turn.transact`.
+   * votes. A no vote or a missing vote changes nothing and throws `txn_aborted`. In a step, use
+   * `Turn.transact`.
+   *
+   * An `id` commits at most once, so repeat the call after `outcome_unknown` or an abort. A repeat
+   * returns the first commit. It throws `request_mismatch` for other agents or payloads, and
+   * `txn_undone` if a rollback has undone the commit.
    */
-  async transact(payloads: Record<string, unknown>, options: TransactOptions = {}): Promise<Record<string, number>> {
+  transact(payloads: Record<string, unknown>, options: TransactOnceOptions): Promise<Committed>;
+  /** Runs a new transaction with every call, and returns only the new version of each agent. */
+  transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>>;
+  async transact(payloads: Record<string, unknown>, options: TransactOptions = {}): Promise<unknown> {
     return transact(this, payloads, options);
+  }
+
+  /**
+   * Looks up a transaction of `transact`. It throws `not_found` if the transaction never began, or is
+   * older than the transaction log.
+   */
+  async showTransaction(id: string): Promise<TxnInfo> {
+    return showTransaction(this, id);
   }
 
   /**

@@ -1,0 +1,202 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Begins and looks up the transactions on which the owners of agents vote.
+
+import { random } from "../base/bytes.js";
+import { HawserError, hasCode, invalid } from "../base/errors.js";
+import { encode } from "../codec/state.js";
+import { partOf } from "../store/message.js";
+import { sleep } from "../tasks/waits.js";
+import type { Connection } from "../transport/connection.js";
+
+const maxTimeout = 600_000;
+const slack = 5000;
+const minPause = 200; // ms between two requests for an occupied id
+const maxPause = 2000;
+const onceLevel = 7; // the feature level of transactions with an id
+const inStep = "it is in the middle of a step"; // prefix of the reason with which a busy Go agent votes no
+
+/** Options for `Hawser.transact`. */
+export interface TransactOptions {
+  /** The time in ms after which a missing vote aborts the transaction. Default: 10,000. */
+  timeout?: number;
+}
+
+/** Options for a transaction that commits at most once. */
+export interface TransactOnceOptions extends TransactOptions {
+  /**
+   * The id of the transaction. The guarantee lasts as long as the transaction log (seven days by
+   * default), and ends at a restore from a backup.
+   */
+  id: string;
+}
+
+/** The result of a transaction with an id. */
+export interface Committed {
+  /** The new version of each agent, by name. */
+  versions: Record<string, number>;
+  /** Whether an earlier call with this id made the commit, so that this call changed nothing. */
+  repeated: boolean;
+}
+
+/** One agent's part in a transaction. */
+export interface TxnParticipant {
+  /** The name of the agent. */
+  agent: string;
+  /** The vote of the agent's owner. */
+  vote: "yes" | "no" | "none";
+  /** The reason for a no vote. Without a vote, the last error of `prepare`. */
+  reason?: string;
+  /** The version that the commit created, if any. */
+  version?: number;
+}
+
+/** A transaction, as `Hawser.showTransaction` returns it. Times are in RFC 3339. */
+export interface TxnInfo {
+  /** The id of the transaction. */
+  txn: string;
+  /** The progress or the outcome. */
+  state: "PENDING" | "PREPARED" | "COMMITTED" | "ABORTED";
+  /** Whether every participant knows the decision. */
+  done: boolean;
+  /** Distinguishes transactions with the same id. It needs feature level 7. */
+  attempt?: number;
+  /** The reason for an abort. */
+  reason?: string;
+  /** Whether the id commits at most once. */
+  once?: boolean;
+  /** Whether a rollback has undone the commit. */
+  undone?: boolean;
+  /** When the transaction began. */
+  begun_at: string;
+  /** When the transaction aborts if it is still undecided. */
+  deadline_at: string;
+  /** When the transaction was decided. */
+  decided_at?: string;
+  /** The agents and their votes. */
+  participants: TxnParticipant[];
+}
+
+/** Begins a transaction and waits for its decision. */
+export async function transact(
+  db: Connection,
+  payloads: object,
+  { timeout = 10_000, id: onceId }: Partial<TransactOnceOptions>,
+  signal?: AbortSignal,
+): Promise<Record<string, number> | Committed> {
+  if (!(timeout > 0 && timeout <= maxTimeout))
+    throw invalid(`the transaction timeout must be between 1 and ${maxTimeout} ms, not ${timeout}`);
+  const participants = Object.entries(payloads).map(([name, payload]) => ({
+    agent: db.nameOf(name),
+    ...partOf(encode(payload).data),
+  }));
+  for (;;) {
+    try {
+      return await attempt(db, participants, timeout, onceId);
+    } catch (error) {
+      if (!onceId || !hasCode(error, "txn_locked") || error.reasonCode !== "txn_id_in_use") throw error;
+      if (await awaitId(db, onceId, timeout, signal)) continue;
+      // The error is transient, because a participant is down.
+      throw new HawserError({ code: error.code, reason_code: error.reasonCode, retry: "backoff", detail: error.detail });
+    }
+  }
+}
+
+/**
+ * Pauses while an aborted attempt occupies an id. Returns false if the abort is still unacknowledged
+ * `timeout` ms after its deadline.
+ */
+async function awaitId(db: Connection, id: string, timeout: number, signal?: AbortSignal): Promise<boolean> {
+  const before = await showTransaction(db, id);
+  const left = Date.parse(before.deadline_at) - Date.parse((await clusterStatus(db)).machine_time);
+  if (!before.done && -left > timeout) return false;
+  await sleep(Math.min(Math.max(left, minPause), maxPause), signal);
+  return true;
+}
+
+async function clusterStatus(db: Connection) {
+  const answer = await db.call("GET", "cluster", { query: { namespace: undefined } });
+  return answer.json() as { machine_time: string; feature_level?: number };
+}
+
+/** Sends a transaction with a new deadline, and waits for its decision. */
+async function attempt(
+  db: Connection,
+  participants: object[],
+  timeout: number,
+  onceId: string | undefined,
+): Promise<Record<string, number> | Committed> {
+  const once = onceId !== undefined;
+  const id = once ? checkedId(onceId) : random(16);
+  const { machine_time, feature_level = 0 } = await clusterStatus(db);
+  const deadline = newDeadline(Date.parse(machine_time), timeout);
+  const body = JSON.stringify({ id, deadline, participants, ...(once && { once }) });
+  try {
+    // A retry at another node joins the same transaction, because it sends the same id. The timeout
+    // per attempt is chosen so that no retry starts just as the transaction's deadline passes.
+    const decided = (
+      await db.call("POST", "transactions", { body, timeout: timeout + slack, attempt: 0.4 * timeout })
+    ).json() as TxnInfo & { repeated?: boolean };
+    const versions = Object.fromEntries(decided.participants.map(({ agent, version = 0 }) => [agent, version]));
+    // After a lost response, the node marks this call's own commit as a repeat.
+    return once ? { versions, repeated: decided.repeated === true && decided.deadline_at !== deadline } : versions;
+  } catch (error) {
+    if (!(error instanceof HawserError)) throw error;
+    const { code, detail } = error;
+    if (code === "not_found") throw new HawserError({ code, retry: "backoff", detail }); // the agent may not have started yet
+    if (code === "txn_aborted") throw await aborted(db, id, detail);
+    if (once && code === "invalid" && feature_level < onceLevel) {
+      const tooOld = `a transaction with an id needs feature level ${onceLevel}; upgrade all nodes to 0.6.0 or later: ${detail}`;
+      throw new HawserError(
+        { code: "unimplemented", reason_code: "feature_level", retry: "never", detail: tooOld },
+        { cause: error },
+      );
+    }
+    if (error.retry === "never" && code !== "request_expired") throw error;
+    const remedy = once ? "repeat the call" : "look it up with showTransaction()";
+    const unknown = `transaction ${id} may have committed; ${remedy}: ${detail}`;
+    throw new HawserError({ code: "outcome_unknown", retry: "same-id", detail: unknown }, { cause: error });
+  }
+}
+
+/**
+ * Returns the error for an aborted transaction. It is transient unless a participant rejected the
+ * transaction.
+ */
+async function aborted(db: Connection, id: string, detail: string): Promise<HawserError> {
+  const txn = await showTransaction(db, id).catch(() => undefined);
+  const against = txn?.participants.find(({ vote, reason }) => vote === "no" && !reason?.startsWith(inStep));
+  if (against)
+    return new HawserError({ code: "txn_aborted", retry: "never", detail, agent: against.agent, reason: against.reason ?? "" });
+  const hint =
+    "An owner votes only if it runs with prepare. It votes between steps, and in turn.wait, turn.receive and turn.transact";
+  return new HawserError({ code: "txn_aborted", retry: "backoff", detail: `${detail}. ${hint}` });
+}
+
+/** Returns a transaction, or `undefined` if the cluster no longer has it. */
+export async function findTransaction(db: Connection, id: string): Promise<TxnInfo | undefined> {
+  try {
+    return await showTransaction(db, id);
+  } catch (error) {
+    if (hasCode(error, "not_found")) return undefined;
+    throw error;
+  }
+}
+
+/** Returns a transaction, or throws `not_found`. */
+export async function showTransaction(db: Connection, id: string): Promise<TxnInfo> {
+  return (await db.call("GET", `transactions/${checkedId(id)}`)).json() as TxnInfo;
+}
+
+/** Rejects an id that a URL cannot carry. The node checks the other rules. */
+function checkedId(id: unknown): string {
+  if (typeof id === "string" && !["", ".", ".."].includes(id) && !id.includes("/")) return id;
+  throw invalid(`a transaction id must be a string such as "order-42", not ${JSON.stringify(id)}`);
+}
+
+/** Returns a deadline as a node prints it. Its random nanoseconds identify one call. */
+function newDeadline(now: number, timeout: number): string {
+  const nanos = String(1 + (Number.parseInt(random(4), 16) % 999_999)).padStart(6, "0");
+  return new Date(now + timeout - 1).toISOString().replace("Z", `${nanos.replace(/0+$/, "")}Z`);
+}
