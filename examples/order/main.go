@@ -119,7 +119,8 @@ type clerk struct {
 	Current *attempt `json:"current,omitempty"`
 }
 
-// attempt holds the fields that identify a transaction when it is retried.
+// attempt holds the fields that identify a transaction when it is retried. The stored deadline
+// makes a refusal final: a frozen clerk that resumes cannot begin another attempt.
 type attempt struct {
 	Order    order     `json:"order"`
 	Deadline time.Time `json:"deadline"`
@@ -162,22 +163,28 @@ func take(c *client.Client) agent.Step[clerk] {
 // decide starts or joins the transaction of an order. It returns the reason if the order was
 // refused, and "" if it was accepted.
 func decide(ctx context.Context, c *client.Client, a attempt) (refused string, err error) {
-	txn := client.Txn{ID: a.Order.ID, Deadline: a.Deadline}
+	txn := client.Txn{ID: a.Order.ID, Once: true, Deadline: a.Deadline}
 	for _, name := range []string{bookName, stockName, paymentName} {
 		txn.Participants = append(txn.Participants, client.TxnTask{Agent: name, Payload: encode(a.Order)})
 	}
-	_, err = c.Transact(ctx, txn)
+	info, err := c.Transact(ctx, txn)
 	if aborted, ok := errors.AsType[*hawser.TxnAbortedError](err); ok {
 		return aborted.Txn.Reason, nil
 	}
-	if errors.Is(err, hawser.ErrRequestExpired) {
-		// The transaction has already ended or never started. It committed if the book contains the
-		// order.
+	switch {
+	case errors.Is(err, hawser.ErrRequestExpired):
+		// The transaction never began, or is older than the log. The book shows which.
 		found, err := client.RestoreJSON[book](ctx, c.Agent(bookName))
 		if _, taken := found.Orders[a.Order.ID]; err != nil || taken {
 			return "", err
 		}
 		return "timed out", nil
+	case errors.Is(err, hawser.ErrRequestMismatch):
+		return "another order has this id", nil
+	case errors.Is(err, hawser.ErrTxnUndone):
+		return "the order was rolled back", nil
+	case err == nil && info.Repeated && !info.DeadlineAt.Equal(a.Deadline):
+		return "duplicate order", nil // a repeat with the same deadline only resumes this attempt
 	}
 	return "", err
 }

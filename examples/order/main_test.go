@@ -6,10 +6,12 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -181,5 +183,27 @@ func TestOrder_TooLate(t *testing.T) {
 	}
 	if refused, err := decide(t.Context(), c, late); err != nil || refused != "" {
 		t.Errorf("refused: %q, %v", refused, err)
+	}
+}
+
+// Claim: a resumed attempt is accepted again, but the same order in a new attempt is a duplicate.
+func TestOrder_Repeated(t *testing.T) {
+	c := hawsertest.Start(t)
+	if err := open(t.Context(), c); err != nil {
+		t.Fatal(err)
+	}
+	yes := client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) { return nil, nil }}
+	var voters sync.WaitGroup
+	t.Cleanup(voters.Wait)
+	for _, name := range []string{bookName, stockName, paymentName} {
+		voters.Go(func() { _ = c.Agent(name).Participate(t.Context(), yes) })
+	}
+	first := attempt{Order: nth(1), Deadline: time.Now().Add(2 * time.Minute)}
+	second := attempt{Order: nth(1), Deadline: first.Deadline.Add(time.Second)}
+	for i, a := range []attempt{first, first, second} {
+		want := []string{"", "", "duplicate order"}[i]
+		if refused, err := decide(t.Context(), c, a); err != nil || refused != want {
+			t.Errorf("call %d: got %q, %v, want %q", i, refused, err, want)
+		}
 	}
 }

@@ -7,6 +7,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -25,6 +26,7 @@ const usage = `usage:
   postgres setup                        create the tables, and an account alice with a balance of 1000
   postgres wallet WALLET                own a wallet and vote in its transactions, until Ctrl-C
   postgres move WALLET ACCOUNT AMOUNT   move money from the account to the wallet, or back if negative
+                [ID]                    a repeat with the same ID changes nothing
   postgres show WALLET                  show the balances and the open transactions
 
 HAWSER_ENDPOINTS names the cluster (default ` + client.DefaultEndpoint + `), DATABASE_URL or the
@@ -68,21 +70,26 @@ func run(ctx context.Context, args []string) error {
 	case command == "wallet" && len(args) == 1:
 		return serve(ctx, c, pool, args[0], slog.New(slog.NewTextHandler(os.Stderr, nil)))
 	case command == "move" && len(args) == 3:
-		return move(ctx, c, args[0], args[1], args[2])
+		return move(ctx, c, args[0], args[1], args[2], rand.Text())
+	case command == "move" && len(args) == 4:
+		return move(ctx, c, args[0], args[1], args[2], args[3])
 	case command == "show" && len(args) == 1:
 		return show(ctx, c, pool, args[0])
 	}
 	return errors.New(usage)
 }
 
-func move(ctx context.Context, c *client.Client, wallet, account, amount string) error {
+func move(ctx context.Context, c *client.Client, wallet, account, amount, id string) error {
 	n, err := strconv.ParseInt(amount, 10, 64)
 	if err != nil {
 		return err
 	}
-	info, err := c.Transact(ctx, client.Txn{Participants: []client.TxnTask{transfer{Account: account, Amount: n}.task(wallet)}})
+	info, err := c.Transact(ctx, client.Txn{ID: id, Once: true, Participants: []client.TxnTask{transfer{Account: account, Amount: n}.task(wallet)}})
 	if err != nil {
 		return err
+	}
+	if info.Repeated {
+		fmt.Println("an earlier call has made this transfer")
 	}
 	fmt.Printf("%s %s: version %d of %s\n", info.ID, info.State, info.Participants[0].Version, wallet)
 	return nil

@@ -299,12 +299,12 @@ func TestTransfer_OrphansAreFinished(t *testing.T) {
 				t.Fatal("nothing is prepared")
 			}
 			eventually(t, "the transaction is over", func() bool {
-				_, err := r.client.Txn(t.Context(), name+"-1")
-				if err == nil && c.moved > 0 {
+				removed := isRemoved(t, r.client, name+"-1")
+				if !removed && c.moved > 0 {
 					info, err := r.client.ResolveTxn(t.Context(), name+"-1", name, "its owner is gone")
 					return err == nil && info.Done
 				}
-				return errors.Is(err, hawser.ErrNotFound)
+				return removed
 			})
 			r.start(t, role{Wallets: []string{name}})
 			eventually(t, "nothing is prepared", func() bool { return len(r.prepared(t, name+"-1")) == 0 })
@@ -331,10 +331,7 @@ func TestTransfer_SurvivesFailoverToAnOlderCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.settled(t, txn)
-	eventually(t, "the transaction is over", func() bool {
-		_, err := r.client.Txn(t.Context(), txn)
-		return errors.Is(err, hawser.ErrNotFound)
-	})
+	eventually(t, "the transaction is over", func() bool { return isRemoved(t, r.client, txn) })
 	first.kill()
 	for _, sql := range []string{
 		`UPDATE accounts SET balance = balance + 10 WHERE name = 'copied';
@@ -395,4 +392,15 @@ func TestTransfer_SurvivesTheLeader(t *testing.T) {
 	if err := killed.ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// isRemoved reports whether the cluster has removed a transaction from its list.
+func isRemoved(t *testing.T, c *client.Client, id string) bool {
+	t.Helper()
+	for info, err := range c.Txns(t.Context()) {
+		if err != nil || info.ID.ID == id {
+			return false
+		}
+	}
+	return true
 }

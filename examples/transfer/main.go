@@ -7,10 +7,14 @@
 //	go run ./cmd/hawser dev --nodes 3              # in another terminal
 //	go run ./examples/transfer serve alice bob     # kill -9 it, and run it again
 //	go run ./examples/transfer move alice bob 30   # in a third
+//
+// An id after the amount makes a transfer safe to repeat. That guarantee ends with the transaction
+// log's time (seven days by default), and at a restore from a backup.
 package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -45,14 +49,18 @@ func run(ctx context.Context, args []string) error {
 	switch {
 	case len(args) > 1 && args[0] == "serve":
 		return serve(ctx, c, args[1:])
-	case len(args) == 4 && args[0] == "move":
+	case (len(args) == 4 || len(args) == 5) && args[0] == "move":
 		amount, err := strconv.Atoi(args[3])
 		if err != nil || amount <= 0 {
 			return fmt.Errorf("invalid amount %q: must be a positive integer", args[3])
 		}
-		return move(ctx, c, args[1], args[2], amount)
+		id := rand.Text()
+		if len(args) == 5 {
+			id = args[4]
+		}
+		return move(ctx, c, id, args[1], args[2], amount)
 	}
-	return errors.New("usage: transfer serve ACCOUNT... | transfer move FROM TO AMOUNT")
+	return errors.New("usage: transfer serve ACCOUNT... | transfer move FROM TO AMOUNT [ID]")
 }
 
 // serve owns accounts and takes part in their transfers until ctx ends.
@@ -98,6 +106,7 @@ func serveOne(ctx context.Context, account *client.Agent) error {
 			}
 			return json.Marshal(balance)
 		},
+		KeepPosition: true, // Commit updates no state in memory
 		Commit: func(_ context.Context, id hawser.TxnID, version uint64) error {
 			log.Printf("%s: transfer %s is committed, as version %d", account.ID().Name, id.ID, version)
 			return nil
@@ -110,12 +119,15 @@ func serveOne(ctx context.Context, account *client.Agent) error {
 }
 
 // move starts a transfer and waits for its outcome.
-func move(ctx context.Context, c *client.Client, from, to string, amount int) error {
-	t, err := c.Transact(ctx, client.Txn{Participants: []client.TxnTask{
+func move(ctx context.Context, c *client.Client, id, from, to string, amount int) error {
+	t, err := c.Transact(ctx, client.Txn{ID: id, Once: true, Participants: []client.TxnTask{
 		{Agent: from, Payload: fmt.Append(nil, -amount)}, {Agent: to, Payload: fmt.Append(nil, amount)},
 	}})
 	if err != nil {
 		return err
+	}
+	if t.Repeated {
+		fmt.Println("an earlier call has made this transfer")
 	}
 	for _, name := range []string{from, to} {
 		balance, err := client.RestoreJSON[int](ctx, c.Agent(name))

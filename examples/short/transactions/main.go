@@ -7,6 +7,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log"
 	"os"
@@ -28,15 +29,15 @@ func main() {
 		}))
 		return
 	}
-	for moved, amount := 0, 1; ; time.Sleep(100 * time.Millisecond) {
-		_, err := c.Transact(ctx, client.Txn{Participants: []client.TxnTask{
+	for id, moved, amount := rand.Text(), 0, 1; ; time.Sleep(100 * time.Millisecond) {
+		_, err := c.Transact(ctx, client.Txn{ID: id, Once: true, Participants: []client.TxnTask{
 			{Agent: "short/alice", Payload: fmt.Append(nil, -amount)}, {Agent: "short/bob", Payload: fmt.Append(nil, amount)},
 		}})
 		if err != nil {
-			log.Print(err) // either both wallets have changed, or neither
+			log.Print(err) // repeat the id: it commits at most once while it is in the transaction log
 			continue
 		}
-		moved, amount = moved+1, -amount
+		id, moved, amount = rand.Text(), moved+1, -amount
 		fmt.Println("moved", moved)
 	}
 }

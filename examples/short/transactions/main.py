@@ -7,6 +7,7 @@ is lost, whichever process or node dies.
 
 import sys
 import time
+from uuid import uuid4
 
 from hawserdb import Hawser, HawserError, TxnRequest, VoteNo
 
@@ -23,13 +24,14 @@ if role != "move":
     # A wallet only waits.
     hawser.run(f"short/{role}", lambda turn: turn.receive(), start=100, prepare=vote)
 else:
-    moved, amount = 0, 1
+    txn, moved, amount = uuid4().hex, 0, 1
     while True:
         time.sleep(0.1)
         try:
-            hawser.transact({"short/alice": -amount, "short/bob": amount})
+            hawser.transact({"short/alice": -amount, "short/bob": amount}, id=txn)
         except HawserError as error:
-            print(error, file=sys.stderr)  # both wallets have changed, or none
+            # Repeat the id: it commits at most once while it is in the transaction log.
+            print(error, file=sys.stderr)
             continue
-        moved, amount = moved + 1, -amount
+        txn, moved, amount = uuid4().hex, moved + 1, -amount
         print("moved", moved)
