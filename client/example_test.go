@@ -131,7 +131,7 @@ func ExampleAgent_Restore_version() {
 
 	a := c.Agent("writer")
 	_, _ = a.Save(ctx, []byte("draft"), client.Label("step", "1"), client.ContentType("text/plain"), client.Schema("v1"))
-	_, _ = a.Save(ctx, []byte("final"))
+	_, _ = a.Save(ctx, []byte("final"), client.Schema("v1"))
 	cp, err := a.Restore(ctx, client.AtVersion(1))
 	fmt.Printf("%s %v %v %d\n", cp.State, cp.Version.Labels, err, a.Head())
 	// Output: draft map[step:1] <nil> 2

@@ -424,6 +424,10 @@ func newMailbox() *mailbox { return &mailbox{full: make(chan struct{}, 1)} }
 func (m *mailbox) put(update *hawserv1.ParticipateResponse) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	last, next := m.update.GetHeader(), update.GetHeader()
+	if next.GetGeneration() == last.GetGeneration() && next.GetRevision() < last.GetRevision() {
+		return // a lagging node may still list an abort, whose rollback would undo the id's next attempt
+	}
 	m.update = update
 	if m.cancel != nil && keyOfProto(update.GetTurn()) != m.turn {
 		m.cancel()

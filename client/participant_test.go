@@ -37,3 +37,14 @@ func TestParticipantRunner_DiscardsStagedState(t *testing.T) {
 		})
 	}
 }
+
+// Claim: an update from a lagging node is dropped, unless the cluster has a new generation.
+func TestMailbox_DropsOlderUpdates(t *testing.T) {
+	m := newMailbox()
+	for _, c := range []struct{ generation, revision, want uint64 }{{1, 9, 9}, {1, 8, 9}, {1, 10, 10}, {2, 3, 3}} {
+		m.put(&hawserv1.ParticipateResponse{Header: &hawserv1.Header{Generation: c.generation, Revision: c.revision}})
+		if got := m.update.GetHeader().GetRevision(); got != c.want {
+			t.Errorf("%+v: the mailbox has revision %d", c, got)
+		}
+	}
+}

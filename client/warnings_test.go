@@ -10,7 +10,7 @@ import (
 )
 
 // Claim: without a Logger, only warnings and errors reach the program's default log.
-func TestConfig_LogsWarningsByDefault(t *testing.T) { //nolint:paralleltest // redirects the default log
+func TestConfig_LogsWarningsByDefault(t *testing.T) {
 	var out strings.Builder
 	before := log.Writer()
 	log.SetOutput(&out)

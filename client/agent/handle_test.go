@@ -172,8 +172,8 @@ func TestHandle_RunIsSilent(t *testing.T) {
 		cfg.Participant.Prepare = func(_ context.Context, credits *int, _ client.TxnRequest) (*int, error) {
 			return new(*credits + 30), nil
 		}
-		a.must(nil, agent.Run(t.Context(), a.client, cfg, func(_ context.Context, turn *agent.Turn[int]) error {
-			a.transact("yes")
+		a.must(nil, agent.Run(t.Context(), a.client, cfg, func(ctx context.Context, turn *agent.Turn[int]) error {
+			a.must(a.client.Transact(ctx, client.Txn{Participants: []client.TxnTask{{Agent: "bob"}}}))
 			*turn.State++
 			return agent.Done
 		}))
