@@ -13,20 +13,24 @@ import (
 )
 
 // Format is the number of the first archive format. An archive has format 2 if its [Header] has
-// Work set, format 3 if it has Access set, and format 4 if it has Extended set. This package reads
-// and writes all four.
+// Work set, format 3 if it has Access set, format 4 if it has Extended set, and format 5 if it has
+// TxnLog set. This package reads and writes all five.
 const Format = 1
 
 // workFormat adds work items to the first format, and accessFormat also adds tokens and rules.
-// extendedFormat adds the retention rule for finished agents.
-const workFormat, accessFormat, extendedFormat = 2, 3, 4
+// extendedFormat adds the retention rule for finished agents, and txnLogFormat the transaction logs.
+const workFormat, accessFormat, extendedFormat, txnLogFormat = 2, 3, 4, 5
 
 // IncrementFormat is the format number of an increment: a file that contains only the changes since
 // another backup. [Open] rejects an increment.
 const IncrementFormat = 101
 
-// In format 4, these flags replace the format number as the source of Header.Work and Header.Access.
-const flagWork, flagAccess = 1, 2
+// TxnLogIncrementFormat is the format number of an increment that continues an archive of format 5.
+const TxnLogIncrementFormat = 102
+
+// From format 4 on, these flags replace the format number as the source of Header.Work and Header.Access.
+// From format 5 on, the same applies to Header.Extended.
+const flagWork, flagAccess, flagExtended = 1, 2, 4
 
 const (
 	// magic is the first bytes of every archive. It contains a non-ASCII byte and line breaks, so
@@ -65,6 +69,10 @@ type Header struct {
 	// Extended indicates that the archive holds an item for which [IsExtended] is true. A [Writer]
 	// sets it when it receives such an item.
 	Extended bool
+	// TxnLog indicates that versions name their transactions and, unless Prefix is set, that the
+	// archive holds the transaction logs. A [Writer] sets it if, and only if, it receives a
+	// [TxnLogMarker].
+	TxnLog bool
 }
 
 // Position identifies a state of a cluster's data. Unlike the revision, it advances with every
@@ -102,6 +110,8 @@ func (h Header) Format() int { return int(h.format()) }
 
 func (h Header) format() uint16 {
 	switch {
+	case h.TxnLog:
+		return txnLogFormat
 	case h.Extended:
 		return extendedFormat
 	case h.Access:
@@ -113,10 +123,16 @@ func (h Header) format() uint16 {
 }
 
 func (h Header) flags() (flags uint16) {
-	if h.Extended && h.Work {
+	if h.format() < extendedFormat {
+		return 0
+	}
+	if h.TxnLog && h.Extended {
+		flags |= flagExtended
+	}
+	if h.Work {
 		flags |= flagWork
 	}
-	if h.Extended && h.Access {
+	if h.Access {
 		flags |= flagAccess
 	}
 	return flags
@@ -162,7 +178,7 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 	if len(b) < minHeader {
 		return Header{}, 0, corruptAt(int64(len(b)), "the file is truncated within its header")
 	}
-	if format := binary.BigEndian.Uint16(b[8:]); format < Format || format > extendedFormat {
+	if format := binary.BigEndian.Uint16(b[8:]); format < Format || format > txnLogFormat {
 		return Header{}, 0, newerFormat(format)
 	}
 	length := binary.BigEndian.Uint32(b[12:])
@@ -174,12 +190,12 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 }
 
 func newerFormat(format uint16) error {
-	if format == IncrementFormat {
+	if format == IncrementFormat || format == TxnLogIncrementFormat {
 		return hawser.Errorf(hawser.CodeUnimplemented, "archive", "",
 			"the file is an increment; it can be read only under its original name, in the same location as its full archive")
 	}
 	return hawser.Errorf(hawser.CodeUnimplemented, "archive", "",
-		"the archive has format %d, but this program supports formats up to %d; use a newer hawser", format, extendedFormat)
+		"the archive has format %d, but this program supports formats up to %d; use a newer hawser", format, txnLogFormat)
 }
 
 // parseHeader decodes the header that b holds in full.
@@ -190,8 +206,9 @@ func parseHeader(b []byte) (Header, error) {
 	}
 	format, flags := binary.BigEndian.Uint16(b[8:]), binary.BigEndian.Uint16(b[10:])
 	h := Header{Work: format >= workFormat, Access: format >= accessFormat}
-	if format == extendedFormat {
-		h = Header{Extended: true, Work: flags&flagWork != 0, Access: flags&flagAccess != 0}
+	if format >= extendedFormat {
+		h = Header{Work: flags&flagWork != 0, Access: flags&flagAccess != 0, TxnLog: format >= txnLogFormat}
+		h.Extended = format == extendedFormat || flags&flagExtended != 0
 	}
 	if flags != h.flags() {
 		return Header{}, corruptAt(10, "the header has unknown flags %04x; use a newer hawser", flags)
@@ -273,7 +290,7 @@ func parseTrailer(b []byte, header, size int64) (trailer, error) {
 		return trailer{}, corruptAt(at, "the trailer has checksum %08x, expected %08x", got, sum)
 	}
 	t := trailer{format: binary.BigEndian.Uint16(body)}
-	if t.format < Format || t.format > extendedFormat || binary.BigEndian.Uint16(body[2:]) != 0 {
+	if t.format < Format || t.format > txnLogFormat || binary.BigEndian.Uint16(body[2:]) != 0 {
 		return trailer{}, corruptAt(at, "the trailer has an unknown format")
 	}
 	for i, field := range []*int64{&t.agents, &t.table, &t.index, &t.summary, &t.size} {

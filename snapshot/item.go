@@ -12,8 +12,10 @@ import (
 )
 
 // Item is one record of an archive: a pointer to one of this package's item types. Items appear in
-// the following order, which FORMAT.md describes. First come the items of [Access], then policies,
-// then floors. The agents follow in ascending order of namespace and name. Each agent is followed
+// the following order, which FORMAT.md describes. First come the items of [Access], then the
+// [TxnLogMarker], then policies, then floors.
+//
+// The agents follow in ascending order of namespace and name. Each agent is followed
 // by the segments that it needs and that have not appeared yet, each with its contents, and then by
 // its versions, oldest first. Work items follow the last agent; see [Header].
 type Item interface {
@@ -48,6 +50,11 @@ const (
 	typeToken
 	typeRule
 	typeEnforcement
+	// The following types describe transaction logs. They were added in format 5.
+	typeTxnLogMarker
+	typeTxnLog
+	typeTxnRollback
+	typeDecision
 )
 
 // MaxItem is the maximum size of an encoded item in bytes.
@@ -113,7 +120,7 @@ type Part struct {
 
 // Version is a version of the agent that the last Agent item in the archive describes.
 type Version struct {
-	// The Agent field of Version is not set.
+	// The Agent field of Version is not set. Its field Txn is set from format 5 on.
 	hawser.Version
 	// Kind, Nonce and Expect describe the request that created the version.
 	Kind   hawser.RequestKind
@@ -187,6 +194,11 @@ var itemTypes = map[itemType]struct {
 	typeToken:       {"token", func() Item { return new(Token) }},
 	typeRule:        {"rule", func() Item { return new(Rule) }},
 	typeEnforcement: {"enforcement", func() Item { return new(Enforcement) }},
+
+	typeTxnLogMarker: {"transaction log marker", func() Item { return new(TxnLogMarker) }},
+	typeTxnLog:       {"transaction log", func() Item { return new(TxnLog) }},
+	typeTxnRollback:  {"rollback", func() Item { return new(TxnRollback) }},
+	typeDecision:     {"decision", func() Item { return new(Decision) }},
 }
 
 // String returns the name of the type.

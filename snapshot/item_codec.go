@@ -97,9 +97,10 @@ func (p *Part) fields(f *fields) {
 
 func (v *Version) fields(f *fields) {
 	hasExpect, hasOrigin, created := v.Expect != nil, !v.Origin.IsZero(), v.CreatedAt.UnixNano()
+	hasTxn := v.Txn != ""
 	f.Byte((*byte)(&v.Kind))
 	f.Byte((*byte)(&v.State))
-	f.flags(&v.Pinned, &hasExpect, &hasOrigin)
+	f.flags(&v.Pinned, &hasExpect, &hasOrigin, &hasTxn)
 	f.Raw(v.Nonce[:])
 	f.Raw(v.SHA256[:])
 	f.Uint(&v.Number)
@@ -122,6 +123,9 @@ func (v *Version) fields(f *fields) {
 	}
 	for i := range codec.Items(&f.Fields, 3, &v.DerivedFrom) {
 		f.ref(&v.DerivedFrom[i])
+	}
+	if hasTxn {
+		f.names(&v.Txn)
 	}
 	f.check(v.Kind == hawser.RequestSave || v.Kind == hawser.RequestRollback || v.Kind == hawser.RequestFork, "no version is made like that")
 	f.check(v.State == hawser.VersionLive || v.State == hawser.VersionBad, "its state is impossible")

@@ -64,6 +64,9 @@ var counters = []struct {
 	{"floors", typeFloor, func(s *Summary) *uint64 { return &s.Floors }},
 	{"tokens", typeToken, func(s *Summary) *uint64 { return &s.Tokens }},
 	{"rules", typeRule, func(s *Summary) *uint64 { return &s.Rules }},
+	{"transaction logs", typeTxnLog, func(s *Summary) *uint64 { return &s.TxnLogs }},
+	{"rollbacks", typeTxnRollback, func(s *Summary) *uint64 { return &s.TxnRollbacks }},
+	{"decisions", typeDecision, func(s *Summary) *uint64 { return &s.Decisions }},
 }
 
 // checkCounts returns an error that matches hawser.ErrCorrupt if a count in read differs from the

@@ -4,6 +4,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -161,10 +162,12 @@ func (s *sectionChecker) end() error {
 }
 
 // orderChecker checks that an archive's retention policies, namespace floors and agents are sorted,
-// and that its tokens and access rules precede them.
+// and that its tokens, its access rules and its marker precede them.
 type orderChecker struct {
 	stage itemType // type of the last Policy, Floor or Agent item
 	last  string   // sort key of the last policy, floor or agent
+	// isMarked is set after the TxnLogMarker.
+	isMarked bool
 }
 
 func (o *orderChecker) add(item Item) error {
@@ -176,10 +179,11 @@ func (o *orderChecker) add(item Item) error {
 		k = item.Namespace
 	case *Agent:
 		k = key(item.ID)
-	case *Token, *Rule, *Enforcement:
-		if o.stage != 0 {
-			return corruptItem("a %s comes after a %s", item.itemType(), o.stage)
+	case *Token, *Rule, *Enforcement, *TxnLogMarker:
+		if o.stage != 0 || o.isMarked {
+			return corruptItem("a %s comes after a %s", item.itemType(), cmp.Or(o.stage, typeTxnLogMarker))
 		}
+		o.isMarked = item.itemType() == typeTxnLogMarker
 		return nil
 	default:
 		return nil
@@ -240,6 +244,12 @@ func CheckNames(item Item) error {
 				return badName(fmt.Errorf("transaction %q: %w", item.ID, err))
 			}
 		}
+	case *TxnLog:
+		return badName(hawser.CheckNamespace(item.Namespace))
+	case *TxnRollback:
+		return badName(checkAgent(item.Agent))
+	case *Decision:
+		return CheckNames(&item.Transaction)
 	case *Cut:
 		for _, a := range item.Agents {
 			if err := checkAgent(hawser.AgentID{Namespace: item.Name.Namespace, Name: a.Name}); err != nil {

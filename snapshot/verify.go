@@ -5,6 +5,7 @@ package snapshot
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -144,6 +145,7 @@ func (v *verifier) clusterItem(o *orderChecker, item Item) error {
 		v.counted.Policies++
 	case *Floor:
 		v.counted.Floors++
+	case *TxnLogMarker:
 	case *Token, *Rule, *Enforcement:
 		if err := v.counted.addAccess(v.shared.archive.header, item); err != nil {
 			return err
@@ -154,7 +156,12 @@ func (v *verifier) clusterItem(o *orderChecker, item Item) error {
 	if err := o.add(item); err != nil {
 		return err
 	}
-	return CheckNames(item)
+	return v.checkItem(item)
+}
+
+// checkItem checks the names in an item, and that the archive's format allows the item.
+func (v *verifier) checkItem(item Item) error {
+	return cmp.Or(CheckNames(item), v.shared.archive.header.checkFormat(item))
 }
 
 // work checks each work item.
@@ -166,7 +173,7 @@ func (v *verifier) work() error {
 			return nil
 		}
 		if err == nil {
-			if err = CheckNames(item); item.itemType() < typeInbox || item.itemType().isAccess() {
+			if err = v.checkItem(item); !item.itemType().isWork() {
 				err = corruptItem("unexpected %s among the work items", item.itemType())
 			}
 			v.counted.addWork(item)
@@ -240,7 +247,7 @@ func (v *verifier) agent(e Entry) error {
 			break // the damage is already reported, and the missing versions are counted below
 		}
 		got.addVersion(version)
-		if err := CheckNames(version); err != nil {
+		if err := v.checkItem(version); err != nil {
 			v.damaged(e.offset, e.ID, err)
 		}
 		if err := v.version(h, version); err != nil {

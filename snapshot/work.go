@@ -92,6 +92,8 @@ type Transaction struct {
 	BegunAt, DecidedAt uint64
 	Reason             string
 	Participants       []Participant
+	// Repeat is zero below format 5, and if the transaction began before its cluster kept a log.
+	Repeat TxnRepeat
 }
 
 // Participant is an agent of a [Transaction].
@@ -150,7 +152,11 @@ func (*Transaction) itemType() itemType { return typeTransaction }
 func (*Cut) itemType() itemType         { return typeCut }
 
 // IsWork reports whether encoded is a work item: an item that describes messages, sessions,
-// effects, transactions or cuts.
+// effects, transactions, cuts or transaction logs.
 func IsWork(encoded []byte) bool {
-	return len(encoded) > 0 && itemType(encoded[0]) >= typeInbox && itemType(encoded[0]) <= typeCut
+	return len(encoded) > 0 && itemType(encoded[0]).isWork()
+}
+
+func (t itemType) isWork() bool {
+	return t >= typeInbox && t <= typeCut || t >= typeTxnLog && t <= typeDecision
 }

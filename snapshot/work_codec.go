@@ -92,7 +92,8 @@ const (
 
 func (t *Transaction) fields(f *fields) {
 	f.names(&t.ID.Namespace, &t.ID.ID)
-	f.flags(&t.Past, &t.Manual)
+	hasRepeat := t.Repeat != TxnRepeat{}
+	f.flags(&t.Past, &t.Manual, &hasRepeat)
 	f.Byte((*byte)(&t.State))
 	f.Raw(t.Digest[:])
 	f.Int63(&t.Begun, &t.Deadline, &t.Decided)
@@ -106,6 +107,9 @@ func (t *Transaction) fields(f *fields) {
 		f.counters(&p.Epoch, &p.Version)
 		f.Raw(p.Digest[:])
 		f.String(&p.Reason)
+	}
+	if hasRepeat {
+		t.Repeat.fields(f)
 	}
 	f.check(t.BegunAt > 0 && t.State.Decided() == (t.DecidedAt > 0), "its revisions do not fit its state")
 }

@@ -45,6 +45,7 @@ type Writer struct {
 // NewWriter returns a Writer that writes an archive with the given header to w. There is no need to
 // buffer w, which receives frames of up to 1 MiB. Errors match hawser.ErrInvalid.
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
+	h.TxnLog = false // until the marker arrives
 	x := &Writer{w: w, sum: sha256.New(), kind: frameCluster, deps: newDependencyTracker(), header: h, trailer: trailer{format: h.format()}}
 	x.summary.lateHeader = lateHeader{h.Continues, h.Position, h.AccessWithheld}
 	b := encodeHeader(h)
@@ -119,6 +120,12 @@ func (w *Writer) record(item Item) error {
 		return nil
 	case *Token, *Rule, *Enforcement:
 		return w.summary.addAccess(w.header, item)
+	case *TxnLogMarker:
+		w.header.TxnLog = true
+		return nil
+	}
+	if err := w.header.checkFormat(item); err != nil {
+		return err
 	}
 	if w.work > 0 {
 		w.summary.addWork(item)

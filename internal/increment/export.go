@@ -33,10 +33,16 @@ func (r *Replay) Export(ctx context.Context, patch io.Writer) (*snapshot.PatchWr
 	if err := access.Each(x.w.Append); err != nil {
 		return nil, err
 	}
+	if h.TxnLog {
+		if err := x.w.Append(&snapshot.TxnLogMarker{}); err != nil {
+			return nil, err
+		}
+	}
 	steps := []func(context.Context) error{x.findPurged, x.agents}
 	if r.selection.isAll() {
 		steps = []func(context.Context) error{
 			x.findPurged, x.policies, x.floorItems, x.agents, x.indexWork, x.inboxes, x.sessions, x.journals, x.transactions, x.cuts,
+			x.txnLogs, x.txnRollbacks, x.decisions,
 			func(context.Context) error { return x.base.read.Check(x.base.Archive) },
 		}
 	}
@@ -109,7 +115,7 @@ func (x *exporter) policies(ctx context.Context) error {
 		switch item := found.Item.(type) {
 		case *snapshot.Floor:
 			x.raiseFloor(*item)
-		case *snapshot.Policy, *snapshot.Token, *snapshot.Rule, *snapshot.Enforcement:
+		case *snapshot.Policy, *snapshot.Token, *snapshot.Rule, *snapshot.Enforcement, *snapshot.TxnLogMarker:
 		default:
 			return errUnexpected(item)
 		}

@@ -18,6 +18,7 @@ import (
 // item of its kind.
 type workIndex struct {
 	inboxes, sessions, transactions, cuts snapshot.Range
+	txnLogs, txnRollbacks, decisions      snapshot.Range
 	// journals is sorted by number. owned holds the indexes of the journals that have an owner, sorted
 	// by owner.
 	journals []storedJournal
@@ -46,6 +47,12 @@ func (x *exporter) indexWork(ctx context.Context) error {
 			r = &w.transactions
 		case *snapshot.Cut:
 			r = &w.cuts
+		case *snapshot.TxnLog:
+			r = &w.txnLogs
+		case *snapshot.TxnRollback:
+			r = &w.txnRollbacks
+		case *snapshot.Decision:
+			r = &w.decisions
 		default:
 			return errUnexpected(item)
 		}
@@ -161,5 +168,21 @@ func (x *exporter) transactions(ctx context.Context) error {
 	}
 	return copySorted(ctx, x, x.work.transactions, Key{kindPast}, Key{kindPast + 1}, func(t *snapshot.Transaction) (rank, bool) {
 		return rank{t.ID.Namespace, t.DecidedAt}, true
+	})
+}
+
+func (x *exporter) txnLogs(ctx context.Context) error {
+	return copyMerged(ctx, x, x.work.txnLogs, kindTxnLog, func(l *snapshot.TxnLog) Key { return TxnLogKey(l.Namespace) })
+}
+
+func (x *exporter) txnRollbacks(ctx context.Context) error {
+	return copyMerged(ctx, x, x.work.txnRollbacks, kindTxnRollback, func(r *snapshot.TxnRollback) Key {
+		return TxnRollbackKey(r.Agent, r.Time, r.Revision)
+	})
+}
+
+func (x *exporter) decisions(ctx context.Context) error {
+	return copyMerged(ctx, x, x.work.decisions, kindDecision, func(d *snapshot.Decision) Key {
+		return DecisionKey(d.ID.Namespace, d.Decided, d.DecidedAt, d.BegunAt)
 	})
 }

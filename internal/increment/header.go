@@ -31,6 +31,8 @@ type Header struct {
 	CreatedAt  time.Time
 	// The increment contains the changes after From, up to and including To.
 	From, To snapshot.Position
+	// TxnLog is as in [snapshot.Header]. It is equal in all files of a chain.
+	TxnLog bool
 }
 
 // Follows reports whether the increment applies to the state that an archive with header a holds.
@@ -48,6 +50,7 @@ func IsOrdered(a, b snapshot.Position) bool {
 func (h Header) Archive() snapshot.Header {
 	return snapshot.Header{
 		ClusterID: h.ClusterID, Continues: h.Continues, Generation: h.Generation, Revision: h.Revision, CreatedAt: h.CreatedAt, Position: h.To, Work: true,
+		TxnLog: h.TxnLog,
 	}
 }
 
@@ -69,7 +72,11 @@ func (h *Header) fields(f *codec.Fields) {
 }
 
 func encodeHeader(h Header) []byte {
-	f := codec.Encoder(append(binary.BigEndian.AppendUint16([]byte(magic), snapshot.IncrementFormat), 0, 0))
+	format := uint16(snapshot.IncrementFormat)
+	if h.TxnLog {
+		format = snapshot.TxnLogIncrementFormat
+	}
+	f := codec.Encoder(append(binary.BigEndian.AppendUint16([]byte(magic), format), 0, 0))
 	h.fields(&f)
 	return binary.BigEndian.AppendUint32(f.Buffer(), record.Checksum(f.Buffer()))
 }
@@ -77,15 +84,17 @@ func encodeHeader(h Header) []byte {
 // parseHeader decodes the first headerSize bytes of a file.
 func parseHeader(b []byte) (h Header, err error) {
 	body, sum := b[:headerSize-4], binary.BigEndian.Uint32(b[headerSize-4:])
-	switch format := binary.BigEndian.Uint16(b[8:]); {
+	format := binary.BigEndian.Uint16(b[8:])
+	switch {
 	case string(b[:len(magic)]) != magic || format < snapshot.IncrementFormat:
 		return h, corrupt("the file does not begin with the signature of an increment")
-	case format > snapshot.IncrementFormat:
+	case format > snapshot.TxnLogIncrementFormat:
 		return h, hawser.Errorf(hawser.CodeUnimplemented, "increment", "",
-			"the increment has format %d, but this program supports format %d; use a newer hawser", format, snapshot.IncrementFormat)
+			"the increment has format %d, but this program supports formats up to %d; use a newer hawser", format, snapshot.TxnLogIncrementFormat)
 	case record.Checksum(body) != sum:
 		return h, corrupt("the header has checksum %08x, expected %08x", record.Checksum(body), sum)
 	}
+	h.TxnLog = format == snapshot.TxnLogIncrementFormat
 	f := codec.Decoder(body[12:])
 	if h.fields(&f); f.End() != nil || binary.BigEndian.Uint16(b[10:]) != 0 {
 		return Header{}, corrupt("the header is invalid")

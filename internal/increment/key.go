@@ -31,6 +31,9 @@ const (
 	kindCut         = 'P'
 	kindComplete    = 'Q'
 	kindPurged      = 'R'
+	kindTxnLog      = 'S'
+	kindTxnRollback = 'T'
+	kindDecision    = 'U'
 )
 
 // kindContinued exists only in the store of a [Replay]. It marks an agent whose history an increment
@@ -130,6 +133,25 @@ func TransactionKey(id hawser.TxnID, isPast bool) Key {
 
 // CutKey returns the key of a Cut item.
 func CutKey(name hawser.AgentID) Key { return nameKey(kindCut, name.Namespace, name.Name) }
+
+// TxnLogKey returns the key of a TxnLog item.
+func TxnLogKey(namespace string) Key { return append(Key{kindTxnLog}, namespace...) }
+
+// TxnRollbackKey returns the key of a TxnRollback item.
+func TxnRollbackKey(agent hawser.AgentID, time int64, revision uint64) Key {
+	return append(logItemKey(kindTxnRollback, agent.Namespace, time, revision), agent.Name...)
+}
+
+// DecisionKey returns the key of a Decision item. The argument begun is the revision at which the
+// transaction began.
+func DecisionKey(namespace string, time int64, revision, begun uint64) Key {
+	return binary.BigEndian.AppendUint64(logItemKey(kindDecision, namespace, time, revision), begun)
+}
+
+func logItemKey(kind byte, namespace string, time int64, revision uint64) Key {
+	key := binary.BigEndian.AppendUint64(nameKey(kind, namespace, ""), uint64(time))
+	return binary.BigEndian.AppendUint64(key, revision)
+}
 
 // purgedKey returns the key of a record without items, which declares that [Without] has removed an
 // agent from the increment.

@@ -106,6 +106,12 @@ func eachMerged[T snapshot.Item](ctx context.Context, x *exporter, old snapshot.
 	})
 }
 
+// copyMerged writes the items of all keys of one kind. Unlike [copyKind], it keeps no keys in memory, so
+// the range old must be as for [eachMerged].
+func copyMerged[T snapshot.Item](ctx context.Context, x *exporter, old snapshot.Range, kind byte, keyOf func(T) Key) error {
+	return eachMerged(ctx, x, old, keyOf, Key{kind}, Key{kind + 1}, func(m mergedItem[T]) error { return m.writeTo(x.w) })
+}
+
 // rank is the place of a record in an archive. Ranks sort by namespace, and then by number.
 type rank struct {
 	namespace string

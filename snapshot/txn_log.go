@@ -1,0 +1,123 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import "github.com/hawserdb/hawser"
+
+// TxnLogMarker declares that the items come from a cluster that keeps transaction logs. It follows
+// the items of [Access], and precedes all others. It gives an archive format 5, and lets a cluster
+// that would lose the logs refuse an import at its start.
+type TxnLogMarker struct{}
+
+// TxnLog holds the settings and the reach of a namespace's transaction log.
+type TxnLog struct {
+	Namespace string
+	// Keep is in nanoseconds.
+	Keep     int64
+	MaxBytes uint64
+	// Since is the time from which the log has every decision. Evicted is the time of the newest
+	// decision that was removed because of MaxBytes. Both are Unix nanoseconds, 0 for never.
+	Since, Evicted int64
+}
+
+// TxnRollback records that version Made of a participant is a copy of its version To. These records
+// determine whether a commit is undone.
+type TxnRollback struct {
+	Agent    hawser.AgentID
+	Made, To uint64
+	// Time is in Unix nanoseconds.
+	Time     int64
+	Revision uint64
+}
+
+// Decision is an entry of a transaction log. It shows every participant as acknowledged, and Past is
+// not set. A [Transaction] with the same ID and BegunAt has the actual acknowledgements.
+type Decision struct{ Transaction }
+
+// TxnRepeat determines how a cluster answers a later request with a transaction's ID.
+type TxnRepeat struct {
+	// Content identifies the participants and payloads.
+	Content hawser.Hash
+	// Once is set if the ID must not commit again.
+	Once bool
+	// EarlierCommits counts the earlier commits with the ID.
+	EarlierCommits uint64
+	// Joined is the latest deadline of the other requests that waited for the transaction, or 0.
+	Joined int64
+}
+
+// NeedsTxnLog reports whether item needs archive format 5, which release 0.5.0 cannot read.
+func NeedsTxnLog(item Item) bool {
+	switch item := item.(type) {
+	case *TxnLogMarker, *TxnLog, *TxnRollback, *Decision:
+		return true
+	case *Version:
+		return item.Txn != ""
+	case *Transaction:
+		return item.Repeat != TxnRepeat{}
+	}
+	return false
+}
+
+// WithoutTxnLog returns item as the formats below 5 contain it, or nil if they omit it. It does not
+// modify item.
+func WithoutTxnLog(item Item) Item {
+	if !NeedsTxnLog(item) {
+		return item
+	}
+	switch item := item.(type) {
+	case *Version:
+		older := *item
+		older.Txn = ""
+		return &older
+	case *Transaction:
+		older := *item
+		older.Repeat = TxnRepeat{}
+		return &older
+	}
+	return nil
+}
+
+// checkFormat returns an error if item needs format 5, and h has an earlier format.
+func (h Header) checkFormat(item Item) error {
+	if !h.TxnLog && NeedsTxnLog(item) {
+		return corruptItem("this %s item requires archive format %d", item.itemType(), txnLogFormat)
+	}
+	return nil
+}
+
+func (*TxnLogMarker) itemType() itemType { return typeTxnLogMarker }
+func (*TxnLog) itemType() itemType       { return typeTxnLog }
+func (*TxnRollback) itemType() itemType  { return typeTxnRollback }
+func (*Decision) itemType() itemType     { return typeDecision }
+
+func (*TxnLogMarker) fields(*fields) {}
+
+func (l *TxnLog) fields(f *fields) {
+	f.names(&l.Namespace)
+	f.Int63(&l.Keep)
+	f.Uint(&l.MaxBytes)
+	f.Int63(&l.Since, &l.Evicted)
+	f.check(l.Keep > 0 && l.MaxBytes > 0, "a limit is zero")
+}
+
+func (r *TxnRollback) fields(f *fields) {
+	f.names(&r.Agent.Namespace, &r.Agent.Name)
+	f.counters(&r.Made, &r.To, &r.Revision)
+	f.Int63(&r.Time)
+	f.check(r.To < r.Made, "its target is not an earlier version")
+}
+
+func (d *Decision) fields(f *fields) {
+	d.Transaction.fields(f)
+	f.check(d.State.Decided() && !d.Past, "it is undecided, or marked as remembered")
+}
+
+func (r *TxnRepeat) fields(f *fields) {
+	f.Raw(r.Content[:])
+	f.flags(&r.Once)
+	f.counters(&r.EarlierCommits)
+	f.Int63(&r.Joined)
+	f.check(r.Content != hawser.Hash{}, "the hash of its content is zero")
+}
