@@ -13,13 +13,14 @@ import (
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/fsm/txnlog"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
 // ExportWork yields the work items of an archive: the messages and effects of the selected agents.
-// If prefix is empty, it also yields sessions, transactions and cuts. Agents are selected as in
-// [history.View.Export]. ExportWork stops at the first error from yield and returns that error.
-// yield must not retain or modify the items.
+// If prefix is empty, it also yields sessions, transactions, cuts and transaction logs. Agents are
+// selected as in [history.View.Export]. ExportWork stops at the first error from yield and returns
+// that error. yield must not retain or modify the items.
 func ExportWork(ctx context.Context, c cut.Cuts, namespace, prefix string, yield func(snapshot.Item) error) error {
 	if c.State.Importing {
 		return table.ErrImporting()
@@ -43,7 +44,10 @@ func ExportWork(ctx context.Context, c cut.Cuts, namespace, prefix string, yield
 	if err := c.Txns.Export(namespace, emit); err != nil {
 		return err
 	}
-	return c.Export(namespace, emit)
+	if err := c.Export(namespace, emit); err != nil {
+		return err
+	}
+	return txnlog.Archive{Tx: c.Tx}.Export(namespace, emit)
 }
 
 // ImportWork is like [history.ImportItems] for messages, effects, transactions and cuts. These
@@ -108,6 +112,16 @@ func (m importer) importItem(item snapshot.Item, w *history.Work) (refusal, err 
 		}
 	case *snapshot.Cut:
 		refusal, err = m.Import(item)
+	case *snapshot.TxnLog:
+		refusal, err = txnlog.Archive{Tx: m.Tx}.ImportHeader(item)
+	case *snapshot.TxnRollback:
+		if refusal = w.CheckTimes(item.Time); refusal == nil {
+			refusal, err = txnlog.Archive{Tx: m.Tx}.ImportRollback(item)
+		}
+	case *snapshot.Decision:
+		if refusal = w.CheckTimes(item.Decided); refusal == nil {
+			refusal, err = m.ImportDecision(item)
+		}
 	default:
 		refusal = fmt.Errorf("a %T is no work of agents", item)
 	}
@@ -125,6 +139,10 @@ func newestRevision(item snapshot.Item) uint64 {
 		return uint64(item.Revision)
 	case *snapshot.Transaction:
 		return max(item.BegunAt, item.DecidedAt)
+	case *snapshot.Decision:
+		return newestRevision(&item.Transaction)
+	case *snapshot.TxnRollback:
+		return item.Revision
 	case *snapshot.Cut:
 		newest := item.Revision
 		for i := range item.Rollbacks {

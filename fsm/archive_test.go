@@ -175,6 +175,7 @@ func checkArchive(t *testing.T, m *fsm.Machine) {
 	i := restore(t, m)
 	fsm.CheckStore(t, i.m)
 	before, after := comparableItems(t, exportedWork(t, m, "", "")), comparableItems(t, exportedWork(t, i.m, "", ""))
+	after = withoutImportAborts(t, m, before, after)
 	for n := range max(len(before), len(after)) {
 		if n >= len(before) || n >= len(after) || !reflect.DeepEqual(before[n], after[n]) {
 			t.Fatalf("%d items of work, restored %d; the first that differs is\n%+v, was\n%+v", len(before), len(after), after[n:min(n+1, len(after))], before[n:min(n+1, len(before))])
@@ -195,7 +196,7 @@ func comparableItems(t *testing.T, items [][]byte) (parsed []snapshot.Item) {
 			item.Touched, item.Deadline = 0, 0
 		case *snapshot.Transaction:
 			if item.State == hawser.TxnAborted || !item.State.Decided() {
-				aborted := &snapshot.Transaction{ID: item.ID, Manual: item.Manual, State: hawser.TxnAborted, Digest: item.Digest, BegunAt: item.BegunAt}
+				aborted := &snapshot.Transaction{ID: item.ID, Manual: item.Manual, State: hawser.TxnAborted, Digest: item.Digest, BegunAt: item.BegunAt, Repeat: item.Repeat}
 				for _, p := range item.Participants {
 					p.Acknowledged, p.Reason = p.Acknowledged || p.Vote != hawser.VoteYes || p.Quiet, ""
 					aborted.Participants = append(aborted.Participants, p)

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/txnlog"
 	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -102,6 +103,7 @@ func (c *Changes) Header(at time.Time) increment.Header {
 	info := c.v.Info()
 	return increment.Header{
 		ClusterID: info.ClusterID, Continues: info.Continues, Generation: info.Generation, Revision: info.Revision, CreatedAt: at, From: c.From, To: c.To,
+		TxnLog: c.v.HasTxnLog(),
 	}
 }
 
@@ -158,6 +160,8 @@ func (c *Changes) export(ctx context.Context, put increment.Put) error {
 			err = eachKey(keys, emit, cuts.Inboxes.ExportChanged)
 		case table.PrefixTxn, table.PrefixPast:
 			err = eachKey(keys, emit, cuts.Txns.ExportChanged)
+		case table.PrefixTxnLogHeader, table.PrefixTxnLog:
+			err = eachKey(keys, emit, txnlog.Archive{Tx: cuts.Tx}.ExportChanged)
 		case table.PrefixCut:
 			err = eachKey(keys, emit, cuts.ExportChanged)
 		case table.AccessKey()[0]:

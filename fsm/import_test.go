@@ -174,7 +174,9 @@ func TestImport_MatchesExport(t *testing.T) {
 		g.model.cuts = nil // an export of only the agents contains no cuts
 		for _, a := range g.model.agents {
 			for _, n := range a.numbers {
-				n.txn = ""
+				if before.Level < table.Level7 {
+					n.txn = ""
+				}
 			}
 		}
 		for _, a := range g.model.agents {

@@ -83,6 +83,11 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 			return hawser.Errorf(hawser.CodeUnimplemented, "export", "",
 				"a retention policy has a rule for finished agents, which needs archive format 4; use hawser 0.3.0 or newer")
 		}
+		if !wantsTxnLog(r) {
+			if item = snapshot.WithoutTxnLog(item); item == nil {
+				return nil
+			}
+		}
 		return out.add(ctx, b.Access.Exported(ctx, item))
 	}
 	if err = access.Each(add); err == nil {
@@ -95,10 +100,13 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 	return stream.Send(out.m)
 }
 
+// wantsTxnLog reports whether the caller can read the items of archive format 5.
+func wantsTxnLog(r *hawserv1.ExportRequest) bool { return r.GetWork() && r.GetTransactionLog() }
+
 // describeExport returns the number of agents in an export, and the position at which increments can
 // continue it. The position is zero unless the export contains all data.
 func describeExport(ctx context.Context, r *hawserv1.ExportRequest, view *fsm.View, namespace, prefix string) (agents uint64, p snapshot.Position, err error) {
-	if agents, err = view.CountAgents(ctx, namespace, prefix); err == nil && isWhole(r) {
+	if agents, err = view.CountAgents(ctx, namespace, prefix); err == nil && isWhole(r, view) {
 		p, err = view.Position()
 	}
 	return agents, p, err

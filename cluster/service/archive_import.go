@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/txnlog"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -40,8 +41,11 @@ func (r *importer) take(ctx context.Context, items [][]byte) error {
 }
 
 // awaitItemLevel waits for the feature level that an item needs. Members of earlier releases cannot
-// decode the rule ExpireFinishedAfter, and would lose tags.
+// decode the rule ExpireFinishedAfter or the transaction log, and would lose tags.
 func (r *importer) awaitItemLevel(ctx context.Context, item snapshot.Item) error {
+	if snapshot.NeedsTxnLog(item) {
+		return r.b.awaitLevel(ctx, &txnlog.Configure{})
+	}
 	if p, ok := item.(*snapshot.Policy); ok && p.Retention.ExpireFinishedAfter != 0 {
 		return r.b.awaitLevel(ctx, &history.SetRetention{Rules: &p.Retention})
 	}

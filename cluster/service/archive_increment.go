@@ -15,7 +15,10 @@ import (
 )
 
 // isWhole reports whether r requests all committed data of the cluster.
-func isWhole(r *hawserv1.ExportRequest) bool {
+func isWhole(r *hawserv1.ExportRequest, view *fsm.View) bool {
+	if view.HasTxnLog() && !wantsTxnLog(r) {
+		return false
+	}
 	return r.GetNamespace() == "" && len(r.GetImported()) == 0 && r.GetWork() && r.GetAccess() && r.GetRead().GetConsistency() != hawserv1.Consistency_CONSISTENCY_LAST_COPY
 }
 
@@ -25,7 +28,7 @@ func isWhole(r *hawserv1.ExportRequest) bool {
 func (b *Backend) exportIncrement(
 	r *hawserv1.ExportRequest, view *fsm.View, isAccessWithheld bool, stream grpc.ServerStreamingServer[hawserv1.ExportResponse],
 ) (bool, error) {
-	if len(r.GetSince()) == 0 || !isWhole(r) {
+	if len(r.GetSince()) == 0 || !isWhole(r, view) {
 		return false, nil
 	}
 	ctx := stream.Context()

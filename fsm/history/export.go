@@ -46,6 +46,11 @@ func (v *View) Export(ctx context.Context, namespace, prefix string, yield func(
 		}
 		defer func() { err = errors.Join(err, (*it).Close()) }()
 	}
+	if v.HasTxnLog() {
+		if err := x.emit(&snapshot.TxnLogMarker{}); err != nil {
+			return err
+		}
+	}
 	if err := x.policies(s); err != nil {
 		return err
 	}
@@ -54,6 +59,10 @@ func (v *View) Export(ctx context.Context, namespace, prefix string, yield func(
 	}
 	return v.selected(s, func(id hawser.AgentID, a table.AgentRecord) error { return x.agent(ctx, id, a) })
 }
+
+// HasTxnLog reports whether an archive of the view has format 5. That is so from [table.Level7] on,
+// because older members cannot read the format.
+func (v *View) HasTxnLog() bool { return v.State.Level >= table.Level7 }
 
 // CountAgents returns how many agents [View.Export] yields, deleted ones
 // included. It reads their records.
@@ -214,11 +223,14 @@ func agentItem(id hawser.AgentID, a table.AgentRecord) *snapshot.Agent {
 	}
 }
 
-func versionItem(id hawser.AgentID, rec *table.VersionRecord) *snapshot.Version {
+func (v *View) versionItem(id hawser.AgentID, rec *table.VersionRecord) *snapshot.Version {
 	item := &snapshot.Version{
 		Version: rec.Version(id), Kind: archivedKind(rec.Kind), Nonce: rec.Nonce, Expect: rec.Expect, Segment: rec.Segment, Position: rec.Position,
 	}
-	item.Agent, item.Txn, item.MovedMessages = hawser.AgentID{}, "", false
+	item.Agent, item.MovedMessages = hawser.AgentID{}, false
+	if !v.HasTxnLog() {
+		item.Txn = ""
+	}
 	return item
 }
 
@@ -242,12 +254,12 @@ func (x *exporter) versions(id hawser.AgentID, a table.AgentRecord) error {
 		return dst, errors.Join(err, it.Close())
 	}
 	return ascend(max(a.Oldest, a.Floor+1), a.Head, maxExported, load, func(rec *table.VersionRecord) (bool, error) {
-		return true, x.emit(versionItem(id, rec))
+		return true, x.emit(x.v.versionItem(id, rec))
 	})
 }
 
 // archivedKind returns the request kind to store in an archive. A version created by a transaction
-// is exported as a save, because the transaction's ID has no meaning after a restore.
+// is exported as a save, because its vote cannot be retried after a restore.
 func archivedKind(kind hawser.RequestKind) hawser.RequestKind {
 	if kind == hawser.RequestTxn {
 		return hawser.RequestSave

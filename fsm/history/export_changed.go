@@ -176,7 +176,7 @@ func (x *changeExporter) agent(id hawser.AgentID, c *changedAgent) error {
 		case rec == nil || rec.State == hawser.VersionGone:
 			err = x.put(increment.VersionKey(id, number), users)
 		case !isComplete && number > a.Floor:
-			err = x.version(id, versionItem(id, rec), false)
+			err = x.version(id, x.v.versionItem(id, rec), false)
 		}
 		if err != nil {
 			return err

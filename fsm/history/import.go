@@ -185,6 +185,9 @@ type Work struct {
 	// Journal is the number of an imported effect journal that belongs to no agent and exists only
 	// for a fork. It is set until the journal of that fork has been imported, and is 0 otherwise.
 	Journal uint64
+	// CheckTimes refuses times that are far ahead of the cluster's clock. Otherwise it ensures that the
+	// clock has reached them at the end of the import.
+	CheckTimes func(stamps ...int64) (refusal error)
 }
 
 // ImportWork imports the items that follow the agents in an archive: messages, effects,
@@ -199,7 +202,7 @@ func (c Histories) ImportWork(
 			return errors.New(missing), nil
 		}
 		rec.stage = importWork
-		w := Work{Revision: rec.revision, Journal: rec.journal}
+		w := Work{Revision: rec.revision, Journal: rec.journal, CheckTimes: m.checkTimes}
 		refusal, err = take(item, &w)
 		rec.journal = w.Journal
 		return refusal, err
@@ -236,6 +239,9 @@ func (c Histories) importItems(
 	}
 	for _, encoded := range items[rec.items-sequence:] {
 		item, refusal := snapshot.ParseItem(encoded)
+		if c.State.Level < table.Level7 && snapshot.NeedsTxnLog(item) { // the leader waits for the level before it proposes such an item
+			refusal = errors.New("the transaction log needs feature level 7")
+		}
 		if refusal == nil {
 			if refusal, err = take(rec, item); err != nil {
 				return table.Result{}, err

@@ -30,6 +30,8 @@ func (m *importer) importItem(item snapshot.Item) (refusal, err error) {
 		return fmt.Errorf("a %s is missing", wants), nil
 	}
 	switch item := item.(type) {
+	case *snapshot.TxnLogMarker:
+		return nil, nil
 	case *snapshot.Policy:
 		return m.policy(item)
 	case *snapshot.Floor:
@@ -232,7 +234,7 @@ func recordOf(item *snapshot.Version) *table.VersionRecord {
 		Size: uint64(item.Size), Stored: uint64(item.StoredSize), Parent: item.Parent, Epoch: item.Epoch,
 		Created: item.CreatedAt.UnixNano(), Revision: item.Revision, Segment: item.Segment, Position: item.Position, Pinned: item.Pinned,
 		Instance: item.Instance, ContentType: item.ContentType, Schema: item.Schema, Labels: item.Labels,
-		Origin: item.Origin, Derived: item.DerivedFrom, Tags: table.Tags{List: item.Tags, Order: item.Order},
+		Origin: item.Origin, Derived: item.DerivedFrom, Tags: table.Tags{List: item.Tags, Order: item.Order}, Txn: item.Txn,
 	}
 }
 

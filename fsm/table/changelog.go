@@ -60,7 +60,7 @@ type Position struct {
 func isArchived(key []byte) bool {
 	switch key[0] {
 	case PrefixAgent, PrefixTombstone, PrefixChain, PrefixTrash, PrefixFloor, PrefixPolicy,
-		PrefixInbox, PrefixSession, PrefixJournal, PrefixTxn, PrefixPast, PrefixCut:
+		PrefixInbox, PrefixSession, PrefixJournal, PrefixTxn, PrefixPast, PrefixCut, PrefixTxnLogHeader, PrefixTxnLog:
 		return true
 	case PrefixSegment:
 		return len(key) >= ContentKeyLen
@@ -110,6 +110,10 @@ func (tx *Tx) WriteChanges(before *State) (err error) {
 		}
 		l.offset, l.trimmed, l.isLoaded = 0, 0, true
 		err = tx.writeChangeRow(l)
+	case before.Level < Level7 && now.Level >= Level7:
+		// The versions in earlier archives lack their transactions, so no increment may continue them.
+		err = tx.writeChangeRow(l)
+		tx.trimChanges(l, l.offset)
 	case len(l.keys) > 0:
 		err = tx.writeChangeRow(l)
 	}
@@ -132,10 +136,15 @@ func (tx *Tx) writeChangeRow(l *ChangeLog) error {
 	tx.batch.Batch.Set(tx.Key, tx.Value, l.keys)
 	limit := cmp.Or(l.MaxBytes, defaultChangeLogBytes)
 	if l.offset-l.trimmed > limit+min(limit, changeTrimBytes) {
-		tx.batch.Batch.DeleteRange(changeKey(nil, l.trimmed), changeKey(nil, l.offset-limit))
-		l.trimmed = l.offset - limit
+		tx.trimChanges(l, l.offset-limit)
 	}
 	return nil
+}
+
+// trimChanges removes the rows of l that precede an offset.
+func (tx *Tx) trimChanges(l *ChangeLog, offset uint64) {
+	tx.batch.Batch.DeleteRange(changeKey(nil, l.trimmed), changeKey(nil, offset))
+	l.trimmed = offset
 }
 
 func changeKey(dst []byte, offset uint64) []byte {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/txnlog"
 	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 	"github.com/hawserdb/hawser/txn"
@@ -20,6 +21,9 @@ const (
 	// restoredTime is the minimum time for which clients can still query a transaction after an
 	// import has aborted it. It is frozen at [table.Level2].
 	restoredTime = int64(10 * time.Minute)
+	// restoredOnceTime replaces restoredTime for an ID that commits at most once. The next attempt must
+	// wait for this time, and the log answers later queries. It is frozen at [table.Level7].
+	restoredOnceTime = int64(time.Second)
 )
 
 // Export yields the transactions of a namespace, or of all namespaces if it is "". It yields the
@@ -34,7 +38,7 @@ func (c Txns) Export(namespace string, yield func(snapshot.Item) error) error {
 			if err != nil || !ok || rec.ID != id {
 				return false, table.Damaged("transaction "+id.String(), table.ErrMalformed)
 			}
-			return true, yield(itemOf(&rec, false))
+			return true, yield(txnlog.ItemOf(&rec, false))
 		})
 	}); err != nil {
 		return err
@@ -74,7 +78,7 @@ func (c Txns) exportPast(namespace string, past uint64, yield func(snapshot.Item
 		if !ok || rec.DecidedRev != decided { // skip this entry: a later transaction has reused the ID and has its own entry
 			continue
 		}
-		if err := yield(itemOf(&rec, true)); err != nil {
+		if err := yield(txnlog.ItemOf(&rec, true)); err != nil {
 			return err
 		}
 	}
@@ -95,58 +99,20 @@ func (c Txns) ExportChanged(key []byte, put increment.Put) error {
 	case !exists:
 		return put(increment.TransactionKey(id, isPast), nil)
 	}
-	return put(increment.TransactionKey(id, isPast), nil, itemOf(&rec, isPast))
-}
-
-func itemOf(t *table.TxnRecord, past bool) *snapshot.Transaction {
-	item := &snapshot.Transaction{
-		ID: t.ID, Past: past, Manual: t.Manual, State: t.State, Digest: t.Digest, Begun: t.Begun, Deadline: t.Deadline, Decided: t.Decided,
-		BegunAt: t.BegunRev, DecidedAt: t.DecidedRev, Reason: t.Reason, Participants: make([]snapshot.Participant, len(t.Participants)),
-	}
-	for i := range t.Participants {
-		p := &t.Participants[i]
-		item.Participants[i] = snapshot.Participant{
-			Name: p.Agent.Name, Vote: p.Vote, Epoch: p.Epoch, Digest: p.Digest, Reason: p.Reason, Quiet: p.Quiet,
-			Acknowledged: p.Acknowledged, Resolved: p.Resolved, Version: t.Versions[i],
-		}
-	}
-	return item
-}
-
-func recordOf(item *snapshot.Transaction) table.TxnRecord {
-	t := table.TxnRecord{
-		Txn: txn.Txn{
-			ID: item.ID, Manual: item.Manual, Begun: item.Begun, Deadline: item.Deadline, State: item.State, Decided: item.Decided, Reason: item.Reason,
-		},
-		Digest: item.Digest, BegunRev: item.BegunAt, DecidedRev: item.DecidedAt,
-	}
-	for _, p := range item.Participants {
-		t.Versions = append(t.Versions, p.Version)
-		t.Participants = append(t.Participants, txn.Participant{
-			Agent: hawser.AgentID{Namespace: item.ID.Namespace, Name: p.Name}, Vote: p.Vote, Epoch: p.Epoch, Digest: p.Digest, Reason: p.Reason,
-			Quiet: p.Quiet, Acknowledged: p.Acknowledged, Resolved: p.Resolved,
-		})
-	}
-	return t
+	return put(increment.TransactionKey(id, isPast), nil, txnlog.ItemOf(&rec, isPast))
 }
 
 // Import restores a transaction from an archive of the given revision. It aborts an undecided
 // transaction, because archives have no staged states. Participants that voted yes learn of the
 // abort as they would of any decision.
 func (c Txns) Import(item *snapshot.Transaction, revision uint64) (refusal, err error) {
-	rec := recordOf(item)
-	if !validTxn(rec.ID) || rec.Check() != nil || rec.State.Decided() && rec.DecidedRev <= rec.BegunRev {
-		return fmt.Errorf("transaction %q is impossible", rec.ID), nil
-	}
-	for i := range rec.Participants {
-		if made := rec.State == hawser.TxnCommitted && rec.Participants[i].Digest != (hawser.Hash{}); made != (rec.Versions[i] != 0) {
-			return fmt.Errorf("transaction %q has made another version than was voted for", rec.ID), nil
-		}
+	rec := txnlog.RecordOf(item)
+	if refusal := checkImported(&rec); refusal != nil {
+		return refusal, nil
 	}
 	if !rec.State.Decided() {
-		rec.Begun, rec.Deadline, rec.DecidedRev = c.State.Time, c.State.Time+restoredTime, revision+1
-		if rec.Txn, _, refusal = txn.Step(rec.Txn, txn.Decide{Reason: reasonRestored}, c.State.Time); refusal != nil {
-			return refusal, nil
+		if refusal, err := c.abortImported(&rec, revision+1); refusal != nil || err != nil {
+			return refusal, err
 		}
 	}
 	if item.Past {
@@ -170,6 +136,43 @@ func (c Txns) Import(item *snapshot.Transaction, revision uint64) (refusal, err 
 		return nil, nil
 	}
 	return c.importOpen(t)
+}
+
+// ImportDecision restores an entry of a transaction log.
+func (c Txns) ImportDecision(item *snapshot.Decision) (refusal, err error) {
+	rec := txnlog.RecordOf(&item.Transaction)
+	if refusal := checkImported(&rec); refusal != nil {
+		return refusal, nil
+	}
+	if !rec.Done() {
+		return fmt.Errorf("the log entry of transaction %q lacks an acknowledgement", rec.ID), nil
+	}
+	return txnlog.Archive{Tx: c.Tx}.ImportEntry(rec)
+}
+
+// checkImported refuses a record that no cluster can have written.
+func checkImported(rec *table.TxnRecord) (refusal error) {
+	if !validTxn(rec.ID) || rec.Check() != nil || rec.State.Decided() && rec.DecidedRev <= rec.BegunRev {
+		return fmt.Errorf("transaction %q is impossible", rec.ID)
+	}
+	for i := range rec.Participants {
+		if made := rec.State == hawser.TxnCommitted && rec.Participants[i].Digest != (hawser.Hash{}); made != (rec.Versions[i] != 0) {
+			return fmt.Errorf("transaction %q has made another version than was voted for", rec.ID)
+		}
+	}
+	return nil
+}
+
+// abortImported aborts an undecided transaction at the given revision, and adds the abort to the log.
+func (c Txns) abortImported(rec *table.TxnRecord, revision uint64) (refusal, err error) {
+	rec.Begun, rec.Deadline, rec.DecidedRev = c.State.Time, c.State.Time+restoredTime, revision
+	if rec.Repeat.Once {
+		rec.Deadline = c.State.Time + restoredOnceTime
+	}
+	if rec.Txn, _, refusal = txn.Step(rec.Txn, txn.Decide{Reason: reasonRestored}, c.State.Time); refusal != nil {
+		return refusal, nil
+	}
+	return txnlog.Archive{Tx: c.Tx}.ImportEntry(*rec)
 }
 
 // importOpen records which participants must still acknowledge the decision.

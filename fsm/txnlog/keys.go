@@ -29,6 +29,8 @@ func PositionAt(time int64) Position { return newPosition(time, 0, 0) }
 
 func (p Position) time() int64 { return int64(binary.BigEndian.Uint64(p[:])) }
 
+func (p Position) revision() uint64 { return binary.BigEndian.Uint64(p[8:]) }
+
 func (p Position) begun() uint64 { return binary.BigEndian.Uint64(p[16:]) }
 
 // keyIn returns the key of p in the list with the given prefix. It does not modify list.

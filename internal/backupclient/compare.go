@@ -4,9 +4,12 @@
 package backupclient
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -24,7 +27,7 @@ func (o Options) compare(ctx context.Context, conn Exporter, a *snapshot.Archive
 	defer timer.Stop()
 	progress := o.begin("comparing")
 	defer progress.Clear()
-	stored := newTally()
+	stored := newTally(a)
 	err := conn.ExportAll(ctx, "", "", func(client.ExportStart) error { return nil }, func(items [][]byte) error {
 		timer.Reset()
 		for _, item := range items {
@@ -57,10 +60,13 @@ const (
 	kindEffects
 	kindTransactions
 	kindCuts
+	kindLogItems
 	kindCount
 )
 
-var kindNames = [kindCount]string{"retention policies", "floors", "agents", "versions", "contents", "messages", "effects", "transactions", "cuts"}
+var kindNames = [kindCount]string{
+	"retention policies", "floors", "agents", "versions", "contents", "messages", "effects", "transactions", "cuts", "transaction logs",
+}
 
 // tally summarizes the items of an archive. The order of agents and of work items does not affect it,
 // because a purge and earlier releases may order them differently than an export does.
@@ -76,10 +82,13 @@ type tally struct {
 	shared  map[uint64]bool
 	floors  map[string]uint64
 	encoded []byte
+	// revision is that of the archive. logs holds the settings of each namespace's transaction log.
+	revision uint64
+	logs     map[string]snapshot.TxnLog
 }
 
-func newTally() *tally {
-	return &tally{shared: map[uint64]bool{}, floors: map[string]uint64{}}
+func newTally(a *snapshot.Archive) *tally {
+	return &tally{shared: map[uint64]bool{}, floors: map[string]uint64{}, revision: uint64(a.Header().Revision), logs: map[string]snapshot.TxnLog{}}
 }
 
 // add adds an encoded item. It omits the fields that a restore changes by design.
@@ -118,11 +127,19 @@ func (t *tally) add(encoded []byte) error {
 		t.count(kindEffects, 0, item)
 	case *snapshot.Transaction:
 		if item.State != hawser.TxnCommitted { // a restore aborts an undecided transaction
-			item = &snapshot.Transaction{ID: item.ID, Digest: item.Digest}
+			item = &snapshot.Transaction{ID: item.ID, Digest: item.Digest, Repeat: item.Repeat}
 		}
 		t.count(kindTransactions, 0, item)
 	case *snapshot.Cut:
 		t.count(kindCuts, 0, item)
+	case *snapshot.TxnLog:
+		t.logs[item.Namespace] = *item
+	case *snapshot.TxnRollback:
+		t.count(kindLogItems, 0, item)
+	case *snapshot.Decision:
+		if item.State != hawser.TxnAborted || item.DecidedAt <= t.revision { // the restore adds its own aborts
+			t.count(kindLogItems, 0, item)
+		}
 	}
 	return nil
 }
@@ -168,6 +185,13 @@ func (t *tally) differences(stored *tally) (found []string) {
 	for k, name := range kindNames {
 		if t.counts[k] != stored.counts[k] || t.sums[k] != stored.sums[k] {
 			found = append(found, fmt.Sprintf("%s (%d items in the archive, %d in the cluster)", name, t.counts[k], stored.counts[k]))
+		}
+	}
+	for _, namespace := range slices.Sorted(maps.Keys(t.logs)) {
+		want, got := t.logs[namespace], stored.logs[namespace]
+		want.Since = cmp.Or(want.Since, got.Since) // an abort by the restore may be the first entry
+		if got != want {
+			found = append(found, "the limits or the reach of the transaction log of namespace "+namespace)
 		}
 	}
 	return found

@@ -77,7 +77,7 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 		r.Access.Tokens = slices.DeleteFunc(r.Access.Tokens, isBootstrapToken)
 	}
 	before := o.status(ctx, conn)
-	if err := checkTagsSupported(ctx, a, before); err != nil {
+	if err := checkSupported(ctx, a, before); err != nil {
 		return r, err
 	}
 	if o.DryRun {
@@ -165,7 +165,7 @@ type importer interface {
 func (o Options) importAndCompare(ctx context.Context, conn importer, a *snapshot.Archive, access snapshot.Access) (bool, error) {
 	h, s := a.Header(), a.Summary()
 	start := client.ImportStart{Archive: a.SHA256(), Generation: h.Generation, Revision: h.Revision, Agents: s.Agents, Versions: s.Versions, Work: h.Work, Hold: true}
-	sent := newTally()
+	sent := newTally(a)
 	imported, err := o.send(ctx, conn, start, a, access, sent)
 	if err != nil || !imported.Held {
 		return false, err

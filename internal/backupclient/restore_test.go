@@ -62,6 +62,20 @@ type forgetful struct {
 	drop int
 	// isDropped is set once an export has reached that item.
 	isDropped bool
+	archive   *snapshot.Archive
+}
+
+// isAdded reports whether an exported item holds no data of the archive.
+func (f *forgetful) isAdded(encoded []byte) bool {
+	switch item, _ := snapshot.ParseItem(encoded); item := item.(type) {
+	case *snapshot.TxnLogMarker:
+		return true
+	case *snapshot.TxnLog:
+		return !f.archive.Header().TxnLog
+	case *snapshot.Decision:
+		return item.DecidedAt > uint64(f.archive.Header().Revision)
+	}
+	return false
 }
 
 func (f *forgetful) ExportAll(
@@ -70,6 +84,9 @@ func (f *forgetful) ExportAll(
 	n := 0
 	return f.Client.ExportAll(ctx, namespace, prefix, start, func(all [][]byte) error {
 		for _, item := range all {
+			if f.isAdded(item) {
+				continue
+			}
 			if n++; n-1 == f.drop {
 				f.isDropped = true
 			} else if err := items([][]byte{item}); err != nil {
@@ -78,6 +95,21 @@ func (f *forgetful) ExportAll(
 		}
 		return nil
 	}, opts...)
+}
+
+// dropEachItem checks that the comparison of a restore fails without any one item of a.
+func dropEachItem(t *testing.T, conn *client.Client, a *snapshot.Archive, access snapshot.Access) {
+	t.Helper()
+	for drop := 0; ; drop++ {
+		to := &forgetful{Client: conn, drop: drop, archive: a}
+		_, err := Options{}.importAndCompare(t.Context(), unfinished{to}, a, access)
+		if !to.isDropped {
+			return
+		}
+		if err == nil || !strings.Contains(err.Error(), "differs from the archive") {
+			t.Errorf("without item %d: %v", drop, err)
+		}
+	}
 }
 
 // Claim: a restore fails if the cluster lacks any one item of the archive, and the cluster then serves no
@@ -93,16 +125,7 @@ func TestRestore_DetectsEveryMissingItem(t *testing.T) {
 		if err != nil || a.Summary().Effects == 0 || len(access.Tokens) == 0 {
 			t.Fatalf("the archive must have work and tokens: %+v, %v", a.Summary(), err)
 		}
-		for drop := 0; ; drop++ {
-			to := &forgetful{Client: conn, drop: drop}
-			_, err := Options{}.importAndCompare(t.Context(), unfinished{to}, a, access)
-			if !to.isDropped {
-				break
-			}
-			if err == nil || !strings.Contains(err.Error(), "differs from the archive") {
-				t.Errorf("without item %d: %v", drop, err)
-			}
-		}
+		dropEachItem(t, conn, a, access)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := conn.Agent("crew/a").Show(ctx); err == nil || !strings.Contains(err.Error(), "being restored") {

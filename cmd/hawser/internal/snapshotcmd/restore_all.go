@@ -198,6 +198,8 @@ func omitted(h snapshot.Header, lacksAccess bool) (kinds []string) {
 		kinds = append(kinds, "messages", "effects", "transactions", "cuts")
 	case h.Prefix != "":
 		kinds = append(kinds, "transactions", "cuts")
+	case !h.TxnLog:
+		kinds = append(kinds, "the transaction log")
 	}
 	if lacksAccess || !h.Whole() {
 		kinds = append(kinds, "tokens and access rules")

@@ -16,23 +16,25 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a restore and its dry run refuse an archive with tags before they change a cluster in which a
-// node runs an earlier release. They accept an archive without tags, and a node that has not reported
-// its level yet.
-func TestRestore_TagsNeedNewNodes(t *testing.T) {
+// Claim: a restore and its dry run refuse an archive with tags or of format 5 before they change a
+// cluster in which a node is too old for it. They accept other archives, and a node that has not
+// reported its level yet.
+func TestRestore_NeedsNewNodes(t *testing.T) {
 	for name, test := range map[string]struct {
-		tags        []string
-		self, other uint32
-		isRefused   bool
+		tags              []string
+		self, other       uint32
+		hasLog, isRefused bool
 	}{
-		"old node":      {tags: []string{"user=anna"}, self: 4, isRefused: true},
-		"old peer":      {tags: []string{"user=anna"}, self: 5, other: 4, isRefused: true},
-		"unknown peer":  {tags: []string{"user=anna"}, self: 5},
-		"untagged data": {self: 4, other: 4},
+		"old node":          {tags: []string{"user=anna"}, self: 4, isRefused: true},
+		"old peer":          {tags: []string{"user=anna"}, self: 5, other: 4, isRefused: true},
+		"unknown peer":      {tags: []string{"user=anna"}, self: 5},
+		"untagged data":     {self: 4, other: 4},
+		"log, old peer":     {hasLog: true, self: 7, other: 6, isRefused: true},
+		"log, unknown peer": {hasLog: true, self: 7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtest.Run(t, func(t *testing.T) {
-				ctx, source := t.Context(), simtest.Start(t)
+				ctx, source := t.Context(), dialExporter(t, simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0), test.hasLog)
 				var file bytes.Buffer
 				if _, err := source.Agent("chat").Save(ctx, []byte("{}"), client.Tags(test.tags...)); err != nil {
 					t.Fatal(err)
