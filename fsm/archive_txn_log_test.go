@@ -89,6 +89,7 @@ func TestArchive_TxnLogModel(t *testing.T) {
 		l.check()
 		if step%16 == 0 {
 			backups.backUp(l.m)
+			checkOffline(t, l.m, fullBackup(t, l.m))
 		}
 		if step%90 == 89 {
 			l.restore()

@@ -51,6 +51,7 @@ func opened(t *testing.T, file []byte) *snapshot.Archive {
 func checkWithout(t *testing.T, m *fsm.Machine) {
 	t.Helper()
 	a := packed(t, m)
+	checkOffline(t, m, a)
 	before, err := a.Verify(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)

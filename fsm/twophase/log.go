@@ -94,19 +94,27 @@ func (u uses) withDigest(digest hawser.Hash) *table.TxnRecord {
 // describe is like txnInfo for a record or a log entry, and also reports whether a commit is undone. If
 // the transaction of an entry still has its record, describe uses the record.
 func (c Txns) describe(t *table.TxnRecord) (hawser.TxnInfo, error) {
-	info := txnInfo(t)
-	info.Kept = false
 	live, err := c.Txn(t.ID)
 	if err != nil {
-		return info, err
+		return hawser.TxnInfo{}, err
 	}
+	log, err := c.Log(t.ID.Namespace)
+	if err != nil {
+		return hawser.TxnInfo{}, err
+	}
+	return describeWith(t, live, log.IsUndone)
+}
+
+// describeWith implements [Txns.describe]. live is the record that occupies the ID, or nil.
+func describeWith(t *table.TxnRecord, live *table.Txn, isUndone func(hawser.AgentID, uint64) (bool, error)) (info hawser.TxnInfo, err error) {
+	info = txnInfo(t)
+	info.Kept = false
 	if live != nil && live.BegunRev == t.BegunRev {
 		info = txnInfo(&live.TxnRecord)
 	}
-	log, err := c.Log(t.ID.Namespace)
 	for i := 0; i < len(info.Participants) && err == nil; i++ {
 		p := &info.Participants[i]
-		p.Undone, err = log.IsUndone(p.Agent, p.Version)
+		p.Undone, err = isUndone(p.Agent, p.Version)
 		info.Undone = info.Undone || p.Undone
 	}
 	return info, err

@@ -47,6 +47,9 @@ func (a Archive) eachLog(namespace string, f func(Log) error) error {
 	})
 }
 
+// DefaultItem returns the header of a namespace for which an archive contains none.
+func DefaultItem(namespace string) *snapshot.TxnLog { return newHeader(namespace).headerItem() }
+
 func (h *Header) headerItem() *snapshot.TxnLog {
 	return &snapshot.TxnLog{Namespace: h.Namespace, Keep: h.Keep, MaxBytes: h.MaxBytes, Since: h.Since, Evicted: h.Evicted}
 }

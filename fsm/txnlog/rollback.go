@@ -74,16 +74,33 @@ func (l Log) IsUndone(agent hawser.AgentID, version uint64) (bool, error) {
 	if l.Rollbacks == 0 || version == 0 {
 		return false, nil
 	}
-	ancestor := uint64(math.MaxUint64)
-	err := l.tx.Scan(rollbackKey(agent, ancestor), rollbackKey(agent, version), func(_, value []byte) (bool, error) {
+	d := NewDescent(version)
+	err := l.tx.Scan(rollbackKey(agent, math.MaxUint64), rollbackKey(agent, version), func(_, value []byte) (bool, error) {
 		r, err := table.Parse[Rollback](value)
 		if err != nil {
 			return false, l.damaged()
 		}
-		if r.Made <= ancestor {
-			ancestor = r.To
-		}
-		return ancestor > version, nil
+		return d.Follow(r.Made, r.To), nil
 	})
-	return ancestor < version, err
+	return d.IsUndone(), err
 }
+
+// Descent determines whether an agent's newest version descends from a given version.
+type Descent struct{ version, ancestor uint64 }
+
+// NewDescent returns a Descent that starts at the newest version.
+func NewDescent(version uint64) Descent { return Descent{version, math.MaxUint64} }
+
+// Follow takes the agent's next rollback, newest first, and reports whether older rollbacks matter.
+func (d *Descent) Follow(made, to uint64) bool {
+	if made <= d.version {
+		return false
+	}
+	if made <= d.ancestor {
+		d.ancestor = to
+	}
+	return d.ancestor > d.version
+}
+
+// IsUndone reports whether the rollbacks so far have undone the version.
+func (d *Descent) IsUndone() bool { return d.ancestor < d.version }

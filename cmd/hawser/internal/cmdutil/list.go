@@ -53,13 +53,22 @@ func ListAction[T, V any](
 			return err
 		}
 		return WithStreamingClient(c, func(ctx context.Context, conn *client.Client) error {
-			items := Truncate(env, limit, find(ctx, c, conn, limit))
-			if WantsJSON(c) {
-				return streamList(env, items, view)
-			}
-			return StreamTable(env, items, table)
+			return PrintList(env, c, find(ctx, c, conn, limit), view, table)
 		})
 	}
+}
+
+// PrintList prints at most --limit items, as JSON or as a table.
+func PrintList[T, V any](env *Env, c *cli.Context, items iter.Seq2[T, error], view func(T) V, table Columns[T]) error {
+	limit, err := LimitFromFlag(c)
+	if err != nil {
+		return err
+	}
+	items = Truncate(env, limit, items)
+	if WantsJSON(c) {
+		return streamList(env, items, view)
+	}
+	return StreamTable(env, items, table)
 }
 
 // Truncate yields at most limit items, or all items if limit is 0, and stops after an error. It

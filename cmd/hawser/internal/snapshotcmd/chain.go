@@ -147,6 +147,10 @@ func (r backupReader) choose(store backupstore.Place) (backupstore.File, error) 
 		return choice.File, cmdutil.UsageErrorf("%v; choose one with --%s ID, or specify its last file", err, flagFromCluster)
 	}
 	if errors.Is(err, backupstore.ErrNoBackup) {
+		if dir := findDataDirectory(store); dir != "" {
+			return choice.File, cmdutil.WithHint(err, "this is a node's data directory; %s writes an archive of a stopped node, and \"hawser snapshot save\" of a running one",
+				hawser.Suggest("hawser recover archive", nil, "FILE", "--"+cmdutil.FlagDataDir, dir).InText())
+		}
 		return choice.File, cmdutil.WithHint(err, "specify an archive file, or the directory or bucket to which the cluster writes its backups")
 	}
 	if err != nil {

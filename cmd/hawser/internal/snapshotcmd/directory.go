@@ -5,6 +5,9 @@ package snapshotcmd
 
 import (
 	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/backupstore"
@@ -22,4 +25,20 @@ func (d ownedDirectory) Create(ctx context.Context, name string) (backupstore.Up
 		(&cmdutil.PartialFile{Partial: f}).UseDirectoryOwner()
 	}
 	return up, err
+}
+
+// findDataDirectory returns the data directory of a node that store is, or that it directly contains, as a
+// folder does. It returns "" if there is none.
+func findDataDirectory(store backupstore.Place) string {
+	dir, ok := store.(ownedDirectory)
+	if !ok {
+		return ""
+	}
+	root := string(dir.Directory)
+	for _, pattern := range []string{"node.json", "*/node.json"} {
+		if found, _ := fs.Glob(os.DirFS(root), pattern); len(found) > 0 { // Glob fails only for an invalid pattern
+			return filepath.Join(root, filepath.Dir(found[0]))
+		}
+	}
+	return ""
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/archiveview"
 	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -106,6 +107,8 @@ type totalsView struct {
 	WorkBytes    int64   `json:"work_bytes"`
 	Tokens       uint64  `json:"tokens"`
 	Rules        uint64  `json:"rules"`
+	// Decisions counts the entries of the transaction logs.
+	Decisions uint64 `json:"decisions"`
 }
 
 // EntryView is the JSON form of an agent in an archive.
@@ -134,7 +137,7 @@ func viewArchive(path string, a *snapshot.Archive) ArchiveView {
 			Oldest: cmdutil.FormatTimestamp(s.Oldest), Newest: cmdutil.FormatTimestamp(s.Newest), Segments: s.Segments, Contents: s.Contents,
 			Policies: s.Policies, Floors: s.Floors, Transactions: s.Transactions, Locks: s.Locks, Leases: s.Leases,
 			Messages: s.Messages, Sessions: s.Sessions, Effects: s.Effects, Cuts: s.Cuts, WorkBytes: s.WorkBytes,
-			Tokens: s.Tokens, Rules: s.Rules,
+			Tokens: s.Tokens, Rules: s.Rules, Decisions: s.Decisions,
 		},
 	}
 }
@@ -175,21 +178,22 @@ func ratio(content, stored int64) float64 {
 
 func inspectTable(env *cmdutil.Env, a *snapshot.Archive, entries iter.Seq2[snapshot.Entry, error]) error {
 	h, s := a.Header(), a.Summary()
-	whole := "all namespaces"
-	if !h.Whole() {
-		whole = h.Namespace + "/" + h.Prefix
+	decisions := ""
+	if h.TxnLog {
+		decisions = cmdutil.FormatUint(s.Decisions)
 	}
 	work := cmdutil.FormatNonZero
 	if h.Work {
 		work = cmdutil.FormatUint
 	}
 	err := cmdutil.WriteFields(env.Stdout,
-		"archive of", whole, "cluster", hex.EncodeToString(h.ClusterID[:]), "generation", cmdutil.FormatUint(uint64(h.Generation)), "revision", cmdutil.FormatUint(uint64(h.Revision)),
+		"archive of", archiveview.Scope(h), "cluster", hex.EncodeToString(h.ClusterID[:]), "generation", cmdutil.FormatUint(uint64(h.Generation)), "revision", cmdutil.FormatUint(uint64(h.Revision)),
 		"created at", cmdutil.FormatTimestamp(h.CreatedAt), "size", strconv.FormatInt(a.Size(), 10), "sha256", a.SHA256().String(),
 		"agents", cmdutil.FormatUint(s.Agents), "deleted agents", cmdutil.FormatNonZero(s.Deleted), "versions", cmdutil.FormatUint(s.Versions), "bad versions", cmdutil.FormatNonZero(s.BadVersions),
 		"content bytes", strconv.FormatInt(s.ContentBytes, 10), "stored bytes", strconv.FormatInt(s.StoredBytes, 10), "ratio", ratioText(s.ContentBytes, s.StoredBytes),
 		"oldest", cmdutil.FormatTime(s.Oldest), "newest", cmdutil.FormatTime(s.Newest), "policies", cmdutil.FormatNonZero(s.Policies),
 		"messages", work(s.Messages), "effects", work(s.Effects), "cuts", work(s.Cuts), "transactions", cmdutil.FormatUint(s.Transactions),
+		"logged decisions", decisions,
 		"locks", cmdutil.FormatUint(s.Locks), "leases", cmdutil.FormatUint(s.Leases), "tokens", cmdutil.FormatNonZero(s.Tokens), "rules", cmdutil.FormatNonZero(s.Rules))
 	if err != nil {
 		return err

@@ -30,7 +30,8 @@ const (
 func Command(env *cmdutil.Env) *cli.Command {
 	return cmdutil.Group("snapshot", "save, inspect and restore archives of agent histories",
 		saveCommand(env), cmdutil.Offline(inspectCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(verifyCommand(env)), cmdutil.Offline(extractCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(diffCommand(env)),
-		restoreCommand(env), cmdutil.Offline(purgeCommand(env), cmdutil.FlagNamespace))
+		restoreCommand(env), cmdutil.Offline(purgeCommand(env), cmdutil.FlagNamespace),
+		txnCommands(env))
 }
 
 // OpenArchive opens a plain or encrypted archive in a file or bucket. The returned function closes
@@ -80,12 +81,17 @@ func withArchive(env *cmdutil.Env, c *cli.Context, agents increment.Selection, f
 	if err != nil {
 		return err
 	}
-	o, err := r.open(c.Args().First())
+	return r.with(func(o opened) error { return f(o.Archive) })
+}
+
+// with opens the archive or chain in the first argument, and calls f with it.
+func (r backupReader) with(f func(opened) error) error {
+	o, err := r.open(r.c.Args().First())
 	if err != nil {
 		return err
 	}
 	defer o.close()
-	return inFile(c.Args().First(), f(o.Archive))
+	return inFile(r.c.Args().First(), f(o))
 }
 
 // inFile adds path to err if err reports a corrupt archive.

@@ -27,7 +27,8 @@ const (
 	flagMaxSize = "max-size"
 )
 
-func logFilterFlags() []cli.Flag {
+// LogFilterFlags returns the flags that select entries of the transaction log.
+func LogFilterFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.BoolFlag{Name: flagLog, Usage: "list the transaction log"},
 		&cli.StringFlag{Name: flagSince, Usage: "list the decisions since `TIME`, such as 2h or 2026-01-31T08:00:00Z"},
@@ -36,24 +37,34 @@ func logFilterFlags() []cli.Flag {
 	}
 }
 
-func selectsLog(c *cli.Context) bool {
+// SelectsLog reports whether one of the [LogFilterFlags] is set.
+func SelectsLog(c *cli.Context) bool {
 	return c.Bool(flagLog) || slices.ContainsFunc([]string{flagSince, flagUntil, flagAgent}, c.IsSet)
 }
 
-func listLog(env *cmdutil.Env, c *cli.Context) (err error) {
-	filter, now := client.TxnFilter{Agent: c.String(flagAgent)}, time.Now()
+// LogFilter returns the decisions that the flags of [LogFilterFlags] select.
+func LogFilter(c *cli.Context) (filter client.TxnFilter, err error) {
+	now := time.Now()
+	filter.Agent = c.String(flagAgent)
 	if filter.Since, err = cmdutil.ParseTime(flagSince, c.String(flagSince), now); err != nil {
-		return err
+		return filter, err
 	}
-	if filter.Until, err = cmdutil.ParseEnd(flagUntil, c.String(flagUntil), filter.Since, now); err != nil {
+	filter.Until, err = cmdutil.ParseEnd(flagUntil, c.String(flagUntil), filter.Since, now)
+	return filter, err
+}
+
+func listLog(env *cmdutil.Env, c *cli.Context) error {
+	filter, err := LogFilter(c)
+	if err != nil {
 		return err
 	}
 	return cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
 		return conn.TxnLog(ctx, filter, cmdutil.LimitPlusOne(limit))
-	}, jsonview.OfTransaction, logColumns)(c)
+	}, jsonview.OfTransaction, LogColumns)(c)
 }
 
-var logColumns = cmdutil.Columns[hawser.TxnInfo]{
+// LogColumns are the columns of "hawser txn list --log".
+var LogColumns = cmdutil.Columns[hawser.TxnInfo]{
 	Header: []string{"TXN", "STATE", "DECIDED", "PARTICIPANTS", "REASON"},
 	Row: func(t hawser.TxnInfo) []string {
 		participants := jsonview.All(t.Participants, func(p hawser.TxnParticipant) string {

@@ -33,19 +33,20 @@ Examples:
    hawser txn list
    hawser txn list --since 2h --agent alice
    hawser txn list --log --limit 0 -o json`,
-		Flags: append(logFilterFlags(), cmdutil.LimitFlag()),
+		Flags: append(LogFilterFlags(), cmdutil.LimitFlag()),
 		Action: func(c *cli.Context) error {
-			if selectsLog(c) {
+			if SelectsLog(c) {
 				return listLog(env, c)
 			}
 			return cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
 				return conn.Txns(ctx, cmdutil.LimitPlusOne(limit))
-			}, jsonview.OfTransaction, txnColumns)(c)
+			}, jsonview.OfTransaction, TxnColumns)(c)
 		},
 	}
 }
 
-var txnColumns = cmdutil.Columns[hawser.TxnInfo]{
+// TxnColumns are the columns of "hawser txn list".
+var TxnColumns = cmdutil.Columns[hawser.TxnInfo]{
 	Header: []string{"TXN", "STATE", "BEGUN", "DEADLINE", "PARTICIPANTS", "WAITS FOR"},
 	Row: func(txn hawser.TxnInfo) []string {
 		return []string{txn.ID.ID, stateOf(txn), cmdutil.FormatTime(txn.BegunAt), cmdutil.FormatTime(txn.DeadlineAt), fmt.Sprint(len(txn.Participants)), waitsFor(txn)}
@@ -93,12 +94,13 @@ func showCommand(env *cmdutil.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			return printTxn(env, c, t)
+			return PrintTxn(env, c, t)
 		}),
 	}
 }
 
-func printTxn(env *cmdutil.Env, c *cli.Context, t hawser.TxnInfo) error {
+// PrintTxn prints a transaction, as JSON or as tables.
+func PrintTxn(env *cmdutil.Env, c *cli.Context, t hawser.TxnInfo) error {
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(jsonview.OfTransaction(t))
 	}
@@ -150,7 +152,7 @@ func abortCommand(env *cmdutil.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			return printTxn(env, c, t)
+			return PrintTxn(env, c, t)
 		}),
 	}
 }
@@ -174,7 +176,7 @@ Examples:
 			if err != nil {
 				return err
 			}
-			return printTxn(env, c, t)
+			return PrintTxn(env, c, t)
 		}),
 	}
 }

@@ -1,0 +1,109 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
+)
+
+// Claim: the offline commands print what the live commands print, as tables and as JSON, for an archive
+// and for a chain of increments.
+func TestSnapshot_QueriesEqualLive(t *testing.T) {
+	t.Parallel()
+	f := startCluster(t, 1)
+	conn, backups, file := f.dial(t, "test"), t.TempDir(), filepath.Join(t.TempDir(), "all.hawser")
+	run := func(line string, more ...string) string {
+		t.Helper()
+		return f.want(t, cmdutil.ExitOK, "text", append(strings.Fields(line), more...)...).stdout
+	}
+	eventually(t, func() bool {
+		_, err := conn.TxnLogStatus(t.Context())
+		return err == nil
+	})
+	run("state save a --label step=1")
+	run("state save b")
+	run("backup now --backup-to", backups)
+	ctx, cancel := context.WithCancel(t.Context())
+	var initiators sync.WaitGroup
+	defer initiators.Wait()
+	defer cancel()
+	for _, name := range []string{"a", "b"} { // the participants never acknowledge, so the records stay
+		initiators.Go(func() {
+			_, _ = conn.Transact(ctx, client.Txn{ID: "pay-" + name, Once: true, Participants: []client.TxnTask{{Agent: name}}, Timeout: time.Minute})
+		})
+		eventually(t, func() bool {
+			return conn.Agent(name).VoteYes(ctx, "pay-"+name, []byte("paid"), false, client.ExpectVersion(1)) == nil
+		})
+	}
+	_, err := conn.Agent("b").Rollback(ctx, 1)
+	cmdtest.NoError(t, err)
+	first, err := conn.Txn(ctx, "pay-a")
+	cmdtest.NoError(t, err)
+	run("backup now --incremental --backup-to", backups)
+	run("snapshot save", file)
+
+	decided := first.DecidedAt.Format(time.RFC3339Nano)
+	for line, text := range map[string]string{
+		"txn list": "pay-a", "txn list --log": "b@2", "txn list --agent b": "undone", "txn list --log --limit 1": "pay-a",
+		"txn list --until " + decided: "pay-a", "txn list --since " + decided: "pay-a", "txn list --since 2200-01-01T00:00:00Z": "TXN",
+		"txn show pay-a": "at most once", "txn show pay-b": "(undone)",
+	} {
+		for _, output := range []string{"table", "json"} {
+			words, live := strings.Fields(line+" -o "+output), run(line, "-o", output)
+			for _, source := range []string{file, backups} {
+				got := want(t, cmdutil.ExitOK, "", slices.Concat([]string{"snapshot"}, words[:2], []string{source}, words[2:])...).stdout
+				if got != live || output == "table" && !strings.Contains(got, text) {
+					t.Errorf("%s of %s must contain %q:\n%s\nlive:\n%s", line, source, text, got, live)
+				}
+			}
+		}
+	}
+	want(t, cmdutil.ExitOK, "applied 1 increment", "snapshot", "verify", backups)
+	want(t, cmdutil.ExitOK, `"decisions": 2`, "snapshot", "inspect", file, "-o", "json")
+	want(t, cmdutil.ExitNotFound, "reaches back to", "snapshot", "txn", "show", file, "never")
+	want(t, cmdutil.ExitNotFound, "covers only default/", "snapshot", "txn", "list", file, "--namespace", "other")
+}
+
+// Claim: the offline commands show the transactions in the archives of earlier releases.
+func TestSnapshot_QueriesOfReleases(t *testing.T) {
+	t.Parallel()
+	shown := 0
+	for _, file := range compat.Files(t, "archive.hawser") {
+		if strings.Contains(want(t, cmdutil.ExitOK, "", "snapshot", "inspect", file, "-o", "json").stdout, `"format": 1,`) {
+			want(t, cmdutil.ExitNotFound, "format 1", "snapshot", "txn", "list", file)
+			continue
+		}
+		for _, txn := range decode[[]jsonview.Transaction](t, want(t, cmdutil.ExitOK, "", "snapshot", "txn", "list", file, "--log", "-o", "json").stdout) {
+			want(t, cmdutil.ExitOK, txn.State, "snapshot", "txn", "show", file, txn.Txn)
+			shown++
+		}
+	}
+	if shown == 0 {
+		t.Error("no recorded archive has a decided transaction")
+	}
+}
+
+// Claim: for a data directory or a folder, inspect names the command that reads it.
+func TestSnapshotInspect_DataDirectory(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	want(t, cmdutil.ExitFailure, "specify an archive file", "snapshot", "inspect", dir)
+	cmdtest.NoError(t, os.WriteFile(filepath.Join(dir, "node.json"), []byte("{}"), 0o600))
+	for _, path := range []string{dir, filepath.Dir(dir)} {
+		want(t, cmdutil.ExitFailure, "hawser recover archive FILE --data-dir "+dir, "snapshot", "inspect", path)
+	}
+}
