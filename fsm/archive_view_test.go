@@ -33,7 +33,23 @@ func checkOffline(t *testing.T, m *fsm.Machine, a *snapshot.Archive) {
 	t.Helper()
 	live := must(m.View())
 	defer live.Close()
-	checkOfflineTxns(t, archiveview.Of(a), live)
+	ctx, offline := t.Context(), archiveview.Of(a)
+	checkOfflineTxns(t, offline, live)
+	cuts := collected(offline.Cuts(ctx, "default"))
+	sameAnswer(t, "cuts", cuts, must(live.Cuts().List("default", "", hawser.MaxPage)))
+	for _, cut := range cuts[:min(len(cuts), 5)] {
+		sameAnswer(t, "cut", must(offline.Cut(ctx, cut.Name)), must(live.Cuts().Info(cut.Name)))
+	}
+	agents := collected(offline.Agents(ctx, "default", "", false))
+	for _, agent := range agents[:min(len(agents), 20)] {
+		want := must(live.Agent(agent.ID))
+		sameAnswer(t, "agent", []any{agent.Head, agent.Versions, agent.StoredSize, agent.CreatedAt}, []any{want.Head, want.Versions, want.StoredSize, want.CreatedAt})
+		effects := collected(offline.Effects(ctx, agent.ID))
+		sameAnswer(t, "effects", effects[:min(len(effects), hawser.MaxPage)], must(live.Cuts().Journals.Effects(agent.ID, "", hawser.MaxPage)))
+		for _, e := range effects[:min(len(effects), 3)] {
+			sameAnswer(t, "result", string(must(offline.Effect(ctx, agent.ID, e.ID)).Result), string(must(live.Cuts().Journals.Effect(agent.ID, e.ID)).Result))
+		}
+	}
 }
 
 func checkOfflineTxns(t *testing.T, offline archiveview.View, live *fsm.View) {

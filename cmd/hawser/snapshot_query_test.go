@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/archiveview"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
@@ -53,6 +55,13 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 	cmdtest.NoError(t, err)
 	first, err := conn.Txn(ctx, "pay-a")
 	cmdtest.NoError(t, err)
+	for _, line := range []string{
+		"state pin a 1", "message send a --label kind=task", "effect run a mail -- echo sent", "agent fork a crew/fork", "effect run a later -- echo done",
+		"state save gone", "cut create before a gone", "retention set crew --keep-last 50",
+	} {
+		run(line)
+	}
+	run("agent delete gone --yes")
 	run("backup now --incremental --backup-to", backups)
 	run("snapshot save", file)
 
@@ -61,6 +70,9 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 		"txn list": "pay-a", "txn list --log": "b@2", "txn list --agent b": "undone", "txn list --log --limit 1": "pay-a",
 		"txn list --until " + decided: "pay-a", "txn list --since " + decided: "pay-a", "txn list --since 2200-01-01T00:00:00Z": "TXN",
 		"txn show pay-a": "at most once", "txn show pay-b": "(undone)",
+		"agent list": "crew/fork", "agent show a": "head sha256", "state versions a": "pinned", "state show a@2": "default/a",
+		"message list a": "text", "effect list a": "later", "effect list crew/fork": "inherited", "effect show crew/fork mail -f -": "sent",
+		"cut list": "before", "cut show before": "deleted after", "retention show": "the default", "retention show crew/fork": "policy of crew",
 	} {
 		for _, output := range []string{"table", "json"} {
 			words, live := strings.Fields(line+" -o "+output), run(line, "-o", output)
@@ -72,6 +84,10 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 			}
 		}
 	}
+	want(t, cmdutil.ExitOK, "gone", "snapshot", "agent", "list", file, "--deleted")
+	want(t, cmdutil.ExitOK, "step=1", "snapshot", "state", "show", backups, "default/a@1")
+	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "state", "show", backups, "default/none@1")
+	checkDump(t, file)
 	want(t, cmdutil.ExitOK, "applied 1 increment", "snapshot", "verify", backups)
 	want(t, cmdutil.ExitOK, `"decisions": 2`, "snapshot", "inspect", file, "-o", "json")
 	want(t, cmdutil.ExitNotFound, "reaches back to", "snapshot", "txn", "show", file, "never")
@@ -83,6 +99,7 @@ func TestSnapshot_QueriesOfReleases(t *testing.T) {
 	t.Parallel()
 	shown := 0
 	for _, file := range compat.Files(t, "archive.hawser") {
+		checkDump(t, file)
 		if strings.Contains(want(t, cmdutil.ExitOK, "", "snapshot", "inspect", file, "-o", "json").stdout, `"format": 1,`) {
 			want(t, cmdutil.ExitNotFound, "format 1", "snapshot", "txn", "list", file)
 			continue
@@ -105,5 +122,39 @@ func TestSnapshotInspect_DataDirectory(t *testing.T) {
 	cmdtest.NoError(t, os.WriteFile(filepath.Join(dir, "node.json"), []byte("{}"), 0o600))
 	for _, path := range []string{dir, filepath.Dir(dir)} {
 		want(t, cmdutil.ExitFailure, "hawser recover archive FILE --data-dir "+dir, "snapshot", "inspect", path)
+	}
+}
+
+// checkDump checks that the dump of an archive has as many records of each type as inspect counts.
+func checkDump(t *testing.T, file string) {
+	t.Helper()
+	totals := decode[struct{ Totals map[string]any }](t, want(t, cmdutil.ExitOK, "", "snapshot", "inspect", file, "-o", "json").stdout).Totals
+	counts := map[string]float64{}
+	for line := range strings.Lines(want(t, cmdutil.ExitOK, `"agent":{"name":`, "snapshot", "dump", file).stdout) {
+		counts[decode[archiveview.Record](t, line).Type]++
+	}
+	for _, kind := range []string{"version", "content", "message", "session", "cut", "token", "rule", "decision"} {
+		if counts[kind] != totals[kind+"s"] {
+			t.Errorf("%s: %v records of type %s, want %v", file, counts[kind], kind, totals[kind+"s"])
+		}
+	}
+}
+
+// Claim: sizes counts each agent in exactly one group, also if another name sorts into a group's range.
+func TestSnapshotSizes(t *testing.T) {
+	t.Parallel()
+	var agents []cmdtest.Agent
+	for _, name := range []string{"a", "a-b", "a/x/1", "a/x/2", "a/y"} {
+		agents = append(agents, cmdtest.Agent{Name: name, States: []string{"1", "22"}})
+	}
+	file := cmdtest.ArchiveFile(t, agents...)
+	for args, groups := range map[string]string{"": "a:3 a-b:3 a/:9", "--depth 0": ":15", "a/": "a/x/:6 a/y:3", "--limit 1": "a:3"} {
+		var got []string
+		for _, s := range decode[[]archiveview.Size](t, want(t, cmdutil.ExitOK, "", append([]string{"snapshot", "sizes", file, "-o", "json"}, strings.Fields(args)...)...).stdout) {
+			got = append(got, fmt.Sprint(s.Prefix, ":", s.ContentBytes))
+		}
+		if strings.Join(got, " ") != groups {
+			t.Errorf("%q: %v, want %s", args, got, groups)
+		}
 	}
 }

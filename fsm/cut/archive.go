@@ -84,26 +84,38 @@ func (c Cuts) Import(item *snapshot.Cut) (refusal, err error) {
 	case len(item.Agents) > maxCutAgents || len(item.Rollbacks) > maxCutRollbacks || len(item.Label) > maxCutLabel:
 		return fmt.Errorf("cut %q has more agents, rollbacks or text than it can have", item.Name), nil
 	}
-	k := &cutRecord{
-		name: item.Name, digest: item.Digest, label: item.Label, byPrefix: item.ByPrefix, prefix: item.Prefix, created: item.Created, revision: item.Revision, rolledBack: item.RolledBack,
-	}
 	for _, of := range item.Agents {
 		if refusal, err := c.importHold(hawser.AgentID{Namespace: item.Name.Namespace, Name: of.Name}, of.Number); refusal != nil || err != nil {
 			return refusal, err
 		}
-		k.agents = append(k.agents, cutAgent{of.Name, of.Number})
 	}
 	for _, b := range item.Rollbacks {
 		if len(b.Instance) > table.MaxKeyPart || len(b.Reason) > claim.MaxReason {
 			return fmt.Errorf("a rollback to cut %q has too long an instance or reason", item.Name), nil
 		}
+	}
+	k := recordOf(item)
+	c.Put(cutKey(k.name), table.Encode(nil, k))
+	return nil, c.countCut(k.name.Namespace, 1)
+}
+
+func recordOf(item *snapshot.Cut) *cutRecord {
+	k := &cutRecord{
+		name: item.Name, digest: item.Digest, label: item.Label, byPrefix: item.ByPrefix, prefix: item.Prefix, created: item.Created, revision: item.Revision, rolledBack: item.RolledBack,
+	}
+	for _, of := range item.Agents {
+		k.agents = append(k.agents, cutAgent{of.Name, of.Number})
+	}
+	for _, b := range item.Rollbacks {
 		k.rollbacks = append(k.rollbacks, cutRollback{
 			nonce: b.Nonce, revision: b.Revision, time: b.Time, leaveOut: b.LeaveOut, instance: b.Instance, reason: b.Reason, made: b.Made,
 		})
 	}
-	c.Put(cutKey(k.name), table.Encode(nil, k))
-	return nil, c.countCut(k.name.Namespace, 1)
+	return k
 }
+
+// Describe describes the cut in an archive item as [Cuts.List] does.
+func Describe(item *snapshot.Cut) hawser.Cut { return recordOf(item).info() }
 
 // importHold protects a version of a cut from retention, unless the version was deleted with its
 // agent.

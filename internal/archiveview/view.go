@@ -86,6 +86,16 @@ func eachOf[T snapshot.Item](ctx context.Context, v View, r snapshot.Range, f fu
 	})
 }
 
+// eachWork calls f with the work items that precede the transaction logs.
+func (v View) eachWork(ctx context.Context, f func(snapshot.Located) error) error {
+	return v.each(ctx, v.archive.WorkRange(), func(found snapshot.Located) error {
+		if _, isLog := found.Item.(*snapshot.TxnLog); isLog {
+			return errStop
+		}
+		return f(found)
+	})
+}
+
 // itemAt reads an item again that an earlier pass has found.
 func itemAt[T snapshot.Item](ctx context.Context, v View, at snapshot.Location) (T, error) {
 	found, err := v.cursor.Item(at)

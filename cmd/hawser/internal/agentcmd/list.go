@@ -36,13 +36,13 @@ func ListCommand(env *cmdutil.Env) *cli.Command {
 			if order := c.String(flagSort); agentOrders[order] == nil && order != "name" {
 				return cmdutil.UsageErrorf("--%s %q: must be name, size, versions or saved", flagSort, order)
 			}
-			table := agentColumns
+			table := AgentColumns
 			if c.Bool(cmdutil.FlagAllNamespaces) {
 				if c.IsSet(cmdutil.FlagNamespace) {
 					return cmdutil.UsageErrorf("--%s excludes --%s", cmdutil.FlagAllNamespaces, cmdutil.FlagNamespace)
 				}
 				table.Row = func(a hawser.Agent) []string {
-					row := agentColumns.Row(a)
+					row := AgentColumns.Row(a)
 					row[0] = a.ID.String()
 					return row
 				}
@@ -121,7 +121,8 @@ func sortedHead[T any](limit int, items iter.Seq2[T, error], compare func(a, b T
 	}
 }
 
-var agentColumns = cmdutil.Columns[hawser.Agent]{
+// AgentColumns are the columns of "hawser agent list".
+var AgentColumns = cmdutil.Columns[hawser.Agent]{
 	Header: []string{"AGENT", "HEAD", "VERSIONS", "STORED", "CREATED", "SAVED"},
 	Row: func(a hawser.Agent) []string {
 		return []string{a.ID.Name, cmdutil.FormatUint(a.Head), cmdutil.FormatUint(a.Versions), strconv.FormatInt(a.StoredSize, 10), cmdutil.FormatTime(a.CreatedAt), cmdutil.FormatTime(savedAt(a))}

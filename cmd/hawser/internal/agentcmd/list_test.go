@@ -31,7 +31,7 @@ func TestStreamTable(t *testing.T) {
 				return
 			}
 		}
-	}, agentColumns)
+	}, AgentColumns)
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	if err != nil || len(lines) != 5*cmdutil.RowsPerBatch+1 || most > cmdutil.RowsPerBatch {
 		t.Errorf("%d lines, at most %d rows held, %v", len(lines), most, err)
@@ -45,10 +45,10 @@ func TestStreamTable(t *testing.T) {
 
 	out.Reset()
 	failed := errors.New("failed")
-	if err := cmdutil.StreamTable(env, cmdtest.Seq(failed, cmdtest.ManyAgents(3)...), agentColumns); !errors.Is(err, failed) || out.Len() > 0 {
+	if err := cmdutil.StreamTable(env, cmdtest.Seq(failed, cmdtest.ManyAgents(3)...), AgentColumns); !errors.Is(err, failed) || out.Len() > 0 {
 		t.Errorf("%v after %q", err, &out)
 	}
-	if err := cmdutil.StreamTable(env, cmdtest.Seq[hawser.Agent](nil), agentColumns); err != nil || !strings.HasPrefix(out.String(), "AGENT  HEAD") {
+	if err := cmdutil.StreamTable(env, cmdtest.Seq[hawser.Agent](nil), AgentColumns); err != nil || !strings.HasPrefix(out.String(), "AGENT  HEAD") {
 		t.Errorf("%v after %q", err, &out)
 	}
 }

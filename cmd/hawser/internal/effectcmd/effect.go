@@ -36,11 +36,12 @@ func listCommand(env *cmdutil.Env) *cli.Command {
 		Description: "An open effect has begun, but its outcome has not been recorded.\n\n" +
 			"Examples:\n   hawser effect list researcher-7\n   hawser effect list researcher-7 --open -o json",
 		Flags:  []cli.Flag{cmdutil.LimitFlag(), &cli.BoolFlag{Name: flagOpen, Usage: "list only open effects"}},
-		Action: cmdutil.ListAction(env, listEffects, cmdutil.NewEffectView, effectColumns),
+		Action: cmdutil.ListAction(env, listEffects, cmdutil.NewEffectView, EffectColumns),
 	}
 }
 
-var effectColumns = cmdutil.Columns[hawser.Effect]{
+// EffectColumns are the columns of "hawser effect list".
+var EffectColumns = cmdutil.Columns[hawser.Effect]{
 	Header: []string{"EFFECT", "STATE", "POLICY", "ATTEMPTS", "BEGUN", "BY", "VERSION", "DESCRIPTION"},
 	Row: func(e hawser.Effect) []string {
 		return []string{e.ID, effectState(e), e.Policy.String(), cmdutil.FormatUint(uint64(e.Attempts)), cmdutil.FormatTime(e.BegunAt), e.Instance, cmdutil.FormatNonZero(e.Version), e.Description}
@@ -80,20 +81,25 @@ func showCommand(env *cmdutil.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			switch path := c.String(cmdutil.FlagFile); {
-			case path == "":
-				return printEffect(env, c, e)
-			case e.State != hawser.EffectDone:
-				return &hawser.Error{Code: hawser.CodeNotFound, Op: "effect", Key: e.ID, Msg: "the effect is " + e.State.String() + " and has no result"}
-			case e.ResultGone:
-				return hawser.EffectResultGoneError(e.Agent, e.ID)
-			case path == "-":
-				_, err := env.Stdout.Write(e.Result)
-				return err
-			default:
-				return cmdutil.WriteFile(path, e.Result)
-			}
+			return ShowEffect(env, c, e)
 		}),
+	}
+}
+
+// ShowEffect prints an effect, or writes its result to the file in --file.
+func ShowEffect(env *cmdutil.Env, c *cli.Context, e hawser.Effect) error {
+	switch path := c.String(cmdutil.FlagFile); {
+	case path == "":
+		return printEffect(env, c, e)
+	case e.State != hawser.EffectDone:
+		return &hawser.Error{Code: hawser.CodeNotFound, Op: "effect", Key: e.ID, Msg: "the effect is " + e.State.String() + " and has no result"}
+	case e.ResultGone:
+		return hawser.EffectResultGoneError(e.Agent, e.ID)
+	case path == "-":
+		_, err := env.Stdout.Write(e.Result)
+		return err
+	default:
+		return cmdutil.WriteFile(path, e.Result)
 	}
 }
 

@@ -226,11 +226,12 @@ func listCommand(env *cmdutil.Env) *cli.Command {
 		Flags: []cli.Flag{cmdutil.LimitFlag()},
 		Action: cmdutil.ListAction(env, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Message, error] {
 			return conn.Agent(c.Args().First()).Messages(ctx, cmdutil.LimitPlusOne(limit))
-		}, cmdutil.NewMessageView, messageColumns),
+		}, cmdutil.NewMessageView, MessageColumns),
 	}
 }
 
-var messageColumns = cmdutil.Columns[hawser.Message]{
+// MessageColumns are the columns of "hawser message list".
+var MessageColumns = cmdutil.Columns[hawser.Message]{
 	Header: []string{"MESSAGE", "FROM", "SENT", "SIZE", "BEGINS WITH"},
 	Row: func(m hawser.Message) []string {
 		return []string{cmdutil.FormatUint(m.Number), m.Sender(), cmdutil.FormatTime(m.SentAt), fmt.Sprint(len(m.Payload)), preview(m.Payload)}

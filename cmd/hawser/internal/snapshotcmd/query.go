@@ -34,3 +34,8 @@ func query(env *cmdutil.Env, f func(*cli.Context, archiveview.View) error) cli.A
 		return withArchive(env, c, increment.Selection{}, func(a *snapshot.Archive) error { return f(c, archiveview.Of(a)) })
 	}
 }
+
+// listFlags returns the flags of a command that lists items of an archive.
+func listFlags(own ...cli.Flag) []cli.Flag {
+	return append(append(own, cmdutil.LimitFlag()), chainFlags("FILE")...)
+}

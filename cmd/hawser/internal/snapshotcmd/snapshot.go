@@ -31,7 +31,8 @@ func Command(env *cmdutil.Env) *cli.Command {
 	return cmdutil.Group("snapshot", "save, inspect and restore archives of agent histories",
 		saveCommand(env), cmdutil.Offline(inspectCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(verifyCommand(env)), cmdutil.Offline(extractCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(diffCommand(env)),
 		restoreCommand(env), cmdutil.Offline(purgeCommand(env), cmdutil.FlagNamespace),
-		txnCommands(env))
+		agentCommands(env), stateCommands(env), messageCommands(env), effectCommands(env), txnCommands(env), cutCommands(env), retentionCommands(env),
+		cmdutil.Offline(sizesCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(dumpCommand(env)))
 }
 
 // OpenArchive opens a plain or encrypted archive in a file or bucket. The returned function closes

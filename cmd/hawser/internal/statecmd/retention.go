@@ -41,7 +41,7 @@ Examples:
 			if cmdutil.WantsJSON(c) {
 				return env.WriteJSON(cmdutil.NewRetentionView(r))
 			}
-			return printRetention(env, r)
+			return PrintRetention(env, r)
 		}),
 	}
 }
@@ -169,7 +169,8 @@ func retentionRules(c *cli.Context) (hawser.Retention, error) {
 	return r, nil
 }
 
-func printRetention(env *cmdutil.Env, r client.EffectiveRetention) error {
+// PrintRetention prints the policies as a table, and then the rules in effect.
+func PrintRetention(env *cmdutil.Env, r client.EffectiveRetention) error {
 	if len(r.Policies) > 0 {
 		t := cmdutil.NewTable("PREFIX", "KEEPS")
 		for _, policy := range r.Policies {

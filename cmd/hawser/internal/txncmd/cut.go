@@ -54,7 +54,7 @@ Examples:
 			if existed {
 				cmdutil.Notef(env.Stderr, "hawser: the cut already exists, created at %s; nothing was recorded\n", cmdutil.FormatTime(cut.CreatedAt))
 			}
-			return printCut(env, c, cut)
+			return PrintCut(env, c, cut)
 		}),
 	}
 }
@@ -66,11 +66,12 @@ func cutListCommand(env *cmdutil.Env) *cli.Command {
 		Flags:       []cli.Flag{cmdutil.LimitFlag()},
 		Action: cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Cut, error] {
 			return conn.Cuts(ctx, cmdutil.LimitPlusOne(limit))
-		}, jsonview.OfCut, cutColumns),
+		}, jsonview.OfCut, CutColumns),
 	}
 }
 
-var cutColumns = cmdutil.Columns[hawser.Cut]{
+// CutColumns are the columns of "hawser cut list".
+var CutColumns = cmdutil.Columns[hawser.Cut]{
 	Header: []string{"CUT", "CREATED", "REVISION", "AGENTS", "OF", "ROLLED BACK", "LABEL"},
 	Row: func(cut hawser.Cut) []string {
 		return []string{cut.Name.Name, cmdutil.FormatTime(cut.CreatedAt), fmt.Sprint(cut.Revision), fmt.Sprint(cut.Size), cutOf(cut), cmdutil.FormatUint(cut.RolledBack), cut.Label}
@@ -97,12 +98,13 @@ func cutShowCommand(env *cmdutil.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			return printCut(env, c, cut)
+			return PrintCut(env, c, cut)
 		}),
 	}
 }
 
-func printCut(env *cmdutil.Env, c *cli.Context, cut hawser.Cut) error {
+// PrintCut prints a cut, as JSON or as tables.
+func PrintCut(env *cmdutil.Env, c *cli.Context, cut hawser.Cut) error {
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(jsonview.OfCut(cut))
 	}
