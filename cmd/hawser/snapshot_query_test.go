@@ -88,6 +88,15 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 	want(t, cmdutil.ExitOK, "step=1", "snapshot", "state", "show", backups, "default/a@1")
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "state", "show", backups, "default/none@1")
 	checkDump(t, file)
+	crew := filepath.Join(t.TempDir(), "crew.hawser")
+	run("snapshot save --prefix crew", crew)
+	want(t, cmdutil.ExitOK, "0 added, 0 removed", "snapshot", "diff", file, crew)
+	want(t, cmdutil.ExitFailure, "2 agents could not be compared", "snapshot", "diff", file, crew, "--exit-code")
+	want(t, cmdutil.ExitOK, "outside namespace other", "snapshot", "diff", file, cmdtest.ArchiveFile(t), "--namespace", "other", "--exit-code")
+	key := filepath.Join(t.TempDir(), "key")
+	cmdtest.NoError(t, os.WriteFile(key, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
+	run("snapshot save --force --encryption-key-file", key, crew)
+	want(t, cmdutil.ExitOK, "yes, with key", "snapshot", "inspect", crew, "--encryption-key-file", key)
 	want(t, cmdutil.ExitOK, "applied 1 increment", "snapshot", "verify", backups)
 	want(t, cmdutil.ExitOK, `"decisions": 2`, "snapshot", "inspect", file, "-o", "json")
 	want(t, cmdutil.ExitNotFound, "reaches back to", "snapshot", "txn", "show", file, "never")
@@ -157,4 +166,14 @@ func TestSnapshotSizes(t *testing.T) {
 			t.Errorf("%q: %v, want %s", args, got, groups)
 		}
 	}
+}
+
+// Claim: extract accepts the names that inspect prints, and AGENT@VERSION. An exact name takes precedence.
+func TestSnapshotExtract_Names(t *testing.T) {
+	t.Parallel()
+	file := cmdtest.ArchiveFile(t, cmdtest.Agent{Name: "a", States: []string{"one", "two", "three"}}, cmdtest.Agent{Name: "a@2", States: []string{"exact"}})
+	for name, state := range map[string]string{"default/a": "three", "a@1": "one", "default/a@1": "one", "a@2": "exact", "default/a@2": "exact"} {
+		want(t, cmdutil.ExitOK, state, "snapshot", "extract", file, name, "-f", "-")
+	}
+	want(t, cmdutil.ExitNotFound, "", "snapshot", "extract", file, "default/a", "--namespace", "other", "-f", "-")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/archiveview"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
@@ -20,7 +21,8 @@ func diffCommand(env *cmdutil.Env) *cli.Command {
 		Name: "diff", Usage: "list the agents that differ between two archives", ArgsUsage: "FILE1 FILE2",
 		Description: `Reads only the tables of contents. An agent counts as changed if its newest
 version has a different number or content. With --exit-code, the exit code is 1 if the
-archives differ.
+archives differ. It compares all namespaces, or --namespace if that flag is set. An agent
+outside the scope of one archive is not listed, but counts for --exit-code.
 
 ` + chainHelp + `
 
@@ -29,6 +31,10 @@ Examples:
    hawser snapshot diff monday.hawser tuesday.hawser -o json`,
 		Flags: append([]cli.Flag{cmdutil.ExitCodeFlag()}, chainFlags("FILE2")...),
 		Action: func(c *cli.Context) error {
+			namespace, _, err := selection(c, "")
+			if err != nil {
+				return err
+			}
 			r, err := newBackupReader(env, c, increment.Selection{})
 			if err != nil {
 				return err
@@ -46,24 +52,58 @@ Examples:
 			}
 			defer to.close()
 			noteSameCluster(r, from, to)
+			scope := diffScope{namespace: namespace, from: from.Header(), to: to.Header()}
+			changes := cmdutil.Filter(snapshot.Diff(from.Archive, to.Archive), scope.includes)
 			counts := map[string]uint64{}
 			if cmdutil.WantsJSON(c) {
 				err = cmdutil.StreamListField(env, struct {
 					From string `json:"from"`
 					To   string `json:"to"`
-				}{c.Args().Get(0), c.Args().Get(1)}, "changes", snapshot.Diff(from.Archive, to.Archive), func(change snapshot.Change) ChangeView {
+				}{c.Args().Get(0), c.Args().Get(1)}, "changes", changes, func(change snapshot.Change) ChangeView {
 					v := viewChange(change)
 					counts[v.Change]++
 					return v
 				})
 			} else {
-				err = printDiff(env, snapshot.Diff(from.Archive, to.Archive), counts)
+				err = printDiff(env, changes, counts)
 			}
 			if err != nil {
 				return err
 			}
-			return cmdutil.DiffResult(c, len(counts) > 0)
+			scope.note(r)
+			return cmdutil.DiffResult(c, len(counts) > 0 || scope.uncovered > 0)
 		},
+	}
+}
+
+// diffScope selects the changes that a comparison lists.
+type diffScope struct {
+	// namespace is empty for all namespaces.
+	namespace string
+	from, to  snapshot.Header
+	// elsewhere counts the changes in other namespaces, and uncovered the agents that one archive cannot
+	// contain.
+	elsewhere, uncovered uint64
+}
+
+func (s *diffScope) includes(c snapshot.Change) bool {
+	switch {
+	case s.namespace != "" && c.ID.Namespace != s.namespace:
+		s.elsewhere++
+	case !archiveview.Covers(s.from, c.ID) || !archiveview.Covers(s.to, c.ID):
+		s.uncovered++
+	default:
+		return true
+	}
+	return false
+}
+
+func (s *diffScope) note(r backupReader) {
+	if s.elsewhere > 0 {
+		r.notef("omitted %s outside namespace %s", cmdutil.Plural(s.elsewhere, "difference"), s.namespace)
+	}
+	if from, to := archiveview.Scope(s.from), archiveview.Scope(s.to); from != to {
+		r.notef("the archives have different scopes, %q and %q; %s could not be compared", from, to, cmdutil.Plural(s.uncovered, "agent"))
 	}
 }
 

@@ -18,7 +18,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -30,7 +29,7 @@ func extractCommand(env *cmdutil.Env) *cli.Command {
 checked against its SHA-256 first. With --dir, the files are named AGENT@NUMBER, and all
 characters of AGENT except letters, digits, - and _ are percent-encoded. Existing files
 are replaced only with --force. If the archive is damaged, the command writes the
-versions that it can rebuild.
+versions that it can rebuild. AGENT may begin with its namespace, and end with @VERSION.
 
 ` + chainHelp + `
 
@@ -52,12 +51,7 @@ Examples:
 			if c.Bool(flagAll) && (c.IsSet(cmdutil.FlagVersion) || c.String(cmdutil.FlagFile) != "") {
 				return cmdutil.UsageErrorf("--%s requires --%s, and cannot be used with --%s", flagAll, cmdutil.FlagDir, cmdutil.FlagVersion)
 			}
-			id, err := hawser.NewAgentID(c.String(cmdutil.FlagNamespace), c.Args().Get(1))
-			if err != nil {
-				return err
-			}
-			agents := increment.Selection{Namespace: id.Namespace, Prefix: id.Name}
-			return withArchive(env, c, agents, func(a *snapshot.Archive) error { return extract(env, c, a, id) })
+			return withHistory(env, c, !c.Bool(flagAll), func(a *snapshot.Archive, ref hawser.VersionRef) error { return extract(env, c, a, ref) })
 		},
 	}
 }
@@ -70,14 +64,14 @@ type extractedView struct {
 	SHA256  string `json:"sha256"`
 }
 
-func extract(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, id hawser.AgentID) error {
-	h, err := openHistory(env, a, id)
+func extract(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, ref hawser.VersionRef) error {
+	h, err := openHistory(env, a, ref.Agent)
 	if err != nil {
 		return err
 	}
 	wanted := func(*snapshot.Version) bool { return true }
 	if !c.Bool(flagAll) {
-		v, state, err := pickVersion(c.Context, h, c.Uint64(cmdutil.FlagVersion), "")
+		v, state, err := pickVersion(c.Context, h, ref.Number, "")
 		if err != nil {
 			return err
 		}
@@ -86,7 +80,7 @@ func extract(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, id hawser.Ag
 		}
 		wanted = func(other *snapshot.Version) bool { return other.Number == v.Number }
 	}
-	files, err := extractDir(c, id, h, wanted)
+	files, err := extractDir(c, ref.Agent, h, wanted)
 	if len(files) == 0 && err != nil {
 		return err
 	}

@@ -5,7 +5,9 @@ package snapshotcmd
 
 import (
 	"encoding/hex"
+	"errors"
 	"iter"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -13,7 +15,10 @@ import (
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/archiveview"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/increment"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -42,7 +47,16 @@ Examples:
 			if err != nil {
 				return err
 			}
-			return withArchive(env, c, increment.Selection{Namespace: namespace, Prefix: prefix}, func(a *snapshot.Archive) error {
+			r, err := newBackupReader(env, c, increment.Selection{Namespace: namespace, Prefix: prefix})
+			if err != nil {
+				return err
+			}
+			return r.with(func(o opened) error {
+				a := o.Archive
+				key, err := r.keyOf(o)
+				if err != nil {
+					return err
+				}
 				found := namespace == "" // finding no agents is an error only if the user has selected a namespace or prefix
 				entries := func(yield func(snapshot.Entry, error) bool) {
 					for e, err := range cmdutil.Truncate(env, limit, cmdutil.Filter(a.Agents(namespace, prefix), isLive)) {
@@ -52,9 +66,9 @@ Examples:
 					}
 				}
 				if cmdutil.WantsJSON(c) {
-					err = cmdutil.StreamListField(env, viewArchive(c.Args().First(), a), "agents", entries, viewEntry)
+					err = cmdutil.StreamListField(env, viewArchive(c.Args().First(), a, key), "agents", entries, viewEntry)
 				} else {
-					err = inspectTable(env, a, entries)
+					err = inspectTable(env, a, key, entries)
 				}
 				if err == nil && !found {
 					err = noAgentsError(namespace, prefix)
@@ -63,6 +77,27 @@ Examples:
 			})
 		},
 	}
+}
+
+// keyOf returns the ID of the key that encrypts the file in the first argument, or the last file of its
+// chain. It returns "" for a plain file.
+func (r backupReader) keyOf(o opened) (key string, err error) {
+	store, name := o.store, o.file.Name
+	switch path := r.c.Args().First(); {
+	case store != nil:
+	case strings.HasPrefix(path, s3.Scheme):
+		if store, name, err = parseBucketAddress(path); err != nil {
+			return "", err
+		}
+	default:
+		store, name = backupstore.Directory(filepath.Dir(path)), filepath.Base(path)
+	}
+	f, err := store.Open(r.c.Context, name)
+	if err != nil {
+		return "", err
+	}
+	_, _, key, err = encryption.OpenArchive(f, f.Size(), r.query.Secrets)
+	return key, errors.Join(err, f.Close())
 }
 
 // isLive reports whether e is not deleted. Deleted agents appear only in the totals.
@@ -81,6 +116,9 @@ type ArchiveView struct {
 	Namespace  string     `json:"namespace"`
 	Prefix     string     `json:"prefix"`
 	Totals     totalsView `json:"totals"`
+	// Key is the ID of the key with which the file is encrypted.
+	Encrypted bool   `json:"encrypted"`
+	Key       string `json:"key,omitempty"`
 }
 
 type totalsView struct {
@@ -125,10 +163,10 @@ type EntryView struct {
 	Offset       int64   `json:"offset"`
 }
 
-func viewArchive(path string, a *snapshot.Archive) ArchiveView {
+func viewArchive(path string, a *snapshot.Archive, key string) ArchiveView {
 	h, s, sha := a.Header(), a.Summary(), a.SHA256()
 	return ArchiveView{
-		File: path, Format: h.Format(), Size: a.Size(), SHA256: sha.String(),
+		File: path, Format: h.Format(), Size: a.Size(), SHA256: sha.String(), Encrypted: key != "", Key: key,
 		ClusterID: hex.EncodeToString(h.ClusterID[:]), Generation: uint64(h.Generation), Revision: uint64(h.Revision),
 		CreatedAt: cmdutil.FormatTimestamp(h.CreatedAt), Namespace: h.Namespace, Prefix: h.Prefix,
 		Totals: totalsView{
@@ -176,8 +214,12 @@ func ratio(content, stored int64) float64 {
 	return float64(content*100/stored) / 100
 }
 
-func inspectTable(env *cmdutil.Env, a *snapshot.Archive, entries iter.Seq2[snapshot.Entry, error]) error {
+func inspectTable(env *cmdutil.Env, a *snapshot.Archive, key string, entries iter.Seq2[snapshot.Entry, error]) error {
 	h, s := a.Header(), a.Summary()
+	encrypted := "no"
+	if key != "" {
+		encrypted = "yes, with key " + key
+	}
 	decisions := ""
 	if h.TxnLog {
 		decisions = cmdutil.FormatUint(s.Decisions)
@@ -188,7 +230,7 @@ func inspectTable(env *cmdutil.Env, a *snapshot.Archive, entries iter.Seq2[snaps
 	}
 	err := cmdutil.WriteFields(env.Stdout,
 		"archive of", archiveview.Scope(h), "cluster", hex.EncodeToString(h.ClusterID[:]), "generation", cmdutil.FormatUint(uint64(h.Generation)), "revision", cmdutil.FormatUint(uint64(h.Revision)),
-		"created at", cmdutil.FormatTimestamp(h.CreatedAt), "size", strconv.FormatInt(a.Size(), 10), "sha256", a.SHA256().String(),
+		"created at", cmdutil.FormatTimestamp(h.CreatedAt), "size", strconv.FormatInt(a.Size(), 10), "sha256", a.SHA256().String(), "encrypted", encrypted,
 		"agents", cmdutil.FormatUint(s.Agents), "deleted agents", cmdutil.FormatNonZero(s.Deleted), "versions", cmdutil.FormatUint(s.Versions), "bad versions", cmdutil.FormatNonZero(s.BadVersions),
 		"content bytes", strconv.FormatInt(s.ContentBytes, 10), "stored bytes", strconv.FormatInt(s.StoredBytes, 10), "ratio", ratioText(s.ContentBytes, s.StoredBytes),
 		"oldest", cmdutil.FormatTime(s.Oldest), "newest", cmdutil.FormatTime(s.Newest), "policies", cmdutil.FormatNonZero(s.Policies),

@@ -29,7 +29,7 @@ const (
 // Command returns the "hawser snapshot" command.
 func Command(env *cmdutil.Env) *cli.Command {
 	return cmdutil.Group("snapshot", "save, inspect and restore archives of agent histories",
-		saveCommand(env), cmdutil.Offline(inspectCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(verifyCommand(env)), cmdutil.Offline(extractCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(diffCommand(env)),
+		saveCommand(env), cmdutil.Offline(inspectCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(verifyCommand(env)), cmdutil.Offline(extractCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(diffCommand(env), cmdutil.FlagNamespace),
 		restoreCommand(env), cmdutil.Offline(purgeCommand(env), cmdutil.FlagNamespace),
 		agentCommands(env), stateCommands(env), messageCommands(env), effectCommands(env), txnCommands(env), cutCommands(env), retentionCommands(env),
 		cmdutil.Offline(sizesCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(dumpCommand(env)))
