@@ -195,6 +195,7 @@ def test_an_edit_does_not_move_an_answer_to_an_earlier_question(server):
     chat.answer("a")
     chat.edit_subgraph({"draft": "second"}, as_node="write")
     assert error_of(chat.answer("b")) == "UnusedAnswer"
+    chat.run()
     assert [each["value"] for each in chat.state()["interrupts"]] == [0]
 
 

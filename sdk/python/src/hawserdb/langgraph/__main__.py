@@ -146,6 +146,12 @@ def add_server_flags(command: argparse.ArgumentParser) -> None:
         metavar="SECONDS",
         help="the max duration of one attempt of a run (default: 86400)",
     )
+    add(
+        "--deploy-timeout",
+        type=float,
+        metavar="SECONDS",
+        help="the max wait of a run for a process that has its graph and its nodes (default: 20)",
+    )
 
 
 def serve(arguments: argparse.Namespace) -> int:

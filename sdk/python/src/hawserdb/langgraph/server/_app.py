@@ -101,6 +101,7 @@ def create_app(
     run_timeout: float = 86400,
     replace_storage: bool = False,
     public_page: bool = False,
+    deploy_timeout: float = 20,
 ) -> Starlette:
     """Return the ASGI application that ``python -m hawserdb.langgraph serve`` runs.
 
@@ -118,6 +119,8 @@ def create_app(
         replace_storage: Start although the project names its own checkpointer or store, whose data
             is then not visible.
         public_page: Serve the page for trying a graph to other machines too.
+        deploy_timeout: The max seconds for which a run waits for a process that has its graph and
+            its pending nodes.
 
     Returns:
         The application.
@@ -126,15 +129,15 @@ def create_app(
         Invalid: The file cannot be read or has an unsupported key, a duration is out of range, or
             ``$LANGGRAPH_AES_KEY`` is set.
     """
-    if not (ttl > 0 and run_timeout > 0):
-        raise Invalid("ttl and run_timeout must be above 0 seconds")
+    if not (ttl > 0 and run_timeout > 0 and deploy_timeout > 0):
+        raise Invalid("deploy_timeout, ttl and run_timeout must be above 0 seconds")
     local = LocalApp()
     connect_local_clients(local)
     allow_subgraphs_without_checkpoints()
     project = Project(pathlib.Path(config), replace_storage=replace_storage)
     has_cluster = os.environ.get("HAWSER_URL") or os.environ.get("HAWSER_CONTEXT")
     hawser = AsyncHawser(None if has_cluster else f"file:{project.folder / FOLDER}")
-    backend = Backend(project, hawser, ttl, run_timeout)
+    backend = Backend(project, hawser, ttl, run_timeout, deploy_timeout)
     app = local.app = Starlette(
         routes=[_Route(HEALTH, functools.partial(_health, backend)), *_routes(backend)],
         exception_handlers={HTTPException: on_error, HawserError: on_error},

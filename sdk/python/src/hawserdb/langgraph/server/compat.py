@@ -13,6 +13,7 @@ import dataclasses
 import functools
 import os
 import types
+import uuid
 from collections.abc import Callable, Generator, Iterator, Mapping
 from typing import Any
 
@@ -31,6 +32,9 @@ PUT_CHECKPOINT = "_put_checkpoint"  # the method with which a loop creates and s
 SNAPSHOTS = "_delta_channels_forced_snapshot"
 # Deep Agents reads the values of this channel from its backend again.
 UNTRACKED_CACHES = {"_blob_payloads"}
+# The channels that start the nodes of a StateGraph are "branch:to:NODE" and "join:A+B:NODE".
+BRANCH, JOIN = "branch:to:", "join:"
+PULL, PUSH = "__pregel_pull", "__pregel_push"  # begin the path of an edge's task, and of a Send's
 
 LANGGRAPH.refuse_newer()
 
@@ -46,6 +50,12 @@ _LANGGRAPH_PARTS = {
     },
     "langgraph._internal._constants.NO_WRITES": "=" + NO_WRITES,
     **{f"{_NODE}.{name}": "" for name in ("bound", "channels", "copy", "mapper", "subgraphs")},
+    f"{_NODE}.triggers": "",
+    "langgraph._internal._constants.PULL": "=" + PULL,
+    "langgraph._internal._constants.PUSH": "=" + PUSH,
+    "langgraph.graph.state._CHANNEL_BRANCH_TO": "=" + BRANCH + "{}",
+    "langgraph.pregel._algo._xxhash_str": "namespace",
+    "langgraph.pregel._algo.task_path_str": "",
     "langgraph.pregel.main.Pregel.astream._put_checkpoint_fut": "",
     "langgraph.pregel.main.Pregel.__init__._serde_allowlist": "",
     "langgraph.pregel._runner.arun_with_retry": "task",
@@ -56,6 +66,8 @@ _LANGGRAPH_PARTS = {
 
 with LANGGRAPH.checked(_LANGGRAPH_PARTS):
     from langgraph.pregel import Pregel, _runner
+    from langgraph.pregel._algo import _xxhash_str
+    from langgraph.pregel._algo import task_path_str as task_path_str
     from langgraph.pregel._loop import PregelLoop
     from langgraph.runtime import RunControl, Runtime
     from langgraph.store.base import BaseStore
@@ -195,6 +207,16 @@ def drain_only_root(loop: Any, must_stop: Callable[[], bool]) -> None:
     loop.control = _RootControl(loop.control, must_stop)
 
 
+def task_id_of(checkpoint_id: str, *parts: str) -> str:
+    """Return the id that LangGraph derives for a task."""
+    return _xxhash_str(uuid.UUID(checkpoint_id).bytes, *parts)
+
+
+def interrupt_id(namespace: str, answers: int) -> str:
+    """Return the id of the question that the task of a namespace asks after a number of answers."""
+    return _interrupt_id(namespace, answers)
+
+
 def next_interrupt_id(loop: Any, task_id: str, answers: int) -> str | None:
     """Return the id of the question that a running task asks after a number of answers.
 
@@ -253,6 +275,23 @@ def wrap_nodes(wrap: Callable[[Any, str, str], Any]) -> None:
         return await arun(wrapped(task), *args, **options)
 
     runner.run_with_retry, runner.arun_with_retry = run_wrapped, arun_wrapped
+
+
+@functools.cache
+def guard_tasks(guard: Callable[[Any], contextlib.AbstractContextManager[None]]) -> None:
+    """Make LangGraph execute each task, with all its retries, within ``guard(task)``."""
+    runner: Any = _runner
+    run, arun = runner.run_with_retry, runner.arun_with_retry
+
+    def run_guarded(task: Any, *args: Any, **options: Any) -> Any:
+        with guard(task):
+            return run(task, *args, **options)
+
+    async def arun_guarded(task: Any, *args: Any, **options: Any) -> Any:
+        with guard(task):
+            return await arun(task, *args, **options)
+
+    runner.run_with_retry, runner.arun_with_retry = run_guarded, arun_guarded
 
 
 class _NoSave:

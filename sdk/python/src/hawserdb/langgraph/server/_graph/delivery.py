@@ -40,7 +40,8 @@ class AnswerOffer(NamedTuple):
         return NULL_TASK, RESUME, self.answer
 
 
-def _ids_in(interrupts: object) -> set[str]:
+def ids_in(interrupts: object) -> set[str]:
+    """Return the ids in the value of a write to the channel of interrupts."""
     items = interrupts if isinstance(interrupts, Sequence) else [interrupts]
     return {getattr(each, "id", "") for each in items}
 
@@ -49,7 +50,7 @@ def _ids_in(interrupts: object) -> set[str]:
 class Delivery:
     """The answers of one attempt.
 
-    Only evidence sets ``is_unused``, because some tasks use an answer without saving it.
+    Only evidence makes an answer unused, because some tasks use an answer without saving it.
     """
 
     by_id: Mapping[str, object] = field(default_factory=dict)
@@ -58,10 +59,11 @@ class Delivery:
     """The answers that the saver passes to LangGraph as pending writes."""
     awaited: set[str] = field(default_factory=set)
     """The ids of the questions whose tasks must run in this attempt."""
-    is_unused: bool = False
-    """Whether a task has ended without using its answer."""
-    _askers: dict[str, str] = field(default_factory=dict)
-    """The id of the innermost task that has started, by the id of its question."""
+    _askers: dict[str, list[str]] = field(default_factory=dict)
+    """The ids of the tasks with a question in the innermost graph that has started.
+
+    A node precedes the ``@task`` functions that it calls.
+    """
     _used: list[object] = field(default_factory=list)
     """The last answer that each ended task has saved."""
 
@@ -72,40 +74,44 @@ class Delivery:
 
         A stored answer without an id would answer a later question too.
         """
+        askers: dict[str, list[str]] = {}
         for task_id, channel, value in stored:
             if channel == INTERRUPT:
-                self._askers.update(dict.fromkeys(_ids_in(value) & self.awaited, task_id))
+                for question in ids_in(value) & self.awaited:
+                    askers.setdefault(question, []).append(task_id)
+        self._askers |= askers
         kept = [write for write in stored if write[:2] != (NULL_TASK, RESUME)]
         return [
             *kept,
             *(offer.write() for offer in self.offers if offer.checkpoint_id == checkpoint_id),
         ]
 
-    def on_writes(
+    def is_ignored_by(
         self, task_id: str, writes: Sequence[tuple[str, Any]], next_id: Callable[[int], str | None]
-    ) -> None:
-        """Examine the outcome of a task.
+    ) -> bool:
+        """Record the outcome of a task, and report whether the task has not used its answer.
 
         ``next_id`` returns the id of its question after a number of answers.
         """
         if task_id == NULL_TASK:
-            return
+            return False
         answers: list[object] = max(
             (value for channel, value in writes if channel == RESUME), key=len, default=[]
         )
         self._used += answers[-1:]
         if any(channel == ERROR for channel, _ in writes):
-            return
+            return False
+        # A node can stop at the question of one function before another one has used its answer.
+        is_finished = all(channel != INTERRUPT for channel, _ in writes)
         expected = [offer.answer for offer in self.offers if offer.task_id == task_id]
         expected += [
             self.by_id[question]
-            for question in self.awaited
-            if self._askers.get(question) == task_id
+            for question, askers in self._askers.copy().items()
+            if task_id == askers[-1] or (is_finished and task_id in askers)
         ]
         still_open = {next_id(len(answers))}.union(
-            *(_ids_in(value) for channel, value in writes if channel == INTERRUPT)
+            *(ids_in(value) for channel, value in writes if channel == INTERRUPT)
         )
         is_ignored = any(answer not in self._used for answer in expected)
         is_asked_again = not still_open.isdisjoint(self.by_id)
-        if is_ignored or is_asked_again:
-            self.is_unused = True
+        return is_ignored or is_asked_again

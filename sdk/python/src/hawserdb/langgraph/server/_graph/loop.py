@@ -52,6 +52,16 @@ class GraphSteps:
         keys = self._loop.output_keys
         return {keys} if isinstance(keys, str) else set(keys)
 
+    @property
+    def nodes(self) -> Mapping[str, Any]:
+        """The graph's nodes, by name."""
+        return dict(self._loop.nodes)
+
+    @property
+    def task_ids(self) -> set[str]:
+        """The ids of the tasks of the planned step."""
+        return set(self._loop.tasks)
+
     def values(self, names: Sequence[str] | set[str]) -> Json:
         """Return the present values of channels, as far as they have one."""
         channels = self._loop.channels

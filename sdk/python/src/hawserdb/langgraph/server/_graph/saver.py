@@ -7,13 +7,20 @@ from __future__ import annotations
 
 import contextvars
 import datetime
+import functools
 import itertools
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from langchain_core.runnables import RunnableConfig
-from langgraph.checkpoint.base import Checkpoint, CheckpointMetadata, CheckpointTuple
+from langgraph.checkpoint.base import (
+    ChannelVersions,
+    Checkpoint,
+    CheckpointMetadata,
+    CheckpointTuple,
+)
 from langgraph.checkpoint.serde.types import RESUME
+from langgraph.types import Command, Send
 
 from ....agent import Owned
 from ..._interrupts import ASKS, SERVED
@@ -21,14 +28,19 @@ from ..._request import RESUMED_ID, Request, is_storable, without_unstored
 from ..._request import is_by_id as is_by_id
 from ..._scope import scope_of
 from ...compat import NULL_TASK, Loop, starting_run
-from ...saver import HawserSaver
+from ...place import place_of
 from ...store import HawserStore
 from .._access.local import check_run
-from .._common.wire import Json
+from .._common.wire import Json, listed
 from ..compat import drain_only_root, next_interrupt_id
+from . import changes
+from .changes import GraphChanged
 from .delivery import Delivery
+from .halt import Halt, without_unwinding
 from .last_valid import keep_last_valid
 from .loop import GraphSteps, Writes
+from .pending import PendingStep, is_trigger
+from .steps_saver import StepsSaver
 from .stepwise import current_listing
 from .untracked import Untracked
 
@@ -49,6 +61,10 @@ class ServedRun(NamedTuple):
     """Reports whether the process is draining."""
     delivery: Delivery
     """The run's answers."""
+    on_unused_answer: Callable[[], None]
+    """Is called when a task has ignored its answer, before the task's writes are saved."""
+    halt: Halt
+    """Stops the attempt before its next node."""
     untracked: Untracked
     """Preserves the untracked values for a takeover."""
     stops_again: bool
@@ -86,24 +102,44 @@ def _first_read() -> Loop | None:
     return None if has_read else loop
 
 
+def _continues(loop: Loop) -> bool:
+    """Report whether a graph executes the pending tasks. New input discards them."""
+    return loop.is_resuming or isinstance(loop.input, Command)
+
+
 def _follow(run: ServedRun, loop: Loop) -> GraphSteps:
     """Pass the steps of a starting graph to the observers of its run."""
     steps, ref = GraphSteps(loop.ref()), loop.ref
 
     def examine(task_id: str, writes: Writes) -> Writes:
-        run.delivery.on_writes(
-            task_id, writes, lambda answers: next_interrupt_id(ref(), task_id, answers)
-        )
+        next_id = functools.partial(next_interrupt_id, ref(), task_id)
+        if run.delivery.is_ignored_by(task_id, writes, next_id):
+            run.on_unused_answer()
         return writes
 
     if run.delivery.by_id:
         steps.on_writes(examine)
     run.untracked.follow(steps)
     keep_last_valid(steps)
+    steps.on_writes(without_unwinding)
     return steps
 
 
-class ServerSaver(HawserSaver):
+def _check_first_step(run: ServedRun, steps: GraphSteps, step: PendingStep) -> None:
+    """Stop the attempt before any node starts, if a graph cannot continue a stored step."""
+
+    def check(plan_step: Callable[[], bool]) -> bool:
+        if missing := changes.missing_parts(step, steps.nodes):
+            run.halt.stop_graph(GraphChanged(missing))
+        has_step = plan_step()
+        if replaced := changes.replaced_tasks(step, steps.task_ids):
+            run.halt.stop_graph(GraphChanged(replaced))
+        return has_step
+
+    steps.on_continue(step.checkpoint["id"], check)
+
+
+class ServerSaver(StepsSaver):
     """A saver whose crashed runs and open questions only the server continues."""
 
     _is_served = True
@@ -115,6 +151,9 @@ class ServerSaver(HawserSaver):
         """
         run = _served(config)
         loop = _first_read() if run else None
+        place = place_of(config)
+        if loop and not place.ns:
+            self._check_root(loop, config)
         saved = super().get_tuple(config)
         if not run or not loop:
             return saved
@@ -130,11 +169,40 @@ class ServerSaver(HawserSaver):
                 loop.continue_unapproved(saved.checkpoint, last_step=None, stops=True)
         if not saved:
             return None
+        changes.ignore_removed_channels(saved.checkpoint, loop.channels)
         saved = run.untracked.restore(steps, saved)
+        if _continues(loop) and (
+            step := self.step_at(place.thread, place.ns, saved.checkpoint["id"])
+        ):
+            _check_first_step(run, steps, step)
         if scope and scope.run.has_new_answer:
             return saved  # the console has answered before the server adopted the thread
         writes = run.delivery.pending_writes(saved.checkpoint["id"], saved.pending_writes or ())
         return saved._replace(pending_writes=writes)
+
+    def _check_root(self, loop: Loop, config: RunnableConfig) -> None:
+        """Raise GraphChanged if a root graph cannot continue its checkpoint.
+
+        This precedes the first save of the attempt, so the thread stays as it was.
+        """
+        place, named = place_of(config), config["configurable"].get("checkpoint_id")
+        record = self._log(place).read(named) if _continues(loop) else None
+        if not record:
+            return
+        step, nodes = self._step("", record), loop.ref().nodes
+        missing = changes.missing_parts(step, nodes, keeps_results=not named)
+        if not named:  # otherwise the subgraphs begin again
+            read = functools.partial(self.step_at, place.thread)
+            missing += changes.missing_in_subgraphs(step, nodes, read)
+        if isinstance(loop.input, Command):
+            targets = listed(loop.input.goto)
+            names = (each.node if isinstance(each, Send) else each for each in targets)
+            missing += changes.missing_nodes(names, nodes)
+        if RESUMED_ID in config["configurable"] and record.request:
+            for stops in Request.load(self.serde, record).breakpoints.values():
+                missing += changes.missing_nodes(set(stops) - {"*"}, nodes)
+        if missing:
+            raise GraphChanged(missing)
 
     def list(
         self,
@@ -168,12 +236,20 @@ class ServerSaver(HawserSaver):
         config: RunnableConfig,
         checkpoint: Checkpoint,
         metadata: CheckpointMetadata,
-        *args: Any,
+        new_versions: ChannelVersions,
         **options: Any,
     ) -> Any:
         if run := _served(config):
             checkpoint = run.untracked.marked(checkpoint, metadata)
-        return super()._put(without_unstored(config), checkpoint, metadata, *args, **options)
+        # The trigger of a removed node keeps its version. If it also kept its parent's value, the
+        # discarded node would run after a rollback of the deploy.
+        cleared = {
+            name: version
+            for name, version in checkpoint["channel_versions"].items()
+            if is_trigger(name) and name not in checkpoint["channel_values"]
+        }
+        changed = {**cleared, **new_versions}
+        return super()._put(without_unstored(config), checkpoint, metadata, changed, **options)
 
     def has_answer_without_id(self, thread_id: str) -> bool:
         """Report whether a thread's newest checkpoint has an answer that names no interrupt."""

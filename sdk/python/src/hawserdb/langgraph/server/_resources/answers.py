@@ -49,7 +49,7 @@ async def _moved_subgraph(
     """
     task = _task_with(state, question)
     subgraph = subgraph_of(graph, task.name)[0] if task else None
-    if not task or not subgraph:
+    if not task or not task.state or not subgraph:
         return None
     inner = await reader.state(task.state)
     if question in _ids(inner):
@@ -178,7 +178,7 @@ def bind(
         if len(ids) < required:
             raise HTTPException(
                 409,
-                "the interrupt is unknown or already has an answer; read the thread's state again",
+                f"the interrupt is unknown or already has an answer; {_advice(thread)}",
             )
         # Drop the answers to closed questions. LangGraph would give such an answer to the node's
         # next question.
@@ -197,7 +197,7 @@ def bind(
     elif ids:
         command["resume"] = {ids[0]: command["resume"]}
     elif not _waits_at_breakpoint(thread, state):
-        raise HTTPException(409, "the thread does not wait for an answer; read its state again")
+        raise HTTPException(409, f"the thread does not wait for an answer; {_advice(thread)}")
     if used_questions(thread, state).intersection(ids):
         raise HTTPException(
             409,
@@ -206,6 +206,13 @@ def bind(
         )
     request["checkpoint"] = {}
     return ids or [BREAKPOINT]
+
+
+def _advice(thread: StoredThread) -> str:
+    """Return the remedy for a refused answer."""
+    if thread.get("answered") and not thread["open"]:
+        return "its last run has not finished, so retry it without input, or send new input"
+    return "read the thread's state again"
 
 
 def passes_breakpoint(request: RunRequest) -> bool:
@@ -276,10 +283,14 @@ async def plan_delivery(reader: StateReader, command: RunCommand, *, continues: 
             raise UnusedAnswer(
                 "the question was closed before the run began; read the thread's state again"
             )
-        # LangGraph delivers these answers by their ids. Offers deliver the others.
-        delivery.awaited = {key for key in by_id if found[key] is None}
+    if any(found.get(question) == [] for question in by_id):
+        raise UnusedAnswer(
+            "after the edit of its subgraph, no node would ask this question next; "
+            "run without input to continue, or send new input"
+        )
+    # LangGraph delivers these answers by their ids. Offers deliver the others.
+    delivery.awaited = {key for key in by_id if key in found and found[key] is None}
     for question, answer in by_id.items():
-        delivery.is_unused |= found.get(question) == []
         delivery.offers += [offer._replace(answer=answer) for offer in found.get(question) or ()]
     if continues:
         saver: ServerSaver = reader.graph.checkpointer

@@ -105,12 +105,18 @@ class Backend:
     """A project with its storage."""
 
     def __init__(
-        self, project: Project, hawser: AsyncHawser, ttl: float, run_timeout: float
+        self,
+        project: Project,
+        hawser: AsyncHawser,
+        ttl: float,
+        run_timeout: float,
+        deploy_timeout: float,
     ) -> None:
         self.project = project
         self.hawser = hawser
         self.ttl = ttl
         self.run_timeout = run_timeout
+        self.deploy_timeout = deploy_timeout
         self.records = ServerRecords(hawser, cluster_clock(hawser.sync))
         serde = JsonPlusSerializer(**project.config.serde) if project.config.serde else None
         self.saver = ServerSaver(hawser.sync, serde=serde)

@@ -21,6 +21,8 @@ from ....errors import HawserError
 from .._access.auth import AuthFilter, Caller
 from .._common.response import ListResponse
 from .._common.wire import PAGE, Fields, Json, checked, pick, selected
+from .._graph.changes import missing_parts
+from .._graph.snapshots import with_saved_tasks
 from .._graph.stepwise import states_of
 from .._project.factory import Factory
 from .._schema.thread import StoredThread, ThreadStatus, has_graph
@@ -102,11 +104,18 @@ class StateReader:
         return {**self._config, "configurable": {**self._config["configurable"], **named}}
 
     async def state(self, checkpoint: Any = None, *, subgraphs: bool = False) -> StateSnapshot:
-        """Return a state.
+        """Return a state, with the tasks and the questions that its checkpoint has."""
+        config = self.config_at(checkpoint)
+        state = await self._state_of_graph(config, subgraphs=subgraphs)
+        is_newest = "checkpoint_id" not in config["configurable"]
+        saver = self.graph.checkpointer
+        return await asyncio.to_thread(with_saved_tasks, saver, state, is_newest=is_newest)
+
+    async def _state_of_graph(self, config: Json, *, subgraphs: bool) -> StateSnapshot:
+        """Return a state as the graph sees it.
 
         Omit its pending writes if a reducer rejects them, as after a run with a malformed message.
         """
-        config = self.config_at(checkpoint)
         if state := await try_state(self.graph, config, subgraphs=subgraphs):
             return state
         lenient = without_validation(self.graph)
@@ -153,6 +162,17 @@ async def snapshot(
     if checkpoint and "checkpoint_id" in checkpoint and not state.created_at:
         raise HTTPException(404, f"checkpoint {checkpoint['checkpoint_id']!r} not found")
     return state
+
+
+async def without_values(backend: Backend, thread_id: str) -> StateSnapshot:
+    """Return the tasks and the questions of a thread's newest state. This needs no graph."""
+    state = _empty_state(thread_id)
+    step = await asyncio.to_thread(backend.saver.step_at, thread_id)
+    if not step:
+        return state
+    state.config["configurable"]["checkpoint_id"] = step.checkpoint["id"]
+    state = state._replace(metadata=cast("Any", step.metadata))
+    return await asyncio.to_thread(with_saved_tasks, backend.saver, state, is_newest=True)
 
 
 def _empty_state(thread_id: str) -> StateSnapshot:
@@ -327,12 +347,19 @@ async def _history(
             limit=options.get("limit", 10),
         )
         check_at = time.monotonic() + RECHECK
+        is_named = "checkpoint_id" in config["configurable"]
+        is_newest = not (before or options.get("metadata") or is_named)
         async with contextlib.aclosing(states_of(read)) as steps:
             async for states in steps:
                 # While a slow client reads, the thread may be deleted, and its id may be reused.
                 if time.monotonic() >= check_at:
                     await call.records.get_thread(thread["thread_id"], allowed)
                     check_at = time.monotonic() + RECHECK
+                if states and is_newest:  # chat frontends take their questions from this state
+                    states[0] = await asyncio.to_thread(
+                        with_saved_tasks, call.backend.saver, states[0], is_newest=True
+                    )
+                    is_newest = False
                 while states:  # a state that was sent must not stay in memory
                     yield selected(view(states.pop(0)), options)
 
@@ -359,6 +386,24 @@ async def own_idle(
         yield own
 
 
+async def _check_editable(call: ApiCall, graph: Any, config: Json) -> None:
+    """Raise 409 if an update would drop pending nodes, because the graph lacks them.
+
+    With ``as_node``, the client selects the next nodes.
+    """
+    where = config["configurable"]
+    if where["checkpoint_ns"] or "as_node" in call.options:
+        return
+    read = call.backend.saver.step_at
+    step = await asyncio.to_thread(read, where["thread_id"], "", where.get("checkpoint_id"))
+    if step and (missing := missing_parts(step, graph.nodes, keeps_results=False)):
+        raise HTTPException(
+            409,
+            f"the graph lacks {min(missing)}, which the thread has pending; "
+            "pass as_node to continue after another node, or send new input",
+        )
+
+
 async def update(call: ApiCall) -> Json:
     """Save a checkpoint with changed values."""
     thread, allowed = await call.thread()
@@ -381,6 +426,7 @@ async def update(call: ApiCall) -> Json:
         own_idle(backend, thread["thread_id"], allowed) as own,
         backend.graph(config, caller, "threads.update") as graph,
     ):
+        await _check_editable(call, graph, config)
         before = await asyncio.to_thread(backend.saver.last_change, thread["thread_id"])
         try:
             updated = await graph.aupdate_state(

@@ -31,6 +31,19 @@ class ThreadTtl(TypedDict):
     """The minutes from the thread's last update to its expiry."""
 
 
+class Handover(TypedDict):
+    """The wait of a run for a process whose code can continue it."""
+
+    attempt: int
+    """The number of the last attempt that has left the run. A later attempt ends the wait."""
+    since: float
+    """The start of the wait, in seconds since 1970."""
+    missing: str
+    """A description of the graph or the nodes that the last process lacks."""
+    instances: list[str]
+    """The processes that have left the run."""
+
+
 class EntryNotes(TypedDict, total=False):
     """The fields of an entry that an attempt saves for later attempts while its graph runs."""
 
@@ -38,6 +51,8 @@ class EntryNotes(TypedDict, total=False):
     """The outcome of a run that has failed, saved before the repair of its thread begins."""
     has_unused_answer: bool
     """Whether a task has ended without using the run's answer, so that the run must fail."""
+    handover: Handover
+    """The last wait for a process with other code."""
 
 
 class RunEntry(EntryNotes):

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
@@ -19,8 +20,10 @@ from .._access.auth import Caller
 from .._access.local import run_caller
 from .._common.log import log
 from .._common.wire import plain
+from .._graph.changes import GraphChanged
 from .._graph.delivery import Delivery
 from .._graph.exits import GraphExit
+from .._graph.halt import Halt
 from .._graph.saver import ServedRun, served_run
 from .._graph.untracked import Untracked
 from .._resources.answers import UnusedAnswer, plan_delivery, returns_to_breakpoint
@@ -36,8 +39,13 @@ from .run_parts import PAUSED
 MAX_MESSAGE = 4000  # characters of an error
 UNUSED = (
     "no interrupt has received the answer, because its node has not asked again; "
-    "check the thread's state"
+    "the graph has stopped before its next node, and a run without input would continue it "
+    "without the answer"
 )
+
+
+class UnfinishedRun(Exception):
+    """A graph has returned without a question or a breakpoint, although nodes are pending."""
 
 
 @dataclass
@@ -49,6 +57,13 @@ class Result:
     """Whether the graph is known to have no work left."""
     keeps_questions: bool = False
     """Whether the thread's questions are open for other answers, although the run has failed."""
+    is_halted: bool = False
+    """Whether the server has stopped the graph. Its next nodes then wait for no approval."""
+
+
+def halted(kind: type[Exception], message: str) -> Result:
+    """Return the end of a run that the server has stopped before its next node."""
+    return Result(failure(kind.__name__, message), keeps_questions=True, is_halted=True)
 
 
 def failure(kind: str, message: str, status: RunStatus = "error") -> RunOutcome:
@@ -94,14 +109,19 @@ class GraphExecution:
     """The run's entry in its thread at the start of the attempt."""
     continues: bool
     """Whether an earlier attempt has stored the run's input."""
-    note: Callable[[EntryNotes], Awaitable[None]]
+    note: Callable[[EntryNotes], Coroutine[Any, Any, None]]
     """Saves fields in the run's entry, for later attempts."""
     roll_back: Callable[[], Awaitable[bool]]
     """Restores the checkpoints from before the run, and reports whether that was possible."""
 
     async def result(self) -> Result | None:
-        """Return the end of the run, or None if another process must continue the run."""
+        """Return the end of the run, or None if another process must continue the run.
+
+        Raise GraphChanged if that process needs other code.
+        """
         run_caller.set(self.caller)
+        if self.run["graph_id"] not in self.backend.project.graphs:
+            raise GraphChanged([f"the graph {self.run['graph_id']!r}"])
         noted_failure = self.entry.get("failure")
         result = Result(noted_failure) if noted_failure else await self._call()
         if not result or not has_failed(result.outcome):
@@ -117,10 +137,12 @@ class GraphExecution:
         return result
 
     async def _call(self) -> Result | None:
+        if self.entry.get("has_unused_answer"):
+            return halted(UnusedAnswer, UNUSED)
         try:
-            return await self._stream(await self._delivery())
-        except GraphDrained:
-            return None
+            return await self._run_graph(await self._delivery())
+        except GraphChanged:
+            raise
         except BaseException as error:
             if isinstance(error, GeneratorExit) or _is_task_cancelled():
                 raise
@@ -137,7 +159,52 @@ class GraphExecution:
         async with reading(self.backend, self.thread, self.caller) as reader:
             return await plan_delivery(reader, command, continues=self.continues)
 
-    async def _stream(self, delivery: Delivery) -> Result:
+    async def _run_graph(self, delivery: Delivery) -> Result | None:
+        halt, result = Halt(), None
+        halt.activate()
+        with contextlib.suppress(GraphDrained):
+            result = await self._stream(delivery, halt)
+        if isinstance(halt.reason, UnusedAnswer):
+            log.error("run %s of thread %s: %s", self.run["run_id"], self.run["thread_id"], UNUSED)
+            return halted(UnusedAnswer, UNUSED)
+        if halt.reason:
+            raise halt.reason
+        if result and result.is_idle:
+            result.is_idle = await self._check_end()
+        return result
+
+    async def _check_end(self) -> bool:
+        """Report whether a graph that has announced no pause has no work left.
+
+        Raise UnfinishedRun if it has work, but no question.
+        """
+        saver, thread_id = self.backend.saver, self.run["thread_id"]
+        step = await asyncio.to_thread(saver.step_at, thread_id, "", saver.newest(thread_id))
+        if not step or not step.tasks:
+            return True
+        if any(task.progress.interrupts for task in step.unfinished):
+            return False
+        names = sorted({task.name for task in step.tasks})
+        raise UnfinishedRun(
+            f"the graph has ended without running its pending nodes {names}; "
+            "add those nodes to the graph, or send new input"
+        )
+
+    def _stop_for_unused_answer(self, halt: Halt) -> None:
+        """Keep this attempt and all later attempts from starting another node.
+
+        This blocks the graph, whose next checkpoint must not be saved before the note. The graph
+        may run on the event loop, so the note needs its own loop.
+        """
+        if isinstance(halt.reason, UnusedAnswer):
+            return
+        halt.reason = UnusedAnswer()
+        with ThreadPoolExecutor(1) as pool:
+            error = pool.submit(asyncio.run, self.note({"has_unused_answer": True})).exception()
+        if error:
+            log.warning("cannot record the unused answer of run %s: %s", self.run["run_id"], error)
+
+    async def _stream(self, delivery: Delivery, halt: Halt) -> Result:
         request = self.run["request"]
         stops_again = False
         if not self.continues:
@@ -146,26 +213,22 @@ class GraphExecution:
             thread_id=self.run["thread_id"],
             is_stopping=self.backend.draining.is_set,
             delivery=delivery,
+            on_unused_answer=lambda: self._stop_for_unused_answer(halt),
+            halt=halt,
             untracked=Untracked(self.run["run_id"], self.entry["attempt"], request),
             stops_again=stops_again,
         )
         served_run.set(served)
         result = Result({"status": "success"}, is_idle=True)
-        is_noted = self.continues and self.entry.get("has_unused_answer", False)
         parts = invoke(self.backend, self.run, self.caller, continues=self.continues)
         async with contextlib.aclosing(parts):
             async for part in parts:
-                if delivery.is_unused and not is_noted:
-                    await self.note({"has_unused_answer": True})
-                    is_noted = True
                 if part is PAUSED:
                     result.is_idle = False
                     continue
                 await self.events.add(part)
                 if part.mode == UNTRACKED:
                     result.outcome["has_untracked"] = True
-        if delivery.is_unused or is_noted:
-            raise UnusedAnswer(UNUSED)
         return result
 
     async def _repair(self, result: Result, *, may_repeat: bool) -> bool:

@@ -19,7 +19,7 @@ from .._graph.saver import CONTINUE
 from .._resources.backend import IDS, Backend, RunContext, config_for
 from .._schema.run import RunRequest, StoredRun, is_answer, stream_modes
 from .._storage.events import UNTRACKED, Part
-from .run_parts import PAUSED, run_parts
+from .run_parts import run_parts
 from .thread_parts import thread_parts
 
 
@@ -41,8 +41,6 @@ async def invoke(
         backend.project.config.durability if request.get("checkpoint_during", True) else "exit"
     )
     arguments |= pick(request, ("interrupt_before", "interrupt_after", "durability"))
-    if arguments["input"] is None or request["command"]:
-        yield PAUSED
     context = RunContext.of(request, await _assistant_defaults(backend, run))
     async with backend.graph(config, caller, "threads.create_run", context) as graph:
         arguments["context"] = context.typed(graph.context_schema)

@@ -21,22 +21,20 @@ from .._access.auth import Caller
 from .._access.local import check_run
 from .._common.log import log
 from .._common.tasks import background
-from .._common.wire import Json, plain
+from .._common.wire import Json
 from .._graph import spans
+from .._graph.changes import GraphChanged
 from .._resources import restored, runs
 from .._resources.backend import Backend
 from .._resources.state import (
     BREAKPOINT,
     OWN_TIMEOUT,
-    checkpoint_id_of,
-    questions,
-    snapshot,
-    status_of,
 )
 from .._schema.run import RunOutcome, StoredRun, has_failed, has_request
 from .._schema.thread import (
     EndedEntry,
     EntryNotes,
+    Handover,
     RunEntry,
     StoredThread,
     entry_of,
@@ -48,12 +46,12 @@ from .._schema.thread import (
 )
 from .._storage.events import END, START, EventWriter, Part
 from .._storage.records import PREFIX, retried
+from . import handover
 from .crashes import CRASH_RULE, Excuses, count_crashes, count_failure, crash_message
-from .execution import GraphExecution, Result, failure, failure_of
+from .execution import GraphExecution, Result, failure, halted
+from .status import set_status
 
 MAX_ENDED = 4  # ended runs that a thread lists for its subscribers
-MAX_ANSWERED = 1000  # ids of the interrupts that unsuccessful runs have answered
-MAX_BREAKPOINTS = 100  # checkpoints at which runs have stopped without a question
 WATCH_DELAY = 0.1  # seconds before a run watches for its cancellation, which costs a connection
 # The seconds after which a run that this process cannot begin yet is offered again.
 LAST_DELAY = 0.5
@@ -121,6 +119,7 @@ class RunAttempt:
         self._continues = False  # whether an earlier attempt has stored the run's input
         self._is_stopped = False  # whether a cancellation or a timeout has stopped the graph
         self._has_returned = False  # whether the call of the graph has returned
+        self._handover: Handover | None = None  # set if the last attempt has lacked the run's code
 
     @property
     def _entry(self) -> RunEntry | None:
@@ -139,6 +138,10 @@ class RunAttempt:
         entry = self._next_entry()
         if not entry or self._backend.draining.is_set():
             self._schedule_next_step()
+            return
+
+        if handover.must_skip(self._backend, entry):
+            self._turn.sleep_for(handover.next_offer())
             return
 
         self._run_agent, run = await self._records.find_run(self._thread_id, entry["run_id"])
@@ -211,7 +214,8 @@ class RunAttempt:
             return 0
         _, checkpoint = await self._position()
         counted = entry.copy()
-        count_failure(counted, checkpoint)
+        if not handover.waiting(entry):
+            count_failure(counted, checkpoint)
         return count_crashes(counted)
 
     def _check(self) -> None:
@@ -237,7 +241,9 @@ class RunAttempt:
         thread["attempt"] += 1
         if has_started(entry):
             run_id, checkpoint = await self._position()
-            count_failure(entry, checkpoint)
+            self._handover = handover.waiting(entry)
+            if not self._handover:
+                count_failure(entry, checkpoint)
             self._continues = run_id == run["run_id"]
         else:
             entry["first_attempt"] = thread["attempt"]
@@ -246,7 +252,7 @@ class RunAttempt:
                 run_id, _ = await self._position()
                 self._continues = run_id == run["run_id"]
         entry["attempt"] = thread["attempt"]
-        if not is_cancelled(entry):
+        if not is_cancelled(entry) and run["graph_id"] in self._backend.project.graphs:
             thread["graph_id"] = run["graph_id"]
             thread["assistant_id"] = run["assistant_id"]
             thread["config"] = self._backend.saver.without_secrets(run["request"]["config"])
@@ -279,6 +285,8 @@ class RunAttempt:
             return Result({"status": "interrupted"})
         if message := crash_message(entry):
             return Result(failure("RunCrashed", message))
+        if self._handover and handover.has_left(self._backend, self._handover):
+            return halted(GraphChanged, handover.timeout_message(self._backend, self._handover))
         if count_crashes(entry):
             log.warning(
                 "run %s of thread %s was interrupted, and continues from its last checkpoint",
@@ -312,9 +320,23 @@ class RunAttempt:
         if graph not in done:
             cancellation.result()
             return Result({"status": "interrupted"})
-        result = graph.result()
+        try:
+            result = graph.result()
+        except GraphChanged as missing:
+            await self._hand_over(entry, str(missing))
+            return None
         self._has_returned = result is not None and not has_failed(result.outcome)
         return result
+
+    async def _hand_over(self, entry: RunEntry, missing: str) -> None:
+        log.warning(
+            "run %s of thread %s waits for another process, because this process lacks %s",
+            self._run["run_id"],
+            self._thread_id,
+            missing,
+        )
+        wait = handover.extended(self._backend, self._handover, entry["attempt"], missing)
+        await self._note({"handover": wait})
 
     async def _note(self, notes: EntryNotes) -> None:
         """Add fields to the run's entry.
@@ -356,14 +378,7 @@ class RunAttempt:
 
         thread = self._thread
         outcome: RunOutcome = {**result.outcome, "attempt": entry["attempt"]}
-        thread["status"] = "error" if has_failed(outcome) else "idle"
-        may_be_paused = not has_failed(outcome) and not result.is_idle
-        if may_be_paused or result.keeps_questions:
-            await self._inspect(outcome)
-        if result.outcome["status"] == "success":
-            thread.pop("answered", None)
-        elif not wants_rollback(entry) and not result.keeps_questions:
-            thread["answered"] = [*thread.get("answered", ()), *entry["answers"]][-MAX_ANSWERED:]
+        await set_status(self._backend, thread, self._caller, entry, result, outcome)
         outcome["checkpoint_id"] = self._backend.saver.newest(self._thread_id)
         thread["ended"] = [*thread["ended"], _ended_entry(entry)][-MAX_ENDED:]
 
@@ -372,29 +387,6 @@ class RunAttempt:
             self._records, self._agent, thread, entry, self._run_agent, self._run, outcome
         )
         return outcome
-
-    async def _inspect(self, outcome: RunOutcome) -> None:
-        """Read the state, to set the thread's status and the questions of the outcome."""
-        thread = self._thread
-        try:
-            state = await snapshot(self._backend, thread, self._caller)
-        except Exception as error:  # a graph factory that keeps failing must not keep the run open
-            outcome.update(failure_of(error))
-            log.exception("cannot read the state of thread %s", self._thread_id)
-            thread["status"] = "error"
-            return
-        interrupts = questions(state)
-        if outcome["status"] == "success":
-            outcome["is_paused"] = status_of(state) == "interrupted"
-            outcome["interrupts"] = plain(interrupts)
-        is_paused = outcome.get("is_paused", False)
-        has_failed_task = any(task.error for task in state.tasks)
-        is_at_breakpoint = has_failed(outcome) and state.next and not has_failed_task
-        if is_paused or interrupts or is_at_breakpoint:
-            thread["status"] = "interrupted"
-        if is_paused and not interrupts:
-            breakpoints = [*thread.get("breakpoints", ()), checkpoint_id_of(state)]
-            thread["breakpoints"] = breakpoints[-MAX_BREAKPOINTS:]
 
     async def _roll_back(self, number: int) -> bool:
         """Restore the checkpoints from before the run, and report whether that was possible.
