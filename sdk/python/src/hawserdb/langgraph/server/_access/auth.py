@@ -130,7 +130,7 @@ class Caller:
 
     @classmethod
     def of(cls, auth: Auth | None, record: StoredCaller, headers: Json | None = None) -> Caller:
-        """Return the caller that has created a run, or has last changed a cron."""
+        """Return the caller that has created a run or a cron."""
         headers = headers or {}
         if copy := record["user"]:
             return cls(auth, user_for_handlers(copy), record=copy, headers=headers)
@@ -163,7 +163,7 @@ class Caller:
             raise HTTPException(
                 403,
                 "the cron or run has no user, because it was created before the project had auth; "
-                "update it",
+                "update its input to become its creator",
             )
         user: Any = self.user
         value.update({key: uuid.UUID(value[key]) for key in IDS if isinstance(value.get(key), str)})

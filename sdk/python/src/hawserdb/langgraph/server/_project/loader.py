@@ -26,7 +26,7 @@ from ...saver import HawserSaver
 from ...store import HawserStore
 from .._access.auth import check_auth
 from .._schema.assistant import StoredAssistant
-from .config import CannotStart, Findings, GraphEntry, read_config
+from .config import CannotStart, Findings, read_config
 from .embedder import AsyncEmbedder, is_async
 from .factory import Factory
 from .imports import Importer, extend_path, load_environment
@@ -62,7 +62,8 @@ class Project:
         self.paths = {name: entry.path for name, entry in config.graphs.items()}
         """The path of each graph, as the file has it."""
         self.assistants = {
-            name: _default_assistant(name, entry) for name, entry in config.graphs.items()
+            name: assistant_of_graph(name, entry.description)
+            for name, entry in config.graphs.items()
         }
         """The default assistant of each graph, by the graph's name."""
         self._importer = Importer(self.folder)
@@ -178,12 +179,13 @@ class Project:
         return next(with_id, None)
 
 
-def _default_assistant(name: str, entry: GraphEntry) -> StoredAssistant:
+def assistant_of_graph(name: str, description: str | None = None) -> StoredAssistant:
+    """Return the default assistant of a graph. Its id is the same in every process."""
     return {
         "assistant_id": str(uuid.uuid5(ASSISTANTS, name)),
         "graph_id": name,
         "name": name,
-        "description": entry.description,
+        "description": description,
         "config": {},
         "context": {},
         "metadata": {"created_by": "system"},

@@ -16,6 +16,7 @@ from .._common import traces
 from .._common.wire import Fields, Json, checked, exact, listed, new_id, pick
 from .._graph.lifecycle import LIFECYCLE, check_lifecycle
 from .._project.headers import merge_headers, split_headers
+from .._project.loader import assistant_of_graph
 from .._schema.assistant import StoredAssistant
 from .._schema.cron import StoredCron
 from .._schema.run import (
@@ -218,7 +219,7 @@ class Admission:
     async def _authorize(self, protocol: RunProtocol) -> StoredRun:
         """Call the authorization handler, which may change the request. Return the new record."""
         options = self._options
-        assistant = await assistants.for_run(self._backend, self._caller, options)
+        assistant = await self._assistant()
         value: Json = {
             "run_id": self._run_id,
             "thread_id": self._thread_id,
@@ -249,6 +250,15 @@ class Admission:
             "created_at": self._records.timestamp(),
             "updated_at": self._records.timestamp(),
         }
+
+    async def _assistant(self) -> StoredAssistant:
+        """Return the run's assistant. A cron can name a graph that only other processes have."""
+        if self._cron:
+            _, cron = self._cron
+            default = assistant_of_graph(cron.get("graph_id", self._options["assistant_id"]))
+            if default["assistant_id"] == cron["assistant_id"]:
+                return default
+        return await assistants.for_run(self._backend, self._caller, self._options)
 
     async def _load(self) -> None:
         self._agent, self._thread = await self._records.get_thread(self._thread_id, self._allowed)

@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Crons, which start runs on a schedule, as the user who has last changed them."""
+"""Crons, which start runs on a schedule, as the user who has created them."""
 
 from __future__ import annotations
 
+import copy
 import datetime
 import math
 import uuid
@@ -25,6 +26,7 @@ from .._common.wire import (
     checked,
     exact,
     id_of,
+    is_equal,
     new_id,
     pick,
     plain,
@@ -45,6 +47,7 @@ OWN: Fields = {
     "enabled": bool,
     "on_run_completed": {"delete", "keep"},
 }
+TIMING = ("schedule", "timezone", "end_time")
 FIELDS: Fields = {**REPEATABLE, **OWN}
 COUNT: Fields = {"assistant_id": str, "thread_id": str, "metadata": dict, "enabled": bool}
 KEYS = ("cron_id", "assistant_id", "thread_id", "created_at", "updated_at", "next_run_date")
@@ -90,40 +93,66 @@ def _value(call: ApiCall, **ids: object) -> Json:
 
     The handler may change the metadata at the top level, or within the payload.
     """
-    payload = {"metadata": {}, **pick(call.options, REPEATABLE)}
+    payload = {"metadata": {}, **copy.deepcopy(pick(call.options, REPEATABLE))}
     return {**pick(call.options, OWN), **ids, "payload": payload, "metadata": payload["metadata"]}
+
+
+def _has_creator(cron: StoredCron) -> bool:
+    """Report whether a cron has rights. It has none if it is older than the project's ``auth``."""
+    return bool(cron.get("user") or cron.get("is_by_server"))
+
+
+def _set_creator(cron: StoredCron, caller: Caller) -> None:
+    cron["user_id"] = _user_id(caller)
+    cron["user"] = caller.stored_user
+    cron["is_by_server"] = caller.is_server
+
+
+def _is_creator(call: ApiCall, cron: StoredCron) -> bool:
+    """Report whether the caller has created a cron, or adopts one that has no creator."""
+    if not _has_creator(cron):
+        return "input" in call.options
+    user = cron.get("user")
+    return bool(user and user["identity"] == _user_id(call.caller))
+
+
+def _check_only_timing(options: Json, cron: StoredCron) -> None:
+    """Raise 403 unless an update only changes a cron's timing, or disables it."""
+    stored = {**cron["payload"], **pick(cron, OWN)}
+    wanted = {**options, "metadata": {**cron["metadata"], **options.get("metadata", {})}}
+    harmless = TIMING if options.get("enabled") else (*TIMING, "enabled")
+    changed = {name for name, value in wanted.items() if not is_equal(value, stored.get(name))}
+    if refused := sorted(changed.difference(harmless)):
+        raise HTTPException(
+            403,
+            f"only its creator may change {', '.join(refused)} of cron {cron['cron_id']}, "
+            "because it runs with the creator's rights; disable it, and create your own cron",
+        )
+
+
+async def _set_payload(call: ApiCall, cron: StoredCron, value: Json) -> None:
+    """Merge the options of a cron's runs with those in the handler's ``value``."""
+    given = cast("CronPayload", exact(value["payload"], "the cron"))
+    metadata = {**cron["metadata"], **given.get("metadata", {}), **value["metadata"]}
+    payload: CronPayload = {**cron["payload"], **given, "metadata": metadata}
+    config = checked(payload.get("config", {}), assistants.CONFIG, within="config")
+    thread_tags(config)  # raises an error for invalid tags
+    assistant = await assistants.for_run(call.backend, call.caller, payload)
+    cron["metadata"] = metadata
+    cron["payload"] = payload
+    cron["assistant_id"] = assistant["assistant_id"]
+    cron["graph_id"] = assistant["graph_id"]
 
 
 async def _save(
     call: ApiCall,
     agent: AsyncAgent,
     earlier: StoredCron,
-    value: Json,
     allowed: AuthFilter,
     others: Mapping[AsyncAgent, object] | None = None,
 ) -> Json:
-    """Save a cron with the request's options and the handler's ``value``. Return its view."""
-    given = cast("CronPayload", exact(value["payload"], "the cron"))
-    metadata = {**earlier["metadata"], **given.get("metadata", {}), **value["metadata"]}
-    payload: CronPayload = {**earlier["payload"], **given, "metadata": metadata}
-    config = checked(payload.get("config", {}), assistants.CONFIG, within="config")
-    thread_tags(config)  # raises an error for invalid tags
-    options = call.options
-    cron: StoredCron = {
-        **earlier,
-        "schedule": options.get("schedule", earlier["schedule"]),
-        "timezone": options.get("timezone", earlier["timezone"]),
-        "end_time": options.get("end_time", earlier["end_time"]),
-        "enabled": options.get("enabled", earlier["enabled"]),
-        "on_run_completed": options.get("on_run_completed", earlier["on_run_completed"]),
-        "metadata": metadata,
-        "payload": payload,
-        "user_id": _user_id(call.caller),
-        "user": call.caller.stored_user,
-        "is_by_server": call.caller.is_server,
-    }
-    assistant = await assistants.for_run(call.backend, call.caller, payload)
-    cron["assistant_id"] = assistant["assistant_id"]
+    """Save a cron with the request's options in ``OWN``. Return its view."""
+    cron = cast("StoredCron", {**earlier, **pick(call.options, OWN)})
     cron["next_run_date"] = _next_date(cron, call.records.now())
     if cron["thread_id"] and cron["on_run_completed"] == "delete":
         raise HTTPException(
@@ -144,7 +173,7 @@ async def create(call: ApiCall) -> Json:
     readable = ANY
     if thread_id:
         readable = await call.caller.authorize("threads.read", {"thread_id": thread_id})
-    defaults: StoredCron = {
+    cron: StoredCron = {
         "schedule": call.options["schedule"],
         "timezone": None,
         "end_time": None,
@@ -156,6 +185,7 @@ async def create(call: ApiCall) -> Json:
         "metadata": {},
         "payload": {},
     }
+    _set_creator(cron, call.caller)
 
     async def change() -> Json:
         others = {}
@@ -163,7 +193,8 @@ async def create(call: ApiCall) -> Json:
             thread_agent, thread = await call.records.get_thread(thread_id, readable)
             others[thread_agent] = thread
         agent = call.records.agent("crons", cron_id)
-        return await _save(call, agent, defaults, value, allowed, others)
+        await _set_payload(call, cron, value)
+        return await _save(call, agent, cron, allowed, others)
 
     return await retried(change)
 
@@ -176,7 +207,7 @@ async def read(call: ApiCall) -> Json:
 
 
 async def update(call: ApiCall) -> Json:
-    """Change a cron. An ``end_time`` of null removes its end."""
+    """Change a cron, which keeps its creator. An ``end_time`` of null removes its end."""
     value = _value(call, cron_id=call.id("cron_id"))
     allowed = await call.authorize(value)
     # call.options omits the fields that are null.
@@ -186,7 +217,14 @@ async def update(call: ApiCall) -> Json:
         agent, cron = await call.records.get_cron(call.id("cron_id"), allowed)
         if "end_time" in body:
             cron["end_time"] = body["end_time"]
-        return await _save(call, agent, cron, value, allowed)
+        is_creator = _is_creator(call, cron)
+        if is_creator:  # the user's fields may have changed
+            _set_creator(cron, call.caller)
+        if is_creator or not call.caller.user or not _has_creator(cron):
+            await _set_payload(call, cron, value)
+        else:  # the handler's additions to the payload describe the editor, so they are dropped
+            _check_only_timing(call.options, cron)
+        return await _save(call, agent, cron, allowed)
 
     return await retried(change)
 

@@ -49,8 +49,10 @@ class StoredCron(StoredCaller):
     payload: CronPayload
     """The options of each run."""
     user_id: NotRequired[object]
-    """The identity of the user who has last changed the cron, or None."""
+    """The identity of the user who has created the cron, or None."""
     assistant_id: NotRequired[str]
     """The id of the assistant that ``payload`` names."""
+    graph_id: NotRequired[str]
+    """The assistant's graph at the last change of ``payload``. Releases up to 0.5.0 stored none."""
     next_run_date: NotRequired[str | None]
     """The timestamp of the next run, or None if the cron is disabled or has ended."""

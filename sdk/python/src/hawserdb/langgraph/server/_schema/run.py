@@ -113,7 +113,7 @@ class RunOutcome(TypedDict):
 
 
 class StoredCaller(TypedDict, total=False):
-    """The fields that identify the creator of a run, or the last editor of a cron."""
+    """The fields that identify the creator of a run or a cron."""
 
     user: Json | None
     """The copy from ``_access/user.py``, or None without a user. A run drops it when it ends."""
