@@ -63,6 +63,7 @@ async def only_own(ctx, value):
 @auth.on.store
 async def own_items(ctx, value):
     assert "forbidden" not in value["namespace"]
+    assert value["namespace"][:1] != ("limits",)
     value["namespace"] = ("users", owner_of(ctx), *value["namespace"])
 
 

@@ -324,3 +324,33 @@ def test_the_client_of_a_route_acts_as_the_user_and_that_of_the_lifespan_as_the_
 
 def test_a_route_builds_a_link_to_another_route(server):
     assert server.http.get("/link", headers={"Authorization": "ada"}).json() == "/new"
+
+
+def test_the_namespace_of_a_result_names_its_item(server):
+    store = client(server, "fay").store
+    store.put_item(["notes"], "a", {})
+    [item] = store.search_items(["notes"])["items"]
+    assert store.get_item(item["namespace"], "a")
+    store.delete_item(item["namespace"], "a")
+    assert store.search_items([])["items"] == []
+
+
+def test_an_item_below_a_repeated_prefix_stays_reachable(server):
+    """Releases up to 0.5.0 have added the prefix again for clients."""
+    sdk, namespace = client(server, "gil"), ["users", "gil", "notes"]
+    for key in "abc":
+        HawserStore(server.deployment.hawser).put(("users", "gil", *namespace), key, {"n": 0})
+    assert sdk.store.get_item(namespace, "a")["value"] == {"n": 0}
+    assert sdk.store.list_namespaces(namespace)["namespaces"] == [["users", "gil", *namespace]]
+    sdk.runs.wait(None, "sync_memory", input={**say("b"), "namespace": namespace})
+    sdk.store.delete_item(namespace, "c")
+    pages = [sdk.store.search_items(namespace, limit=1, offset=n)["items"] for n in range(3)]
+    found = [(item["key"], item["value"]["n"]) for page in pages for item in page]
+    assert sorted(found) == [("a", 0), ("b", 1)]
+
+
+def test_the_full_name_of_a_namespace_does_not_avoid_the_handlers_rules(server):
+    for namespace in (["limits"], ["users", "hal", "limits"]):
+        item = {"namespace": namespace, "key": "a", "value": {}}
+        response = server.http.put("/store/items", json=item, headers={"Authorization": "hal"})
+        assert response.status_code == 403

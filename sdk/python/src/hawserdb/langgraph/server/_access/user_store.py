@@ -31,9 +31,9 @@ from starlette.exceptions import HTTPException
 from .._common.wire import Json, exact, pick
 from ..compat import handler_of, is_general
 from .auth import ANY, AuthFilter, Caller
+from .namespaces import BothPlaces, Namespace, ends_with, repeated_prefix
 
 T = TypeVar("T")
-Namespace = tuple[str, ...]
 NO_FILTER = (
     "items have no metadata for a filter; add an @auth.on.store handler that checks the namespace"
 )
@@ -61,6 +61,8 @@ class _Scoped(NamedTuple):
     op: Op
     given: Namespace
     actual: Namespace
+    repeated: Namespace
+    """The handler's prefix, if ``given`` already begins with it."""
 
     def as_given(self, result: Any) -> Any:
         """Return a result with the namespaces that the graph uses."""
@@ -72,7 +74,7 @@ class _Scoped(NamedTuple):
             return item
         if result is None or self.given == self.actual:
             return result
-        if _ends_with(self.actual, self.given):  # ``given`` may contain wildcards
+        if ends_with(self.actual, self.given):  # ``given`` may contain wildcards
             return result[len(self.actual) - len(self.given) :]
         return (*self.given, *result[len(self.actual) :])
 
@@ -96,13 +98,15 @@ class UserStore(BaseStore):
         """Authorize and execute operations."""
         given = list(ops)
         scoped = run_async(self._loop, lambda: self._authorize_all(given))
-        results = self._store.batch(each.op for each in scoped)
+        both = BothPlaces((each.op, each.repeated) for each in scoped)
+        results = both.results(self._store.batch(both.ops))
         return [each.as_given(result) for each, result in zip(scoped, results, strict=True)]
 
     async def abatch(self, ops: Iterable[Op]) -> list[Result]:
         """Async version of :meth:`batch`."""
         scoped = await self._authorize_all(ops)
-        results = await self._store.abatch(each.op for each in scoped)
+        both = BothPlaces((each.op, each.repeated) for each in scoped)
+        results = both.results(await self._store.abatch(both.ops))
         return [each.as_given(result) for each, result in zip(scoped, results, strict=True)]
 
     async def _authorize_all(self, ops: Iterable[Op]) -> list[_Scoped]:
@@ -114,8 +118,8 @@ class UserStore(BaseStore):
         if isinstance(op, SearchOp):
             given = tuple(op.namespace_prefix)
             fields = pick(op._asdict(), ("filter", "query", "limit", "offset"))
-            actual, fields = await self._ask("search", given, fields)
-            return _Scoped(op._replace(namespace_prefix=actual, **fields), given, actual)
+            actual, repeated, fields = await self._ask("search", given, fields)
+            return _Scoped(op._replace(namespace_prefix=actual, **fields), given, actual, repeated)
         if isinstance(op, PutOp) and op.value is not None:
             action = "put"
             fields = {"key": op.key, "value": copy.copy(op.value), "index": op.index}
@@ -123,8 +127,8 @@ class UserStore(BaseStore):
             action = "get" if isinstance(op, GetOp) else "delete"
             fields = {"key": op.key}
         given = tuple(op.namespace)
-        actual, fields = await self._ask(action, given, fields)
-        return _Scoped(op._replace(namespace=actual, **fields), given, actual)
+        actual, repeated, fields = await self._ask(action, given, fields)
+        return _Scoped(op._replace(namespace=actual, **fields), given, actual, repeated)
 
     async def _authorize_listing(self, op: ListNamespacesOp) -> _Scoped:
         paths = {
@@ -139,7 +143,7 @@ class UserStore(BaseStore):
             "suffix": paths.get("suffix"),
             **pick(op._asdict(), ("max_depth", "limit", "offset")),
         }
-        actual, fields = await self._ask("list_namespaces", given, options)
+        actual, repeated, fields = await self._ask("list_namespaces", given, options)
         if fields["max_depth"] is not None:
             fields["max_depth"] += len(actual) - len(given)
         conditions = (
@@ -147,10 +151,12 @@ class UserStore(BaseStore):
             MatchCondition("suffix", tuple(fields.pop("suffix") or ())),
         )
         effective = tuple(each for each in conditions if each.path)
-        return _Scoped(op._replace(match_conditions=effective, **fields), given, actual)
+        return _Scoped(op._replace(match_conditions=effective, **fields), given, actual, repeated)
 
-    async def _ask(self, action: str, namespace: Namespace, fields: Json) -> tuple[Namespace, Json]:
-        """Return the namespace and the other fields as the handler has left them.
+    async def _ask(
+        self, action: str, namespace: Namespace, fields: Json
+    ) -> tuple[Namespace, Namespace, Json]:
+        """Return the namespace, its repeated prefix and the other fields, after the handler.
 
         Raise PermissionError for a denial.
         """
@@ -168,22 +174,13 @@ class UserStore(BaseStore):
             actual = namespace_in(value)
             if action == "list_namespaces":
                 check_listing(given, actual)
-            return _without_repeated_prefix(actual, given), pick(value, fields)
+            repeated = repeated_prefix(actual, given)
+            return actual[len(repeated) :], repeated, pick(value, fields)
         except HTTPException as error:
             # A handler that denies everything by default is meant for clients, not for graphs.
             if is_default and await _denies_everything(handler):
-                return given, fields
+                return given, (), fields
             raise PermissionError(f"the graph may not use store.{action}: {error.detail}") from None
-
-
-def _ends_with(namespace: Namespace, end: Namespace) -> bool:
-    return len(namespace) >= len(end) and namespace[len(namespace) - len(end) :] == end
-
-
-def _without_repeated_prefix(actual: Namespace, given: Namespace) -> Namespace:
-    """Return ``given`` if it already begins with the prefix that the handler has added."""
-    prefix = actual[: len(actual) - len(given)]
-    return given if _ends_with(actual, given) and given[: len(prefix)] == prefix else actual
 
 
 class _WasRead(BaseException):
