@@ -25,6 +25,7 @@ from .auth import Caller
 # The key of the caller in the scope of a local request. The value None means that the request must
 # be authenticated.
 CALLER = "hawserdb.caller"
+AWAITED = "hawserdb.awaited"  # the key of the value of run_awaits in that scope
 # Every client sends the first of these variables that is set.
 DEFAULT_KEYS = ("LANGGRAPH_API_KEY", "LANGSMITH_API_KEY", "LANGCHAIN_API_KEY")
 AUTOMATIC_HEADERS = re.compile(  # the headers that clients and tracing libraries add
@@ -34,6 +35,8 @@ AUTOMATIC_HEADERS = re.compile(  # the headers that clients and tracing librarie
 )
 run_caller = contextvars.ContextVar[Caller | None]("run_caller", default=None)
 """The caller of the run whose graph is executing."""
+run_awaits = contextvars.ContextVar[set[str] | None]("run_awaits", default=None)
+"""The ids of the threads that the executing graph has read or waited for."""
 check_run = contextvars.ContextVar[Callable[[], None]]("check_run", default=lambda: None)
 """Raises OwnershipLost in a graph whose attempt was cancelled or has lost its claims."""
 _app_caller = contextvars.ContextVar[Caller | None]("app_caller", default=None)
@@ -77,5 +80,6 @@ class LocalApp:
         if not caller and not _has_credentials(Headers(scope=scope)):
             caller = _app_caller.get()
         scope = {**scope, "root_path": "", "state": dict(self.state), CALLER: caller}
+        scope[AWAITED] = run_awaits.get()
         serving = self.app(scope, receive, send)
         await context_for_local_request().run(asyncio.ensure_future, serving)

@@ -58,7 +58,7 @@ class ServedRun(NamedTuple):
     thread_id: str
     """The id of the run's thread."""
     is_stopping: Callable[[], bool]
-    """Reports whether the process is draining."""
+    """Reports whether a draining process must leave the run to another process."""
     delivery: Delivery
     """The run's answers."""
     on_unused_answer: Callable[[], None]

@@ -34,6 +34,7 @@ from .._schema.run import RunRequest
 from .._schema.thread import StoredThread
 from .._storage.records import ServerRecords
 from ..compat import IS_RUN, ambient_store, copy_of, has_handlers, server_runtime
+from .awaited import AwaitedThreads, note_request
 
 # Seconds for the current steps of graphs at a shutdown; Kubernetes kills a process after 30 s.
 GRACE = 25.0
@@ -140,6 +141,11 @@ class Backend:
         """
         self.attempts: set[tuple[str, str, int]] = set()
         """The thread id, run id and number of each running attempt."""
+        self.awaited_by_nodes = AwaitedThreads()
+
+    def must_hand_over(self, thread_id: str) -> bool:
+        """Report whether the process is draining, and none of its nodes waits for a thread."""
+        return self.draining.is_set() and thread_id not in self.awaited_by_nodes
 
     def await_thread(self, thread_id: str) -> None:
         """Record that a request waits for a thread.
@@ -256,4 +262,5 @@ class ApiCall:
         ids: Json = {name: self.id(name) for name in names}
         allowed = await self.authorize({**ids, **value})
         _, thread = await self.records.get_thread(ids["thread_id"], allowed)
+        note_request(self.request.scope, thread["thread_id"])
         return thread, allowed

@@ -24,6 +24,7 @@ from .._schema.run import RunOutcome, StoredRun
 from .._schema.thread import EndedEntry, RunEntry, StoredThread, entry_of
 from .._storage.events import END, END_NUMBER, SPAN, EventChunk, EventDecoder, RunEvent, gap
 from .._storage.records import ServerRecords
+from .awaited import note_request
 from .backend import ApiCall
 from .state import snapshot
 
@@ -87,6 +88,7 @@ class Feed:
         self._seq = 0  # of the last event that was yielded or skipped
         self._attempt = 0  # the next attempt whose events must arrive, or 0 if it is unknown
         call.backend.await_thread(thread["thread_id"])
+        note_request(call.request.scope, thread["thread_id"])
 
     def of_run(self, run: StoredRun) -> AsyncGenerator[list[RunEvent]]:
         """Follow a run from its start to its end."""

@@ -54,12 +54,13 @@ class Excuses:
 
     def __init__(self, backend: Backend) -> None:
         self._records, self._running = backend.records, backend.attempts
+        self._draining = backend.draining
         self._unsaved = asyncio.Queue[tuple[str, str, int]](MAX_UNSAVED)
 
     @contextlib.asynccontextmanager
-    async def saving(self, draining: asyncio.Event) -> AsyncIterator[None]:
+    async def saving(self) -> AsyncIterator[None]:
         """Save excuses during a block."""
-        async with background(self._save_all()), background(self._excuse_running(draining)):
+        async with background(self._save_all()), background(self._excuse_running()):
             yield
 
     @contextlib.contextmanager
@@ -67,6 +68,8 @@ class Excuses:
         """Excuse a block's attempt if the process drains, or loses its claims or the cluster."""
         key = (thread_id, entry["run_id"], entry["attempt"])
         self._running.add(key)
+        if self._draining.is_set():
+            self._excuse(key)
         try:
             yield
         except (asyncio.CancelledError, Fenced, OwnershipLost, OutcomeUnknown, Unavailable):
@@ -79,8 +82,8 @@ class Excuses:
         with contextlib.suppress(asyncio.QueueFull):
             self._unsaved.put_nowait(key)
 
-    async def _excuse_running(self, draining: asyncio.Event) -> None:
-        await draining.wait()  # a supervisor may kill the process before the grace period ends
+    async def _excuse_running(self) -> None:
+        await self._draining.wait()  # a supervisor may kill the process within the grace period
         for key in self._running:
             self._excuse(key)
 

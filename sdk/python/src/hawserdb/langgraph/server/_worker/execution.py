@@ -211,7 +211,7 @@ class GraphExecution:
             stops_again = await returns_to_breakpoint(self.backend.saver, self.thread, request)
         served = ServedRun(
             thread_id=self.run["thread_id"],
-            is_stopping=self.backend.draining.is_set,
+            is_stopping=lambda: self.backend.must_hand_over(self.run["thread_id"]),
             delivery=delivery,
             on_unused_answer=lambda: self._stop_for_unused_answer(halt),
             halt=halt,

@@ -20,7 +20,7 @@ from ....errors import OwnershipLost
 from .._access.auth import Caller
 from .._access.local import check_run
 from .._common.log import log
-from .._common.tasks import background
+from .._common.tasks import background, is_set_within
 from .._common.wire import Json
 from .._graph import spans
 from .._graph.changes import GraphChanged
@@ -55,6 +55,7 @@ MAX_ENDED = 4  # ended runs that a thread lists for its subscribers
 WATCH_DELAY = 0.1  # seconds before a run watches for its cancellation, which costs a connection
 # The seconds after which a run that this process cannot begin yet is offered again.
 LAST_DELAY = 0.5
+DRAIN_POLL = 0.05  # seconds
 
 
 async def work(backend: Backend) -> None:
@@ -64,16 +65,32 @@ async def work(backend: Backend) -> None:
     async def step(turn: AsyncServeTurn[Json]) -> None:
         await RunAttempt(backend, turn, excuses).make(isolation)
 
-    async with excuses.saving(backend.draining):
+    async def serve(stop: asyncio.Event) -> None:
         await backend.hawser.serve(
             f"{PREFIX}/work",
             step,
             start=Json(),
             ttl=backend.ttl,
             step_limit=None,
-            stop=backend.draining,
+            stop=stop,
             grace=backend.grace,
         )
+
+    async def serve_awaited(is_done: asyncio.Event) -> None:
+        """Claim runs again during the drain, once a node waits for one."""
+        await backend.draining.wait()
+        while not backend.awaited_by_nodes:
+            if await is_set_within(is_done, DRAIN_POLL):
+                return
+        await serve(is_done)
+
+    is_done = asyncio.Event()
+    async with excuses.saving(), background(serve_awaited(is_done)) as awaited:
+        await serve(backend.draining)
+        while backend.attempts:  # the node of an awaited run can wait for a further run
+            await asyncio.sleep(DRAIN_POLL)
+        is_done.set()
+        await awaited
 
 
 def _without_runs(thread_id: str) -> StoredThread:
@@ -136,7 +153,7 @@ class RunAttempt:
             await restored.reconcile(self._backend, self._thread_id, was_restored=True)
         await self._load()
         entry = self._next_entry()
-        if not entry or self._backend.draining.is_set():
+        if not entry or self._backend.must_hand_over(self._thread_id):
             self._schedule_next_step()
             return
 
@@ -177,7 +194,7 @@ class RunAttempt:
             self._turn.sleep_until(None)
             return
         delay = min(map(self._delay, self._thread["open"]))
-        if self._backend.draining.is_set():  # leave the run to another process
+        if self._backend.must_hand_over(self._thread_id):
             delay = max(delay, WATCH_DELAY)
         self._turn.sleep_for(delay)
 
@@ -186,7 +203,11 @@ class RunAttempt:
         async with claim as self._own:
             entry = await retried(self._begin, self._load)
             if entry:
-                with self._excuses.watching(self._thread_id, entry), self._span():
+                with (
+                    self._excuses.watching(self._thread_id, entry),
+                    self._backend.awaited_by_nodes.tracking(self._thread_id, entry["attempt"]),
+                    self._span(),
+                ):
                     await self._execute(entry)
 
     def _delay(self, entry: RunEntry) -> float:
