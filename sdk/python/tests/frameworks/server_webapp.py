@@ -201,6 +201,9 @@ async def on_badge(request):
 site = Starlette(
     routes=[
         Route("/badge", on_badge),
+        Route("/threads/export", lambda _: JSONResponse("an export")),
+        Route("/threads/{thread}/runs/latest", lambda _: JSONResponse("a run")),
+        Route("/assistants/templates/{name}", lambda _: JSONResponse("a template")),
         Mount("/runs", routes=[Route("/{job}/stream", lambda _: JSONResponse("a job"))]),
         Route("/webhook", on_webhook, methods=["POST"]),
         Mount("/", routes=[Route("/{page:path}", lambda _: JSONResponse("a page"))]),

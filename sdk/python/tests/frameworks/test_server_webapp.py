@@ -142,6 +142,20 @@ def test_a_route_that_the_server_has_added_does_not_hide_a_mount(site):
     assert site.http.patch(f"/api/threads/{uuid.uuid4()}/state").status_code == 401
 
 
+def test_a_word_in_the_place_of_an_id_reaches_the_projects_route(site):
+    thread = f"/api/threads/{uuid.uuid4()}"
+    assert site.http.get("/api/threads/export").json() == "an export"
+    assert site.http.get(f"{thread}/runs/latest").json() == "a run"
+    assert site.http.get("/api/assistants/templates/graph").json() == "a template"
+    assert site.http.get(thread).status_code == 401
+
+
+def test_the_log_names_the_routes_that_hide_a_mount(site):
+    [warning] = [line for line in site.log.read_text().splitlines() if "also matches" in line]
+    assert "POST /runs/wait" in warning
+    assert "/threads" not in warning
+
+
 def test_get_store_acts_as_the_user_in_a_route_and_as_the_server_in_the_lifespan(api):
     api.http.post("/notes/a", json={"text": "hi"}, headers=ADA).raise_for_status()
     ada, bob = (api.deployment.client(api, Authorization=name).store for name in ("ada", "bob"))

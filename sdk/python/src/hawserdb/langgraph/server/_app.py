@@ -27,7 +27,7 @@ from ._access.auth import SERVER
 from ._access.local import CALLER, LocalApp, acting_as
 from ._api.dispatch import HEALTH, dispatch, dispatch_other, on_error, route_path
 from ._api.guard import Guard
-from ._api.own_app import OwnMiddleware, replaces, serves
+from ._api.own_app import OwnMiddleware, has_priority, replaces, sample_path, serves
 from ._api.routes import ADDED_ROUTES, ROUTES
 from ._api.try_page import TryPage
 from ._common.log import log
@@ -48,8 +48,8 @@ LAST_EVENTS = 0.5  # seconds in which readers receive the last events of a drain
 
 
 class _Route(Route):
-    yields_to: Starlette | None = None
-    """The application whose routes have precedence."""
+    project: Project | None = None
+    """The project whose own routes can have priority."""
 
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
         """Treat another method like another path.
@@ -59,9 +59,17 @@ class _Route(Route):
         match, child = super().matches(scope)
         if match is not Match.FULL:
             return Match.NONE, {}
-        if self.yields_to and serves(self.yields_to, scope["method"], route_path(scope)):
+        if self._yields(scope["method"], route_path(scope)):
             return Match.NONE, {}
         return match, child
+
+    def _yields(self, method: str, path: str) -> bool:
+        project = self.project
+        if not project or not project.app:
+            return False
+        if (method, self.path) in ADDED_ROUTES and serves(project.app, method, path):
+            return True
+        return has_priority(project.app, method, self.path, path, project.graphs)
 
 
 class _DisabledRoute(_Route):
@@ -168,8 +176,27 @@ def _routes(backend: Backend) -> Iterator[Route]:
             continue
         kind = _DisabledRoute if row.group in project.http.disabled else _Route
         route = kind(row.path, functools.partial(dispatch, backend, row), methods=[row.method])
-        route.yields_to = project.app if (row.method, row.path) in ADDED_ROUTES else None
+        route.project = project
         yield route
+
+
+def _log_hidden_routes(project: Project) -> None:
+    """Name the server's routes that have priority over a matching route of ``http.app``."""
+    if not (app := project.app):
+        return
+    enabled = {(row.method, row.path) for row in ROUTES if row.group not in project.http.disabled}
+    kept = [route for route in sorted(enabled - ADDED_ROUTES) if not replaces(app, *route)]
+    hiding = [
+        f"{method} {path}"
+        for method, path in [("GET", HEALTH), *kept]
+        if serves(app, method, sample_path(path))
+    ]
+    if hiding:
+        log.warning(
+            "the server answers these routes, although http.app also matches them: %s; "
+            "to receive such requests, give the project's routes other paths",
+            ", ".join(hiding),
+        )
 
 
 async def _health(backend: Backend, _: Request) -> Response:
@@ -182,6 +209,7 @@ async def _lifespan(backend: Backend, local: LocalApp, worker: bool) -> AsyncIte
     asyncio.get_running_loop().set_default_executor(concurrent.futures.ThreadPoolExecutor(THREADS))
     catch_exits_of_tasks(asyncio.get_running_loop())
     log_notes(backend.project)
+    _log_hidden_routes(backend.project)
     async with backend.hawser:
         await backend.records.set_retention()
         await record_project(backend.records, backend.project)

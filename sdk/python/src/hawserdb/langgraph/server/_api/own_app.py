@@ -10,6 +10,7 @@ the server's router, which serves the request, or returns it to the routes of ``
 from __future__ import annotations
 
 import uuid
+from collections.abc import Container
 from dataclasses import dataclass
 
 from starlette.applications import Starlette
@@ -36,6 +37,7 @@ from .dispatch import (
 
 PROGRESS = "hawserdb.progress"  # the key of a _ResponseState in the scope
 OTHER_SEGMENT = "-"
+SAMPLE_ID = "0a0a0a0a-0a0a-4a0a-8a0a-0a0a0a0a0a0a"
 
 
 @dataclass
@@ -153,6 +155,41 @@ def serves(app: Starlette, method: str, path: str) -> bool:
     )
 
 
+def sample_path(template: str) -> str:
+    """Return a path that matches a route of the server."""
+    return "/".join(SAMPLE_ID if each.startswith("{") else each for each in template.split("/"))
+
+
+def _is_id(segment: str) -> bool:
+    try:
+        uuid.UUID(segment)
+    except ValueError:
+        return False
+    return True
+
+
+def has_priority(
+    app: Starlette, method: str, template: str, path: str, graphs: Container[str]
+) -> bool:
+    """Report whether an application gets a request that also matches a route of the server.
+
+    That needs a word in the place of an id, as in ``/threads/export``. If the word is valid for the
+    server, such as the name of a graph, a pattern that matches every id does not suffice.
+    """
+    segments = path.split("/")
+    for index, (parameter, word) in enumerate(zip(template.split("/"), segments, strict=False)):
+        if not parameter.startswith("{") or _is_id(word):
+            continue
+        is_valid = parameter == "{namespace}" or (parameter == "{assistant_id}" and word in graphs)
+        if not is_valid and serves(app, method, path):
+            return True
+        with_id = [*segments[:index], SAMPLE_ID, *segments[index + 1 :]]
+        matching = (route for route in app.routes if _matches(route, method, segments))
+        if any(not _matches(route, method, with_id) for route in matching):
+            return True
+    return False
+
+
 def replaces(app: Starlette, method: str, path: str) -> bool:
     """Report whether an application has a route for exactly this path.
 
@@ -161,7 +198,7 @@ def replaces(app: Starlette, method: str, path: str) -> bool:
     FastAPI hides the routes of included routers, so this probes with sample paths.
     """
     template = path.split("/")
-    sample = [str(uuid.UUID(int=0)) if segment.startswith("{") else segment for segment in template]
+    sample = sample_path(path).split("/")
     literals = [i for i, segment in enumerate(template) if segment and segment == sample[i]]
     others = [
         [*sample, OTHER_SEGMENT],
