@@ -34,7 +34,8 @@ if TYPE_CHECKING:
 
 SCOPE = "hawserdb"  # the instrumentation scope of all spans
 MAX_TEXT = 500  # characters of a name or an attribute
-MAX_TRACESTATE = 512  # characters; W3C Trace Context lets a system drop a longer value
+MAX_TRACESTATE = 512  # characters; W3C Trace Context lets a system shorten a longer value
+LONG_ENTRY = 128  # characters; longer entries of a tracestate are removed first
 FLUSH_TIMEOUT = 2.0  # seconds
 
 RUN_ID = "hawser.run.id"
@@ -315,9 +316,18 @@ def _context_of(span: otel.Span) -> TraceContext | None:
     headers: dict[str, str] = {}
     with _LoggedErrors():
         TraceContextTextMapPropagator().inject(headers, trace.set_span_in_context(span))
-    if len(headers.get("tracestate", "")) > MAX_TRACESTATE:
-        del headers["tracestate"]
+    if state := _shortened(headers.pop("tracestate", "")):
+        headers["tracestate"] = state
     return cast("TraceContext", headers) or None
+
+
+def _shortened(tracestate: str) -> str:
+    """Remove entries until a tracestate fits: the long ones first, and each time the last one."""
+    entries = tracestate.split(",")
+    while len(",".join(entries)) > MAX_TRACESTATE:
+        long_entries = [entry for entry in entries if len(entry) > LONG_ENTRY]
+        entries.remove((long_entries or entries)[-1])
+    return ",".join(entries)
 
 
 def _is_valid(span: otel.Span) -> bool:

@@ -152,6 +152,12 @@ def add_server_flags(command: argparse.ArgumentParser) -> None:
         metavar="SECONDS",
         help="the max wait of a run for a process that has its graph and its nodes (default: 20)",
     )
+    add(
+        "--keep-alive",
+        type=int,
+        metavar="SECONDS",
+        help="the time after which an idle connection is closed (default: 75)",
+    )
 
 
 def serve(arguments: argparse.Namespace) -> int:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import functools
 import gc
 import logging
@@ -24,9 +25,10 @@ from typing import Any
 
 import uvicorn
 from starlette.applications import Starlette
+from starlette.types import ASGIApp, Receive, Scope, Send
 
 from ..._base.program import find_program
-from ...errors import HawserError
+from ...errors import HawserError, Invalid
 from ._api.guard import is_loopback
 from ._api.try_page import page_address
 from ._app import FOLDER, create_app
@@ -43,6 +45,7 @@ MAX_GRACE = 86400  # seconds
 EXCUSE_TIMEOUT = 3.0  # seconds for saving that the attempts of an exiting process are no crashes
 # Further seconds for requests and the project's lifespan, if no run outlasts the grace period.
 CLEANUP = 4.0
+KEEP_ALIVE = 75  # seconds; many load balancers reuse a connection that was idle for up to 60 s
 
 
 class _Server(uvicorn.Server):
@@ -230,11 +233,36 @@ def _checked_app(host: str, port: int, grace: float, options: dict[str, Any]) ->
     return app
 
 
-def listen(host: str, port: int, grace: float = GRACE, reload: bool = False, **options: Any) -> int:
+def _with_fresh_contexts(app: ASGIApp) -> ASGIApp:
+    """Serve each request in a copy of the present context.
+
+    After a large body, asyncio passes a request's context to the later requests of its connection.
+    """
+    context = contextvars.copy_context()
+
+    async def serve(scope: Scope, receive: Receive, send: Send) -> None:
+        serving = app(scope, receive, send)
+        if scope["type"] != "lifespan":
+            serving = context.copy().run(asyncio.ensure_future, serving)
+        await serving
+
+    return serve
+
+
+def listen(
+    host: str,
+    port: int,
+    grace: float = GRACE,
+    reload: bool = False,
+    keep_alive: int = KEEP_ALIVE,
+    **options: Any,
+) -> int:
     """Serve until SIGTERM or SIGINT, and return the exit code.
 
     ``options`` are those of ``create_app``.
     """
+    if keep_alive < 1:
+        raise Invalid(f"--keep-alive must be at least 1 second, not {keep_alive}")
     reloader = Reloader(pathlib.Path(options.get("config", LANGGRAPH_FILE))) if reload else None
     try:
         app = _checked_app(host, port, grace, options)
@@ -246,11 +274,12 @@ def listen(host: str, port: int, grace: float = GRACE, reload: bool = False, **o
     backend: Backend = app.state.backend
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
     config = uvicorn.Config(
-        app,
+        _with_fresh_contexts(app),
         host,
         port,
         ws="auto" if backend.project.app else "none",
         lifespan="on",
+        timeout_keep_alive=keep_alive,
         timeout_graceful_shutdown=int(grace) + 2,
     )
     server = _Server(config, backend, grace, bool(options.get("public_page")))

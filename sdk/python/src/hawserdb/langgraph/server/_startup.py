@@ -5,11 +5,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import sys
 from typing import Any
 
+from ...errors import Fenced, OwnershipLost
 from ._common.log import log
 from ._project.config import AEGRA_FILE
 from ._project.imports import imports_of_other_servers
@@ -24,6 +26,7 @@ RESOURCES = {  # the actions that return or change the data of a user
     "crons": ("read", "search", "update", "delete"),
     "store": ("get", "search", "put", "delete", "list_namespaces"),
 }
+MAX_STALLS = 5  # pauses of a starting process that outlast its claim
 STORAGE = "the server stores all data in Hawser; see HAWSER_URL"
 NO_EFFECT = {  # the documented variables of LangGraph's licensed server, with advice
     **dict.fromkeys(
@@ -114,6 +117,13 @@ async def record_project(records: ServerRecords, project: Project) -> None:
     The claim also reports the cluster's time, which a process without a worker would otherwise
     never learn.
     """
+    for _ in range(MAX_STALLS):
+        with contextlib.suppress(Fenced, OwnershipLost):
+            return await _record_project(records, project)
+    return await _record_project(records, project)
+
+
+async def _record_project(records: ServerRecords, project: Project) -> None:
     async with records.agent("project").claim(timeout=OWN_TIMEOUT) as own:
         claimed: Any = own
         earlier = (await claimed.load(default={})).get("graphs")

@@ -22,6 +22,7 @@ THREAD_ID = "hawser.thread.id"
 # The context in the headers of the current request, unchecked. It does not become the current
 # span, because an instrumentation of ``http.app`` would then treat the request as an internal call.
 _requested = contextvars.ContextVar[TraceContext | None]("requested_trace", default=None)
+_local_caller = contextvars.ContextVar[TraceContext | None]("local_callers_trace", default=None)
 
 
 class TraceHeaders:
@@ -33,11 +34,12 @@ class TraceHeaders:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Serve a request."""
         headers = Headers(raw=list(scope.get("headers", ())))
-        if "traceparent" not in headers:
-            await self._app(scope, receive, send)
-            return
-        state = ",".join(headers.getlist("tracestate"))
-        token = _requested.set({"traceparent": headers["traceparent"], "tracestate": state})
+        # Always set the value, because a request can inherit the context of an earlier request.
+        requested = _local_caller.get()
+        if "traceparent" in headers:
+            state = ",".join(headers.getlist("tracestate"))
+            requested = {"traceparent": headers["traceparent"], "tracestate": state}
+        token = _requested.set(requested)
         try:
             await self._app(scope, receive, send)
         finally:
@@ -47,7 +49,7 @@ class TraceHeaders:
 def context_for_local_request() -> contextvars.Context:
     """Return a context that contains only the caller's position in its trace."""
     context = contextvars.Context()
-    context.run(_requested.set, tracing.context_of_caller(_requested.get()))
+    context.run(_local_caller.set, tracing.context_of_caller(_requested.get()))
     return context
 
 

@@ -18,6 +18,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import NoReturn
 
+from ...._leases.renewer import renewer
 from .config import CannotStart, Findings, find_file, read_config
 from .imports import local_folders
 
@@ -81,6 +82,7 @@ class Reloader:
         """Run the process's command again, with its original environment."""
         sys.stdout.flush()
         sys.stderr.flush()
+        renewer.close()  # the new program would not reap this child process
         os.chdir(self._directory)
         arguments = [sys.executable, *sys.orig_argv[1:]]
         os.execve(sys.executable, arguments, self._environment)  # noqa: S606

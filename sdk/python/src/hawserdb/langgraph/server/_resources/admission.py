@@ -27,7 +27,15 @@ from .._schema.run import (
     has_ended,
     is_answer,
 )
-from .._schema.thread import RunEntry, StoredThread, ThreadOverrides, ThreadTtl, cancelled, entry_of
+from .._schema.thread import (
+    RunEntry,
+    StoredThread,
+    ThreadOverrides,
+    ThreadTtl,
+    cancelled,
+    entry_of,
+    is_cancelled,
+)
 from .._storage.records import retried
 from .._storage.run_tags import thread_tags
 from . import assistants, threads
@@ -341,7 +349,7 @@ class Admission:
     def _check_queue(self, entry: RunEntry) -> None:
         """Raise an error if the thread's open runs exclude a new run."""
         others = self._thread["open"]
-        if others and self._strategy == "reject":
+        if self._strategy == "reject" and not all(map(is_cancelled, others)):
             raise HTTPException(
                 409,
                 f"thread {self._thread_id} has an unfinished run, and multitask_strategy is reject",
