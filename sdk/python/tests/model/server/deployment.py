@@ -5,15 +5,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import http.client
 import itertools
 import os
+import pathlib
 import re
 import signal
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from hawserdb import AsyncHawser
@@ -23,9 +25,8 @@ from model.graphs.kit import FENCE
 from model.graphs.server import Server
 from model.invariants import Invariant, Violation
 from model.node import HOST, TIMEOUT
+from model.server import leases
 from model.stage import Stage
-
-TTL = 2  # seconds
 
 
 def _report_fences() -> None:
@@ -48,6 +49,7 @@ def _report_fences() -> None:
 def _serve(settings: Part) -> None:
     gc.freeze()  # a collection would copy the memory of the parent
     _report_fences()
+    leases.obey_marks(pathlib.Path(settings["folder"]))
     os.environ.update(settings["environment"])
     sys.argv = ["hawserdb.langgraph", "serve", *settings["flags"]]
     try:
@@ -69,6 +71,27 @@ class Deployment:
         self.servers = {server.pid: server for server in self._spares}
         self.ports: dict[Server, int] = {}  # of the processes that receive requests
         self.paused: list[Server] = []
+        self._down: set[int] = set()  # the pids of the processes whose leases must end
+        self._expiry: leases.Expiry | None = None
+
+    def _expire(self, server: Server) -> None:
+        """End the present and future leases of a process that has exited or is stopped."""
+        stage = self._stage
+        self._down.add(server.pid)
+        self._expiry = self._expiry or leases.Expiry(stage.node.url, stage.folder, self._down.copy)
+
+    def _continue(self, server: Server) -> None:
+        with self._expiry.lock:
+            self._down.remove(server.pid)
+        server.signal(signal.SIGCONT)
+
+    @contextlib.contextmanager
+    def stalled(self, server: Server) -> Iterator[None]:
+        """Stop a process during a block, in which it loses its leases."""
+        server.signal(signal.SIGSTOP)
+        self._expire(server)
+        yield
+        self._continue(server)
 
     def check(self) -> None:
         """Raise a violation if a process has ended although the plan has not signalled it."""
@@ -96,12 +119,13 @@ class Deployment:
             "--port",
             "0",
             "--ttl",
-            str(TTL),
+            str(leases.TTL),
             "--config",
             str(stage.folder / "langgraph.json"),
         ]
         settings = {
             "environment": {"HAWSER_URL": stage.node.url, **environment},
+            "folder": str(stage.folder),
             "flags": [*flags, *self._flags],
         }
         with stage.lock:
@@ -129,9 +153,11 @@ class Deployment:
         del self.ports[server]
         if kind == "kill":
             server.kill()
+            self._expire(server)
         elif kind == "pause":
             self.paused.append(server)
             server.signal(signal.SIGSTOP)
+            self._expire(server)
         else:
             server.signal(signal.SIGTERM)
             self.until(f"{server.name} does not drain", lambda: "Shutting down" in server.output())
@@ -147,11 +173,12 @@ class Deployment:
         for server in servers:
             self._stage.note(f"  {server.name} continues")
             server.signal(signal.SIGTERM)
-            server.signal(signal.SIGCONT)
+            self._continue(server)
             self.join(server)
 
     def join(self, server: Server) -> None:
         self.until(f"{server.name} does not exit", lambda: server.code is not None)
+        self._expire(server)
         if server.code:
             raise Violation(
                 Invariant.PROGRESS,
@@ -166,5 +193,7 @@ class Deployment:
         )
 
     def close(self) -> None:
+        if self._expiry:
+            self._expiry.close()
         for server in self.servers.values():
             server.kill()

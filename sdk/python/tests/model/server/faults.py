@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import itertools
-import signal
 from collections.abc import Iterator
 
 from model.graphs.grammar import Part
@@ -125,6 +124,5 @@ class Faults:
 
         The checks do not learn of this fault.
         """
-        server.signal(signal.SIGSTOP)
-        self._await_holder("no process takes the run over", other_than=server)
-        server.signal(signal.SIGCONT)
+        with self._deployment.stalled(server):
+            self._await_holder("no process takes the run over", other_than=server)
