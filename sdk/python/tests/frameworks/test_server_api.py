@@ -531,3 +531,12 @@ def test_a_cancelled_node_cannot_write_to_the_store_while_its_worker_still_has_t
     until(lambda: list(server.deployment.folder.glob(f"done-{hold.text}*")))
     pause.unlink()
     assert sdk.store.search_items([hold.text])["items"] == []
+
+
+def test_a_cancelled_run_does_not_make_the_next_run_be_rejected(server, thread):
+    runs, pause = server.sdk.runs, server.deployment.folder / f"pause-_call_graph-{thread}"
+    pause.touch()
+    runs.cancel(thread, runs.create(thread, "chat", input=say("a"))["run_id"])
+    second = runs.create(thread, "chat", input=say("b"), multitask_strategy="reject")
+    pause.unlink()
+    assert texts(runs.join(thread, second["run_id"]))[-2:] == turns("b")

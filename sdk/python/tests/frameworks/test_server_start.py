@@ -10,6 +10,7 @@ import contextlib
 import functools
 import json
 import os
+import pathlib
 import re
 import subprocess
 from typing import Any
@@ -267,6 +268,9 @@ def test_the_summary_and_reload(hawser, tmp_path):
         assert answer_of_start(1) == "rope?"
         replace(".env", "MARK=!")
         assert answer_of_start(2) == "rope!"
+        for file in pathlib.Path("/proc").glob("[0-9]*/stat"):
+            with contextlib.suppress(OSError):
+                assert f") Z {process.pid} " not in file.read_text(), "a child is a zombie"
         process.terminate()
         assert process.wait(TIMEOUT) == 0
 

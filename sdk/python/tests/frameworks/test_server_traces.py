@@ -192,6 +192,23 @@ def test_a_malformed_header_begins_a_new_trace(deployment, header):
     assert spans.paths() == dict.fromkeys(PLAIN, 1)
 
 
+def test_a_request_does_not_join_the_trace_of_an_earlier_large_request(deployment, traced):
+    http, run = deployment.server.http, {"assistant_id": "plain", "input": INPUT}
+    http.post("/threads/count", content="{}" + " " * 2**21, headers=traced.headers)
+    run_id = http.post(f"/threads/{new_thread(deployment)}/runs", json=run).json()["run_id"]
+    assert spans_of_run(deployment, run_id).paths() == dict.fromkeys(PLAIN, 1)
+
+
+def test_a_long_tracestate_loses_its_long_entries_first(deployment, traced):
+    entries = [f"a={'1' * 255}", f"b={'2' * 255}", "c=3"]
+    headers = {**traced.headers, "tracestate": ",".join(entries)}
+    thread = new_thread(deployment)
+    run = deployment.server.sdk.runs.create(thread, "plain", input=INPUT, headers=headers)
+    deployment.server.sdk.runs.join(thread, run["run_id"])
+    stored = deployment.hawser.agent(f"server/runs/{thread}/{run['run_id']}").load()
+    assert stored["trace"]["tracestate"] == f"{entries[0]},c=3"
+
+
 def test_a_failing_processor_fails_no_run(traced):
     assert traced.wait("broken") == INPUT
 

@@ -1,0 +1,147 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""A run of the LangGraph server continues only on code that can continue it.
+
+The model test has the deploys with several processes.
+"""
+
+from __future__ import annotations
+
+import contextlib
+
+import pytest
+from langgraph_sdk.errors import ConflictError, PermissionDeniedError
+from server_processes import TIMEOUT, Deployment
+from test_server_results import Chat, error_of
+from wait import until
+
+MISSING = {
+    "successor": "the node 'pay'",
+    "deferred": "the node 'pay'",
+    "joined": "edges to the node 'ask'",
+    "caught": "the node 'ask' of the subgraph in 'call'",
+    "remembering": "the node 'ask' of the subgraph in 'call'",
+    "functional": "the node 'flow'",
+}
+WAIVED = ("waived", "waived_inside", "waived_task")
+NAMES = (*MISSING, *WAIVED, "smaller_state", "stopped", "misdirected", "billing", "delegating")
+CONFIG = {
+    "graphs": {name: f"server_deploys:{name}" for name in NAMES},
+    "auth": {"path": "server_deploys:auth"},
+}
+
+
+@pytest.fixture(scope="module")
+def server(hawser, tmp_path_factory):
+    with Deployment(tmp_path_factory.mktemp("deploys"), hawser, **CONFIG) as deployment:
+        yield deployment.start("--ttl", "600", "--deploy-timeout", "0.001")
+
+
+@contextlib.contextmanager
+def new_code(server):
+    file = server.deployment.folder / "new"
+    file.touch()
+    try:
+        yield
+    finally:
+        file.unlink()
+
+
+def notes(chat):
+    file = chat.server.deployment.folder / chat.id
+    return file.read_text().split() if file.exists() else []
+
+
+def status(chat):
+    return chat.sdk.threads.get(chat.id)["status"]
+
+
+@pytest.mark.parametrize("durability", ["sync", "exit"])
+@pytest.mark.parametrize("graph", MISSING)
+def test_a_run_names_the_missing_part_and_continues_after_a_rollback(server, graph, durability):
+    chat = Chat(server, graph)
+    [question] = chat.ask()
+    with new_code(server):
+        assert MISSING[graph] in chat.answer("yes", durability=durability)["__error__"]["message"]
+        assert [each["id"] for each in chat.state()["interrupts"]] == [question]
+        assert (status(chat), notes(chat)) == ("interrupted", [])
+    chat.answer({question: "yes"})
+    assert (status(chat), notes(chat)) == ("idle", ["paid"])
+
+
+@pytest.mark.parametrize("graph", ["successor", "deferred", "remembering"])
+def test_new_input_discards_a_missing_node_permanently(server, graph):
+    chat = Chat(server, graph)
+    chat.ask()
+    with new_code(server):
+        chat.ask()
+        chat.answer("yes")
+    chat.run()
+    assert (chat.state()["next"], notes(chat)) == ([], ["paid"])
+
+
+def test_an_edit_moves_a_thread_to_a_renamed_node_only_on_request(server):
+    chat = Chat(server, "stopped")
+    chat.run({"name": chat.id})
+    with new_code(server):
+        assert (error_of(chat.run()), status(chat)) == ("GraphChanged", "interrupted")
+        with pytest.raises(ConflictError, match="'pay'"):
+            chat.sdk.threads.update_state(chat.id, {"answers": []})
+        chat.sdk.threads.update_state(chat.id, {"answers": []}, as_node="prepare")
+        chat.run()
+    assert (chat.state()["next"], notes(chat)) == ([], ["paid"])
+
+
+@pytest.mark.parametrize("graph", WAIVED)
+def test_no_node_starts_after_an_ignored_answer(server, graph):
+    chat = Chat(server, graph)
+    chat.ask()
+    with new_code(server):
+        assert (error_of(chat.answer("no")), status(chat)) == ("UnusedAnswer", "error")
+        with pytest.raises(ConflictError):
+            chat.sdk.runs.create(chat.id, graph, command={"resume": "no"})
+    assert (chat.state()["interrupts"], notes(chat)) == ([], [])
+    agent = server.deployment.hawser.agent(f"server/threads/{chat.id}")
+    records = (agent.load(version=each.number) for each in agent.versions())
+    assert any(entry.get("has_unused_answer") for record in records for entry in record["open"])
+
+
+def test_an_approval_passes_a_breakpoint_after_a_key_was_removed(server):
+    chat = Chat(server, "smaller_state")
+    chat.run({"name": chat.id, "draft": "first"})
+    with new_code(server):
+        chat.run()
+    assert (status(chat), notes(chat)) == ("idle", ["paid"])
+
+
+def test_a_run_that_leaves_a_node_pending_fails(server):
+    error = Chat(server, "misdirected").run({"name": "none"})["__error__"]
+    assert (error["error"], "'pay'" in error["message"]) == ("UnfinishedRun", True)
+
+
+def test_another_user_changes_only_the_timing_of_a_cron(server):
+    ann, admin = server.sdk.crons, server.deployment.client(server, Authorization="admin").crons
+    cron = ann.create("billing", schedule="7 3 29 2 *", input={"name": "a"})
+    key = cron["cron_id"]
+    edited = admin.update(key, schedule="8 3 29 2 *", enabled=False, input={"name": "a"})
+    assert (edited["schedule"], edited["enabled"]) == ("8 3 29 2 *", False)
+    assert (edited["user_id"], edited["payload"]) == ("ann", cron["payload"])
+    for name, value in {"input": {"name": "b"}, "metadata": {"a": 1}, "enabled": True}.items():
+        with pytest.raises(PermissionDeniedError, match=name):
+            admin.update(key, **{name: value})
+        ann.update(key, **{name: value})
+
+
+def test_a_draining_process_executes_the_runs_that_its_node_awaits(hawser, tmp_path):
+    """The first inner run has begun before the signal, and the second one begins after it."""
+    with Deployment(tmp_path, hawser, **CONFIG) as deployment:
+        process = deployment.start("--ttl", "600", "--grace", "600")
+        chat = Chat(process, "delegating")
+        chat.sdk.runs.create(chat.id, "delegating", input={"name": chat.id})
+        until(lambda: notes(chat))
+        process.terminate()
+        until(lambda: "Shutting down" in process.log.read_text())
+        (tmp_path / f"{chat.id}.open").touch()
+        assert process.wait(TIMEOUT) == 0
+        assert notes(chat) == ["held", "paid", "held", "paid"]
