@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 
 from model.operations import OPTIONAL as OPERATOR_OPTIONAL
 from model.operations import grammar as operations
-from model.server import grammar
-from model.server.project import sources
+from model.server import grammar, project
+from model.server.deploys import grammar as deploys
 
 if TYPE_CHECKING:
     from model.plans import Plan
@@ -23,17 +23,24 @@ if TYPE_CHECKING:
 
 __all__ = ["OPTIONAL", "generate", "play", "prepare", "sources"]
 
-OPTIONAL = (*grammar.OPTIONAL, *OPERATOR_OPTIONAL)
+OPTIONAL = (*grammar.OPTIONAL, *OPERATOR_OPTIONAL, *deploys.OPTIONAL)
 
 
 def generate(rng: random.Random) -> Plan:
+    if rng.random() < deploys.SHARE:
+        return deploys.generate(rng)
     return operations.maybe_with_operator(grammar.generate(rng), rng, is_served=True)
+
+
+def sources(plan: Plan) -> dict[str, str]:
+    return deploys.sources(plan) if "changes" in plan else project.sources(plan)
 
 
 def prepare() -> None:
     """Import the server and LangChain once. Plans and their servers are forked."""
     names = [
         "model.server.player",
+        "model.server.deploys.player",
         "hawserdb.langgraph.server._command",
         "uvicorn.protocols.http.auto",
         "uvloop",
@@ -47,6 +54,10 @@ def play(plan: Plan, stage: Stage) -> None:
         from model.operations import director, served
 
         director.play(plan, stage, served.Served)
+    elif "changes" in plan:
+        from model.server.deploys.player import play_deploys
+
+        play_deploys(plan, stage)
     else:
         from model.server import player
 

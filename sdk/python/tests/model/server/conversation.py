@@ -380,8 +380,8 @@ class Conversation:
         view = last.expected.view
         right = "error" if last.fails else "idle"
         is_node_error = "wrong" not in last.request and last.expected.outcome["error"]
-        # A refused or unused answer leaves the thread waiting.
-        if (view.next or view.questions) and not is_node_error:
+        # A refused answer leaves the thread waiting.
+        if (view.next or view.questions) and not is_node_error and "waived" not in last.request:
             right = "interrupted"
         if (status := self.remote.call("")["status"]) != right:
             raise Violation(Invariant.TURNS, "status", f"the thread is {status}, not {right}")

@@ -71,6 +71,7 @@ class Deployment:
         self.servers = {server.pid: server for server in self._spares}
         self.ports: dict[Server, int] = {}  # of the processes that receive requests
         self.paused: list[Server] = []
+        self.avoided: set[Server] = set()  # execute runs, but receive no requests
         self._down: set[int] = set()  # the pids of the processes whose leases must end
         self._expiry: leases.Expiry | None = None
 
@@ -110,7 +111,7 @@ class Deployment:
 
         self._stage.until(pending)
 
-    def launch(self, **environment: str) -> Server:
+    def launch(self, file: str = "langgraph.json", **environment: str) -> Server:
         """Start a process, and wait until it listens or exits."""
         stage, server = self._stage, self._spares.pop(0)
         flags = [
@@ -121,7 +122,7 @@ class Deployment:
             "--ttl",
             str(leases.TTL),
             "--config",
-            str(stage.folder / "langgraph.json"),
+            str(stage.folder / file),
         ]
         settings = {
             "environment": {"HAWSER_URL": stage.node.url, **environment},
@@ -137,9 +138,9 @@ class Deployment:
         )
         return server
 
-    def start(self) -> None:
+    def start(self, file: str = "langgraph.json") -> Server:
         """Start a process that receives requests."""
-        server = self.launch()
+        server = self.launch(file)
         if server.code is not None:
             raise Violation(
                 Invariant.PROGRESS,
@@ -147,6 +148,7 @@ class Deployment:
                 f"{server.name} does not start:\n{server.output()[-1500:]}",
             )
         self.ports[server] = int(re.findall(r"running on \S+:(\d+)", server.output())[0])
+        return server
 
     def crash(self, server: Server, kind: str) -> None:
         """Kill or pause a process, or make it begin to drain."""
@@ -187,7 +189,7 @@ class Deployment:
             )
 
     def connection(self, timeout: float = TIMEOUT) -> http.client.HTTPConnection:
-        ports = list(self.ports.values())
+        ports = [port for server, port in list(self.ports.items()) if server not in self.avoided]
         return http.client.HTTPConnection(
             HOST, ports[next(self._turns) % len(ports)], timeout=timeout
         )

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.checkpoint.serde.types import INTERRUPT, RESUME
 from langgraph.store.memory import InMemoryStore
 from langgraph.types import Command, StateSnapshot
 
@@ -39,6 +40,35 @@ class Snapshot:
     items: Items
 
 
+class Saver(InMemorySaver):
+    """Also knows which questions are closed, although LangGraph still shows them."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        # For each question, the tasks that have raised it, with their numbers of earlier answers.
+        self._askers: dict[str, list[tuple[Part, str, int]]] = {}
+
+    def put_writes(self, config: Any, writes: Any, task_id: str, task_path: str = "") -> None:
+        super().put_writes(config, writes, task_id, task_path)
+        answers = len(dict(writes).get(RESUME, ())) if INTERRUPT in dict(writes) else 0
+        for question in dict(writes).get(INTERRUPT, ()):
+            asker = config["configurable"], task_id, answers
+            self._askers.setdefault(question.id, []).append(asker)
+
+    def is_closed(self, question: str) -> bool:
+        """Report whether a task has saved a question's answer, or its graph has continued."""
+        for where, task_id, answers in self._askers.get(question, ()):
+            graph = {key: where[key] for key in ("thread_id", "checkpoint_ns")}
+            newest = self.get_tuple({"configurable": graph})
+            is_later = newest.checkpoint["id"] != where["checkpoint_id"]
+            if is_later and newest.metadata["source"] != "update":
+                return True
+            saved = {write[:2]: write[2] for write in newest.pending_writes}
+            if len(saved.get((task_id, RESUME), ())) > answers:
+                return True
+        return False
+
+
 class Plain:
     """Performs requests.
 
@@ -52,7 +82,7 @@ class Plain:
         spec: Any = importlib.util.spec_from_file_location("app", path)
         spec.loader.exec_module(module := importlib.util.module_from_spec(spec))
         self._plan, self._configurable = plan, configurable
-        self._saver, self.store = InMemorySaver(), InMemoryStore()
+        self._saver, self.store = Saver(), InMemoryStore()
         self._graph = module.build(self._saver).copy({"store": self.store})
 
     def items(self) -> Items:
@@ -77,7 +107,11 @@ class Plain:
             self.store.put(namespace, key, value)
 
     def state(self) -> Part:
-        return _as_json(self._graph.get_state(self._config()))
+        state = _as_json(self._graph.get_state(self._config()))
+        for task in state["tasks"]:
+            shown = task["interrupts"]
+            task["interrupts"] = [each for each in shown if not self._saver.is_closed(each["id"])]
+        return state
 
     def origins(self) -> dict[str, str]:
         return origins_of(map(_as_json, self._graph.get_state_history(self._config())))
@@ -127,6 +161,8 @@ class Plain:
         options |= {
             f"interrupt_{side}": request[side] for side in ("before", "after") if request.get(side)
         }
+        if "waived" in request:  # no node starts after an ignored answer
+            options["interrupt_after"] = "*"
         graph = kit.configured(self._graph, config) if "factory" in self._plan else self._graph
         # This call has LangChain's defaults for the config.
         if "events" in request.get("modes", []):

@@ -38,7 +38,7 @@ class User:
     """
 
     def __init__(self, name: str, deployment: Deployment, *, is_isolated: bool) -> None:
-        self.name, self.secret, self.deployment = name, SECRETS[name], deployment
+        self.name, self.secret, self.deployment = name, SECRETS.get(name, "none"), deployment
         self.headers = {
             "Content-Type": "application/json",
             "Authorization": f"{name} {self.secret}",
