@@ -12,7 +12,7 @@ import contextlib
 
 import pytest
 from langgraph_sdk.errors import ConflictError, PermissionDeniedError
-from server_processes import TIMEOUT, Deployment
+from server_processes import TIMEOUT, Deployment, command
 from test_server_results import Chat, error_of
 from wait import until
 
@@ -79,6 +79,20 @@ def test_new_input_discards_a_missing_node_permanently(server, graph):
         chat.answer("yes")
     chat.run()
     assert (chat.state()["next"], notes(chat)) == ([], ["paid"])
+
+
+@pytest.mark.parametrize("graph", ["successor", "caught"])
+def test_the_thread_protocol_can_leave_a_question_that_no_code_continues(server, graph):
+    chat = Chat(server, graph)
+    [question] = chat.ask()
+
+    def start():
+        response = command(server, chat.id, "run.start", assistant_id=graph, input={"answers": []})
+        return chat.sdk.runs.join(chat.id, response.json()["result"]["run_id"])
+
+    with new_code(server):
+        assert error_of(start()) == "GraphChanged"
+        assert start()["__interrupt__"][0]["id"] != question
 
 
 def test_an_edit_moves_a_thread_to_a_renamed_node_only_on_request(server):

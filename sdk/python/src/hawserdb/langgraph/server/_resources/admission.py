@@ -14,6 +14,7 @@ from ....aio import AsyncAgent
 from .._access.auth import ANY, AuthFilter, Caller
 from .._common import traces
 from .._common.wire import Fields, Json, checked, exact, listed, new_id, pick
+from .._graph.changes import GraphChanged
 from .._graph.lifecycle import LIFECYCLE, check_lifecycle
 from .._project.headers import merge_headers, split_headers
 from .._project.loader import assistant_of_graph
@@ -21,6 +22,7 @@ from .._schema.assistant import StoredAssistant
 from .._schema.cron import StoredCron
 from .._schema.run import (
     MultitaskStrategy,
+    RunOutcome,
     RunProtocol,
     RunRequest,
     StoredRun,
@@ -307,12 +309,16 @@ class Admission:
             and thread["status"] == "interrupted"
             and "input" in request
             and not checkpoint
+            and not await self._has_lost_its_code()
         )
         if not is_answer(command) and not input_may_answer:
             return [BREAKPOINT] if await self._approves_breakpoint(request) else []
         with_graph: StoredThread = {**thread, "graph_id": run["graph_id"]}
         async with reading(self._backend, with_graph, self._caller) as reader:
             state = await reader.state()
+            is_other_graph = run["graph_id"] != thread.get("graph_id", run["graph_id"])
+            if is_other_graph and not reader.graph.nodes.keys() >= set(state.next):
+                state = state._replace(next=(), tasks=(), interrupts=())
             ids = list(await open_questions(reader, state))
         if not is_answer(command):
             if used_questions(thread, state).issuperset(ids):
@@ -320,6 +326,18 @@ class Admission:
             command["resume"] = request.pop("input")
         drop_repeated_input(request, state)
         return bind(request, thread, state, ids)
+
+    async def _last_outcome(self) -> RunOutcome | None:
+        if not (ended := self._thread["ended"]):
+            return None
+        _, last = await self._records.find_run(self._thread_id, ended[-1]["run_id"])
+        return last.get("outcome") if last else None
+
+    async def _has_lost_its_code(self) -> bool:
+        """Report whether the thread's last run has found no process that could continue it."""
+        outcome = await self._last_outcome()
+        error = outcome.get("error") if outcome else None
+        return error is not None and error["error"] == GraphChanged.__name__
 
     async def _approves_breakpoint(self, request: RunRequest) -> bool:
         """Report whether a request continues from the newest checkpoint, or from a breakpoint."""
@@ -337,12 +355,11 @@ class Admission:
         """
         thread = self._thread
         lists_breakpoints = "breakpoints" in thread
-        if lists_breakpoints or thread["status"] != "interrupted" or not thread["ended"]:
+        if lists_breakpoints or thread["status"] != "interrupted":
             return []
-        _, last = await self._records.find_run(self._thread_id, thread["ended"][-1]["run_id"])
-        if not last or not has_ended(last):
+        outcome = await self._last_outcome()
+        if not outcome:
             return []
-        outcome = last["outcome"]
         is_at_breakpoint = outcome.get("is_paused") and not outcome["interrupts"]
         return [outcome["checkpoint_id"]] if is_at_breakpoint else []
 
