@@ -30,6 +30,20 @@ import {
 
 const creations = ["step_created", "hook_created", "hook_conflict", "wait_created", "attr_set"];
 
+const maxRecheck = 60; // seconds
+
+/** Delays the start of a step that another message is running. The delay grows by a second per minute of that attempt. */
+export class StepOwned extends TooEarlyError {
+  /** The id of the message that runs the step. */
+  readonly owner: string;
+
+  constructor({ stepId, updatedAt }: Step, owner: string) {
+    const minutes = Math.ceil((Date.now() - Number(updatedAt)) / 60_000);
+    super(`step "${stepId}" is running in the message ${owner}`, { retryAfter: Math.min(minutes, maxRecheck) });
+    this.owner = owner;
+  }
+}
+
 /** The state derived from a run's events. */
 export class Log {
   run: WorkflowRun | undefined;
@@ -44,6 +58,8 @@ export class Log {
   readonly resumes = new Map<string, string>();
 
   readonly #openSteps = new Set<string>();
+  /** Maps each step to the message that has last started it, unless that was the step's own message. */
+  readonly #owners = new Map<string, string | undefined>();
 
   get isOver(): boolean {
     return !this.run || isTerminalWorkflowRunStatus(this.run.status);
@@ -56,9 +72,10 @@ export class Log {
 
   /**
    * Validates a request against the run's current state, and returns the events to append for it.
-   * For an invalid request, it throws the error that the workflow runtime expects.
+   * For an invalid request, it throws the error that the workflow runtime expects. `endedOwner` is a
+   * message that has left the queue, so that another message may start its steps.
    */
-  accept(runId: string, request: AnyEventRequest): AnyEventRequest[] {
+  accept(runId: string, request: AnyEventRequest, endedOwner?: string): AnyEventRequest[] {
     const { run } = this;
     if (!run) return begin(runId, request);
     if (requiresNewerWorld(run.specVersion)) throw new RunNotSupportedError(run.specVersion as number, SPEC_VERSION_CURRENT);
@@ -83,7 +100,10 @@ export class Log {
         const { input, ...eventData } = request.eventData ?? {};
         const created = { ...request, eventType: "step_created", eventData: { stepName: eventData.stepName, input } };
         if (creates) return [created as AnyEventRequest, { ...request, eventData }];
-        const early = Number(this.#open(id).retryAfter ?? 0) - Date.now();
+        const step = this.#open(id);
+        const owner = step.status === "running" && this.#owners.get(id);
+        if (owner && owner !== eventData.ownerMessageId && owner !== endedOwner) throw new StepOwned(step, owner);
+        const early = Number(step.retryAfter ?? 0) - Date.now();
         if (early > 0) throw new TooEarlyError(`step "${id}" is waiting to be retried`, { retryAfter: Math.ceil(early / 1000) });
         break;
       }
@@ -142,6 +162,7 @@ export class Log {
       }
       case "step_started": {
         const { startedAt = now, attempt } = before as Step;
+        this.#owners.set(id, event.eventData?.ownerMessageId);
         step({ status: "running", startedAt, attempt: attempt + 1, retryAfter: undefined }); break;
       }
       case "step_completed": step({ status: "completed", completedAt: now, output: event.eventData.result }); break;

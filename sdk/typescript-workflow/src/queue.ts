@@ -9,7 +9,7 @@
 import { WorkflowWorldError } from "@workflow/errors";
 import type { MessageId, Queue, QueuePayload, ValidQueueName } from "@workflow/world";
 import { type Hawser, hasCode } from "hawserdb";
-import { decodeRow, type Job, type Jobs, type Work } from "hawserdb/records";
+import { decodeRow, type Job, type Jobs, nameOf, type RestartingWork } from "hawserdb/records";
 import { currentDelivery, Delivery } from "./delivery.js";
 import { logRetry } from "./errors.js";
 import { type Keys, keyIdOf } from "./keys.js";
@@ -187,7 +187,11 @@ async function deliver(context: DeliveryContext, name: string, delivery: Deliver
     }
   }
 
-  const work: Work<Message> = async ({ id, attempt: counted, payload: { message, queueName }, waits }, lost, setWaits) => {
+  const work: RestartingWork<Message> = async (
+    { id, attempt: counted, payload: { message, queueName }, waits },
+    lost,
+    setWaits,
+  ) => {
     delivery.lost = lost;
     delivery.waitingSteps = new Set(waits);
     delivery.saveWaitingSteps = setWaits;
@@ -204,12 +208,35 @@ async function deliver(context: DeliveryContext, name: string, delivery: Deliver
       running.delete(name);
     }
     const { timeoutSeconds } = (result ?? {}) as { timeoutSeconds?: number };
-    if (typeof timeoutSeconds === "number") return 1000 * timeoutSeconds;
+    if (typeof timeoutSeconds === "number") return { delay: 1000 * timeoutSeconds, attempt: attemptsAfterDelay(message) };
     if (delivery.runId && (isOver || hasEnded(await newestRun()))) await deleteJobs(hawser, prefix, delivery.runId, name);
     return undefined;
   };
 
   await jobs.take(name, work, check);
+}
+
+/**
+ * Returns the count of attempts with which a message continues after a delay that the runtime has asked for.
+ * Such a delivery has succeeded, so the count starts again. Only the message of a step returns to its first
+ * attempt: in the first attempt of a run's message, the runtime calls a step without reading the log.
+ */
+const attemptsAfterDelay = (message: QueuePayload): number => ("stepId" in message && message.stepId ? 0 : 1);
+
+/** Reports whether a message of a run is being handled, or will be delivered again. */
+export async function isQueued(hawser: Hawser, prefix: string, runId: string, messageId: string): Promise<boolean> {
+  const id = messageId.replace(/^msg_/, "");
+  if (await loadJob(hawser, nameOf(`${prefix}/queue`, id))) return true;
+  // A job with a key is named after its key.
+  for await (const { agent } of versionsBelow(hawser, `${prefix}/queue`, tagOf("run", runId))) {
+    if ((await loadJob(hawser, agent))?.id === id) return true;
+  }
+  return false;
+}
+
+async function loadJob(hawser: Hawser, name: string): Promise<Job<Message> | undefined> {
+  const state = await hawser.agent(name).load<Uint8Array | null>({ default: null });
+  return state ? decodeRow(new TextDecoder().decode(state)) : undefined;
 }
 
 /**
@@ -227,8 +254,8 @@ export async function deleteJobsOfEndedRun(hawser: Hawser, prefix: string, runId
 export async function deleteOldTimers(hawser: Hawser, prefix: string, signal: AbortSignal): Promise<void> {
   for await (const { agent, tags } of versionsBelow(hawser, `${prefix}/queue`)) {
     signal.throwIfAborted();
-    const state = tags ? null : await hawser.agent(agent).load<Uint8Array | null>({ default: null });
-    const runId = state && runIdOf(decodeRow<Job<Message>>(new TextDecoder().decode(state)).payload.message);
+    const job = tags ? undefined : await loadJob(hawser, agent);
+    const runId = job && runIdOf(job.payload.message);
     if (runId && hasEnded(await newestOf(hawser, runNameOf(prefix, runId)))) await deleteJob(hawser, agent);
   }
 }

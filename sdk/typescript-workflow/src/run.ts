@@ -26,6 +26,8 @@ import { metadataOf } from "./metadata.js";
 export interface RecordParams extends CreateEventParams {
   /** Whether a `step_started` continues an interrupted wait. It then adds no event if the step is running. */
   continuesWait?: boolean;
+  /** The id of a message that has left the queue without ending its step. */
+  endedOwner?: string;
 }
 
 /** The events of one run. */
@@ -69,7 +71,7 @@ export class Run extends AppendedLines {
       const resumeId = request.eventType === "hook_received" ? params.resumeId : undefined;
       const repeated = log.resumes.get(resumeId ?? "");
       const isContinued = params.continuesWait && !log.isOver && log.steps.get(request.correlationId ?? "")?.status === "running";
-      const accepted: object[] = repeated || isContinued ? [] : log.accept(runId, request);
+      const accepted: object[] = repeated || isContinued ? [] : log.accept(runId, request, params.endedOwner);
       if (conflictingRun && request.eventType === "hook_created") {
         accepted[0] = {
           ...request,

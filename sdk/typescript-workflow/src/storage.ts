@@ -23,9 +23,9 @@ import { Recent } from "hawserdb/adapter";
 import { decodeRow, Rows } from "hawserdb/records";
 import type { Catalog, RunQuery } from "./catalog.js";
 import type { Keys } from "./keys.js";
-import { Log } from "./log.js";
+import { Log, StepOwned } from "./log.js";
 import { hookTagsOf } from "./metadata.js";
-import { deleteJobsOfEndedRun } from "./queue.js";
+import { deleteJobsOfEndedRun, isQueued } from "./queue.js";
 import { eventOf, type RecordParams, Run } from "./run.js";
 import { renewStreams } from "./streams.js";
 
@@ -64,6 +64,20 @@ export function createStorage(
     return conflictingRun;
   }
 
+  /**
+   * Appends the events of a request. The runtime assumes that a message has died after 860 s, and starts
+   * its step in another message. Here a step stays with its message for as long as that message is in
+   * the queue, because the message either runs the step or repeats it in its next delivery.
+   */
+  async function record(runId: string, request: AnyEventRequest, params: RecordParams, conflictingRun?: string) {
+    try {
+      return await runOf(runId).record(runId, request, params, conflictingRun);
+    } catch (error) {
+      if (!(error instanceof StepOwned) || (await isQueued(hawser, prefix, runId, error.owner))) throw error;
+      return runOf(runId).record(runId, request, { ...params, endedOwner: error.owner });
+    }
+  }
+
   async function create(id: string | null, given: AnyEventRequest, params: RecordParams = {}): Promise<EventResult> {
     const runId = id || newRunId();
     let request = given;
@@ -78,7 +92,7 @@ export function createStorage(
       await withLog(runId, (log) => log.accept(runId, request)); // validate the request first, so that a rejected hook reserves no token
       conflictingRun = await reserve({ runId, hookId: request.correlationId, token: request.eventData.token });
     }
-    const { result, freed } = await runOf(runId).record(runId, request, params, conflictingRun);
+    const { result, freed } = await record(runId, request, params, conflictingRun);
     const release = ({ token, hookId }: Hook) =>
       tokens.change(token, (holders) => holders.filter((holder) => holder.runId !== runId || holder.hookId !== hookId));
     await Promise.allSettled(freed.map(release)); // ignore failures, because the token of an ended hook counts as free anyway

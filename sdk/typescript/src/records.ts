@@ -7,6 +7,14 @@
  * @module
  */
 
-export { type AddOptions, type Job, Jobs, type JobsOptions, type Offer, type Work } from "./adapters/jobs.js";
+export {
+  type AddOptions,
+  type Job,
+  Jobs,
+  type JobsOptions,
+  type Offer,
+  type RestartingWork,
+  type Work,
+} from "./adapters/jobs.js";
 export { type Edited, Lines, nameOf } from "./adapters/lines.js";
 export { decodeRow, encodeRow, Rows, type RowsOf } from "./adapters/rows.js";

@@ -48,6 +48,15 @@ export type Work<T> = (
   setWaits: (names: string[]) => Promise<void>,
 ) => Promise<number | undefined>;
 
+/** Makes a job due again after `delay` ms, and replaces its count of attempts. */
+export interface Restart {
+  delay: number;
+  attempt: number;
+}
+
+/** Like `Work`, but it may also return a `Restart`. */
+export type RestartingWork<T> = (...args: Parameters<Work<T>>) => Promise<Restart | number | undefined>;
+
 /** Options for `Jobs.add`. */
 export interface AddOptions {
   /** Identifies the job, so that it is queued only once at a time. */
@@ -129,7 +138,7 @@ export class Jobs<T> {
    * with exponential backoff from 1 s to 5 min. `check` is called before the attempt is counted.
    * If `check` throws, the job stays unchanged and `take` throws the error.
    */
-  async take(name: string, work: Work<T>, check?: (job: Job<T>) => Promise<void>): Promise<void> {
+  async take(name: string, work: RestartingWork<T>, check?: (job: Job<T>) => Promise<void>): Promise<void> {
     if (!this.covers(name)) throw new TypeError(`${JSON.stringify(name)} is not a job in this queue`);
     const agent = this.#hawser.agent(name);
     const attempt = async ({ signal }: { signal: AbortSignal }) => {
@@ -149,7 +158,7 @@ export class Jobs<T> {
   }
 
   /** Calls `work`, and updates `job`. Returns the ms until the job is due again, or `undefined` if the job has finished. */
-  async #work(agent: Agent, job: Job<T>, work: Work<T>, lost: AbortSignal): Promise<number | undefined> {
+  async #work(agent: Agent, job: Job<T>, work: RestartingWork<T>, lost: AbortSignal): Promise<number | undefined> {
     const { onError } = this.#options;
     let saved: Promise<unknown> = Promise.resolve();
     let hasEnded = false;
@@ -160,7 +169,10 @@ export class Jobs<T> {
       await saved;
     };
     try {
-      return await work(decodeRow(encodeRow(job)), lost, setWaits);
+      const again = await work(decodeRow(encodeRow(job)), lost, setWaits);
+      if (!(again instanceof Object)) return again;
+      job.attempt = again.attempt;
+      return again.delay;
     } catch (error) {
       onError(error);
       const backoff = Math.min(pause * 2 ** (job.attempt - 1), maxBackoff);
