@@ -14,8 +14,16 @@ export interface Ticket {
 /** A user's response to an approval request. */
 export type Approval = Extract<UIMessageChunk, { type: "tool-approval-response" }>;
 
+/** A user's message. */
+export interface MessageInput {
+  type: "message";
+  message: UIMessage;
+  /** Whether a new answer replaces the message's failed answer. Workers before 0.6.0 refuse such a message as a duplicate. */
+  regenerates?: boolean;
+}
+
 /** The input that starts or continues an answer. */
-export type Input = { type: "message"; message: UIMessage } | { type: "approvals"; approvals: Approval[] };
+export type Input = MessageInput | { type: "approvals"; approvals: Approval[] };
 
 /** An inbox message. A stop applies to all requests before it. */
 export type Command = (Input & Ticket) | { type: "stop" };
@@ -34,7 +42,7 @@ export interface State {
   /** The saved chunks of the newest answer, which `useChat` needs from their start after a reload. */
   chunks: UIMessageChunk[];
   open?: OpenRequest | undefined;
-  /** The ids of the user messages whose answers have failed permanently, without any output. */
+  /** The ids of the user messages that the model does not get, because their content may have failed an answer. */
   rejected?: string[];
 }
 

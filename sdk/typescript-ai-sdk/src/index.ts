@@ -10,8 +10,10 @@
 import { convertToModelMessages, isToolUIPart, type ToolSet, type UIMessage, validateUIMessages } from "ai";
 import { type Agent, Hawser, hasCode, type ServeOptions, type ServeTurn } from "hawserdb";
 import { invalid, optionsOf, segmentOf, streamPosition, textOfSegment } from "hawserdb/adapter";
-import { type Approval, answerId, type Command, emptyState, type Input, plain, type State } from "./format.js";
+import { type Approval, answerId, type Command, emptyState, type Input, type MessageInput, plain, type State } from "./format.js";
+import { markOmitted } from "./omitted.js";
 import { type Queued, respondWith } from "./reader.js";
+import { cannotRegenerate, removeAnswer, replacesAnswer } from "./request.js";
 import { type Respond, step } from "./worker.js";
 
 export { savedSteps } from "./calls.js";
@@ -64,11 +66,13 @@ export class HawserChats {
 
   /**
    * Queues the new message or the approvals in the JSON body that `useChat` posts, and streams the answer. It ignores the
-   * body's history. The status is 400 for an invalid body, and 413 for a message above 64 KiB.
+   * body's history. The status is 400 for an invalid body, and 413 for a message above 64 KiB. It accepts `regenerate()`
+   * if the newest answer has failed without calling a tool.
    */
   async send(id: string, body: unknown): Promise<Response> {
     try {
       const [agent, input] = [this.agent(id), await inputOf(body)];
+      if (input.type === "message" && input.regenerates) await this.#checkRegeneration(id, input);
       const request = { ...input, id: crypto.randomUUID(), after: await streamPosition(agent) };
       const number = await agent.send(request satisfies Command, { create: true });
       return respondWith(agent, { queued: [{ ...request, number }] });
@@ -78,9 +82,20 @@ export class HawserChats {
     }
   }
 
-  /** Returns the initial messages for `useChat`. An answer that is not saved yet has no parts; `resume` supplies them. */
+  /** Throws unless the message's answer can be replaced, or the message has never arrived. The worker checks that again. */
+  async #checkRegeneration(id: string, input: MessageInput): Promise<void> {
+    const { queued, ...state } = await this.#snapshot(id);
+    if (queued.length === 0 && replacesAnswer(state, input)) return;
+    const known = [...state.messages, ...queued.flatMap((request) => (request.type === "message" ? [request.message] : []))];
+    if (known.some((message) => message.id === input.message.id)) throw invalid(cannotRegenerate);
+  }
+
+  /**
+   * Returns the initial messages for `useChat`. An answer that is not saved yet has no parts; `resume` supplies them. A
+   * message that the model does not get has `metadata.hawser.omitted`.
+   */
   async messages(id: string): Promise<UIMessage[]> {
-    const { messages, open, queued } = await this.#snapshot(id);
+    const { messages, open, queued, rejected } = await this.#snapshot(id);
     const placeholder = (message: UIMessage): UIMessage => ({ id: answerId(message), role: "assistant", parts: [] });
     const last = messages.at(-1);
     if (open && last?.role === "user") messages.push(placeholder(last));
@@ -88,7 +103,7 @@ export class HawserChats {
       if (request.type === "message" && !messages.some((message) => message.id === request.message.id))
         messages.push(request.message, placeholder(request.message));
     }
-    return messages;
+    return messages.map((message) => (rejected?.includes(message.id) ? markOmitted(message) : message));
   }
 
   /**
@@ -126,6 +141,10 @@ export class HawserChats {
         const command = plain(message.json<Command>());
         if (command.type !== "stop") queued.push({ ...command, number: message.number });
       }
+      if (queued[0] && replacesAnswer(state, queued[0])) {
+        removeAnswer(state);
+        state.messages.pop(); // the queued request has that message
+      }
       if ((await agent.loadNewer()) === undefined) return { ...state, agent, queued };
     }
   }
@@ -141,8 +160,12 @@ async function inputOf(body: unknown): Promise<Input> {
   } catch (cause) {
     throw invalid("the body must be parsed JSON whose `messages` end in a valid UI message", cause);
   }
-  if (trigger === "regenerate-message" || (messageId && (message.role === "user" || messageId !== message.id)))
-    throw invalid("cannot regenerate or change an earlier message, because its tools may have run; send a new message");
+  if (trigger === "regenerate-message") {
+    if (message.role !== "user") throw invalid(cannotRegenerate);
+    return { type: "message", message, regenerates: true };
+  }
+  if (messageId && (message.role === "user" || messageId !== message.id))
+    throw invalid("cannot change an earlier message, because its tools may have run; send a new message");
   if (message.role === "user") return { type: "message", message };
   const approvals = message.parts.filter(isToolUIPart).flatMap(({ state, approval }): Approval[] => {
     if (state !== "approval-responded") return [];

@@ -5,10 +5,12 @@
 
 import { APICallError, type TextStreamPart, type ToolSet, toUIMessageChunk, type UIMessage, type UIMessageChunk } from "ai";
 import type { Agent, EffectOptions, Recorded, ServeTurn } from "hawserdb";
-import { isTimeout, isTransient, scrub, sleep } from "hawserdb/adapter";
+import { isTransient, scrub, sleep } from "hawserdb/adapter";
 import { ApprovedCalls, type BegunCall } from "./approved.js";
 import { savedSteps } from "./calls.js";
 import { type Command, noSpaceId, type OpenRequest, plain, type State, toJson } from "./format.js";
+import { ModelCall } from "./model-call.js";
+import { blame, omissionChunk } from "./omitted.js";
 import { accept } from "./request.js";
 import { Transcript, Unsavable } from "./transcript.js";
 
@@ -29,13 +31,16 @@ const lostResults: Record<BegunCall["status"], string> = {
   unknown: "The call failed, and it is unknown whether it has taken effect.",
 };
 
+const failureText = "the answer failed; the worker's log has the cause";
+const omissionText = `${failureText}. Your message may be the cause, so the model will not get it again`;
+
 const isUnknown = ({ status }: BegunCall) => status === "unknown";
 
 /** The context of one call of `streamText`. */
 export interface ChatContext {
   /** The id of the chat. */
   id: string;
-  /** The history, including the saved steps of this answer. It omits each message whose answer failed without output. */
+  /** The history, including the saved steps of this answer. It lacks the messages that are marked as omitted. */
   messages: UIMessage[];
   /** Aborts when the user stops the answer, the attempt fails, or the worker loses the chat. Pass it to `streamText`. */
   abortSignal: AbortSignal;
@@ -86,8 +91,7 @@ class Attempt<TOOLS extends ToolSet> {
   readonly #abort = new AbortController();
   readonly #approved: ApprovedCalls;
   #isStopped = false;
-  /** Whether a model call of this attempt has produced output that makes the attempt count. */
-  #hasOutput = false;
+  #call = new ModelCall();
 
   constructor(turn: ServeTurn<State>, transcript: Transcript, chat: Chat<TOOLS>) {
     this.#turn = turn;
@@ -154,10 +158,10 @@ class Attempt<TOOLS extends ToolSet> {
   async #read(stream: AsyncIterable<TextStreamPart<TOOLS>>, signal: AbortSignal): Promise<UIMessageChunk> {
     const { pending } = this.#approved;
     let hasUnsavedStep = false;
-    for await (const part of stream) {
+    for await (const part of this.#partsOf(stream)) {
       if (this.#approved.failure && signal.aborted) {
         if (part.type !== "start-step") continue;
-        this.#hasOutput = true; // streamText did not get the signal, and has called the model
+        this.#call.hasOutput = true; // streamText did not get the signal, and has called the model
       }
       signal.throwIfAborted();
       this.#turn.progress();
@@ -170,7 +174,7 @@ class Attempt<TOOLS extends ToolSet> {
       hasUnsavedStep = chunk.type === "finish-step";
       if ("toolCallId" in chunk && pending.has(chunk.toolCallId)) await this.#saveResult(chunk);
       else {
-        this.#hasOutput ||= !["start-step", "text-start", "reasoning-start", "tool-output-denied"].includes(chunk.type);
+        this.#call.add(chunk);
         await this.#transcript.append(chunk);
       }
       if (this.#isStopped && pending.size === 0) this.#abort.abort();
@@ -178,9 +182,19 @@ class Attempt<TOOLS extends ToolSet> {
     throw new Error("the stream of streamText ended without a finish part");
   }
 
+  /** Yields the parts. A call that fails before its response gives an `error` part, and a response that breaks throws. */
+  async *#partsOf(stream: AsyncIterable<TextStreamPart<TOOLS>>): AsyncGenerator<TextStreamPart<TOOLS>> {
+    try {
+      yield* stream;
+    } catch (error) {
+      this.#call.isAccepted = true;
+      throw error;
+    }
+  }
+
   async #saveStep(): Promise<void> {
     await this.#transcript.save();
-    if (savedSteps(this.#turn.state.messages) < maxFreeSteps) this.#hasOutput = false; // no retry repeats that call
+    if (savedSteps(this.#turn.state.messages) < maxFreeSteps) this.#call = new ModelCall(); // no retry repeats that call
   }
 
   /** Saves the result of an approved call, so that no retry runs its tool again. */
@@ -200,7 +214,7 @@ class Attempt<TOOLS extends ToolSet> {
     await this.#awaitOperator(begun);
     const isFinal = error instanceof Aborted || error instanceof Unsavable;
     const isPassing = !isFinal && isTransient(error);
-    if (isPassing && !isTimeout(error) && !this.#hasOutput) {
+    if (isPassing && this.#call.isRefused(error)) {
       await this.#transcript.revert();
       await this.#update({ attempts: this.#attempts - 1 }); // a refused call costs nothing
       throw error;
@@ -209,7 +223,7 @@ class Attempt<TOOLS extends ToolSet> {
     const canRetry = isPassing || begun.length > 0 || this.#approved.failure !== undefined;
     if (canRetry && this.#attempts < maxAttempts) throw error;
     const cause = canRetry ? `${maxAttempts} attempts have failed, the last with ${error}` : String(error);
-    await this.#fail(cause, begun, !canRetry && !isFinal);
+    await this.#fail(cause, begun, canRetry || isFinal ? undefined : error);
   }
 
   /** Throws if the outcome of a call is unknown, after it has made the wait visible. No model is called during the wait. */
@@ -230,15 +244,14 @@ class Attempt<TOOLS extends ToolSet> {
     return this.#end("The user stopped the answer.", { type: "finish", finishReason: "interrupted" }, begun);
   }
 
-  /** Ends the answer with an error. `mayBeMessage` means that the user's message may be the cause, as an unsupported file is. */
-  async #fail(cause: string, begun: BegunCall[], mayBeMessage = false): Promise<void> {
+  /** Ends the answer with an error. `permanent` is the error if the next answer could fail with it too. */
+  async #fail(cause: string, begun: BegunCall[], permanent?: unknown): Promise<void> {
     this.#chat.log(`the answer failed, and will not be retried: ${scrub(cause)}`);
-    const last: UIMessageChunk = { type: "error", errorText: "the answer failed; the worker's log has the cause" };
-    await this.#end("The answer failed.", last, begun, mayBeMessage);
+    await this.#end("The answer failed.", { type: "error", errorText: failureText }, begun, permanent);
   }
 
   /** Saves the partial answer. If that is impossible, it ends the answer after its last saved step. */
-  async #end(reason: string, last: UIMessageChunk, begun: BegunCall[], mayBeMessage = false): Promise<void> {
+  async #end(reason: string, last: UIMessageChunk, begun: BegunCall[], permanent?: unknown): Promise<void> {
     const results = begun.map(
       ({ toolCallId, status }): UIMessageChunk => ({ type: "tool-output-error", toolCallId, errorText: lostResults[status] }),
     );
@@ -246,10 +259,11 @@ class Attempt<TOOLS extends ToolSet> {
       await this.#transcript.append(...results);
       await this.#transcript.closeParts(reason);
       const { state } = this.#turn;
-      const newest = state.messages.at(-1);
-      // Such a message would fail every later answer.
-      if (mayBeMessage && newest?.role === "user") state.rejected = [...(state.rejected ?? []), newest.id];
-      await this.#transcript.finish(last);
+      const omitted = blame(state, permanent);
+      if (omitted.length === 0) return this.#transcript.finish(last);
+      state.rejected = [...(state.rejected ?? []), ...omitted];
+      await this.#transcript.append(omissionChunk(state));
+      await this.#transcript.finish({ type: "error", errorText: omissionText });
     };
     await save().catch((error) => {
       if (!(error instanceof Unsavable)) throw error;

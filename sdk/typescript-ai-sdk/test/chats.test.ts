@@ -236,7 +236,7 @@ test("invalid requests are refused, and change nothing", async () => {
     { messages: [{ ...user("one"), role: "system" }] },
     { messages: [user("\ud800")] },
     { messages: [{ ...user(""), parts: [{ type: "file", mediaType: "image/png", url: "no URL" }] }] },
-    { messages, trigger: "regenerate-message" },
+    { messages: [{ ...user("one"), role: "assistant" }], trigger: "regenerate-message" },
     { messages, messageId: "m" },
   ];
   for (const body of bodies) assert.equal((await chats.send("bad", body)).status, 400, JSON.stringify(body));

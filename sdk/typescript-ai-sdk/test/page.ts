@@ -8,18 +8,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { promisify } from "node:util";
 import { Chat } from "@ai-sdk/react";
-import { DefaultChatTransport, getToolName, isToolUIPart, type UIMessage } from "ai";
+import { type ChatOnDataCallback, DefaultChatTransport, getToolName, isToolUIPart, type UIMessage } from "ai";
 import type { Hawser } from "hawserdb";
 import type { HawserChats } from "../src/index.js";
 
 export type Page = Chat<UIMessage>;
 
 /** Loads the page of a chat. It does not resume the chat's stream. */
-export async function load(chats: HawserChats, id: string): Promise<Page> {
+export async function load(chats: HawserChats, id: string, onData: ChatOnDataCallback<UIMessage> = () => {}): Promise<Page> {
   const transport = new DefaultChatTransport({
     fetch: (_, init) => (init?.body ? chats.send(id, JSON.parse(String(init.body))) : chats.resume(id)),
   });
-  return new Chat({ id, transport, messages: await chats.messages(id) });
+  return new Chat({ id, transport, onData, messages: await chats.messages(id) });
 }
 
 /** Approves the open approval requests, and waits for the answer. */
@@ -40,6 +40,11 @@ export function lines(messages: UIMessage[]): string[] {
       const result = part.state === "output-available" ? JSON.stringify(part.output) : (part.errorText ?? part.state);
       return [`${getToolName(part)}: ${result}`];
     });
+}
+
+/** Returns the texts of the messages that are marked as omitted. */
+export async function omitted(chats: HawserChats, id: string): Promise<string[]> {
+  return lines((await chats.messages(id)).filter(({ metadata }) => Object(metadata).hawser?.omitted));
 }
 
 /** Waits for a message in a chat's inbox, and drops it with the operator's command. `url` is the address of a test node. */

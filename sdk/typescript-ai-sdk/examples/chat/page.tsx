@@ -5,6 +5,7 @@
 
 import { useChat } from "@ai-sdk/react";
 import { getToolName, isToolUIPart, lastAssistantMessageIsCompleteWithApprovalResponses, type UIMessage } from "ai";
+import { useState } from "react";
 import { createRoot } from "react-dom/client";
 
 const id = new URLSearchParams(location.search).get("chat") ?? "demo";
@@ -12,10 +13,12 @@ const api = `/api/chat/${encodeURIComponent(id)}`;
 const saved: UIMessage[] = await (await fetch(api)).json();
 
 function Chat() {
-  const { messages, status, error, sendMessage, addToolApprovalResponse } = useChat({
+  const [omitted, setOmitted] = useState(saved.filter(({ metadata }) => Object(metadata).hawser?.omitted).map(({ id }) => id));
+  const { messages, status, error, sendMessage, regenerate, addToolApprovalResponse } = useChat({
     id,
     messages: saved,
     resume: true,
+    onData: ({ type, data }) => type === "data-hawser-omitted" && setOmitted(Object(data).messageIds),
     sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses,
   });
 
@@ -44,9 +47,15 @@ function Chat() {
       {messages.map((message) => (
         <article key={message.id} className={message.role}>
           {message.parts.map((part, key) => show(part, key, message === messages.at(-1)))}
+          {omitted.includes(message.id) && <small>The model does not get this message.</small>}
         </article>
       ))}
       {error && <p role="alert">{error.message}</p>}
+      {error && !messages.at(-1)?.parts.some(isToolUIPart) && (
+        <button type="button" onClick={() => regenerate()}>
+          Retry
+        </button>
+      )}
       <form data-status={status} action={(form) => void sendMessage({ text: String(form.get("text")) })}>
         <input name="text" aria-label="Message" placeholder="refund order 17" autoComplete="off" required />
         <button type="submit">Send</button>

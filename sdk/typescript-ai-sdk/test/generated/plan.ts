@@ -5,7 +5,7 @@
 
 import type { Random } from "../../../typescript/dist/test/random.js";
 
-const random: typeof import("../../../typescript/dist/test/random.js") = await import(
+export const random: typeof import("../../../typescript/dist/test/random.js") = await import(
   new URL("../../../../typescript/dist/test/random.js", import.meta.url).href
 );
 export const { testSeed } = random;

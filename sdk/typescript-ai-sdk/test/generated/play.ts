@@ -143,7 +143,10 @@ async function playChat(deployment: Deployment, plan: ChatPlan, id: string): Pro
   try {
     await converse(plan, user);
     const fails = plan.turns.at(-1)?.steps.at(-1)?.failure !== undefined;
-    assert.equal(user.page.error?.message, fails ? "the answer failed; the worker's log has the cause" : undefined);
+    assert.equal(
+      user.page.error?.message.split(". ")[0],
+      fails ? "the answer failed; the worker's log has the cause" : undefined,
+    );
     assert.deepEqual(comparable(await chats.messages(id)), comparable(user.page.messages));
     const shown = ({ messages }: Page) => comparable(fails ? withoutFailedText(messages) : messages);
     assert.deepEqual(shown(user.page), shown(plain.page));
