@@ -14,6 +14,7 @@ import { defaultDeployment, hasEnded, orderOf, runTag, tagOf, tagValue, versions
 
 const statuses = ["pending", "running", "completed", "failed", "cancelled"]; // in the order in which a run passes them
 const quietPeriod = 86_400_000; // ms without a write of 0.4.0, after which its processes are taken to have stopped
+const maxClockSkew = 60_000_000; // microseconds by which the clocks of two servers may differ
 const maxPage = 1000;
 
 /** The state of the agent PREFIX/index. */
@@ -104,6 +105,24 @@ export class Catalog {
       cursor: next ? Buffer.from(JSON.stringify(next)).toString("base64url") : null,
       hasMore: sorted.length > limit,
     };
+  }
+
+  /** Yields at least the runs that were created after `order`, and are unfinished when the search ends. It may repeat a run. */
+  async *unfinishedSince(order: number): AsyncGenerator<Version> {
+    const began = 1000 * Date.now();
+    if (await this.isComplete()) {
+      yield* this.#unfinished(tagOf("status", "pending"), order);
+      yield* this.#unfinished(tagOf("status", "running"), order);
+    } else yield* this.#unfinished(undefined, order);
+    yield* this.#unfinished(runTag, began); // the runs that were created during the search
+  }
+
+  async *#unfinished(tag: string | undefined, since: number): AsyncGenerator<Version> {
+    for await (const version of versionsBelow(this.#hawser, this.#runs, tag)) {
+      const isOlder = (version.order ?? since) < since - maxClockSkew;
+      if (isOlder && tag) return; // the index returns the newest runs first
+      if (!isOlder && !hasEnded(version)) yield version;
+    }
   }
 
   /**

@@ -7,7 +7,9 @@
 // may load this module twice. The current delivery is therefore stored in a global variable.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import { setImmediate } from "node:timers/promises";
 
+const maxBufferedBatches = 16; // the runtime buffers 8 MiB of a stream, and writes up to 1 MiB at a time
 const pollTimeout = 5000; // ms after the last read of a run at which the message no longer counts as polling that run
 
 /** The message and the step to which some code belongs. */
@@ -59,6 +61,7 @@ export class Delivery {
   readonly #onAwaited: (runIds: string[]) => void;
   readonly #waits = new Set<{ runId: string }>();
   readonly #polls = new Map<string, () => void>();
+  readonly #writes = new Set<Promise<unknown>>();
   #reported = "";
 
   /** `onAwaited` is called whenever the set of runs for which the message waits changes. */
@@ -76,6 +79,24 @@ export class Delivery {
     } finally {
       this.hasEnded = true;
       this.#end();
+    }
+  }
+
+  /** Records a write to a stream that ends with its run. */
+  trackWrite(write: Promise<unknown>): void {
+    const forget = () => this.#writes.delete(write);
+    this.#writes.add(write);
+    write.then(forget, forget);
+  }
+
+  /**
+   * Waits for the writes in flight, and for the batches that the runtime has buffered behind them. If a step
+   * keeps the lock of its writer, the runtime waits only 500 ms, and the stream could end before these chunks.
+   */
+  async flushWrites(): Promise<void> {
+    for (let batch = 0; batch < maxBufferedBatches && this.#writes.size > 0; batch++) {
+      await Promise.allSettled(this.#writes);
+      await setImmediate();
     }
   }
 

@@ -143,7 +143,7 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
     steps: translated(steps),
     events: translated(protectingSteps(events, shutdown)),
     hooks: translated(hooks),
-    streams: translated(createStreams(hawser, prefix, { keys, keyIdOfRun }, closed)),
+    streams: translated(createStreams(hawser, prefix, catalog, { keys, keyIdOfRun }, closed)),
     ...translated({
       ...queue,
       resolveLatestDeploymentId: async () => (await deployments.latest()) ?? deployment,

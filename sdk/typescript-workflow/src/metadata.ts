@@ -7,7 +7,7 @@
 // Release 0.4.0 writes no tags, so a run's tags may be missing or outdated until catalog.ts repairs them.
 
 import { createHash } from "node:crypto";
-import { PARENT_RUN_ID_ATTRIBUTE, ulidToDate, type WorkflowRun } from "@workflow/world";
+import { PARENT_RUN_ID_ATTRIBUTE, ROOT_RUN_ID_ATTRIBUTE, ulidToDate, type WorkflowRun } from "@workflow/world";
 import { type Hawser, hasCode, type Version } from "hawserdb";
 import { nameOf } from "hawserdb/records";
 import type { Metadata } from "./appends.js";
@@ -65,6 +65,21 @@ export const expiringWith = (prefix: string, runId: string) => ({
   "hawser.parent": runNameOf(prefix, runId),
 });
 
+/** The label `parent` of a run that no other run has started. */
+export const noParent = "none";
+
+/** The ids of the run that has started a run, and of its first ancestor. Releases before 0.6.0 do not write these labels. */
+export interface Lineage {
+  parent: string;
+  root?: string;
+}
+
+/** Returns the lineage that the runtime has recorded in a run's attributes. */
+export function lineageOf(attributes: WorkflowRun["attributes"]): Lineage {
+  const root = attributes[ROOT_RUN_ID_ATTRIBUTE];
+  return { parent: attributes[PARENT_RUN_ID_ATTRIBUTE] || noParent, ...(root && { root }) };
+}
+
 /** Returns the metadata of a run's agent. */
 export function metadataOf(prefix: string, log: Log): Metadata {
   const { runId, status, workflowName, deploymentId, attributes, executionContext, createdAt } = log.run as WorkflowRun;
@@ -73,6 +88,7 @@ export function metadataOf(prefix: string, log: Log): Metadata {
   const labels = {
     status,
     workflow: workflowLabel(workflowName),
+    ...lineageOf(attributes),
     ...(log.isWaiting && { waiting: "true" }),
     ...(log.isOver && { "hawser.finished": "true" }),
     ...(log.isOver && parent && expiringWith(prefix, parent)), // the parent may still read the result

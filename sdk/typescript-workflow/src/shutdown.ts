@@ -81,6 +81,7 @@ export function protectingSteps(events: Storage["events"], shutdown: Shutdown): 
     }
     if (!["step_completed", "step_failed", "step_retrying"].includes(eventType)) return save();
     try {
+      await delivery.flushWrites();
       // The end of the grace period fails the readers of streams, which is no error of the step.
       if (eventType !== "step_completed" && shutdown.closed.aborted && delivery.waitingSteps.has(stepId)) handOver(delivery);
       const result = await (eventType === "step_retrying" ? save() : throughOutages(save, shutdown.closed));

@@ -13,12 +13,17 @@ import type { Streamer } from "@workflow/world";
 import type { Hawser, Watch } from "hawserdb";
 import { Recent, Remembered } from "hawserdb/adapter";
 import { Lines, nameOf, Rows } from "hawserdb/records";
+import type { Catalog } from "./catalog.js";
 import { healthCheck } from "./compat.js";
 import { currentDelivery, currentStepId } from "./delivery.js";
+import { isOutage, pause } from "./errors.js";
+import { Family, ownerOf } from "./family.js";
 import type { Keys, Sealed } from "./keys.js";
 import { expiringWith } from "./metadata.js";
 
 const renewalsAtOnce = 8;
+const minSilence = 1000; // ms without a chunk after which a reader checks whether the run has ended
+const maxSilence = 4000; // the interval of these checks doubles up to this time
 
 type Chunk = Uint8Array | Sealed;
 type Page = (Chunk | null)[];
@@ -132,8 +137,28 @@ export async function renewStreams(hawser: Hawser, prefix: string, runId: string
   while (agents.length > 0) await Promise.all(agents.splice(0, renewalsAtOnce).map(renew));
 }
 
+/** Waits for the next save of a stream, or until `hasEnded` returns true. It reports whether the stream has ended. */
+async function awaitSaveOrEnd(saves: Watch, hasEnded: () => Promise<boolean>): Promise<boolean> {
+  const stop = new AbortController();
+  const skipOutage = (error: unknown) => (isOutage(error) ? false : Promise.reject(error));
+  async function poll(): Promise<boolean> {
+    for (let silence = minSilence; ; silence = Math.min(2 * silence, maxSilence)) {
+      await pause(silence, stop.signal);
+      if (stop.signal.aborted) return false;
+      if (await hasEnded().catch(skipOutage)) return true;
+    }
+  }
+  return Promise.race([saves.next().then(() => false), poll()]).finally(() => stop.abort());
+}
+
 /** Returns the streams below a prefix. Their readers end when the signal aborts. */
-export function createStreams(hawser: Hawser, prefix: string, encryption: Encryption, signal: AbortSignal): Streamer["streams"] {
+export function createStreams(
+  hawser: Hawser,
+  prefix: string,
+  catalog: Catalog,
+  encryption: Encryption,
+  signal: AbortSignal,
+): Streamer["streams"] {
   const { keys, keyIdOfRun } = encryption;
   const names = new Rows<string>(hawser, `${prefix}/streams`);
   const recent = new Recent((pages) => new Stream(hawser, pages));
@@ -151,11 +176,26 @@ export function createStreams(hawser: Hawser, prefix: string, encryption: Encryp
     const labels = expiringWith(prefix, runId);
     const register = () =>
       new Rows<string>(hawser, `${prefix}/streams`, () => labels).change(runId, (known) => [...new Set([...known, name])]);
-    await stream.append(encode, labels, register);
+    const saved = stream.append(encode, labels, register);
+    if (ownerOf(runId, name)) currentDelivery()?.trackWrite(saved);
+    await saved;
   }
-  async function getInfo(_runId: string, name: string) {
-    const { end, done } = await streamOf(name).read(await streamOf(name).pageOf());
-    return { tailIndex: end - 1, done };
+
+  /** Returns a function that reports whether a stream has ended with its run. Call it before reading the last chunks. */
+  function endOf(runId: string, name: string): () => Promise<boolean> {
+    const owner = ownerOf(runId, name);
+    if (!owner) return async () => false;
+    const family = new Family(hawser, prefix, catalog, owner);
+    const reader = currentDelivery()?.runId;
+    return () => family.hasEnded(reader);
+  }
+
+  const lastPage = async (name: string) => streamOf(name).read(await streamOf(name).pageOf());
+
+  async function getInfo(runId: string, name: string) {
+    const { end, done } = await lastPage(name);
+    if (done || !(await endOf(runId, name)())) return { tailIndex: end - 1, done };
+    return { tailIndex: (await lastPage(name)).end - 1, done: true };
   }
   return {
     write: (runId, name, chunk) => append(runId, name, [chunk]),
@@ -163,10 +203,11 @@ export function createStreams(hawser: Hawser, prefix: string, encryption: Encryp
     close: (runId, name) => append(runId, name, [null]),
     list: (runId) => names.read(runId),
     getInfo,
-    async getChunks(_runId, name, { cursor, limit = 100 } = {}) {
+    async getChunks(runId, name, { cursor, limit = 100 } = {}) {
+      const { done } = await getInfo(runId, name);
       const from = Number(cursor ?? 0);
       const chunks: Chunk[] = [];
-      let found = { next: await streamOf(name).pageOf(from), more: true, done: false };
+      let found = { next: await streamOf(name).pageOf(from), more: true };
       while (found.more && chunks.length <= limit) {
         const page = await streamOf(name).read(found.next, Math.max(from, found.next));
         chunks.push(...page.chunks);
@@ -178,27 +219,31 @@ export function createStreams(hawser: Hawser, prefix: string, encryption: Encryp
         data,
         hasMore,
         cursor: hasMore ? String(from + limit) : null,
-        done: found.more ? (await getInfo("", name)).done : found.done,
+        done,
       };
     },
     async get(runId, name, start = 0) {
       const stream = streamOf(name);
-      let index = start < 0 ? Math.max((await getInfo(runId, name)).tailIndex + 1 + start, 0) : start;
+      let index = start < 0 ? Math.max((await lastPage(name)).end + start, 0) : start;
       let first = await stream.pageOf(index);
       const cancelled = new AbortController();
       const [delivery, stepId] = [currentDelivery(), currentStepId()];
+      const hasEnded = endOf(runId, name);
+      let isOver = false;
       let saves: Watch | undefined;
       async function pull(reader: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
         while (!cancelled.signal.aborted) {
           const { chunks, done, more, end, next } = await stream.read(first, index);
           [first, index] = [next, Math.max(index, end)];
           for (const chunk of chunks) reader.enqueue(opened(name, chunk));
-          if (done) cancelled.abort();
-          if (done) return reader.close();
+          if (done || (isOver && !more)) {
+            cancelled.abort();
+            return reader.close();
+          }
           if (chunks.length > 0) return;
           if (more) continue;
           signal.throwIfAborted();
-          if (saves) await saves.next().finally(delivery?.beginWait(runId, stepId));
+          if (saves) isOver = await awaitSaveOrEnd(saves, hasEnded).finally(delivery?.beginWait(runId, stepId));
           else saves = await hawser.watch({ prefix: stream.prefix, signal: AbortSignal.any([signal, cancelled.signal]) });
         }
       }

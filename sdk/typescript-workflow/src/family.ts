@@ -1,0 +1,79 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Decides when the streams of a run end.
+//
+// A run may pass its stream to a child, which may pass it on, and the payloads that show this may be
+// encrypted. A stream therefore ends when its run and all descendants of that run have ended. The end
+// is derived and not stored, so it also applies to the runs of earlier releases, and discards no write.
+
+import type { Event } from "@workflow/world";
+import type { Hawser, Version } from "hawserdb";
+import { decodeRow, Lines } from "hawserdb/records";
+import type { Catalog } from "./catalog.js";
+import { hasEnded, type Lineage, lineageOf, newestOf, noParent, runNameOf } from "./metadata.js";
+
+/**
+ * Returns the run with whose family a stream ends. `runId` may be a run that only reads the stream. A stream
+ * that is an argument or a result has no such run: its source may outlast the run, and closes the stream itself.
+ */
+export function ownerOf(runId: string, stream: string): string | undefined {
+  const id = /^strm_(.+?)_user(_|$)/.exec(stream)?.[1];
+  if (id) return `wrun_${id}`;
+  return /^strm_[0-9A-Z]{26}(_system_abort)?$/.test(stream) ? undefined : runId;
+}
+
+/** A run and its descendants. */
+export class Family {
+  readonly #hawser: Hawser;
+  readonly #prefix: string;
+  readonly #catalog: Catalog;
+  readonly #runId: string;
+  /** The agent of the unfinished descendant that the last search has found. */
+  #unfinished: string | undefined;
+
+  constructor(hawser: Hawser, prefix: string, catalog: Catalog, runId: string) {
+    this.#hawser = hawser;
+    this.#prefix = prefix;
+    this.#catalog = catalog;
+    this.#runId = runId;
+  }
+
+  /** Reports whether all these runs have ended, except the descendant `reader`, which would wait for itself. */
+  async hasEnded(reader: string | undefined): Promise<boolean> {
+    const known = this.#unfinished && (await newestOf(this.#hawser, this.#unfinished));
+    if (known && !hasEnded(known)) return false;
+    const run = await this.#newest(this.#runId);
+    if (!run || !hasEnded(run)) return false;
+    const { root = this.#runId } = await this.#lineage(run);
+    const ignored = reader && runNameOf(this.#prefix, reader);
+    const visited = new Set([noParent]);
+    for await (const other of this.#catalog.unfinishedSince(run.order ?? 0)) {
+      if (other.agent === ignored || !(await this.#isDescendant(other, root, visited))) continue;
+      this.#unfinished = other.agent;
+      return false;
+    }
+    return true;
+  }
+
+  /** `familyRoot` is the family's first ancestor. `visited` collects the ids of the parents that need no further check. */
+  async #isDescendant(run: Version, familyRoot: string, visited: Set<string>): Promise<boolean> {
+    const { parent, root } = await this.#lineage(run);
+    if (parent === this.#runId || root === this.#runId) return true;
+    if (visited.has(parent) || parent === familyRoot || (root && root !== familyRoot)) return false;
+    visited.add(parent);
+    const next = await this.#newest(parent);
+    return next ? this.#isDescendant(next, familyRoot, visited) : true; // an expired parent may have been a descendant
+  }
+
+  async #lineage({ agent, labels: { parent, root } }: Version): Promise<Lineage> {
+    if (parent) return { parent, ...(root && { root }) };
+    const [line] = (await new Lines(this.#hawser, agent).read()) ?? [];
+    const event = line ? decodeRow<Event>(line) : undefined;
+    return lineageOf((event?.eventType === "run_created" && event.eventData.attributes) || {});
+  }
+
+  #newest(runId: string): Promise<Version | undefined> {
+    return newestOf(this.#hawser, runNameOf(this.#prefix, runId));
+  }
+}
