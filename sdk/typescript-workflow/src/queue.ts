@@ -78,6 +78,9 @@ export const runIdOf = (message: QueuePayload) => ("__healthCheck" in message ? 
 /** Returns a queue that keeps its messages as jobs. */
 export function createQueue(context: QueueContext): Queue {
   const { deployment, jobs, keys } = context;
+  // In a run's first message, the runtime would call each step before its start is saved. After parallel
+  // steps a second server may continue the run too, and both would call the next step. No capability disables that.
+  process.env.WORKFLOW_OPTIMISTIC_INLINE_START ??= "0";
   const running = new Map<string, Delivery>();
   return {
     getDeploymentId: async () => deployment,
@@ -219,7 +222,7 @@ async function deliver(context: DeliveryContext, name: string, delivery: Deliver
 /**
  * Returns the count of attempts with which a message continues after a delay that the runtime has asked for.
  * Such a delivery has succeeded, so the count starts again. Only the message of a step returns to its first
- * attempt: in the first attempt of a run's message, the runtime calls a step without reading the log.
+ * attempt: in the first attempt of a run's message, the runtime assumes that the log is empty.
  */
 const attemptsAfterDelay = (message: QueuePayload): number => ("stepId" in message && message.stepId ? 0 : 1);
 

@@ -39,6 +39,13 @@ export async function until<T>(what: string, check: () => T | Promise<T>, second
   }
 }
 
+/** Reads a stream to its end. */
+export async function valuesOf(stream: ReadableStream): Promise<unknown[]> {
+  const values: unknown[] = [];
+  for await (const value of stream) values.push(value);
+  return values;
+}
+
 /** A server process. */
 export class AppServer {
   readonly process: ChildProcess;

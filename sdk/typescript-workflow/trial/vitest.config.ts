@@ -22,6 +22,7 @@ export default defineConfig({
     include: ["*.test.ts"],
     testTimeout: timeout,
     hookTimeout: timeout,
+    maxConcurrency: 10,
     fileParallelism: false,
     server: { deps: { inline: [suite] } }, // plugins transform only inlined dependencies
   },

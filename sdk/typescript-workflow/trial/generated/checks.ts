@@ -4,7 +4,7 @@
 // Checks the history of a plan.
 
 import { isDeepStrictEqual } from "node:util";
-import { family, type Plan, type Program, resultOf } from "./plan.ts";
+import { family, type Plan, type Program, resultOf, written } from "./plan.ts";
 
 /** The start of a step. */
 export interface Call {
@@ -32,6 +32,8 @@ export interface Outcome {
   /** Whether the run is the parent that waits through the restarts. */
   isParent?: boolean;
   result?: unknown;
+  /** The values that a reader has got from the stream of a root run, unless the stream has not ended. */
+  streamed?: unknown[] | undefined;
 }
 
 export interface History {
@@ -51,13 +53,14 @@ export function violationsOf(plan: Pick<Plan, "programs">, history: History): st
     const isRepeated = history.calls.slice(i + 1).some((later) => later.run === run && later.name === name);
     if (isRepeated && !wasInterrupted(history, i)) violations.push(`repeated step: ${name} of ${run}`);
   }
-  for (const { run, status, build, isParent, result } of history.outcomes) {
+  for (const { run, status, build, isParent, result, streamed } of history.outcomes) {
     if (status === "pending" || status === "running") violations.push(`unfinished run: ${run}`);
     else if (status !== "completed") violations.push(`wrong result: ${run} is ${status}: ${result}`);
     else if (build !== undefined) {
       const program = plan.programs[build] as Program;
       const expected = resultOf(program, isParent ? family.parent : program.root, build);
       if (!isDeepStrictEqual(result, expected)) violations.push(`wrong result: ${run} returned ${JSON.stringify(result)}`);
+      if (!isParent && !streamed?.includes(written)) violations.push(`${streamed ? "incomplete" : "endless"} stream: ${run}`);
     }
   }
   return violations;

@@ -3,11 +3,14 @@
 
 // Generates programs and schedules of faults.
 
+import { smallLimits } from "../limits.ts";
+
 /** One operation of a workflow. Each name is unique within its workflow. */
 export type Operation =
-  | { kind: "step"; name: string; ms: number }
+  | { kind: "step"; name: string; ms: number; failures?: number }
+  | { kind: "write" }
   | { kind: "parallel"; branches: Operation[][] }
-  | { kind: "sleep" }
+  | { kind: "sleep"; seconds?: number }
   | { kind: "hook"; name: string }
   | { kind: "upload" }
   | { kind: "child" }
@@ -15,6 +18,9 @@ export type Operation =
 
 /** The content of the byte stream that is an argument of each root run. The operation `upload` reads it. */
 export const uploaded = "the bytes of an upload";
+
+/** The value that the operation `write` adds to the stream of its run. No operation closes that stream. */
+export const written = "progress";
 
 /** The runtime awaits the first three of these children in the parent's message, and the others in messages of their own. */
 export const childCount = 5;
@@ -40,7 +46,9 @@ export interface Plan {
   programs: Program[];
   faults: Fault[];
   concurrency: number;
-  /** The number of servers of the first build. */
+  /** The settings with which the servers lower the runtime's limits. */
+  limits: Record<string, string>;
+  /** The number of servers of each build. */
   replicas: number;
   isEncrypted: boolean;
   /** The number of times that all servers are killed before the faults, while a parent awaits its children. */
@@ -92,7 +100,19 @@ export function planOf(seed: number): Plan {
   }
   const servers = { concurrency: pick(1, 2, 100), replicas: pick(1, 2), isEncrypted: random(2) === 0 };
   for (const program of programs) program.root = insert(program.root, { kind: "upload" }, 2);
-  return { seed, programs, faults, ...servers, restarts: seed % 4 === 0 ? 5 : 0 };
+
+  // Steps and sleeps below and above the small limits.
+  const deliveries = Number(smallLimits.WORKFLOW_MAX_QUEUE_DELIVERIES);
+  const failing = (): Operation => ({ kind: "step", name: `s${names++}`, ms: 0, failures: pick(1, 3, deliveries + 2) });
+  const sleep = (): Operation => ({ kind: "sleep", seconds: pick(1, 3) });
+  const long = () => step(pick(2000, 8000));
+  for (const program of programs) {
+    const branches = several(2, 4, () => [pick(long, long, failing, sleep, hook)()]);
+    program.root = insert(program.root, { kind: "parallel", branches }, 3);
+    program.root = insert(program.root, { kind: "write" }, 3);
+  }
+  const limits = Object.fromEntries(Object.entries(smallLimits).filter(() => random(4) > 0));
+  return { seed, programs, faults, limits, ...servers, restarts: seed % 4 === 0 ? 5 : 0 };
 }
 
 /** Returns the result of a workflow without faults. */
@@ -102,6 +122,7 @@ export function resultOf(program: Program, operations: Operation[], build: numbe
     if (operation.kind === "child") return resultOf(program, program.child, build);
     if (operation.kind === "approvals") return Array(operation.count).fill(resultOf(program, family.approval, build));
     if (operation.kind === "upload") return uploaded;
+    if (operation.kind === "write") return written;
     if (operation.kind === "sleep") return "slept";
     return operation.kind === "step" ? `${operation.name} of build ${build}` : `approved ${operation.name}`;
   });

@@ -13,7 +13,7 @@ import type { Hawser } from "../../../typescript/dist/src/index.js";
 import { decodeRow, type Job } from "../../../typescript/dist/src/records.js";
 import { startServer } from "../../../typescript/dist/src/testing.js";
 import { type Relay, relayTo } from "../../../typescript/dist/test/relay.js";
-import { AppServer, until, workflowOf } from "../app.ts";
+import { AppServer, until, valuesOf, workflowOf } from "../app.ts";
 import type { History, Outcome } from "./checks.ts";
 import { childCount, type Fault, family, type Plan, uploaded } from "./plan.ts";
 
@@ -54,6 +54,7 @@ class Player {
   readonly #servers: Server[] = [];
   /** Maps each run that the plan has started to its build. */
   readonly #builds = new Map<string, number>();
+  readonly #readers = new Map<string, Promise<unknown[]>>();
   readonly #approved = new Set<string>();
   #build = 0;
   #parent: string | undefined;
@@ -65,7 +66,7 @@ class Player {
   }
 
   async play(): Promise<History> {
-    await Promise.all(Array.from({ length: this.#plan.replicas }, () => this.#serve(0)));
+    await this.#deploy(0);
     if (this.#plan.restarts > 0) await this.#restartUnderParent();
     for (const fault of this.#plan.faults) {
       const server = await this.#startRun();
@@ -82,9 +83,11 @@ class Player {
       return (await this.#runs()).every(({ status }) => status !== "pending" && status !== "running");
     }, 500);
     await this.stop();
+    const timeout = sleep(maxSilence, undefined, { ref: false });
     for (const { runId: run, status } of await this.#runs()) {
       const outcome: Outcome = { run, status, build: this.#builds.get(run), isParent: run === this.#parent };
       if (status === "completed" || status === "failed") outcome.result = await getRun(run).returnValue.catch(String);
+      outcome.streamed = await Promise.race([this.#readers.get(run), timeout]);
       this.#history.outcomes.push(outcome);
     }
     for (const run of this.#builds.keys()) {
@@ -105,9 +108,14 @@ class Player {
   #runs = async () => (await (await getWorld()).runs.list({ resolveData: "none", pagination: { limit: 1000 } })).data;
   #interrupted = (server: number) => this.#history.interruptions.push({ server, calls: this.#history.calls.length });
 
+  async #deploy(build: number): Promise<void> {
+    await Promise.all(Array.from({ length: this.#plan.replicas }, () => this.#serve(build)));
+  }
+
   async #serve(build: number): Promise<void> {
     const id = this.#servers.length;
     const env = {
+      ...this.#plan.limits,
       HAWSER_URL: this.#relay.url,
       HAWSER_WORKFLOW_DEPLOYMENT: `build-${build}`,
       BUILD: String(build),
@@ -164,6 +172,8 @@ class Player {
   /** Starts a root run on the newest build, and returns the server that has begun its second step. */
   async #startRun(): Promise<Server | undefined> {
     const runId = await this.#start("root");
+    const reader = valuesOf(getRun(runId).getReadable()).catch((error) => [error]);
+    this.#readers.set(runId, reader);
     const second = () => this.#history.calls.find(({ run, previous }) => run === runId && previous);
     await this.#await(second, 20);
     return this.#servers[second()?.server ?? -1];
@@ -189,9 +199,9 @@ class Player {
         return this.#outage(fault === "outage" ? 1500 : ttl + 2000);
       case "replace":
         await Promise.all(this.#running().map((server) => server.app.stop("SIGTERM")));
-        return this.#serve(++this.#build);
+        return this.#deploy(++this.#build);
       case "deploy":
-        return this.#serve(++this.#build);
+        return this.#deploy(++this.#build);
     }
   }
 

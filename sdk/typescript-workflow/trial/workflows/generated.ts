@@ -3,15 +3,33 @@
 
 // Runs the program in $PROGRAM. A server's environment therefore stands for the code of its build.
 
-import { createHook, getWorkflowMetadata, sleep } from "workflow";
+import { createHook, getStepMetadata, getWorkflowMetadata, getWritable, sleep } from "workflow";
 import { start } from "workflow/api";
-import type { family, Operation, Program } from "../generated/plan.ts";
+import type { family, Operation, Program, written } from "../generated/plan.ts";
 
 async function call(run: string, origin: number, name: string, previous: string, ms: number): Promise<string> {
   "use step";
   console.log(JSON.stringify({ run, origin, name, previous }));
   await new Promise((resolve) => setTimeout(resolve, ms));
   return `${name} of build ${process.env.BUILD}`;
+}
+
+/** Like `call`, but its first attempts fail. */
+async function retry(run: string, origin: number, name: string, previous: string, failures: number): Promise<string> {
+  "use step";
+  const { attempt } = getStepMetadata();
+  if (attempt > failures) return await call(run, origin, name, previous, 0);
+  await call(run, origin, `attempt ${attempt} of ${name}`, previous, 0);
+  throw new Error("not ready");
+}
+retry.maxRetries = 100;
+
+async function write(value: typeof written): Promise<string> {
+  "use step";
+  const writer = getWritable<string>().getWriter();
+  await writer.write(value);
+  writer.releaseLock();
+  return value;
 }
 
 async function read(upload: ReadableStream<Uint8Array> | undefined): Promise<string> {
@@ -41,12 +59,14 @@ export async function generated(
     let previous = "";
     for (const operation of operations) {
       if (operation.kind === "step") {
-        results.push(await call(run, origin, operation.name, previous, operation.ms));
-        previous = operation.name;
+        const { name, ms, failures } = operation;
+        results.push(await (failures ? retry(run, origin, name, previous, failures) : call(run, origin, name, previous, ms)));
+        previous = name;
       } else if (operation.kind === "parallel") results.push(await Promise.all(operation.branches.map(perform)));
-      else if (operation.kind === "sleep") results.push(await sleep("1s").then(() => "slept"));
+      else if (operation.kind === "sleep") results.push(await sleep(1000 * (operation.seconds ?? 1)).then(() => "slept"));
       else if (operation.kind === "hook") results.push(await createHook({ token: `${run} ${operation.name}` }));
       else if (operation.kind === "approvals") results.push(await awaitApprovals(operation.count));
+      else if (operation.kind === "write") results.push(await write("progress"));
       else if (operation.kind === "upload") results.push(await read(upload));
       else results.push(await (await start(generated, ["child", origin])).returnValue);
     }
