@@ -206,11 +206,15 @@ async def branch(run, delay):
     ],
     ids=["other tasks are added", "the function is renamed", "a loop replaces the branches"],
 )
-def test_branches_keep_their_results_after_a_deploy(program, new):
+def test_branches_keep_their_results_after_a_deploy_or_ask(program, new):
     top = TOP.replace("ARRIVALS[::-1] if calls else ", "")
     begin(program, GATHER, top=top)
     lines = BEGIN, "async def renamed(order): return await in_task(order)", f"return {new}"
-    assert program.deploy(*lines, top=top) == sorted(calls)
+    found = program.deploy(*lines, top=top)
+    if GATHER not in new:  # the branches have other labels
+        assert "may get each other's results" in found
+        found = program.answer("continue")
+    assert found == sorted(calls)
     assert len(calls) == 3
 
 
@@ -218,8 +222,11 @@ def test_equal_calls_of_consecutive_tasks_keep_their_order_if_a_deploy_shifts_th
     turn = "async def turn(needs_key):\n    return needs_key and await async_key()"
     lines = "note(str([await asyncio.ensure_future(turn(each)) for each in TURNS][-2:]))", WAIT
     program.deploy(*lines, top=f"{TOP}{turn}\nTURNS = [1, 1]")
-    assert program.deploy(*lines, top=f"{TOP}{turn}\nTURNS = [0, 0, 1, 1]") == "sleeping"
-    assert calls[0] == calls[1]
+    assert "each other's results" in program.deploy(
+        *lines, top=f"{TOP}{turn}\nTURNS = [0, 0, 1, 1]"
+    )
+    assert program.answer("continue") == program.go() == "sleeping"
+    assert calls[0] == calls[1] == calls[2]
 
 
 def test_distinct_calls_keep_their_results_if_the_input_has_another_order(program):

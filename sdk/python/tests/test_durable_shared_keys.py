@@ -102,8 +102,10 @@ def test_a_repeated_key_keeps_its_order_if_a_deploy_shifts_the_tasks(program, ol
         )
         return f"note([(await asyncio.gather({steps}))[-1] for _ in range(4)])", WAIT
 
-    assert program.deploy(*polls(old)) == program.deploy(*polls(new)) == "sleeping"
-    assert calls[0] == calls[1]
+    assert program.deploy(*polls(old)) == "sleeping"
+    assert "each other's results" in program.deploy(*polls(new))
+    assert program.answer("continue") == program.go() == "sleeping"
+    assert calls[0] == calls[1] == calls[2]
 
 
 def test_distinct_keys_keep_their_results_in_other_branches(program):

@@ -17,9 +17,10 @@ Modules:
     scope                       the operations of one call of a workflow or of a step
     agenda                      orders messages and timers
     matcher, identities         the replay rules of format 4 (docs/reference/replay.md)
+    expected, revision          detect that unchanged code has left its record
     calls, keys, waits          find the record of a call, of a key and of a wait
     branches, labels, exchanges distinguish parallel tasks and threads
-    order                       the recorded order of outcomes
+    order, completions          the recorded order of outcomes, and of futures
     legacy                      the replay rules of formats 1 to 3
     retry                       reopens a failed run
     questions                   numbers equal questions, and withdraws obsolete questions

@@ -29,6 +29,12 @@ class Point(NamedTuple):
     time: float = 0  # the seconds since the workflow's or outer step's function began
 
 
+def set_follows(location: Location, key: str) -> None:
+    """Set the field "follows" of a location to the outcome with a key, if that adds anything."""
+    if key and short_digest(key) != location.get("anchor"):
+        location["follows"] = short_digest(key)
+
+
 class Branches:
     """Tracks the position of each task and thread during one replay."""
 
@@ -77,6 +83,8 @@ class Branches:
             location["side"] = True
         if branch.name:
             location["branch"] = branch.name
+        if branch.within:
+            location["within"] = list(branch.within)
         return self._scope.lead(point.time)
 
     def advance(self, previous: str, key: str, location: Location, *, is_anchor: bool) -> None:

@@ -26,6 +26,7 @@ class Ask(Command):
     choices: Sequence[str] = ()
     refusal: str = ""  # if set, the caller of the run gets an error with this text
     missing: Sequence[str] = ()  # the keys of the recorded steps that the question is about
+    is_divergence: bool = False  # the cause is that unchanged code has left its record
 
 
 @dataclass(slots=True)

@@ -9,12 +9,14 @@ from . import events
 from . import step as steps
 from .commands import Command
 from .events import Event
-from .journal import JournalView, add_fields, drop_fields
+from .expected import waive
+from .journal import JournalView, add_fields, drop_fields, questions_by_step
 from .legacy import LegacyScope
 from .matcher import Matcher
 from .operation import Settings
 from .program import Program
 from .records import Records, is_running
+from .revision import Revision
 from .scope import Scope, Shared, StepState
 
 
@@ -34,7 +36,8 @@ class Engine:
     `step.record_late_outcome`. The driver's journal decides only how records are stored: it keeps
     undelivered outcomes last, and carries a record's timers over to the record that replaces it.
 
-    The driver also reads scopes and steps, and calls a scope's methods that number questions.
+    The driver also reads scopes and steps, and calls a scope's methods that number questions,
+    and that rank futures.
     """
 
     def __init__(
@@ -42,7 +45,11 @@ class Engine:
     ) -> None:
         records = journal.steps()
         interrupted = {key for key, record in records.items() if is_running(record)}
-        self.shared = Shared(journal, program, settings, nonce, now, interrupted)
+        revision = Revision(journal, records, program)
+        questions = questions_by_step(journal)
+        self.shared = Shared(
+            journal, program, settings, nonce, now, interrupted, revision, questions
+        )
         self.root = self._scope(records, "")
         """The Scope that orders the operations that the workflow's function calls directly."""
 
@@ -113,6 +120,11 @@ def _apply_to_scope(scope: Scope, event: Event) -> Command | None:
         case events.Excused():
             for key in event.keys:
                 add_fields(scope.journal, key, {"optional": True})
+        case events.Returned():
+            return scope.on_return(event)
+        case events.HandlersFailed():
+            for name in event.names:
+                waive(scope.journal, name)
         case events.ChildCancelled():
             drop_fields(scope.journal, event.key, "abandoned")
         case _:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Sequence
+from collections.abc import Collection, Generator, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
@@ -53,6 +53,7 @@ class Asked(Event):
     is_handler: bool = False  # the caller is handling the error of a step
     is_side: bool = False  # the caller is a task or thread that the workflow or a step has started
     branch: Branch = Branch()  # noqa: RUF009  # immutable
+    modules: Collection[str] = ()  # as in Operation.modules
 
 
 @dataclass(slots=True)
@@ -69,6 +70,20 @@ class Excused(Event):
     """A person has allowed the run to continue without reaching the records with these keys."""
 
     keys: Sequence[str]
+
+
+@dataclass(slots=True)
+class Returned(Event):
+    """The workflow's function has returned. The engine may respond with the command Ask."""
+
+    is_allowed: bool = False  # a person has answered that command's question
+
+
+@dataclass(slots=True)
+class HandlersFailed(Event):
+    """An error has ended the workflow, so a retry may skip the handlers of that error."""
+
+    names: Sequence[str]  # the keys of their operations, and the short names of their questions
 
 
 @dataclass(slots=True)

@@ -1,27 +1,28 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Finds equal operations of tasks or threads that a replay cannot distinguish.
+"""Detects that branches may get each other's outcomes of equal operations.
 
-Such *unnumbered* branches get their recorded outcomes in their order of arrival, so they may get
-each other's outcomes. So may the equal model requests of parallel agents with one key.
+That can happen if a replay cannot distinguish the branches, or if a deploy has changed their
+labels. This is the third invariant of docs/reference/replay.md.
 """
 
 from __future__ import annotations
 
 import collections
+import functools
+import re
 from collections.abc import Hashable, Sequence
 
 from .calls import identity_of_call
 from .labels import ANY, UNNUMBERED, label_of
-from .operation import Operation
+from .operation import Kind, Operation
 from .records import (
     Records,
     StepRecord,
     has_outcome,
     is_keyless_call,
     is_keyless_wait,
-    is_receive,
     only,
 )
 from .waits import identity_of
@@ -40,32 +41,57 @@ def is_ambiguous(branches: Sequence[str], outcomes: Sequence[object]) -> bool:
     return len(set(branches)) > 1 and any(each != outcomes[0] for each in outcomes)
 
 
+class _Group:
+    """The records of equal operations."""
+
+    def __init__(self) -> None:
+        self.records: dict[str, StepRecord] = {}
+        self.takers: set[str] = set()  # the branches that have got a record without proof
+
+    @functools.cached_property
+    def has_different_outcomes(self) -> bool:
+        outcomes = [only(record, "result", "error", "child") for record in self.records.values()]
+        return any(each != outcomes[0] for each in outcomes)
+
+    @functools.cached_property
+    def writers(self) -> set[str]:
+        return {record.get("branch", label_of(record)) for record in self.records.values()}
+
+
 class Exchanges:
-    """Groups the equal steps, children and receives of indistinguishable tasks and threads."""
+    """Groups the equal steps, children and receives of a scope."""
 
     def __init__(self, records: Records) -> None:
         self._records = records
-        self._groups: dict[Hashable, list[str]] = collections.defaultdict(list)
-        for key, record in records.items():
-            is_sleep = "fn" not in record and not is_receive(record)
-            if label_of(record) == UNNUMBERED and not is_sleep:
-                self._groups[_identity_of(key, record)].append(key)
+        self.allowed: set[str] = set()
+        """The records that a person lets branches take in their order of arrival."""
 
-    def pop_ambiguous(self, key: str, *, is_allowed: bool) -> list[str]:
-        """Return the keys of the records whose outcomes may be mixed up with that of ``key``.
+    @functools.cached_property
+    def _groups(self) -> dict[Hashable, _Group]:
+        groups: dict[Hashable, _Group] = collections.defaultdict(_Group)
+        for key, record in self._records.items():
+            groups[_identity_of(key, record)].records[key] = record
+            if is_keyless_call(record):
+                groups[identity_of_call(record)[:-1]].records[key] = record
+        return groups
 
-        With ``is_allowed``, a person has accepted that, and later calls do not return those keys.
-        """
-        identity = _identity_of(key, self._records[key])
-        keys = self._groups.get(identity, [])
-        records = [self._records[each] for each in keys]
-        branches = [record["branch"] for record in records]
-        outcomes = [only(record, "result", "error", "child") for record in records]
-        if not is_ambiguous(branches, outcomes):
-            keys = []
-        if is_allowed or not keys:
-            self._groups.pop(identity, None)
-        return keys
+    def ambiguous(self, key: str, op: Operation) -> list[str]:
+        """Note that ``op`` takes a record, and return the records that it may be mixed up with."""
+        record = self._records.get(key)
+        if not record or op.kind is Kind.SLEEP or op.branch.has_written(record):
+            return []
+        if key in self.allowed or record.get("branch") == ANY:
+            return []
+        identity = _identity_of(key, record)
+        if is_keyless_call(record) and identity_of_call(record)[-1] != op.origin.state:
+            identity = identity_of_call(record)[:-1]  # the objects do not distinguish the calls
+        group = self._groups[identity]
+        group.takers.add(op.branch.name)
+        writers = group.writers
+        if op.branch.label == label_of(record):  # numbered branches keep their own records
+            writers = {name for name in writers if name.startswith(UNNUMBERED)}
+        has_several_branches = len(writers) > 1 or len(group.takers) > 1
+        return [*group.records] if has_several_branches and group.has_different_outcomes else []
 
 
 class EqualRequests:
@@ -103,4 +129,5 @@ def _identity_of(key: str, record: StepRecord) -> Hashable:
         return identity_of_call(record)
     if is_keyless_wait(record):
         return identity_of(record)
-    return key.rpartition(" #")[0] if "repeat" in record else key
+    may_be_repeat = "repeat" in record or label_of(record) == ANY  # 0.4.0 wrote no flag
+    return (re.sub(r" #\d+$", "", key) if may_be_repeat else key), record["args"]

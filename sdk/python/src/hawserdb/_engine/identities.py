@@ -11,10 +11,11 @@ from __future__ import annotations
 import math
 from collections.abc import Container
 
-from .branches import Branches
+from .branches import Branches, set_follows
 from .calls import Calls
 from .commands import ReadClock
 from .events import Flow, Time
+from .expected import Expected
 from .journal import add_fields, recorded_with, short_digest
 from .keys import Keys
 from .operation import Deadline, Kind, Operation
@@ -29,6 +30,7 @@ from .records import (
     is_keyless_wait,
     is_lent,
     only,
+    was_cancelled,
     without,
 )
 from .scope import Scope, StepState, ask_to_continue, ask_to_keep
@@ -36,7 +38,7 @@ from .waits import Identity, Waits, deadline_of, field_of, identity_of
 
 # When a replay matches an operation with a record, these fields keep their recorded values instead
 # of being computed again.
-LOCATION: tuple[Field, ...] = ("anchor", "place", "wait", "since", "lent")
+LOCATION: tuple[Field, ...] = ("anchor", "place", "wait", "since", "lent", "follows")
 
 
 class Identities:
@@ -50,6 +52,12 @@ class Identities:
         calls = {key: record for key, record in records.items() if "fn" in record}
         self.calls = Calls(scope, calls, stale_handlers)
         self._waits = Waits(scope, records, stale_handlers)
+        messages = [key for key, record in records.items() if has_message(record)]
+        effects = [*self.calls.binding(), *filter(self._waits.is_binding, messages)]
+        expected = (
+            key for key in effects if not (key in stale_handlers or was_cancelled(records[key]))
+        )
+        self.expected = Expected(scope, records, expected)
         self.keys = Keys(scope, records, stale_handlers)
         self.branches = Branches(scope, records, self.calls, self._waits)
         # For each new sleep or receive, the keys of the recorded sleeps or receives that a deploy
@@ -95,6 +103,7 @@ class Identities:
         base["lead"] = self.branches.locate(
             base, op.previous, op.branch, is_side=op.is_side, is_wait=op.is_wait
         )
+        set_follows(base, op.branch.follows)
         if self._is_replay:
             self.calls.note_reached(op)
         if op.is_wait:
@@ -162,6 +171,7 @@ class Identities:
         if record := step.record:
             self.calls.take(key)
             self._waits.take(key)
+            self.expected.discard(key)
             step.base = without(step.base, *LOCATION) | only(record, *LOCATION)
         self._scope.reach(step.key, step.base["lead"], is_handler=bool(step.op.handles))
 
@@ -212,12 +222,14 @@ class Identities:
         """
         self.calls.excuse(key)
         self._waits.excuse(key)
+        self.expected.discard(key)
         add_fields(self._journal, key, {"optional": True})
 
     def move_wait(self, key: str, step: StepState) -> Flow[None]:
         """Move the record ``key`` to a new sleep or receive that a person has declared the same."""
         record = self._journal.step(key) or {}
         self._waits.take(key)
+        self.expected.discard(key)
         # If the workflow gave the recorded sleep or receive a key, keep the whole record under that
         # key too, in case a rollback of the code uses the key again.
         remainder = record

@@ -69,6 +69,17 @@ def is_answered(journal: JournalView, question: str) -> bool:
     return has_answer(journal.questions.get(question, {}))
 
 
+def questions_by_step(journal: JournalView) -> dict[str, dict[str, str]]:
+    """Return the texts of the program's questions, by the enclosing step and by short name."""
+    asked = journal.about.get("asked", {})
+    found: dict[str, dict[str, str]] = {}
+    for text in journal.questions:
+        name = name_of_question(text)
+        if name in asked:
+            found.setdefault(asked[name].get("step", ""), {})[name] = text
+    return found
+
+
 def short_digest(text: str) -> str:
     """Return an eight-character digest of a text, for use in a record."""
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:8]

@@ -30,11 +30,22 @@ class Branch(NamedTuple):
     # The labels of the running tasks and threads of the same workflow or outer step.
     running: Container[str] = (MAIN,)
     ended: Container[str] = ()  # the labels of those tasks and threads that have ended
+    within: tuple[str, ...] = ()  # as in Location.within
+    follows: str = ""  # the key of the scope's last outcome when this task or thread was started
 
     @property
     def label(self) -> str:
         """The branch's name, or UNNUMBERED if a replay cannot reproduce that name."""
         return UNNUMBERED if self.name.startswith(UNNUMBERED) else self.name
+
+    @property
+    def lineage(self) -> tuple[str, ...]:
+        """The names of the branch and of its known ancestors."""
+        return self.name, *self.within, MAIN
+
+    def has_written(self, location: Location) -> bool:
+        """Report whether it is certain that this task or thread has written a record."""
+        return self.label == label_of(location) != UNNUMBERED
 
     def must_relabel(self, location: Location) -> bool:
         """Report whether a record that this task or thread uses must be updated with its label."""
@@ -46,6 +57,11 @@ def label_of(location: Location) -> str:
     if "branch" in location:
         return Branch(location["branch"]).label
     return ANY if is_on_side_branch(location) else MAIN
+
+
+def group_of(label: str) -> str:
+    """Return the part of a label that is equal for branches with one parent and one function."""
+    return label.partition(".")[0]
 
 
 class Owners:

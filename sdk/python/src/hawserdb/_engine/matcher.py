@@ -8,12 +8,16 @@ These are rules 4 to 7 of docs/reference/replay.md.
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import NamedTuple
 
 from . import kinds
+from .branches import set_follows
 from .commands import AdvanceTimers, Ask, Command
-from .events import Answer, Asked, Flow
+from .completions import Completions
+from .events import Answer, Asked, Flow, Returned
 from .exchanges import EqualRequests, Exchanges, exchange_question
+from .expected import divergence_question
 from .identities import Identities
 from .journal import (
     KEEP_OR_AGAIN,
@@ -24,7 +28,7 @@ from .journal import (
     recorded_with,
 )
 from .keys import Loan
-from .labels import ANY, UNNUMBERED, Branch
+from .labels import ANY, UNNUMBERED, Branch, label_of
 from .order import Order
 from .program import TaskView
 from .questions import Repeats
@@ -73,7 +77,13 @@ class Matcher(Scope):
         optional = {key for key, record in own.items() if is_optional(record)}
         self._unexpected = stale_handlers | optional  # the records that the replay may skip
         self._identities = Identities(self, own, stale_handlers)
+        self._expected = self._identities.expected
+        entries = (
+            self.journal.about["asked"][name] for name in shared.recorded_questions.get(outer, ())
+        )
+        self.completions = Completions([*own.values(), *entries])
         self._order = Order(own, self._unexpected)
+        self._is_replay = bool(records or self._expected)
         self._exchanges = Exchanges(own)
         self._equal_requests = EqualRequests(own)
         # The last operation of the task or thread that runs the workflow's or outer step's
@@ -107,9 +117,7 @@ class Matcher(Scope):
             self._main = step
 
     def doubt_about_question(self, text: str, branch: Branch) -> str:
-        if branch.label != UNNUMBERED or self.is_unwinding:
-            return ""
-        return self._repeats_of(text).doubt()
+        return "" if self.is_unwinding else self._repeats_of(text).doubt(branch)
 
     def number_question(self, text: str, branch: Branch) -> str:
         return self._repeats_of(text).next_text(branch)
@@ -126,14 +134,35 @@ class Matcher(Scope):
         lead = branches.locate(entry, asked.previous, asked.branch, is_side=asked.is_side)
         recorded = self.journal.about.get("asked", {}).get(name)
         if recorded is None:
+            entry["lead"] = lead
             if self.outer:
                 entry["step"] = self.outer
-            self.journal.note_asked(name, entry)
-        elif asked.branch.must_relabel(recorded):
-            self.journal.note_asked(name, {"branch": asked.branch.name})
+            if not self._expected.is_missed_by(asked.branch):
+                set_follows(entry, self.last_ended)
+            self.journal.note_asked(name, {**entry, **self._stamp(entry, asked.modules)})
+        else:
+            self._expected.discard(name)
+            self._expected.rejoin_at_question(recorded, asked.branch)
+            fields = self._stamp(recorded, asked.modules)
+            if asked.branch.must_relabel(recorded):
+                fields["branch"] = asked.branch.name
+            if not fields.items() <= recorded.items():
+                self.journal.note_asked(name, {**fields})
         self.reach(name, lead, is_handler=asked.is_handler)
         branches.advance(asked.previous, name, self.journal.about["asked"][name], is_anchor=True)
         self._advance()
+
+    def _stamp(self, location: Location, modules: Collection[str]) -> Location:
+        """Return the fields that record the code and the futures that have led to a location."""
+        return self.shared.revision.stamp(location, modules) | self.completions.stamp(location)
+
+    def on_return(self, returned: Returned) -> Ask | None:
+        missed = self._expected.before_return()
+        if missed and not returned.is_allowed:
+            names = [each.name for each in missed]
+            return divergence_question(self.journal, "the end of the workflow", names)
+        self._expected.waive(missed)
+        return None
 
     def on_cancel(self, step: StepState) -> None:
         super().on_cancel(step)
@@ -151,7 +180,7 @@ class Matcher(Scope):
     def await_turn(self, step: StepState) -> Flow[None]:
         if step.op.blocks and step in self._unmatched:
             self._match(step, self._identities.similar(step, step.op.blocks))
-        if self.records and not step.op.blocks:
+        if self._is_replay and not step.op.blocks:
             if step not in self._unmatched:
                 self._enqueue(step)
             self.held[step] = None
@@ -165,14 +194,17 @@ class Matcher(Scope):
     def _enqueue(self, step: StepState) -> None:
         if not self._order.add(step):
             self._new[step] = None
+        if not step.record:
+            self._expected.note_new(step)
 
     def release(self, step: StepState) -> None:
         if not step.flow:
             self._identities.branches.advance(
                 step.op.previous, step.key, step.base, is_anchor=not step.op.is_wait
             )
-        if not self.records:
+        if not self._is_replay:
             return
+        self._expected.note_released(step)
         for waiting in (self._unmatched, self._new, self._doubtful, self._awaiting_cancel):
             waiting.pop(step, None)
         # New steps do not restart the timeout of a step that is about to ask a person. Otherwise a
@@ -309,13 +341,23 @@ class Matcher(Scope):
             yield from self.hold(step)
 
     def reconcile(self, step: StepState) -> Flow[None]:
-        if not self.records:
-            return
+        if self._is_replay:
+            yield from self._reconcile_replay(step)
+        record = step.record
+        if stamp := self._stamp(record, step.op.modules):
+            step.base = {**step.base, **stamp}
+            if record and not stamp.items() <= record.items():
+                self.journal.put(step.key, {**record, **stamp})
+
+    def _reconcile_replay(self, step: StepState) -> Flow[None]:
         op = step.op
+        self._expected.rejoin_at_record(step.key, op.branch)
+        if has_outcome(step.record):
+            self.last_ended = step.key
         if step.key in self._unexpected:  # the workflow has reached it, so later replays expect it
             record = without(step.record, "optional", "handles") | only(step.base, "handles")
             self.journal.put(step.key, record, last=True)
-        if op.branch.label == UNNUMBERED and step.key in self.records:
+        if op.branch.label == UNNUMBERED or not op.is_exclusive:
             yield from self._allow_exchange(step)
         if op.is_exclusive and (first := self._equal_requests.exchanged(step.key, op)):
             yield ask_to_continue(exchange_question(first))
@@ -325,7 +367,9 @@ class Matcher(Scope):
         yield from self._reconcile_record(step)
         # Store the label of the calling task in the record. Otherwise the next replay would prefer
         # that task's later records, which have its label, and use them out of order.
-        if not op.has_key and step.record and op.branch.must_relabel(step.record):
+        is_exchanged = step.key in self._exchanges.allowed or step.record.get("branch") == ANY
+        needs_label = is_exchanged or not op.has_key
+        if needs_label and step.record and op.branch.must_relabel(step.record):
             add_fields(self.journal, step.key, {"branch": op.branch.name})
 
     def _reconcile_record(self, step: StepState) -> Flow[None]:
@@ -356,6 +400,7 @@ class Matcher(Scope):
                 ask = Ask(kinds.MISMATCH, recorded_with(key, doubt.difference), KEEP_OR_AGAIN)
             else:
                 ask = self.replacement_question(step, doubt.keys)
+            ask.is_divergence = any(missed.name == key for missed in self._expected)
             if not self._is_time_to_ask(step, ask.question, record, has_waited=has_waited):
                 yield from self._hold_in_doubt(step)
                 has_waited = True
@@ -371,6 +416,7 @@ class Matcher(Scope):
             else:
                 self._excuse(doubt.keys)
             return
+        yield from self._clear_path(step)
 
     def _clear_wait(self, step: StepState) -> Flow[None]:
         """Return when a new sleep or receive may begin, or a person has assigned it a record.
@@ -395,9 +441,27 @@ class Matcher(Scope):
             else:
                 self._excuse(keys)
             return
+        yield from self._clear_path(step)
+
+    def _clear_path(self, step: StepState) -> Flow[None]:
+        """Return when the replay has reached the records that must precede a new operation.
+
+        If the other branches do not reach them in time, a person must let the operation start.
+        """
+        has_waited = False
+        while missed := [*self._expected.before(step, step.op.blocks or self._tasks)]:
+            reached = f"{step.key!r} at {step.op.where}"
+            ask = divergence_question(self.journal, reached, [each.name for each in missed])
+            if self._is_time_to_ask(step, ask.question, missed[0].location, has_waited=has_waited):
+                if is_answered(self.journal, ask.question):  # before another branch asks again
+                    self._expected.waive(missed)
+                yield ask
+                return
+            yield from self._hold_in_doubt(step)
+            has_waited = True
 
     def _is_time_to_ask(
-        self, step: StepState, question: str, record: StepRecord, *, has_waited: bool
+        self, step: StepState, question: str, record: Location, *, has_waited: bool
     ) -> bool:
         """Report whether a new step should stop waiting, and ask a person about ``record``.
 
@@ -427,12 +491,19 @@ class Matcher(Scope):
             self._unexpected.add(key)
 
     def _allow_exchange(self, step: StepState) -> Flow[None]:
-        """Ask a person before tasks that a replay cannot distinguish may swap their results."""
+        """Ask a person before branches may get each other's results of equal operations."""
+        keys = self._exchanges.ambiguous(step.key, step.op)
+        if not keys:
+            return
         question = exchange_question(self.prefix + step.op.name)
-        is_allowed = is_answered(self.journal, question)
-        if keys := self._exchanges.pop_ambiguous(step.key, is_allowed=is_allowed):
-            yield ask_to_continue(question)
-            for key in keys:
+        if is_answered(self.journal, question):  # before another thread can ask again
+            self._exchanges.allowed.update(keys)
+        yield ask_to_continue(question)
+        for key in keys:
+            label = label_of(self.journal.step(key) or {})
+            if key == step.key or not (
+                label in step.op.branch.running or label in step.op.branch.ended
+            ):
                 add_fields(self.journal, key, {"branch": ANY})
 
     def _allow_loan(self, key: str, loan: Loan) -> Flow[None]:

@@ -77,6 +77,8 @@ class Operation:
     default: StepRecord | None = None  # the outcome of a receive that times out
     child: str = ""  # the id of the awaited child run, if an earlier operation has started it
     line: str = ""  # a digest of the source line of a wait
+    where: str = ""  # the file and the line of the call, for questions
+    modules: Collection[str] = ()  # the modules whose code has led to the call
     previous: str = ""  # the key of the last operation or question in the calling task or thread
     handles: Sequence[str] = ()  # the steps whose errors the caller is handling
     is_side: bool = False  # the caller is a task or thread that the workflow or a step has started

@@ -11,6 +11,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
+WORKFLOW = ""  # stands for the workflow's function among the names of modules
+
 
 class Program(Protocol):
     """The workflow code that executes a run. Each Engine gets one Program to inspect it."""
@@ -18,6 +20,9 @@ class Program(Protocol):
     @property
     def digest(self) -> str:
         """The digest of the workflow's source file."""
+
+    def digest_of(self, module: str) -> str:
+        """Return the digest of a module's source file, or an empty string if it has no file."""
 
     def has_function(self, name: str) -> bool:
         """Report whether the imported code contains a function with this full name."""

@@ -10,7 +10,7 @@ import itertools
 
 from .exchanges import exchange_question, is_ambiguous
 from .journal import JournalView, is_answered, name_of_question
-from .labels import ANY, UNNUMBERED, Branch, Owners, label_of
+from .labels import ANY, MAIN, UNNUMBERED, Branch, Owners, label_of
 from .records import is_on_side_branch
 from .scope import Shared, numbered
 from .state import AskedEntry, has_answer
@@ -26,10 +26,9 @@ class Repeats:
         self._journal = journal
         self._text = text
         self._owners = Owners()
-        # The questions from tasks or threads that a replay cannot identify, such as plain threads.
-        # Each question's name maps to the name of its task or thread, and a list that contains the
-        # answer if the question has been answered.
-        self._unnumbered: dict[str, tuple[str, list[object]]] = {}
+        self._outer = outer
+        self._entries: dict[int, AskedEntry] = {}
+        self._takers: set[str] = set()  # the branches that have got an answer without proof
         # For each recorded number that this replay has not used, the label of the task or thread
         # that asked that question.
         self._free: dict[int, str] = {}
@@ -38,43 +37,52 @@ class Repeats:
         )
         asked = journal.about.get("asked", {})
         for number in itertools.count(1):
-            entry = asked.get(name_of_question(numbered(text, number)))
+            entry = asked.get(name_of_question(self._stored_text(number)))
             if entry is None:
                 break
-            self._add(number, entry, outer)
-        self._new_numbers = itertools.count(number)
+            self._add(number, entry)
+        self._new_number = number
 
-    def _add(self, number: int, entry: AskedEntry, outer: str) -> None:
-        label = label_of(entry) if entry.get("step", "") == outer else ANY
+    def _stored_text(self, number: int) -> str:
+        return text_in_step(self._journal, numbered(self._text, number), self._outer)
+
+    def _add(self, number: int, entry: AskedEntry) -> None:
+        label = label_of(entry)
+        self._entries[number] = entry.copy()
         self._free[number] = label
         self._by_label[label].append(number)
         self._owners.add(self._text, label)
-        if label == UNNUMBERED:
-            text = numbered(self._text, number)
-            question = self._journal.questions.get(text, {})
-            answer = [question["answer"]] if has_answer(question) else []
-            self._unnumbered[name_of_question(text)] = entry["branch"], answer
 
-    def doubt(self) -> str:
-        """Return the question for a person if tasks or threads may get each other's answers.
+    def doubt(self, branch: Branch) -> str:
+        """Return the question for a person if a branch may get the answer of another branch.
 
-        That can happen if a replay cannot distinguish them. Return an empty string if the answers
-        are all equal, or if a person has allowed it.
+        Return an empty string if the answers are all equal, or if a person has allowed it.
         """
+        entry = self._entries.get(self._next_number(branch))
+        if entry is None or branch.has_written(entry) or entry.get("branch") == ANY:
+            return ""
+        self._takers.add(branch.name)
+        writers = [each.get("branch", MAIN) for each in self._entries.values()]
+        texts = [*map(self._stored_text, self._entries)]
+        questions = [self._journal.questions.get(text, {}) for text in texts]
+        answers = [[each["answer"]] if has_answer(each) else [] for each in questions]
+        if not (is_ambiguous(writers, answers) or is_ambiguous([*self._takers], answers)):
+            return ""
         question = exchange_question(self._text)
-        branches = [branch for branch, _ in self._unnumbered.values()]
-        answers = [answer for _, answer in self._unnumbered.values()]
-        if is_ambiguous(branches, answers):
-            if not is_answered(self._journal, question):
-                return question
-            self._journal.forget(question)
-            for name in self._unnumbered:
-                self._journal.note_asked(name, {"branch": ANY})
-        self._unnumbered.clear()
+        if not is_answered(self._journal, question):
+            return question
+        self._journal.forget(question)
+        for number, each in self._entries.items():
+            if label_of(each) == UNNUMBERED or (
+                number in self._free and label_of(each) not in branch.running
+            ):
+                self._journal.note_asked(
+                    name_of_question(self._stored_text(number)), {"branch": ANY}
+                )
+        self._entries.clear()
         return ""
 
-    def next_text(self, branch: Branch) -> str:
-        """Return the numbered text for the next time that a task or thread asks this question."""
+    def _next_number(self, branch: Branch) -> int:
         own = self._by_label[branch.label]
         while own and own[0] not in self._free:
             own.popleft()
@@ -83,8 +91,13 @@ class Repeats:
             for number, label in self._free.items()
             if not self._owners.is_reserved(self._text, label, branch)
         )
-        number = own[0] if own else next(others, 0) or next(self._new_numbers)
+        return own[0] if own else next(others, self._new_number)
+
+    def next_text(self, branch: Branch) -> str:
+        """Return the numbered text for the next time that a task or thread asks this question."""
+        number = self._next_number(branch)
         self._free.pop(number, None)
+        self._new_number = max(self._new_number, number + 1)
         return numbered(self._text, number)
 
 

@@ -21,6 +21,13 @@ class Result(TypedDict, total=False):
     result_types: object  # the Python types that are needed to restore the value from JSON
 
 
+class Sources(TypedDict):
+    """Some source files of one revision of a run's code; see revision.py."""
+
+    revision: int
+    digests: dict[str, str]  # by the names of the modules
+
+
 class Location(TypedDict, total=False):
     """The position of an operation or a question in the workflow, from format 4 on."""
 
@@ -31,6 +38,19 @@ class Location(TypedDict, total=False):
     place: int
     side: bool  # it was reached on a task or thread that the workflow or the outer step started
     branch: str  # the label of that task or thread; see labels.py
+    # The seconds that the workflow needed to reach the operation, rounded up. A replay waits this
+    # long, plus a grace period, for the workflow to reach it again.
+    lead: int
+
+    # Releases up to 0.5.0 did not write the following fields.
+
+    within: list[str]  # the labels of that branch's ancestors except the main one, nearest first
+    # A digest of the key of the last outcome before a question, or before the start of the branch
+    # of an operation. It is absent if it equals the anchor.
+    follows: str
+    revision: int  # the last revision of the code that has reached this position; absent for 0
+    sources: Sources  # the files that have first called an operation here
+    collected: dict[str, int]  # the ranks of the futures that as_completed has yielded up to here
 
 
 class ErrorRecord(TypedDict, total=False):
@@ -81,9 +101,6 @@ class StepRecord(_Nesting, Location, Result, total=False):
     # whether the seconds are a time since 1970 instead of a duration.
     wait: tuple[str, float | None, bool]
     line: str  # a digest of the source line of a wait; 0.4.0 did not write it
-    # The seconds that the workflow needed to reach the operation, rounded up. A replay waits this
-    # long, plus a grace period, for the workflow to reach it again.
-    lead: int
     handles: list[str]  # the steps whose errors the workflow was handling at the operation
 
     # Fields of an operation in progress.
@@ -111,6 +128,7 @@ class StepRecord(_Nesting, Location, Result, total=False):
     inner: list[str]  # the nested steps whose errors caused this step's error
     streamed: int  # how many values the workflow had streamed outside of steps before the error
     unkept: str  # the step has succeeded, and this text explains why its result was not stored
+    skipped: list[str]  # the answered questions that the step's last attempt has not reached
     sent: float  # when the message of a receive arrived, in the cluster's time; absent before 0.4.0
     timed_out: bool  # the receive ended without a message, so the result is its default
     # The step's changes to the context object that an agent framework passes to its tools. A replay
@@ -156,7 +174,7 @@ Field = Literal[
     "started", "again", "abandoned", "error", "inner", "streamed", "unkept", "timed_out",
     "attached", "cancelled", "unseen", "after", "at", "timers", "optional", "bypassed", "lent",
     "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children",
-    "equal_request",
+    "equal_request", "within", "follows", "revision", "sources", "collected", "skipped",
 ]  # fmt: skip
 
 Records = Mapping[str, StepRecord]

@@ -6,7 +6,8 @@
 from __future__ import annotations
 
 from . import kinds
-from .journal import STREAMED, JournalView, drop_fields, is_answered, name_of_question
+from .expected import waive
+from .journal import STREAMED, JournalView, drop_fields, is_answered, name_of_question, short_digest
 from .records import Field, StepRecord, has_child, has_failed, is_once, only
 from .state import has_streamed
 
@@ -14,6 +15,7 @@ from .state import has_streamed
 KEPT_FOR_RETRY: tuple[Field, ...] = (
     "args", "lead", "in", "origin", "fn", "call", "repeat", "state", "portable", "others", "code",
     "anchor", "place", "side", "branch", "wait", "line", "child", "started", "equal_request",
+    "within", "follows", "revision", "sources", "collected",
 )  # fmt: skip
 
 
@@ -33,6 +35,7 @@ def reopen(journal: JournalView, *, retry: bool) -> None:
     for text in failures + about_code:
         journal.forget(text)
     keys = journal.about.pop("failed", [])
+    retried: set[str] = set()
     while keys and (is_allowed or retry):
         key = keys.pop()
         drop_fields(journal, key, "cancelled")
@@ -40,6 +43,22 @@ def reopen(journal: JournalView, *, retry: bool) -> None:
         if has_failed(record) and (is_allowed or not is_once(record)):
             _remove_error(journal, key, record)
             keys += record.get("inner", ())
+            retried.add(key)
+    if retried and journal.format >= 4:
+        _waive_consequences(journal, retried)
+
+
+def _waive_consequences(journal: JournalView, retried: set[str]) -> None:
+    """Let a replay skip the steps inside of retried steps, and everything after their errors."""
+    later: set[str] = set()  # the digests of the keys from the first error on
+    for key, record in journal.steps().items():
+        if later or key in retried:
+            later.add(short_digest(key))
+        if later or record.get("in") in retried:
+            waive(journal, key)
+    for name, entry in journal.about.get("asked", {}).items():
+        if entry.get("follows", entry.get("anchor")) in later:
+            waive(journal, name)
 
 
 def _remove_error(journal: JournalView, key: str, record: StepRecord) -> None:

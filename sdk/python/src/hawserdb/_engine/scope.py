@@ -15,12 +15,14 @@ from .._base.errors import Invalid
 from . import kinds
 from .agenda import Agenda
 from .commands import Ask, Command
-from .events import Answer, Asked, Flow
+from .completions import Completions
+from .events import Answer, Asked, Flow, Returned
 from .journal import KEEP_OR_AGAIN, MAX_SHOWN, JournalView, name_of_question
 from .labels import Branch
 from .operation import Operation, Settings
 from .program import Program, TaskView
 from .records import Records, StepRecord
+from .revision import Revision
 
 # A replay measures how long it has waited for the workflow to reach a recorded step, and gives up
 # after a timeout. A gap between two engine events adds at most this many seconds to that time,
@@ -39,6 +41,8 @@ class Shared:
     nonce: str  # the prefix that makes the ids of this execution's attempts unique
     now: float  # the monotonic time of the last event
     interrupted: set[str]  # the keys of the steps that were running when the last process ended
+    revision: Revision
+    recorded_questions: dict[str, dict[str, str]]  # see journal.questions_by_step
     # The keys of the operations in progress: the workflow has called them, and they have not
     # returned yet.
     running: set[str] = field(default_factory=set)
@@ -132,6 +136,9 @@ class Scope(abc.ABC):
         """For each key, how often the workflow has used it, and the digest of its arguments."""
         self.last_reached: tuple[str, int] | None = None
         """The last operation or question outside of an error handler, as in StepRecord.after."""
+        self.last_ended = ""
+        """The key of the newest outcome that this execution has recorded or replayed."""
+        self.completions = Completions()
         self.last_cancelled: list[str] = []
         """The keys of the steps that asyncio has cancelled since ``last_reached`` was set."""
         self.reached: set[str] = set()
@@ -187,6 +194,10 @@ class Scope(abc.ABC):
     def on_question(self, asked: Asked) -> None:
         """Record that the workflow has reached a question."""
         self.reach(name_of_question(asked.question), self.lead(), is_handler=asked.is_handler)
+
+    def on_return(self, returned: Returned) -> Ask | None:
+        """Return a question that a person must answer before the run may succeed, if any."""
+        return None
 
     def is_in_old_part(self) -> bool:
         """Report whether the replay has yet to pass steps that release 0.1.0 recorded.

@@ -35,6 +35,7 @@ from .events import (
     Seen,
     Time,
 )
+from .expected import divergence_question, missed_answers
 from .journal import JournalView, drop_fields, in_doubt, recorded_with
 from .operation import Kind
 from .records import (
@@ -95,6 +96,10 @@ def _flow(step: StepState) -> Flow[None]:
         yield from _WORK[step.op.kind](step)
         if not step.is_cancelled and has_lost_result(step.record):
             yield Ask(kinds.UNKNOWN_OUTCOME, _doubt(step), refusal=step.record["unkept"])
+    if "skipped" in step.record and not (step.is_cancelled or step.scope.is_unwinding):
+        journal = step.scope.journal
+        yield divergence_question(journal, f"the end of step {step.key!r}", step.record["skipped"])
+        drop_fields(journal, step.key, "skipped")
     yield commands.Deliver()
 
 
@@ -405,6 +410,8 @@ def ended(step: StepState, outcome: StepRecord, began: StepRecord | None = None)
         record["failures"] = began["failures"]
     if step.op.once and has_failed(outcome):
         record["once"] = True
+    if has_result(outcome) and (missed := missed_answers(step.scope.shared, step.key)):
+        record["skipped"] = [each.name for each in missed.values()]
     if began and has_lost_result(outcome):
         return began | record
     return record
@@ -422,6 +429,8 @@ def _save(step: StepState, record: StepRecord, attempt: str = "") -> Save:
     """Put a step's new record into the journal, and return the command that stores the journal."""
     has_ended = has_outcome(record)
     step.scope.journal.put(step.key, record, last=step.moves_to_end and has_ended)
+    if step.moves_to_end and has_ended:
+        step.scope.last_ended = step.key
     step.is_undelivered = has_ended and not step.is_cancelled
     if has_ended or (step.is_cancelled and not has_open_attempt(record)):
         step.scope.shared.note_end(step.key)
@@ -458,6 +467,7 @@ def see(step: StepState, event: Seen) -> None:
             and delivered.get("after") == record.get("after")
         )
         journal.put(step.key, delivered, last=True, is_minor=is_minor)
+        step.scope.last_ended = step.key
     elif is_unseen(record):
         journal.put(step.key, without(record, "unseen") | event.stamp)
     step.is_undelivered = False

@@ -253,10 +253,10 @@ class Run:
             execution.labels_of_caller().check_unnumbered_call(
                 str(question), str(question), branch.name
             )
-            with execution.journal.changing:
-                doubt = scope.doubt_about_question(str(question), branch)
-            if doubt:
-                execution.ask(kinds.CHANGED, doubt, ["continue"])
+        with execution.journal.changing:
+            doubt = scope.doubt_about_question(str(question), branch)
+        if doubt:
+            execution.ask(kinds.CHANGED, doubt, ["continue"])
         with execution.journal.changing:
             return printable(scope.number_question(str(question), branch))
 
@@ -276,8 +276,10 @@ class Run:
             question = text_in_step(execution.journal, question, scope.outer)
             branch = execution.branch_of(is_side=is_side)
             handles_error = bool(execution.errors.handled())
-            asked = Asked(question, previous.get() or "", handles_error, is_side, branch)
+            modules = execution.labels_of_caller().call_site(branch.name).modules
+            asked = Asked(question, previous.get() or "", handles_error, is_side, branch, modules)
             execution.replay.feed(scope, asked)
+        execution.errors.note_handler(name_of_question(question))
         if previous.get() is not None:
             previous.set(name_of_question(question))
         if scope.is_unwinding and not is_answered(execution.journal, question):

@@ -149,6 +149,7 @@ class WorkflowFunction(Callee[P, R]):
         functions.declared.add(self.full_name)
         branching.install(function)
         self._code = _code_of(function)
+        self._first_line = _first_line_of(function)
         self._series: dict[str, Series] = {}
         self._limit_definition = (
             self._limit._definition(self.full_name) if self._limit else NO_LIMIT
@@ -555,6 +556,7 @@ class WorkflowFunction(Callee[P, R]):
         if journal.needs_cleanup or not has_ended:
             runner = run_on_new_loop if self._loop_per_run else runner or run_on_default_loop
             journal.code = self._code[:8]
+            journal.first_line = self._first_line
             journal.streams_questions = self._streams_questions
             with spans.executing(self.name, journal, on_begin) as on_traced_begin:
                 resume(self._function, journal, on_traced_begin, runner, retry=retry)
@@ -833,6 +835,12 @@ def _code_of(function: Callable[..., Any]) -> str:
         return hashlib.sha256(source).hexdigest()[:16]
     except (OSError, TypeError):
         return ""
+
+
+def _first_line_of(function: Callable[..., Any]) -> int:
+    """Return the line that distinguishes two versions of a workflow in one file, or 0."""
+    code = getattr(inspect.unwrap(function), "__code__", None)
+    return code.co_firstlineno if code else 0
 
 
 def _is_in_loop() -> bool:

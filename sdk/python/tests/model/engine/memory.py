@@ -73,6 +73,9 @@ class Program:
     functions: set
     lines: set
 
+    def digest_of(self, module):
+        return self.digest
+
     def has_function(self, name):
         return name in self.functions
 
@@ -89,6 +92,7 @@ class Task:
     handles: tuple = ()
     is_side: bool = True
     label: str = MAIN
+    within: tuple = ()
     key: str = ""  # the result of the first step of a chained branch
     flow: object = None
     is_ready: object = None
@@ -195,6 +199,8 @@ class Process:
         try:
             while self.settle() and not main.is_done:
                 self.move_world()
+            for _, ask in self.engine.apply(self.engine.root, events.Returned(), self.clock):
+                self.decide({}, ask)
             self.world.is_over = True
             unread = (
                 len(self.journal.about.get("inbox", ()))
@@ -298,6 +304,7 @@ class Process:
             parent.handles,
             bool(self.tasks),
             label,
+            (parent.label, *parent.within) if parent.label else (),
             is_ready=lambda: True,
         )
         self.labels.add(label)
@@ -371,7 +378,7 @@ class Process:
         self.connections -= 1
 
     def ask(self, task, op):
-        text, branch = f"{op['id']}?", Branch(task.label, self.labels, self.ended)
+        text, branch = f"{op['id']}?", Branch(task.label, self.labels, self.ended, task.within)
         self.feed(
             self.engine.root,
             events.Asked(text, task.previous, bool(task.handles), task.is_side, branch),
@@ -394,7 +401,7 @@ class Process:
             "is_side": task.is_side,
             "is_async": self.is_async,
         }
-        fields["branch"] = Branch(task.label, self.labels, self.ended)
+        fields["branch"] = Branch(task.label, self.labels, self.ended, task.within)
         kind, source = Kind(op["kind"]), op.get("pool", op)
         if op["kind"] in programs.WAITS:
             name = (
@@ -545,7 +552,7 @@ class Process:
         if not command.choices and op.get("once") and not self.run.records[op["id"]].outcomes:
             self.run.repeats += 1
             return events.Answer("again", {})
-        if not self.run.may_ask_about_replay():
+        if command.is_divergence or not self.run.may_ask_about_replay():
             raise self.run.violation(
                 Invariant.QUESTIONS, "needless", f"it asks: {command.question}"
             )

@@ -19,13 +19,14 @@ import queue
 import sys
 import threading
 import types
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Set
 from typing import Any, NamedTuple, Protocol
 
 from ..._engine.labels import MAIN
 from .._concurrency.tasks import branch_of_caller
 from .._driver.branch_labels import BranchLabels, task_or_thread
 from .._driver.execution import Attempt, Execution, inside, setting
+from .completions import SortedTasks, Sorter
 
 
 class ActiveRun(Protocol):
@@ -61,6 +62,11 @@ class _Parent(NamedTuple):
 
     labels: BranchLabels
     label: str
+    follows: str  # the key of the last outcome in its scope
+
+    def begin(self, function: str) -> str:
+        """Return the label for a new task or pool call of ``function``."""
+        return self.labels.begin(self.label, function, self.follows)
 
 
 def context_of_run() -> contextvars.Context | None:
@@ -117,7 +123,10 @@ def _parent_in(context: contextvars.Context | None) -> _Parent | None:
     if labels.unordered and task_or_thread() in labels.unordered:
         return None
     label = MAIN if branch_of_caller() == scope.branch else labels.by_caller.get(task_or_thread())
-    return None if label is None else _Parent(scope.labels, label)
+    if label is None:
+        return None
+    steps = scope.scope if isinstance(scope, Attempt) else scope.replay.root
+    return _Parent(labels, label, steps.last_ended if steps else "")
 
 
 @functools.cache
@@ -140,11 +149,7 @@ def wrap_create_task(loop_class: Any) -> None:
         # wait_for starts a task only before Python 3.12. That task shares its parent's label, so
         # that a run has the same labels after an upgrade of Python.
         has_own_label = is_ordered and starter != "wait_for"
-        label = (
-            parent.labels.begin(parent.label, getattr(coro, "__name__", ""))
-            if has_own_label
-            else parent.label
-        )
+        label = parent.begin(getattr(coro, "__name__", "")) if has_own_label else parent.label
         if loop_class is asyncio.BaseEventLoop:
             task = create_task(loop, coro, *args, **kwargs)
         else:
@@ -173,21 +178,43 @@ def _asyncio_function_in(frame: types.FrameType | None) -> str:
 
 @functools.wraps(_original_as_completed)
 def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
-    is_set_or_future = isinstance(fs, set | frozenset) or asyncio.isfuture(fs)
-    has_order = isinstance(fs, Iterable) and not is_set_or_future
-    if has_order and context_of_run():
+    scope = _scope_in(context_of_run())
+    is_valid = isinstance(fs, Iterable) and not asyncio.isfuture(fs)
+    if not (scope and is_valid and asyncio._get_running_loop()):
+        return _original_as_completed(fs, *args, **kwargs)
+
+    def begin() -> SortedTasks:
+        has_order = not isinstance(fs, Set)
         # Start the coroutines in the given order. asyncio would use the order of a set.
-        fs = map(_start, dict.fromkeys(fs))
-    return _original_as_completed(fs, *args, **kwargs)
+        with contextlib.nullcontext() if has_order else _without_position(scope.labels):
+            tasks = [asyncio.ensure_future(each) for each in dict.fromkeys(fs)]
+        sorter = _sorter_of(tasks, scope, has_order=has_order)
+        return SortedTasks(
+            tasks, sorter, lambda signals: _original_as_completed(signals, *args, **kwargs)
+        )
+
+    def begin_lazily() -> Iterator[Awaitable[Any]]:
+        yield from begin()
+
+    # Before Python 3.13, the tasks start with the first iteration.
+    return begin_lazily() if inspect.isgeneratorfunction(_original_as_completed) else begin()
 
 
-def _start(awaitable: Awaitable[Any]) -> asyncio.Future[Any]:
-    """Start an item of ``as_completed`` as a task whose label is the same in every replay.
+def _sorter_of(futures: list[Any], scope: Attempt | Execution, *, has_order: bool) -> Sorter:
+    """Return the Sorter for one call of ``as_completed``.
 
-    This function's stack frame hides ``as_completed`` from ``_asyncio_function_in``, which would
-    otherwise make the task count as started in an unpredictable order.
+    A future is named by the label of its branch, or else by its position in the input.
     """
-    return asyncio.ensure_future(awaitable)
+    labels = scope.labels
+    names: dict[Any, str] = {}
+    if has_order and (parent := _parent_in(context_of_run())):
+        call = parent.begin("(as_completed)")
+        labels.end(call)
+        names = {future: f"{call}.{position}" for position, future in enumerate(futures)}
+    names |= {future: labels.by_caller[future] for future in futures if future in labels.by_caller}
+    execution = scope.execution if isinstance(scope, Attempt) else scope
+    steps = execution.scope_of(scope) if isinstance(scope, Attempt) else execution.replay.root
+    return Sorter(names, steps.completions, execution.journal.changing)
 
 
 @contextlib.contextmanager
@@ -206,21 +233,27 @@ def _without_position(labels: BranchLabels) -> Iterator[None]:
 
 
 @functools.wraps(_original_futures_as_completed)
-def _futures_as_completed(*args: Any, **kwargs: Any) -> Any:
-    futures = _original_futures_as_completed(*args, **kwargs)
+def _futures_as_completed(fs: Any, timeout: float | None = None) -> Any:
     scope = _scope_in(context_of_run())
-    return _each_without_position(futures, scope.labels) if scope else futures
+    if not scope:
+        return _original_futures_as_completed(fs, timeout)
+    return _sorted_futures(fs, timeout, scope)
 
 
-def _each_without_position(futures: Iterator[Any], labels: BranchLabels) -> Iterator[Any]:
+def _sorted_futures(fs: Any, timeout: float | None, scope: Attempt | Execution) -> Iterator[Any]:
     """Yield futures, and give the consuming thread a new temporary label for each future.
 
-    These labels are marked as unstable, because the futures may finish in another order in a
-    replay.
+    These labels are marked as unstable, because the order is unknown for futures without a name,
+    after a deploy that renames them, and in runs of releases up to 0.5.0.
     """
-    for future in futures:
-        with _without_position(labels):
-            yield future
+    futures = [*dict.fromkeys(fs)]
+    sorter = _sorter_of(futures, scope, has_order=not isinstance(fs, Set))
+    finished = _original_futures_as_completed(futures, timeout)
+    del fs, futures  # like the original, keep no yielded future alive
+    for each in finished:
+        for future in sorter.release(each):
+            with _without_position(scope.labels):
+                yield future
 
 
 def _wrap_queue() -> None:
@@ -259,7 +292,7 @@ def _wrap_submit() -> None:
         if not context or _has_own_interpreters(pool):
             return submit(pool, function, *args, **kwargs)
         parent = _parent_in(context)
-        label = parent.labels.begin(parent.label, _name_of_call(function, args)) if parent else ""
+        label = parent.begin(_name_of_call(function, args)) if parent else ""
 
         def call_in_run() -> Any:
             thread = threading.current_thread()
@@ -277,6 +310,7 @@ def _wrap_submit() -> None:
 
         future = submit(pool, call_in_run)
         if parent:
+            parent.labels.by_caller[future] = label
             future.add_done_callback(lambda _: parent.labels.end(label))
         return future
 

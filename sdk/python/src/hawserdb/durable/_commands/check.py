@@ -212,6 +212,7 @@ class Checker:
             journal.questions[failure]["answer"] = "again"
         reopen(journal, retry=False)
         journal.code = workflow._code[:8]
+        journal.first_line = workflow._first_line
         earlier = [*journal.questions]
         execution = Execution(journal)
         dry_run = DryRun(execution, self._has_threads)

@@ -21,13 +21,14 @@ from collections.abc import Callable, Hashable
 from typing import NamedTuple
 
 from ..._engine.journal import short_digest
-from ..._engine.labels import MAIN, UNNUMBERED
+from ..._engine.labels import MAIN, UNNUMBERED, Branch
 from ..._engine.operation import Operation
 from .._journal.claim import log
 from .._journal.functions import place_of_caller
+from .._journal.sources import CallSite, call_site
 
 ambiguity_listeners: set[Callable[[str], object]] = set()
-"""Callbacks that receive each warning about parallel calls that a replay cannot tell apart."""
+"""Callbacks that receive each warning about code that a replay cannot follow."""
 
 
 def task_or_thread() -> object:
@@ -44,6 +45,18 @@ class _Request(NamedTuple):
     first_key: str  # the key of the earliest of the equal requests that ran in parallel branches
 
 
+class _Start(NamedTuple):
+    """Where a branch was started."""
+
+    within: tuple[str, ...] = ()  # as in Branch
+    follows: str = ""  # as in Branch
+    site: CallSite = CallSite()
+
+
+_UNKNOWN_START = _Start()
+MAX_ANCESTORS = 16  # the max number of ancestors that a branch records
+
+
 class BranchLabels:
     """Labels the tasks and thread pool calls (*branches*) that a workflow or a step starts.
 
@@ -55,7 +68,7 @@ class BranchLabels:
 
     def __init__(self) -> None:
         self.by_caller: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
-        """The label of each task and thread whose start order is the same in every replay."""
+        """The label of each task, pool thread and pool future that a replay can identify."""
         self.unordered: dict[object, str] = {}
         """Temporary labels that override ``by_caller``, and are not stable across replays.
 
@@ -65,6 +78,7 @@ class BranchLabels:
         self.ended: set[str] = set()
         """The labels of the branches that have ended."""
         self._parents: dict[str, str] = {}  # the label of the parent of each group
+        self._starts: dict[str, _Start] = {}
         self._sizes: collections.Counter[str] = collections.Counter()  # branches begun per group
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
@@ -83,12 +97,17 @@ class BranchLabels:
         """Report whether the task or thread with this label has started and not yet ended."""
         return label in self._running
 
-    def begin(self, parent: str, function: str) -> str:
-        """Return the label for a new task or pool call of ``function``, started by ``parent``."""
+    def begin(self, parent: str, function: str, follows: str) -> str:
+        """Return the label for a new task or pool call of ``function``, started by ``parent``.
+
+        ``follows`` is the key of the last outcome in the scope.
+        """
         group = _group_of(parent, function)
         label = f"{group}.{self._sizes[group]}"
         self._sizes[group] += 1
         self._parents[group] = parent
+        within = (parent, *self._starts[parent].within[1 - MAX_ANCESTORS :]) if parent else ()
+        self._starts[label] = _Start(within, follows, self.call_site(parent))
         self._running.add(label)
         self._began_at[label] = next(self._ticks)
         return label
@@ -98,6 +117,15 @@ class BranchLabels:
         self._running.discard(label)
         self.ended.add(label)
         self._ended_at.setdefault(label, next(self._ticks))
+
+    def branch(self, label: str) -> Branch:
+        """Describe the task or thread with a label for the replay engine."""
+        start = self._starts.get(label, _UNKNOWN_START)
+        return Branch(label, self, self.ended, start.within, start.follows)
+
+    def call_site(self, label: str) -> CallSite:
+        """Return the code that has led the current task or thread, which has a label, here."""
+        return call_site(self._starts.get(label, _UNKNOWN_START).site)
 
     def new_unnumbered(self) -> str:
         """Return a new label for a task or thread whose start order may differ in a replay."""
@@ -165,6 +193,14 @@ class BranchLabels:
         ends = [self._ended_at.get(each, math.inf) for each in earlier_labels - later_labels]
         starts = [self._began_at[each] for each in later_labels - earlier_labels]
         return min([next(self._ticks), *starts]) < max([earlier.tick, *ends])
+
+
+def warn_of_divergence(run_id: str, question: str) -> None:
+    """Report that a run asks a question because unchanged code has left its record."""
+    _warn(
+        f"run {run_id!r} is not deterministic; move clocks, random values, I/O and races of "
+        f"threads into steps. The run asks: {question}"
+    )
 
 
 def _warn(text: str) -> None:

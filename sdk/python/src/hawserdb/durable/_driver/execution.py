@@ -26,7 +26,8 @@ from ..._base.monotonic import now
 from ..._base.tracing import ExecutionTrace
 from ..._codec.values import printable
 from ..._engine import events, kinds
-from ..._engine.journal import name_of_question
+from ..._engine.commands import Ask
+from ..._engine.journal import is_answered, name_of_question
 from ..._engine.labels import MAIN, Branch
 from ..._engine.operation import Deadline
 from ..._engine.scope import Scope
@@ -49,7 +50,7 @@ from .._journal.journal import (
 )
 from ..handle import handle_as_none
 from ..stopped import Stopped
-from .branch_labels import BranchLabels
+from .branch_labels import BranchLabels, warn_of_divergence
 from .clock import Clock
 from .mailbox import Mailbox
 from .pauses import Pauses
@@ -213,6 +214,10 @@ class Execution:
             return self.replay.root
         if attempt.is_over:
             raise Stopped
+        return self.scope_of(attempt)
+
+    def scope_of(self, attempt: Attempt) -> Scope:
+        """Return the replay engine's state for the steps that are nested in an attempt."""
         with self.lock:
             attempt.scope = attempt.scope or self.replay.open_scope(attempt.key)
         return attempt.scope
@@ -234,7 +239,7 @@ class Execution:
         """Describe the current task or thread for the replay engine."""
         labels = self.labels_of_caller()
         name = labels.of_caller(is_side=is_side) if is_side or labels.unordered else MAIN
-        return Branch(name, labels, labels.ended)
+        return labels.branch(name)
 
     def may_be_shutdown(self, error: BaseException) -> bool:
         """Report whether a shutdown may have caused an error.
@@ -375,6 +380,14 @@ class Execution:
         decision = self.ask(kind, question, choices, error, reason=reason, missing=missing)
         self.journal.forget(question)
         return decision
+
+    def ask_for_engine(self, ask: Ask) -> Any:
+        """Return a person's answer to the engine's question, or raise Stopped to wait for it."""
+        is_open = not (self.journal.is_copy or is_answered(self.journal, ask.question))
+        if ask.is_divergence and is_open:
+            warn_of_divergence(self.id, ask.question)
+        refusal = Invalid(ask.refusal) if ask.refusal else None
+        return self.decide(ask.kind, ask.question, ask.choices, refusal, missing=ask.missing)
 
     def restore(self, name: str, kept: Mapping[str, object]) -> Any:
         """Decode a recorded value. If that is impossible, fail the run as ``fail`` does."""

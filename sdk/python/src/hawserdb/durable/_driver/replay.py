@@ -13,8 +13,9 @@ from ..._engine.commands import Command
 from ..._engine.engine import Engine
 from ..._engine.events import Event
 from ..._engine.operation import Settings
+from ..._engine.program import WORKFLOW
 from ..._engine.scope import Scope, StepState
-from .._journal import functions
+from .._journal import functions, sources
 from .._journal.journal import Journal
 
 GRACE = 3.0  # extra seconds that a replay may take to call a step, beyond the first execution
@@ -28,9 +29,16 @@ Commands = list[tuple[StepState | Scope, Command]]
 class LiveProgram:
     """Answers the replay engine's queries about the imported code (the protocol ``Program``)."""
 
-    def __init__(self, digest: str) -> None:
+    def __init__(self, digest: str, first_line: int) -> None:
+        self._first_line = first_line
         self.digest = digest
         self._finder = functions.Finder()
+
+    def digest_of(self, module: str) -> str:
+        """Return the digest of a module's source file, or an empty string if it has no file."""
+        if module == WORKFLOW:
+            return f"{self.digest}:{self._first_line}"
+        return sources.digest_of(module)
 
     def has_function(self, name: str) -> bool:
         """Report whether the imported code contains a function with this full name."""
@@ -53,7 +61,8 @@ class Replay:
         self._clock = clock
         settings = Settings(GRACE, MAX_LEAD)
         nonce = secrets.token_hex(7)
-        self._engine = Engine(journal, LiveProgram(journal.code), settings, nonce, clock())
+        program = LiveProgram(journal.code, journal.first_line)
+        self._engine = Engine(journal, program, settings, nonce, clock())
         self.root = self._engine.root
         self.shared = self._engine.shared
         self.intercept: Callable[[StepState | Scope, Event, Commands], Commands] | None = None

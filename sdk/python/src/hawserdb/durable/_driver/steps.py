@@ -162,6 +162,8 @@ class Step:
             function, portable = functions.name_of(call.function), None
             if functions.LAMBDA in function:
                 portable = Spelling(functions.name_of(call.function, is_portable=True))
+        branch = execution.branch_of(is_side=is_side)
+        site = execution.labels_of_caller().call_site(branch.name)
         return Operation(
             kind=call.kind,
             name=printable(str(call.key)),
@@ -180,7 +182,9 @@ class Step:
             previous=previous.get() or "",
             handles=execution.errors.handled(),
             is_side=is_side,
-            branch=execution.branch_of(is_side=is_side),
+            branch=branch,
+            where=printable(site.where),
+            modules=site.modules,
             is_async=self._is_async,
             blocks=ProgramView(execution, self._scope) if self._blocks_other_branches() else None,
             caller=self,
@@ -301,11 +305,8 @@ class Step:
 
     def _ask_person(self, ask: commands.Ask) -> events.Answer:
         """Return a person's answer to the engine's question, or raise Stopped to wait for it."""
-        refusal = Invalid(ask.refusal) if ask.refusal else None
-        answer = self._execution.decide(
-            ask.kind, ask.question, ask.choices, refusal, missing=ask.missing
-        )
-        if ask.kind == kinds.UNKNOWN_OUTCOME and not (refusal or self._journal.is_copy):
+        answer = self._execution.ask_for_engine(ask)
+        if ask.kind == kinds.UNKNOWN_OUTCOME and not (ask.refusal or self._journal.is_copy):
             # The interrupted attempt may have streamed only a part of its output.
             stream.reset_earlier_attempt(self._journal, self.key, self._state.record)
         word = answer if isinstance(answer, str) else ""
@@ -578,6 +579,7 @@ class Step:
         execution, record = self._execution, self._state.record
         if self._state.is_passed:
             return None
+        execution.errors.note_handler(self.key)
         if previous.get() is not None and "sleep" not in self._state.base:
             previous.set(self.key)
         if self.policy.restore and "attached" in record:

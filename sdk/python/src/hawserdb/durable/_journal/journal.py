@@ -312,6 +312,8 @@ class Journal:
         self.id = own.name.removeprefix(PREFIX)
         self.code = ""
         """The digest of the source file of the workflow that executes the run."""
+        self.first_line = 0
+        """The line at which the workflow's function begins in that file."""
         self.streams_questions = False
         """Whether the workflow announces its questions in the run's output stream."""
         self.changing = threading.RLock()

@@ -13,7 +13,7 @@ import math
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ..._engine import events, kinds
+from ..._engine import commands, events, kinds
 from ..._engine.journal import MAX_SHOWN
 from .._asyncio.branching import active_run
 from .._asyncio.loops import LoopRunner
@@ -52,7 +52,7 @@ def invoke(function: Callable[..., Any], execution: Execution, runner: LoopRunne
 def _call(function: Callable[..., Any], run: Run, args: list[Any]) -> Any:
     with _ending(run._execution):
         with _unwinding(run._execution):
-            return _unless_cancelled(run, function(run, *args))
+            return _checked(run, function(run, *args))
         with _cleanup_of(run) as steps:
             for step in steps:
                 run._perform(step)
@@ -73,7 +73,7 @@ async def _await(function: Callable[..., Any], run: AsyncRun, args: list[Any]) -
     try:
         with _ending(execution):
             with _unwinding(execution):
-                return _unless_cancelled(run.sync, await function(run, *args))
+                return _checked(run.sync, await function(run, *args))
             with _cleanup_of(run.sync) as steps:
                 for step in steps:
                     await run.sync._perform_async(step)
@@ -83,10 +83,18 @@ async def _await(function: Callable[..., Any], run: AsyncRun, args: list[Any]) -
     return None
 
 
-def _unless_cancelled(run: Run, result: Any) -> Any:
-    """Return the result of a workflow, or raise Stopped if the run was cancelled meanwhile."""
-    if run._execution.journal.needs_cleanup:
+def _checked(run: Run, result: Any) -> Any:
+    """Return the result of a workflow, or raise Stopped if the run must not succeed yet.
+
+    The run may have been cancelled meanwhile, or the replay may have left its record.
+    """
+    execution = run._execution
+    if execution.journal.needs_cleanup or execution.ending.is_stopped:
         raise Stopped
+    replay = execution.replay
+    if isinstance(ask := replay.feed(replay.root, events.Returned()), commands.Ask):
+        execution.ask_for_engine(ask)
+        replay.feed(replay.root, events.Returned(is_allowed=True))
     return result
 
 

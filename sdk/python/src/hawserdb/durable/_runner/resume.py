@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ..._base.errors import HawserError, OwnershipLost, TooLarge
-from ..._engine import kinds
+from ..._engine import events, kinds
 from ..._engine.questions import withdraw_unreached
 from ..._engine.records import has_open_attempt
 from ..._engine.retry import reopen
@@ -103,6 +103,9 @@ def resume(
             if not isinstance(error, FAILURES):
                 raise  # SystemExit and the like count as a crash of the process, not as a failure
             execution.forget_cancellations(error)
+            if journal.format >= 4:
+                handlers = execution.errors.handlers_of(error)
+                execution.replay.feed(execution.replay.root, events.HandlersFailed(handlers))
             execution.timers.forget_last()
             if _is_interrupted(execution, error):
                 break
