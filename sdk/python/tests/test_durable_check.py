@@ -15,6 +15,7 @@ from outside import working
 from runs import advance
 
 from hawserdb import Hawser, HawserError, durable, testing
+from hawserdb._engine.journal import short_digest
 from hawserdb._store.stream_writer import Output
 from hawserdb.durable._commands import check
 
@@ -44,10 +45,12 @@ def shop(operations, calls, is_async):
     async def coroutine(run):
         return [await perform(run, word) for word in operations.split()]
 
-    return durable.workflow(
+    workflow = durable.workflow(
         coroutine if is_async else lambda run: [perform(run, w) for w in operations.split()],
         name="shop:order",
     )
+    workflow._code = short_digest(operations)  # the words stand for the source file
+    return workflow
 
 
 CHANGES = {

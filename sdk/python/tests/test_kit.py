@@ -184,7 +184,10 @@ def test_a_cron_series_runs_through_both_changes_of_summer_time(hawser):
             lambda run, number: run.step("b", str) if number else run.step("a", int),
             "reaches 'b' instead of 'a'",
         ),
-        (lambda run, number: number or run.step("a", int), "ends before 'a'"),
+        (
+            lambda run, number: number or run.step("a", int),
+            "not come to 'a', and has reached the end",
+        ),
         (
             lambda run, number: run.step("turn", lambda: run.step(f"s{number}", int)),
             "reaches 's1' instead of 's0'",

@@ -17,7 +17,7 @@ from pydantic_ai.models.function import FunctionModel
 from runs import advance, db  # noqa: F401
 
 from hawserdb import durable
-from hawserdb.durable._driver import branch_labels
+from hawserdb.durable._driver import branch_labels, replay
 from hawserdb.langchain import HawserMiddleware
 from hawserdb.openai import run_agent
 from hawserdb.pydantic_ai import HawserDurability
@@ -52,7 +52,6 @@ def pydantic_judge(run, answers):
 
 
 def pydantic_judge_without_run(run, answers):
-    """The adapter numbers the agents in their order of arrival."""
     return pydantic_judge(None, answers)
 
 
@@ -113,11 +112,20 @@ def warnings():
 
 
 @pytest.mark.parametrize("judge", JUDGES)
-def test_agents_with_one_key_warn_and_ask_if_their_order_changes(db, judge, warnings):  # noqa: F811
+def test_agents_with_one_key_keep_their_answers_in_another_order(db, judge, warnings):  # noqa: F811
     refunds = Refunds(db, judge)
-    [warning] = warnings
-    assert "'judge'" in warning
-    assert "key=" in warning
+    assert (refunds.replay(first="ben"), refunds.paid, warnings) == (["yes", "no"], ["ann"], [])
+
+
+@pytest.mark.parametrize("judge", JUDGES)
+def test_agents_whose_records_name_no_call_ask_in_another_order(db, judge):  # noqa: F811
+    """The test gives the records the fields that 0.5.0 writes."""
+    refunds = Refunds(db, judge)
+    with db.agent("runs/run").claim(ttl=60) as own:
+        state = own.load()
+        first, second = [key for key, step in state["steps"].items() if step.pop("agent", None)]
+        state["steps"][second]["equal_request"] = first
+        own.save(state)
     assert "may get each other's results" in str(refunds.replay(first="ben"))
     assert refunds.paid == ["ann"]
 
@@ -141,7 +149,8 @@ def test_consecutive_agents_may_share_a_key(db, judge, warnings):  # noqa: F811
 
 
 @pytest.mark.parametrize("make_judge", JUDGES)
-def test_an_agent_without_a_record_that_overtakes_another_asks(db, make_judge):  # noqa: F811
+def test_an_agent_without_a_record_that_overtakes_another_asks(db, make_judge, monkeypatch):  # noqa: F811
+    monkeypatch.setattr(replay, "GRACE", 0.1)
     answers, is_replay = iter(["yes", "no"]), False
 
     @durable.workflow(name="overtake")
@@ -162,5 +171,5 @@ def test_an_agent_without_a_record_that_overtakes_another_asks(db, make_judge): 
     assert "Good?" in str(advance(db, overtake, "run"))
     durable.answer("run", "yes")
     is_replay = True
-    assert "may get each other's results" in str(advance(db, overtake, "run"))
+    assert "has not come to 'judge: answer 1'" in str(advance(db, overtake, "run"))
     assert next(answers) == "no"

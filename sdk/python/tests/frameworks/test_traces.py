@@ -491,6 +491,12 @@ def test_the_spans_of_pydantic_ai_are_below_their_steps(spans, db, stream, has_r
     }
     assert spans().one("execute_tool lookup")
     assert all(span.attributes["gen_ai.usage.input_tokens"] for span in spans().named("chat test"))
+    by_requests = sum(
+        span.attributes["gen_ai.usage.input_tokens"] for span in spans().named("chat test")
+    )
+    runs = [*spans().named("invoke_agent clerk"), *spans().named("invoke_agent helper")]
+    by_runs = sum(span.attributes.get("gen_ai.aggregated_usage.input_tokens", 0) for span in runs)
+    assert by_runs == by_requests
 
 
 def test_nothing_imports_opentelemetry_unless_the_application_has(db):

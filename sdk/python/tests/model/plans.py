@@ -17,6 +17,7 @@ Plan = dict[str, Any]
 SUBJECTS = {
     "runs": 5,
     "engine": 12,
+    "replays": 2,
     "limits": 4,
     "served": 2,
     "graphs": 4,

@@ -9,13 +9,16 @@ call that ran without a question gets none.
 
 The entry of a question in the run's field ``asked`` identifies the call:
 
+    agent     the call of the agent, and the tool's step in that call
+
+Releases up to 0.5.0 write and read only these fields:
+
     call      a digest of the tool's name and the call's id
     repeats   the number of earlier steps with that name and id, because some models reuse their ids
 """
 
 from __future__ import annotations
 
-import collections
 import contextlib
 import dataclasses
 import enum
@@ -27,6 +30,7 @@ from typing import Any
 from .._codec.values import printable
 from .._engine.journal import name_of_question, short_digest
 from .._engine.labels import ANY, Branch, label_of
+from .._engine.operation import AgentCall, AgentStep
 from .._engine.questions import text_in_step
 from .._engine.records import StepRecord, has_outcome
 from .._engine.state import AskedEntry
@@ -54,8 +58,8 @@ class ToolCall:
 
     tool: str | None
     id: str | None
-    keys: Sequence[str]
-    """The keys of the steps with which the call can begin."""
+    steps: Sequence[AgentStep]
+    """The tool's own step, and any other steps with which the call can begin."""
     arguments: str | None = None
     """The arguments as the question shows them, usually JSON."""
     agent: str | None = None
@@ -87,8 +91,9 @@ class ToolCall:
 class _Progress:
     """The questions about tool calls that a replay has reached in one scope."""
 
-    # The counts by the question's text without its number.
-    counts: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
+    # The last numbered text of each question, by the agent's call. The call is None for a question
+    # that a release up to 0.5.0 has asked.
+    last: dict[tuple[AgentCall | None, str], str] = dataclasses.field(default_factory=dict)
     reached: set[str] = dataclasses.field(default_factory=set)
 
 
@@ -128,24 +133,24 @@ class Approvals:
         is_allowed = self._decided(call)
         if is_allowed is not None:
             return is_allowed
-        with self._asking(call):
-            return bool(self._run.ask(call.question, choices=[YES, NO], data=call.data) == YES)
+        with self._asking(call) as text:
+            answer = self._run._ask(text, [YES, NO], data=call.data, agent=call.steps[0])
+        return bool(answer == YES)
 
     async def aallows(self, call: ToolCall) -> bool:
         """Do what :meth:`allows` does, in a coroutine workflow."""
         is_allowed = self._decided(call)
         if is_allowed is not None:
             return is_allowed
-        with self._asking(call):
-            return bool(
-                await AsyncRun(self._run).ask(call.question, choices=[YES, NO], data=call.data)
-                == YES
-            )
+        with self._asking(call) as text:
+            run = AsyncRun(self._run)
+            answer = await run._ask(text, [YES, NO], data=call.data, agent=call.steps[0])
+        return bool(answer == YES)
 
-    def next_record(self, key: str) -> StepRecord:
-        """Return the record that the next step with a key will take, or an empty record."""
+    def next_record(self, step: AgentStep) -> StepRecord:
+        """Return the record that a step will take, or an empty record."""
         with self._journal.changing:
-            return self._scope.next_record(self._scope.prefix + key)
+            return self._scope.next_record(step)
 
     def has_skipped_question(self, call: ToolCall) -> bool:
         """Report whether the workflow's own question may have held a call back.
@@ -155,9 +160,9 @@ class Approvals:
         the agent has asked something later, as it does for an interrupt of the framework.
         """
         with self._journal.changing:
-            if not self._journal.questions or any(self.next_record(key) for key in call.keys):
+            if not self._journal.questions or any(map(self.next_record, call.steps)):
                 return False
-            branches = {ANY, *self._run._execution.labels_of_caller().lineage(self._branch().label)}
+            branches = {ANY, *self._branch().lineage, self._branch().label}
             return any(self._is_skipped(text, branches) for text in self._journal.questions)
 
     def _is_skipped(self, text: str, branches: Container[str]) -> bool:
@@ -183,17 +188,19 @@ class Approvals:
             return False if self._repeats_refusal(call) else None
 
     @contextlib.contextmanager
-    def _asking(self, call: ToolCall) -> Iterator[None]:
-        """Count the question that the block asks, and identify its call if the question is new."""
+    def _asking(self, call: ToolCall) -> Iterator[str]:
+        """Yield the numbered text of a call's question, which the block must ask."""
+        numbered = self._run._number(call.question, call.steps[0])
         with self._journal.changing:
-            text = self._next_question(call)
+            text = text_in_step(self._journal, numbered, self._scope.outer)
             is_new = text not in self._journal.questions
-            self._progress.counts[call.question] += 1
             self._progress.reached.add(text)
         try:
-            yield
+            yield numbered
         finally:
             with self._journal.changing:
+                owner = call.steps[0].call if "agent" in self._entry(text) else None
+                self._progress.last[owner, call.question] = text
                 if is_new and name_of_question(text) in self._journal.about.get("asked", ()):
                     # Formats before 4 have no entries.
                     self._journal.note_asked(
@@ -203,37 +210,35 @@ class Approvals:
 
     def _next_question(self, call: ToolCall) -> str:
         """Return the text under which the journal keeps the next question about a call."""
-        return self._question_number(call, self._progress.counts[call.question] + 1)
-
-    def _question_number(self, call: ToolCall, number: int) -> str:
-        return text_in_step(
-            self._journal,
-            f"{call.question} #{number}" if number > 1 else call.question,
-            self._scope.outer,
-        )
+        numbered = self._scope.next_question(call.question, self._branch(), call.steps[0])
+        return text_in_step(self._journal, numbered, self._scope.outer)
 
     def _belongs_to(self, text: str, call: ToolCall) -> bool:
         """Report whether a recorded question is about a call, and is unreached in the replay."""
         entry = self._entry(text)
         if text in self._progress.reached or (entry and entry.get("step", "") != self._scope.outer):
             return False
+        if "agent" in entry and (place := self._scope.place_of_approval(call.steps[0])):
+            recorded = entry["agent"]
+            return recorded["call"] == place["call"] and recorded["step"] == place["step"]
         if "call" not in entry:
             return names_call(text, call.tool, call.id)
         return bool(entry["call"] == call.digest and entry["repeats"] <= self._repeats(call))
 
     def _repeats_refusal(self, call: ToolCall) -> bool:
-        """Report whether a call equals a refused call.
+        """Report whether a call equals a refused call of the same agent.
 
         The adapter for OpenAI, which names the agent, asks again instead.
         """
-        last = self._question_number(call, self._progress.counts[call.question])
-        return call.agent is None and last in self._progress.reached and self._answer_to(last) == NO
+        last = self._progress.last
+        text = last.get((call.steps[0].call, call.question)) or last.get((None, call.question))
+        return call.agent is None and text is not None and self._answer_to(text) == NO
 
     def _has_run(self, call: ToolCall) -> bool:
-        return any(has_outcome(self.next_record(key)) for key in call.keys)
+        return any(has_outcome(self.next_record(step)) for step in call.steps)
 
     def _repeats(self, call: ToolCall) -> int:
-        return sum(map(self._uses_of, call.keys))
+        return sum(self._uses_of(step.key) for step in call.steps)
 
     def _uses_of(self, key: str) -> int:
         return self._scope.seen.get(self._scope.prefix + key, (0, ""))[0]

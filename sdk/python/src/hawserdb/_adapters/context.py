@@ -36,6 +36,7 @@ from .._codec import patch as _patch
 from .._codec.snapshot import SCALARS, Reader, Snapshot, application_packages
 from .._codec.values import Values, printable
 from .._engine import kinds
+from .._engine.operation import AgentStep
 from ..durable import AsyncRun, Run
 from ..durable._driver.policy import Policy
 from ..durable._journal.journal import untagged
@@ -286,7 +287,7 @@ class TrackedStep:
 
     def call(
         self,
-        key: str,
+        key: str | AgentStep,
         function: Callable[..., Any],
         args: Sequence[Any],
         policy: Policy = DEFAULT_POLICY,
@@ -311,7 +312,7 @@ class TrackedStep:
 
     async def acall(
         self,
-        key: str,
+        key: str | AgentStep,
         function: Callable[..., Awaitable[Any]],
         args: Sequence[Any],
         policy: Policy = DEFAULT_POLICY,

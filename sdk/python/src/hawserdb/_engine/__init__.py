@@ -18,7 +18,7 @@ Modules:
     agenda                      orders messages and timers
     matcher, identities         the replay rules of format 4 (docs/reference/replay.md)
     expected, revision          detect that unchanged code has left its record
-    calls, keys, waits          find the record of a call, of a key and of a wait
+    calls, keys, waits, agents  find the record of a call, a key, a wait and an agent's step
     branches, labels, exchanges distinguish parallel tasks and threads
     order, completions          the recorded order of outcomes, and of futures
     legacy                      the replay rules of formats 1 to 3

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 
 from .commands import Command
 from .labels import Branch
+from .operation import AgentStep
 from .program import TaskView
 from .records import StepRecord
 
@@ -54,6 +55,7 @@ class Asked(Event):
     is_side: bool = False  # the caller is a task or thread that the workflow or a step has started
     branch: Branch = Branch()  # noqa: RUF009  # immutable
     modules: Collection[str] = ()  # as in Operation.modules
+    agent: AgentStep | None = None  # the tool call that the question asks to approve
 
 
 @dataclass(slots=True)

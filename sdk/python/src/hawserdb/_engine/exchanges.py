@@ -78,7 +78,12 @@ class Exchanges:
     def ambiguous(self, key: str, op: Operation) -> list[str]:
         """Note that ``op`` takes a record, and return the records that it may be mixed up with."""
         record = self._records.get(key)
-        if not record or op.kind is Kind.SLEEP or op.branch.has_written(record):
+        if (
+            not record
+            or "agent" in record
+            or op.kind is Kind.SLEEP
+            or op.branch.has_written(record)
+        ):
             return []
         if key in self.allowed or record.get("branch") == ANY:
             return []
@@ -95,7 +100,10 @@ class Exchanges:
 
 
 class EqualRequests:
-    """Detects that an agent gets the model's response that a parallel agent has recorded."""
+    """Detects that an agent gets the model's response that a parallel agent has recorded.
+
+    This can happen only with the records of releases up to 0.5.0, which name no call of an agent.
+    """
 
     def __init__(self, records: Records) -> None:
         self._records = records
@@ -109,18 +117,21 @@ class EqualRequests:
             outcomes = [only(records[key], "result", "error") for key in keys]
             if is_ambiguous(keys, outcomes):
                 self._contested |= dict.fromkeys(keys, first)
-        self._foreign: set[str] = set()  # the outcomes that went to a task other than their writer
+        # The outcomes that went to a task other than their writer, by writer and arguments.
+        self._foreign: dict[tuple[str, str], str] = {}
 
     def exchanged(self, key: str, op: Operation) -> str:
         """Note that ``op`` uses a key. If equal requests swap outcomes, return their first key."""
         record = self._records.get(key, {})
+        if "agent" in record:
+            return ""
         is_foreign = bool(record) and label_of(record) not in (op.branch.label, ANY)
         if is_foreign and key in self._contested:
             return self._contested[key]
         if not has_outcome(record):
-            return op.equal_request if op.equal_request in self._foreign else ""
+            return self._foreign.pop((op.branch.label, op.args), "")
         if is_foreign:
-            self._foreign.add(key)
+            self._foreign[label_of(record), op.args] = key
         return ""
 
 

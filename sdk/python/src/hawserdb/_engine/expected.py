@@ -9,6 +9,7 @@ that wrote it or, while that branch is not running, its nearest running ancestor
 
 from __future__ import annotations
 
+import collections
 import functools
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
@@ -16,9 +17,10 @@ from typing import NamedTuple
 from . import kinds
 from .commands import Ask
 from .journal import MAX_SHOWN, JournalView, add_fields, name_of_question, short_digest
-from .labels import ANY, MAIN, UNNUMBERED, Branch, group_of, label_of
+from .labels import ANY, MAIN, UNNUMBERED, Branch, label_of
+from .operation import Operation
 from .program import TaskView
-from .records import Location, Records
+from .records import AgentPlace, Location, Records
 from .revision import NO_REVISION
 from .scope import Scope, Shared, StepState
 from .state import AskedEntry, has_answer
@@ -46,7 +48,9 @@ class Expected:
         self._records = records
         self._positions = {key: position for position, key in enumerate(records)}
         self._answers = missed_answers(scope.shared, scope.outer)
-        self._newcomers: dict[StepState, None] = {}  # the new operations that have not started
+        self._newcomers: set[StepState] = set()  # the new operations that have not started
+        # For each label, the number of those operations in that branch and its descendants.
+        self._astray: collections.Counter[str] = collections.Counter()
         self._steps: dict[str, Missed] = {}  # in the recorded order
         is_retry = (scope.journal.step(scope.outer) or {}).get("failures") if scope.outer else 0
         if is_retry or scope.journal.needs_cleanup:
@@ -62,6 +66,9 @@ class Expected:
     def __bool__(self) -> bool:
         return bool(self._answers or self._steps)
 
+    def __contains__(self, key: str) -> bool:
+        return key in self._steps
+
     def __iter__(self) -> Iterator[Missed]:
         yield from self._answers.values()
         yield from self._steps.values()
@@ -73,11 +80,15 @@ class Expected:
 
     def note_new(self, step: StepState) -> None:
         """Record that the workflow has reached an operation without a record."""
-        self._newcomers[step] = None
+        if self:
+            self._newcomers.add(step)
+            self._astray.update(step.op.branch.lineage)
 
     def note_released(self, step: StepState) -> None:
         """Record that an operation has started or ended."""
-        self._newcomers.pop(step, None)
+        if step in self._newcomers:
+            self._newcomers.remove(step)
+            self._astray.subtract(step.op.branch.lineage)
 
     def is_missed_by(self, branch: Branch) -> bool:
         """Report whether a branch is the keeper of a record that it has not reached."""
@@ -85,25 +96,26 @@ class Expected:
 
     def before(self, step: StepState, tasks: TaskView | None) -> Iterator[Missed]:
         """Yield the records that the replay must reach before a new operation may start."""
-        if not self:
-            return
-        op = step.op
-        has_queue = bool(tasks and tasks.has_queued_tasks)
-        astray = {label for each in self._newcomers for label in each.op.branch.lineage}
-        astray.update(op.branch.lineage)
-        if op.blocks:  # the other tasks cannot catch up while this call waits
-            astray -= {each.op.branch.name for each in self._scope.held}
         for missed in self:
-            keeper = missed.keeper(op.branch)
-            if label_of(missed.location) in (UNNUMBERED, ANY):
-                may_overtake = op.is_side and (has_queue or bool(op.blocks))
-            elif keeper in astray:
-                may_overtake = False
-            else:  # the keeper may wait for a semaphore that the caller holds
-                is_sibling = group_of(keeper) in map(group_of, op.branch.lineage)
-                may_overtake = is_sibling or has_queue or bool(op.blocks)
-            if not may_overtake:
+            if not (_is_in_same_agent(missed, step) or self._may_overtake(step.op, missed, tasks)):
                 yield missed
+
+    def _may_overtake(self, op: Operation, missed: Missed, tasks: TaskView | None) -> bool:
+        """Report whether a record's branch may be delayed, for example by a semaphore."""
+        if not tasks:
+            return False
+        if label_of(missed.location) in (UNNUMBERED, ANY):
+            return bool(op.blocks) or (op.is_side and tasks.has_lock_waiters)
+        keeper = missed.keeper(op.branch)
+        if op.blocks:  # the other tasks cannot catch up while this call waits
+            is_replaying = any(each.op.branch.name == keeper for each in self._scope.held)
+            return is_replaying or keeper not in op.branch.lineage
+        if self._astray[keeper] or keeper in op.branch.lineage:
+            return False
+        if tasks.has_lock_waiters:
+            return True
+        is_own_descendant = op.branch.name in (*missed.location.get("within", ()), MAIN)
+        return not (tasks.is_blocked or is_own_descendant)
 
     def before_return(self) -> list[Missed]:
         """Return the records that the replay must reach before the workflow may succeed.
@@ -143,12 +155,28 @@ class Expected:
         for key in skipped:
             del self._steps[key]
 
+    def supersede(self, place: AgentPlace) -> None:
+        """Stop expecting the approvals of a tool call about which a person is asked again."""
+        self.waive([each for each in self._answers.values() if each.location.get("agent") == place])
+
     def waive(self, missed: Iterable[Missed]) -> None:
         """Record that a person lets the run continue without reaching some records."""
         for each in missed:
             name = name_of_question(each.name) if each.is_answer else each.name
             self.discard(name)
             waive(self._scope.journal, name)
+
+
+def _is_in_same_agent(missed: Missed, step: StepState) -> bool:
+    """Report whether a record and a step belong to one call of an agent.
+
+    The recorded responses determine that call's path, and approval rules may reorder its tools.
+    """
+    if "agent" not in step.base:
+        return False
+    if "agent" in missed.location:
+        return missed.location["agent"]["call"] == step.base["agent"]["call"]
+    return missed.is_answer and "call" in missed.location  # an approval that 0.5.0 has recorded
 
 
 def waive(journal: JournalView, name: str) -> None:
@@ -176,7 +204,7 @@ def divergence_question(journal: JournalView, reached: str, names: Sequence[str]
     shown = [*names[:MAX_SHOWN]]
     listed = ", ".join(map(repr, shown))
     if len(names) > len(shown):
-        listed += f" and {len(names) - len(shown)} more"
+        listed += " and others"
     text = (
         f"The code is unchanged, but the replay has left its record: it has not come to {listed}, "
         f"and has reached {reached}. Continue?"

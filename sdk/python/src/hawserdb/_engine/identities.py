@@ -11,14 +11,15 @@ from __future__ import annotations
 import math
 from collections.abc import Container
 
+from .agents import Agents
 from .branches import Branches, set_follows
-from .calls import Calls
+from .calls import Calls, Doubt
 from .commands import ReadClock
 from .events import Flow, Time
 from .expected import Expected
 from .journal import add_fields, recorded_with, short_digest
 from .keys import Keys
-from .operation import Deadline, Kind, Operation
+from .operation import AgentStep, Deadline, Kind, Operation
 from .program import TaskView
 from .records import (
     Field,
@@ -58,6 +59,7 @@ class Identities:
             key for key in effects if not (key in stale_handlers or was_cancelled(records[key]))
         )
         self.expected = Expected(scope, records, expected)
+        self.agents = Agents(scope, records, scope.recorded_entries())
         self.keys = Keys(scope, records, stale_handlers)
         self.branches = Branches(scope, records, self.calls, self._waits)
         # For each new sleep or receive, the keys of the recorded sleeps or receives that a deploy
@@ -74,6 +76,8 @@ class Identities:
         """
         self._describe(step)
         op = step.op
+        if op.agent:
+            return self._identify_in_agent(step, op.agent)
         if op.has_key:
             step.plain_key = self._named_key(step)
             key = self.keys.reach(step.plain_key, op)
@@ -90,6 +94,25 @@ class Identities:
                 return False
         self.bind(step, key)
         return True
+
+    def _identify_in_agent(self, step: StepState, agent: AgentStep) -> bool:
+        step.plain_key = self._scope.prefix + agent.key
+        if self.agents.has_own_records(agent, step.op):
+            self._bind_in_agent(step, agent, self.agents.next_key(agent))
+        elif self.agents.similar(agent, step.op):
+            return False
+        else:
+            self._bind_in_agent(step, agent, "")
+        return True
+
+    def _bind_in_agent(self, step: StepState, agent: AgentStep, match: str) -> None:
+        scope = self._scope
+        key, step.base["agent"] = self.agents.take(agent, match)
+        if key in scope.shared.running:  # an earlier attempt of the outer step has left it running
+            raise scope.key_conflict(key)
+        uses, _ = scope.seen.get(step.plain_key, (0, ""))
+        self.bind(step, key or scope.new_key(agent.key))
+        scope.seen[step.plain_key] = uses + 1, step.op.args
 
     def _note_replaceable(self, step: StepState) -> None:
         point = self.branches.point(step.op.previous)
@@ -118,8 +141,6 @@ class Identities:
             base["call"] = True
         if op.once:
             base["once"] = True
-        if op.equal_request:
-            base["equal_request"] = op.equal_request
         if len(op.origin.namesakes) > 1:
             others = (name for name in op.origin.namesakes if name != op.function)
             base["others"] = [short_digest(name) for name in others]
@@ -147,6 +168,8 @@ class Identities:
         Records that may belong to queued tasks, such as those behind a semaphore, are left out.
         """
         op = step.op
+        if op.agent:
+            return self.agents.similar(op.agent, op)
         if op.has_key:
             return self.keys.choose(step.plain_key, op.branch).name
         if not op.is_wait:
@@ -159,8 +182,23 @@ class Identities:
                 return key
         return ""
 
+    def doubt(self, step: StepState) -> Doubt | None:
+        """Return the unused records that a new step or child may replace, if there are any."""
+        doubt = self.calls.doubt(step.op, step.base.get("anchor", ""))
+        if not (doubt and step.op.agent and self.agents.has_begun(step.op.agent)):
+            return doubt
+        # With unchanged code, the equal tool calls of other agents are no reason to ask.
+        keys = [
+            key
+            for key in doubt.keys
+            if not (key in self.expected and "agent" in self._scope.records[key])
+        ]
+        return Doubt(keys) if keys else None
+
     def is_certain(self, step: StepState) -> bool:
         """Report whether no other task or thread will need the record from :meth:`similar`."""
+        if step.op.agent:
+            return self.agents.is_certain(step.op.agent)
         return step.op.has_key and self.keys.choose(step.plain_key, step.op.branch).is_certain
 
     def bind(self, step: StepState, key: str) -> None:
@@ -178,6 +216,9 @@ class Identities:
     def borrow(self, step: StepState, key: str) -> None:
         """Give a step the similar record ``key``, or a new key if ``key`` is empty."""
         op = step.op
+        if op.agent:
+            self._bind_in_agent(step, op.agent, key)
+            return
         self.bind(step, self.keys.take(step.plain_key, op, key) if op.has_key else key)
         if key and op.is_wait and not op.has_key:
             self._borrowers.setdefault(identity_of(step.record), []).append(step)

@@ -117,8 +117,7 @@ class Keys:
     def _first_free(self, key: str) -> Choice:
         """Return the next unused record of a key that a framework adapter has chosen.
 
-        It does not matter which task wrote the record, because an agent framework starts its tasks
-        in a different order if a rule for approving tool calls has changed.
+        It does not matter which task wrote the record, because a framework chooses the task.
         """
         uses = self._uses_of(key)
         return Choice(next(iter(uses.free), "") if uses else "")

@@ -59,11 +59,6 @@ def label_of(location: Location) -> str:
     return ANY if is_on_side_branch(location) else MAIN
 
 
-def group_of(label: str) -> str:
-    """Return the part of a label that is equal for branches with one parent and one function."""
-    return label.partition(".")[0]
-
-
 class Owners:
     """For each group of equal operations, the labels of the tasks or threads that recorded one."""
 

@@ -8,6 +8,7 @@ These are rules 4 to 7 of docs/reference/replay.md.
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Collection
 from typing import NamedTuple
 
@@ -21,6 +22,7 @@ from .expected import divergence_question
 from .identities import Identities
 from .journal import (
     KEEP_OR_AGAIN,
+    MAX_SHOWN,
     add_fields,
     in_doubt,
     is_answered,
@@ -29,10 +31,12 @@ from .journal import (
 )
 from .keys import Loan
 from .labels import ANY, UNNUMBERED, Branch, label_of
+from .operation import AgentStep
 from .order import Order
 from .program import TaskView
 from .questions import Repeats
 from .records import (
+    AgentPlace,
     Location,
     Records,
     StepRecord,
@@ -78,10 +82,8 @@ class Matcher(Scope):
         self._unexpected = stale_handlers | optional  # the records that the replay may skip
         self._identities = Identities(self, own, stale_handlers)
         self._expected = self._identities.expected
-        entries = (
-            self.journal.about["asked"][name] for name in shared.recorded_questions.get(outer, ())
-        )
-        self.completions = Completions([*own.values(), *entries])
+        self._agents = self._identities.agents
+        self.completions = Completions([*own.values(), *self.recorded_entries().values()])
         self._order = Order(own, self._unexpected)
         self._is_replay = bool(records or self._expected)
         self._exchanges = Exchanges(own)
@@ -119,8 +121,19 @@ class Matcher(Scope):
     def doubt_about_question(self, text: str, branch: Branch) -> str:
         return "" if self.is_unwinding else self._repeats_of(text).doubt(branch)
 
-    def number_question(self, text: str, branch: Branch) -> str:
-        return self._repeats_of(text).next_text(branch)
+    def next_record(self, step: AgentStep) -> StepRecord:
+        key = self._agents.next_key(step)
+        return (self.journal.step(key) or {}) if key else {}
+
+    def place_of_approval(self, step: AgentStep) -> AgentPlace:
+        return self._agents.place_of_approval(step)
+
+    def next_question(self, text: str, branch: Branch, agent: AgentStep | None) -> str:
+        return self._repeats_of(text).peek(branch, self.place_of_approval(agent) if agent else None)
+
+    def number_question(self, text: str, branch: Branch, agent: AgentStep | None) -> str:
+        place = self.place_of_approval(agent) if agent else None
+        return self._repeats_of(text).next_text(branch, place)
 
     def _repeats_of(self, text: str) -> Repeats:
         if text not in self._repeats:
@@ -135,6 +148,9 @@ class Matcher(Scope):
         recorded = self.journal.about.get("asked", {}).get(name)
         if recorded is None:
             entry["lead"] = lead
+            if asked.agent:
+                entry["agent"] = self.place_of_approval(asked.agent)
+                self._expected.supersede(entry["agent"])
             if self.outer:
                 entry["step"] = self.outer
             if not self._expected.is_missed_by(asked.branch):
@@ -359,8 +375,8 @@ class Matcher(Scope):
             self.journal.put(step.key, record, last=True)
         if op.branch.label == UNNUMBERED or not op.is_exclusive:
             yield from self._allow_exchange(step)
-        if op.is_exclusive and (first := self._equal_requests.exchanged(step.key, op)):
-            yield ask_to_continue(exchange_question(first))
+        if op.agent:
+            yield from self._reconcile_agent(step, op.agent)
         loan = step.plain_key and self._identities.keys.pop_loan(step.plain_key, op.branch)
         if loan:
             yield from self._allow_loan(step.plain_key, loan)
@@ -371,6 +387,22 @@ class Matcher(Scope):
         needs_label = is_exchanged or not op.has_key
         if needs_label and step.record and op.branch.must_relabel(step.record):
             add_fields(self.journal, step.key, {"branch": op.branch.name})
+
+    def _reconcile_agent(self, step: StepState, agent: AgentStep) -> Flow[None]:
+        """Ask a person if agents may get each other's records, and else record the step's owner."""
+        if first := self._equal_requests.exchanged(step.key, step.op):
+            yield ask_to_continue(exchange_question(first))
+        if rivals := self._agents.rivals(agent, step.op):
+            question = exchange_question(self.prefix + agent.call.name)
+            if is_answered(self.journal, question):  # before another branch asks again
+                self._agents.disown(rivals)
+            yield ask_to_continue(question)
+        record = step.record
+        if record and not step.op.has_args_of(record, self.shared.program):
+            return
+        step.base["agent"]["branch"] = self._agents.settle(agent)
+        if record and "agent" not in record:
+            add_fields(self.journal, step.key, only(step.base, "agent"))
 
     def _reconcile_record(self, step: StepState) -> Flow[None]:
         """Adapt a step's record to changed code, or check if a new step is a changed old step."""
@@ -393,14 +425,14 @@ class Matcher(Scope):
         waits for other tasks to reach that recorded call, and asks a person if they do not.
         """
         has_waited = False
-        while doubt := self._identities.calls.doubt(step.op, step.base.get("anchor", "")):
+        while doubt := self._identities.doubt(step):
             key = doubt.keys[0]
             record = self.records[key]
             if doubt.difference:
                 ask = Ask(kinds.MISMATCH, recorded_with(key, doubt.difference), KEEP_OR_AGAIN)
             else:
                 ask = self.replacement_question(step, doubt.keys)
-            ask.is_divergence = any(missed.name == key for missed in self._expected)
+            ask.is_divergence = key in self._expected
             if not self._is_time_to_ask(step, ask.question, record, has_waited=has_waited):
                 yield from self._hold_in_doubt(step)
                 has_waited = True
@@ -449,12 +481,16 @@ class Matcher(Scope):
         If the other branches do not reach them in time, a person must let the operation start.
         """
         has_waited = False
-        while missed := [*self._expected.before(step, step.op.blocks or self._tasks)]:
+        while True:
+            pending = self._expected.before(step, step.op.blocks or self._tasks)
+            missed = [*itertools.islice(pending, MAX_SHOWN + 1)]
+            if not missed:
+                return
             reached = f"{step.key!r} at {step.op.where}"
             ask = divergence_question(self.journal, reached, [each.name for each in missed])
             if self._is_time_to_ask(step, ask.question, missed[0].location, has_waited=has_waited):
                 if is_answered(self.journal, ask.question):  # before another branch asks again
-                    self._expected.waive(missed)
+                    self._expected.waive([*missed, *pending])
                 yield ask
                 return
             yield from self._hold_in_doubt(step)

@@ -55,6 +55,23 @@ class Spelling(NamedTuple):
     state: str = ""  # the digest Origin.state
 
 
+@dataclass(eq=False, frozen=True)
+class AgentCall:
+    """One call of a framework's agent in one execution."""
+
+    name: str  # the agent's key
+    branch: Branch  # the task or thread that has called the agent
+    outer: str  # the key of the step around the call, if any
+
+
+class AgentStep(NamedTuple):
+    """Identifies a step of an agent."""
+
+    call: AgentCall
+    name: str  # identifies the step within the call; equal names are counted
+    key: str  # the proposed key of the record, which identifies the step in releases up to 0.5.0
+
+
 @dataclass(slots=True)
 class Operation:
     """A step, a child run or a wait that the workflow has reached."""
@@ -72,7 +89,7 @@ class Operation:
     is_timed: bool = False
     # A framework adapter chose the key, and parallel tasks must not use it at the same time.
     is_exclusive: bool = False
-    equal_request: str = ""  # as in StepRecord.equal_request
+    agent: AgentStep | None = None
     deadline: Deadline | None = None
     default: StepRecord | None = None  # the outcome of a receive that times out
     child: str = ""  # the id of the awaited child run, if an earlier operation has started it

@@ -48,5 +48,9 @@ class TaskView(Protocol):
         """Whether it is certain that no task can continue until an operation ends."""
 
     @property
+    def has_lock_waiters(self) -> bool:
+        """Whether a task waits for a lock or a semaphore."""
+
+    @property
     def has_queued_tasks(self) -> bool:
         """Whether a task still waits to begin its operations, for example behind a semaphore."""

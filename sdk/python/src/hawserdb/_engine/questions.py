@@ -11,7 +11,7 @@ import itertools
 from .exchanges import exchange_question, is_ambiguous
 from .journal import JournalView, is_answered, name_of_question
 from .labels import ANY, MAIN, UNNUMBERED, Branch, Owners, label_of
-from .records import is_on_side_branch
+from .records import AgentPlace, is_on_side_branch
 from .scope import Shared, numbered
 from .state import AskedEntry, has_answer
 
@@ -28,6 +28,8 @@ class Repeats:
         self._owners = Owners()
         self._outer = outer
         self._entries: dict[int, AskedEntry] = {}
+        # The unused numbers of approvals, by the agent's call and step.
+        self._approvals: dict[tuple[int, str], list[int]] = collections.defaultdict(list)
         self._takers: set[str] = set()  # the branches that have got an answer without proof
         # For each recorded number that this replay has not used, the label of the task or thread
         # that asked that question.
@@ -47,6 +49,9 @@ class Repeats:
         return text_in_step(self._journal, numbered(self._text, number), self._outer)
 
     def _add(self, number: int, entry: AskedEntry) -> None:
+        if place := entry.get("agent"):
+            self._approvals[place["call"], place["step"]].append(number)
+            return
         label = label_of(entry)
         self._entries[number] = entry.copy()
         self._free[number] = label
@@ -93,9 +98,18 @@ class Repeats:
         )
         return own[0] if own else next(others, self._new_number)
 
-    def next_text(self, branch: Branch) -> str:
+    def _approvals_at(self, place: AgentPlace | None) -> list[int]:
+        return self._approvals[place["call"], place["step"]] if place else []
+
+    def peek(self, branch: Branch, place: AgentPlace | None) -> str:
+        """Return the text that :meth:`next_text` will return."""
+        own = self._approvals_at(place)
+        return numbered(self._text, own[0] if own else self._next_number(branch))
+
+    def next_text(self, branch: Branch, place: AgentPlace | None) -> str:
         """Return the numbered text for the next time that a task or thread asks this question."""
-        number = self._next_number(branch)
+        own = self._approvals_at(place)
+        number = own.pop(0) if own else self._next_number(branch)
         self._free.pop(number, None)
         self._new_number = max(self._new_number, number + 1)
         return numbered(self._text, number)

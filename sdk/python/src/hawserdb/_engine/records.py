@@ -28,6 +28,15 @@ class Sources(TypedDict):
     digests: dict[str, str]  # by the names of the modules
 
 
+class AgentPlace(TypedDict):
+    """The call of an agent to which a step or an approval belongs; see agents.py."""
+
+    name: str  # the agent's key
+    call: int  # distinguishes the calls of all agents in a scope
+    branch: str  # the label of the task or thread that has called the agent
+    step: str  # the name of the step within that call
+
+
 class Location(TypedDict, total=False):
     """The position of an operation or a question in the workflow, from format 4 on."""
 
@@ -48,6 +57,7 @@ class Location(TypedDict, total=False):
     # A digest of the key of the last outcome before a question, or before the start of the branch
     # of an operation. It is absent if it equals the anchor.
     follows: str
+    agent: AgentPlace
     revision: int  # the last revision of the code that has reached this position; absent for 0
     sources: Sources  # the files that have first called an operation here
     collected: dict[str, int]  # the ranks of the futures that as_completed has yielded up to here
@@ -88,6 +98,7 @@ class StepRecord(_Nesting, Location, Result, total=False):
     # The workflow reused a key, so the engine appended " #n"; 0.4.0 did not write this flag.
     repeat: bool
     # The key of an equal model request that an agent with the same key made in a parallel branch.
+    # Only 0.5.0 wrote it.
     equal_request: str
     # Digests of the values in the objects that a decorated step uses, such as self: Origin.owner
     # and Origin.state.
@@ -174,7 +185,7 @@ Field = Literal[
     "started", "again", "abandoned", "error", "inner", "streamed", "unkept", "timed_out",
     "attached", "cancelled", "unseen", "after", "at", "timers", "optional", "bypassed", "lent",
     "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children",
-    "equal_request", "within", "follows", "revision", "sources", "collected", "skipped",
+    "equal_request", "within", "follows", "revision", "sources", "collected", "skipped", "agent",
 ]  # fmt: skip
 
 Records = Mapping[str, StepRecord]

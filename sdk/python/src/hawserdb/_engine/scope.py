@@ -19,10 +19,11 @@ from .completions import Completions
 from .events import Answer, Asked, Flow, Returned
 from .journal import KEEP_OR_AGAIN, MAX_SHOWN, JournalView, name_of_question
 from .labels import Branch
-from .operation import Operation, Settings
+from .operation import AgentStep, Operation, Settings
 from .program import Program, TaskView
-from .records import Records, StepRecord
+from .records import AgentPlace, Records, StepRecord
 from .revision import Revision
+from .state import AskedEntry
 
 # A replay measures how long it has waited for the workflow to reach a recorded step, and gives up
 # after a timeout. A gap between two engine events adds at most this many seconds to that time,
@@ -264,13 +265,23 @@ class Scope(abc.ABC):
             "give each step a unique key"
         )
 
-    def next_record(self, key: str) -> StepRecord:
-        """Return the record that the next use of a key will get, or an empty record.
+    def next_record(self, step: AgentStep) -> StepRecord:
+        """Return the record that an agent's step will get, or an empty record.
 
         Framework adapters use this to inspect a step's record before they run the step.
         """
+        key = self.prefix + step.key
         count, _ = self.seen.get(key, (0, ""))
         return self.journal.step(numbered(key, count + 1)) or {}
+
+    def place_of_approval(self, step: AgentStep) -> AgentPlace | None:
+        """Return the field "agent" for the approval of a tool call. Old formats have none."""
+        return None
+
+    def recorded_entries(self) -> dict[str, AskedEntry]:
+        """Return the entries of the questions that were asked in this scope, by short name."""
+        asked = self.journal.about.get("asked", {})
+        return {name: entry for name, entry in asked.items() if entry.get("step", "") == self.outer}
 
     def new_key(self, name: str) -> str:
         """Return an unused key for an operation to which the workflow gave no key.
@@ -297,7 +308,11 @@ class Scope(abc.ABC):
         """Return a question that a person must answer before a task asks ``text``, if any."""
         return ""
 
-    def number_question(self, text: str, branch: Branch) -> str:
+    def next_question(self, text: str, branch: Branch, agent: AgentStep | None) -> str:
+        """Return the text that the next use of a question will get."""
+        return numbered(text, self._questions[text] + 1)
+
+    def number_question(self, text: str, branch: Branch, agent: AgentStep | None) -> str:
         """Return the text of a question that the workflow asks, with " #n" if it is a repeat."""
         refers_to_first = self._questions[text] and self.is_in_old_part()
         if not refers_to_first:

@@ -22,7 +22,7 @@ from .._engine import kinds
 from .._engine.events import Asked
 from .._engine.journal import is_answered, name_of_question
 from .._engine.labels import UNNUMBERED
-from .._engine.operation import Deadline, Kind
+from .._engine.operation import AgentStep, Deadline, Kind
 from .._engine.questions import text_in_step
 from .._engine.scope import RECEIVE, SLEEP
 from ._asyncio.async_steps import AsyncStep, StepScheduler
@@ -149,13 +149,11 @@ class Run:
         policy = Policy(once, retries, pause, timeout)
         return cast("T", self._perform(StepCall(key, call, args, policy, kwargs)))
 
-    def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
-        """Perform a step on behalf of an adapter for an AI agent framework.
-
-        Concurrent tasks or threads must not use the same key, because a person's approval could
-        then reach the wrong AI agent.
-        """
-        return self._perform(StepCall(key, call, args, policy, is_exclusive=True))
+    def _step(
+        self, key: str | AgentStep, call: Callable[..., Any], args: Sequence[Any], policy: Policy
+    ) -> Any:
+        """Perform a step on behalf of an adapter for an AI agent framework."""
+        return self._perform(_adapter_step(key, call, args, policy))
 
     def _perform(self, call: StepCall) -> Any:
         step = Step(self._execution, call)
@@ -244,21 +242,22 @@ class Run:
         """
         return self._ask(self._number(question), choices, timeout, default, data)
 
-    def _number(self, question: str) -> str:
+    def _number(self, question: str, agent: AgentStep | None = None) -> str:
         """Return the text of a question, with a suffix such as ``#2`` if it was asked before."""
         execution = self._execution
         scope = execution.scope()
         branch = execution.branch_of(is_side=execution.is_side(branch_of_caller()))
-        if branch.label == UNNUMBERED:
+        if branch.label == UNNUMBERED and not agent:
             execution.labels_of_caller().check_unnumbered_call(
                 str(question), str(question), branch.name
             )
+        if branch.label == UNNUMBERED or not agent:  # a framework may ask from another task
+            with execution.journal.changing:
+                doubt = scope.doubt_about_question(str(question), branch)
+            if doubt:
+                execution.ask(kinds.CHANGED, doubt, ["continue"])
         with execution.journal.changing:
-            doubt = scope.doubt_about_question(str(question), branch)
-        if doubt:
-            execution.ask(kinds.CHANGED, doubt, ["continue"])
-        with execution.journal.changing:
-            return printable(scope.number_question(str(question), branch))
+            return printable(scope.number_question(str(question), branch, agent))
 
     def _ask(
         self,
@@ -267,6 +266,7 @@ class Run:
         timeout: When | None = None,
         default: Any = None,
         data: Any = None,
+        agent: AgentStep | None = None,
     ) -> Any:
         execution = self._execution
         deadline = _timeout_of(timeout)
@@ -277,7 +277,9 @@ class Run:
             branch = execution.branch_of(is_side=is_side)
             handles_error = bool(execution.errors.handled())
             modules = execution.labels_of_caller().call_site(branch.name).modules
-            asked = Asked(question, previous.get() or "", handles_error, is_side, branch, modules)
+            asked = Asked(
+                question, previous.get() or "", handles_error, is_side, branch, modules, agent
+            )
             execution.replay.feed(scope, asked)
         execution.errors.note_handler(name_of_question(question))
         if previous.get() is not None:
@@ -438,6 +440,14 @@ class Run:
         return self._execution.scope().is_in_old_part()
 
 
+def _adapter_step(
+    key: str | AgentStep, call: Callable[..., Any], args: Sequence[Any], policy: Policy
+) -> StepCall:
+    if isinstance(key, str):
+        return StepCall(key, call, args, policy, is_exclusive=True)
+    return StepCall(key.key, call, args, policy, is_exclusive=True, agent=key)
+
+
 def _waiting(
     kind: Kind, name: str, args: Sequence[Any] = (), *, is_keyless: bool = True, **fields: Any
 ) -> StepCall:
@@ -587,9 +597,9 @@ class AsyncRun:
         return await self.sync._perform_async(StepCall(key, call, args, policy, kwargs))
 
     async def _step(
-        self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy
+        self, key: str | AgentStep, call: Callable[..., Any], args: Sequence[Any], policy: Policy
     ) -> Any:
-        return await self.sync._perform_async(StepCall(key, call, args, policy, is_exclusive=True))
+        return await self.sync._perform_async(_adapter_step(key, call, args, policy))
 
     async def stream(self, value: Any) -> None:
         """Append a value to the run's output stream.
@@ -618,10 +628,20 @@ class AsyncRun:
 
         See :meth:`durable.Run.ask` for parameters and errors.
         """
-        question = self.sync._number(question)
+        return await self._ask(self.sync._number(question), choices, timeout, default, data)
+
+    async def _ask(
+        self,
+        question: str,
+        choices: Sequence[Any],
+        timeout: When | None = None,
+        default: Any = None,
+        data: Any = None,
+        agent: AgentStep | None = None,
+    ) -> Any:
         self.sync._scheduler().record_cancellations()
         try:
-            return self.sync._ask(question, choices, timeout, default, data)
+            return self.sync._ask(question, choices, timeout, default, data, agent)
         except Unwound:
             # The run was cancelled. Raise Unwound again from a placeholder step, because a step
             # first lets the workflow's other tasks reach their on_cancel calls.

@@ -10,17 +10,17 @@ import collections
 import contextlib
 import functools
 import json
-import secrets
 import threading
-import weakref
 from collections.abc import Awaitable, Callable, Collection, Mapping
-from typing import Annotated, Any
+from typing import Any
 
+from .._adapters.agent_call import begin_call, step_of
 from .._adapters.approval import Approvals, Recorded, ToolCall
 from .._adapters.context import TrackedStep, ignores_instructions
 from .._adapters.text_stream import StepText
 from .._base.extra import extra
 from .._codec import state as _state
+from .._engine.operation import AgentStep
 from ..durable import AsyncRun, Run
 from ..durable._driver.execution import inside, setting
 from ..durable._driver.policy import Policy
@@ -32,7 +32,7 @@ from . import compat
 
 with compat.RELEASE.checked({}):
     from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
-    from langchain.agents.middleware.types import PrivateStateAttr, ToolCallRequest
+    from langchain.agents.middleware.types import ToolCallRequest
     from langchain_core.messages import (
         BaseMessage,
         SystemMessage,
@@ -43,21 +43,17 @@ with compat.RELEASE.checked({}):
     from langchain_core.outputs import ChatGeneration, LLMResult
     from langchain_core.runnables.config import merge_configs, var_child_runnable_config
     from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
-    from langgraph.managed.base import ManagedValue
     from langgraph.types import Command
-    from typing_extensions import NotRequired, TypedDict
 
     from .._adapters.langchain_tokens import ModelCalls, TokenHandler
+    from .invocation import Invocation, current_invocation, schema_with
 
 COMMANDS = JsonPlusSerializer()
-# A state field with the middleware's token; it appears in no input, output or checkpoint.
-FIELD = "hawser_middleware"
 # The name in errors for the only code in a model step that receives the context.
 MODEL = "the middleware after HawserMiddleware"
 
 Result = ToolMessage | Command[Any]
 
-_by_token: weakref.WeakValueDictionary[str, HawserMiddleware] = weakref.WeakValueDictionary()
 # A worker starts runs on several threads, and a method that is wrapped twice records twice.
 _patching = threading.Lock()
 
@@ -66,7 +62,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
     """Records each model response and each tool result as a step of a durable run.
 
     Put it last in the middleware list of an agent that is invoked within the run. ``ask`` names the
-    tools that need a person's approval, and ``key`` distinguishes two agents in one run. Calls that
+    tools that need a person's approval, and ``key`` names the agent in the records. Calls that
     other middleware makes to chat models, such as summaries, are steps too. Changes that tools make
     in place to ``runtime.context`` or to the values of the state are recorded with their results.
     With ``stream``, the model's text goes to the run's output stream while the model writes it.
@@ -81,17 +77,9 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         stream: bool = False,
     ) -> None:
         self._run, self._ask, self._key, self._stream = run, ask, key, stream
-        self._model_policy = Policy(agent=key)
         self._counts: collections.Counter[str] = collections.Counter()
-        # Whether each call that needs an approval may run.
-        self._decisions: dict[tuple[int, str, str], bool] = {}
-        self._is_replaying = True  # the last response of the model came from a record
-        # The values of the agent's state; LangGraph passes each node a new dict of them.
-        self._state: dict[str, Any] = {}
         self._attempt = inside.get()  # the attempt of the step that encloses the agent, if any
-        token = secrets.token_hex(8)
-        _by_token[token] = self
-        self.state_schema = _schema_with(token)
+        self.state_schema = schema_with(self._begin)
         with _patching:
             _record_other_calls()
 
@@ -101,14 +89,14 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         """Return the recorded response, or call the model."""
 
         def ask(_: Any) -> Any:
-            self._is_replaying = False
+            invocation.is_replaying = False
             with self._streaming():
                 return _dump(handler(request))
 
-        self._is_replaying = True
+        invocation = self._begin_response()
         step = self._tracked(self._sync, MODEL, request)
         key, asked = self._next("answer"), [self._asked(request)]
-        return _answer(request, step.call(key, ask, asked, self._model_policy))
+        return _answer(request, step.call(key, ask, asked))
 
     async def awrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[..., Awaitable[ModelResponse[Any]]]
@@ -116,27 +104,27 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         """Return the recorded response, or call the model."""
 
         async def ask(_: Any) -> Any:
-            self._is_replaying = False
+            invocation.is_replaying = False
             with self._streaming():
                 return _dump(await handler(request))
 
-        self._is_replaying = True
+        invocation = self._begin_response()
         step = self._tracked(self._async, MODEL, request)
         key, asked = self._next("answer"), [self._asked(request)]
-        return _answer(request, await step.acall(key, ask, asked, self._model_policy))
+        return _answer(request, await step.acall(key, ask, asked))
 
     def wrap_tool_call(self, request: ToolCallRequest, handler: Callable[..., Result]) -> Result:
         """Return the recorded result, or call the tool."""
-        run, decision = self._sync, self._decision_key(request)
-        if self._must_ask(request):
-            self._decisions[decision] = Approvals(run).allows(_call_of(request))
-        if not self._decisions.get(decision, True):
+        run, decisions = self._sync, self._invocation.decisions
+        key = self._step_of(request)
+        decision = key, repr(request.tool_call["args"])  # it also counts for retries of the call
+        if decision not in decisions and self._must_ask(request, key):
+            decisions[decision] = Approvals(run).allows(_call_of(request, key))
+        if not decisions.get(decision, True):
             return _refusal(request)
         step = self._tracked(run, f"tool {request.tool_call['name']!r}", request)
         return _result(
-            step.call(
-                _key(request), lambda _: _plain(handler(request)), [request.tool_call["args"]]
-            )
+            step.call(key, lambda _: _plain(handler(request)), [request.tool_call["args"]])
         )
 
     async def awrap_tool_call(
@@ -147,34 +135,53 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         async def call(_: Any) -> Any:
             return _plain(await handler(request))
 
-        run, decision = self._async, self._decision_key(request)
-        if self._must_ask(request):
-            self._decisions[decision] = await Approvals(run).aallows(_call_of(request))
-        if not self._decisions.get(decision, True):
+        run, decisions = self._async, self._invocation.decisions
+        key = self._step_of(request)
+        decision = key, repr(request.tool_call["args"])
+        if decision not in decisions and self._must_ask(request, key):
+            decisions[decision] = await Approvals(run).aallows(_call_of(request, key))
+        if not decisions.get(decision, True):
             return _refusal(request)
         step = self._tracked(run, f"tool {request.tool_call['name']!r}", request)
-        return _result(await step.acall(_key(request), call, [request.tool_call["args"]]))
+        return _result(await step.acall(key, call, [request.tool_call["args"]]))
 
-    def _must_ask(self, request: ToolCallRequest) -> bool:
-        """Report whether a call needs a decision.
+    def _begin(self) -> Invocation:
+        return Invocation(self, begin_call(self._run, self._key))
 
-        A call that other middleware retries keeps its decision.
-        """
-        if self._decision_key(request) in self._decisions:
-            return False
+    @functools.cached_property
+    def _default(self) -> Invocation:
+        """The invocation for hooks that other code calls in place of the agent's graph."""
+        return self._begin()
+
+    @property
+    def _invocation(self) -> Invocation:
+        invocation = current_invocation()
+        return invocation if invocation and invocation.middleware is self else self._default
+
+    def _begin_response(self) -> Invocation:
+        invocation = self._invocation
+        invocation.responses += 1
+        invocation.is_replaying = True
+        return invocation
+
+    def _step_of(self, request: ToolCallRequest) -> AgentStep:
+        """Return the step of a tool call in the latest response."""
+        invocation = self._invocation
+        key = f"{request.tool_call['name']} {request.tool_call['id']}"
+        return step_of(invocation.call, f"{invocation.responses}{_position(request)}: {key}", key)
+
+    def _must_ask(self, request: ToolCallRequest, step: AgentStep) -> bool:
+        """Report whether a call needs a decision."""
         if request.tool_call["name"] in self._ask:
             return True
         try:
-            call = _call_of(request)  # only its arguments show that a call repeats a refused call
+            call = _call_of(request, step)  # only its arguments show that it repeats a refused call
         except (TypeError, ValueError):  # other middleware has added arguments that are not JSON
-            call = ToolCall(request.tool_call["name"], request.tool_call["id"], [_key(request)])
-        if self._is_replaying and Approvals(self._run).has_skipped_question(call):
+            call = ToolCall(request.tool_call["name"], request.tool_call["id"], [step])
+        if self._invocation.is_replaying and Approvals(self._run).has_skipped_question(call):
             # For example, a deploy has removed HumanInTheLoopMiddleware.
             return True
         return Approvals(self._run).recorded(call) is Recorded.QUESTION
-
-    def _decision_key(self, request: ToolCallRequest) -> tuple[int, str, str]:
-        return self._counts["answer"], _key(request), repr(request.tool_call["args"])
 
     def _streaming(self) -> contextlib.AbstractContextManager[None]:
         """Return a block in which chat models stream to the caller's step, if requested."""
@@ -189,9 +196,10 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
     def _tracked(
         self, run: Run | AsyncRun, label: str, request: ModelRequest[Any] | ToolCallRequest
     ) -> TrackedStep:
-        self._state.update(request.state if isinstance(request.state, Mapping) else {})
+        state = self._invocation.state
+        state.update(request.state if isinstance(request.state, Mapping) else {})
         return TrackedStep(
-            run, label, context=getattr(request.runtime, "context", None), state=self._state
+            run, label, context=getattr(request.runtime, "context", None), state=state
         )
 
     def _asked(self, request: ModelRequest[Any]) -> list[Any]:
@@ -227,30 +235,18 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
             raise TypeError("the workflow is not a coroutine function; use agent.invoke(...)")
         return self._run
 
-    def _next(self, kind: str) -> str:
+    def _next(self, kind: str) -> AgentStep:
         self._counts[kind] += 1
-        return f"{self._key}: {kind} {self._counts[kind]}"
+        return step_of(self._invocation.call, kind, f"{self._key}: {kind} {self._counts[kind]}")
 
 
-def _schema_with(token: str) -> Any:
-    """Return a state schema through which each node of the agent can find the middleware."""
-
-    class Token(ManagedValue[str]):
-        @staticmethod
-        def get(scratchpad: Any) -> str:
-            return token
-
-    make: Any = TypedDict
-    return make("HawserState", {FIELD: NotRequired[Annotated[str, PrivateStateAttr, Token]]})
-
-
-def _other_call() -> tuple[HawserMiddleware, str] | None:
+def _other_call() -> tuple[HawserMiddleware, AgentStep] | None:
     """Return the middleware and step key for a model call outside an agent's steps, or None."""
     config = var_child_runnable_config.get() or {}
-    try:
-        middleware = _by_token[compat.read_state(config, FIELD)]
-    except KeyError:  # the call is in no graph, or in a graph without the middleware
+    invocation = current_invocation()
+    if not invocation:
         return None
+    middleware = invocation.middleware
     if inside.get() is not middleware._attempt:
         return None
     key = middleware._next(config.get("metadata", {}).get("langgraph_node", "model"))
@@ -325,13 +321,19 @@ def _is_instruction(message: BaseMessage) -> bool:
     )
 
 
-def _key(request: ToolCallRequest) -> str:
-    return f"{request.tool_call['name']} {request.tool_call['id']}"
+def _position(request: ToolCallRequest) -> str:
+    """Return a suffix for the position of a call whose response uses its id twice, or else ""."""
+    messages = request.state.get("messages", ()) if isinstance(request.state, Mapping) else ()
+    calls = next((each.tool_calls for each in reversed(messages) if each.type == "ai"), ())
+    if sum(call["id"] == request.tool_call["id"] for call in calls) < 2:
+        return ""
+    # The agent starts one task for each call, in the order of the response.
+    return f".{request.runtime.config['metadata']['langgraph_path'][1]}"
 
 
-def _call_of(request: ToolCallRequest) -> ToolCall:
+def _call_of(request: ToolCallRequest, step: AgentStep) -> ToolCall:
     call = request.tool_call
-    return ToolCall(call["name"], call["id"], [_key(request)], json.dumps(call["args"]))
+    return ToolCall(call["name"], call["id"], [step], json.dumps(call["args"]))
 
 
 def _refusal(request: ToolCallRequest) -> ToolMessage:

@@ -25,18 +25,19 @@ with LANGCHAIN_CORE.checked(PARTS):
     from langchain_core.outputs import LLMResult
     from langchain_core.runnables import RunnableConfig
 
-with LANGGRAPH.checked({}):
+with LANGGRAPH.checked({"langgraph.pregel._algo.local_read": "scratchpad channels"}):
     from langgraph._internal._constants import CONFIG_KEY_READ
 
 Batches = list[list[BaseMessage]]
 
 
-def read_state(config: RunnableConfig, field: str) -> Any:
-    """Return a field of the state of the calling graph, or raise KeyError.
+def channel_of(config: RunnableConfig, field: str) -> Any:
+    """Return the channel for a field of the calling graph's state, or raise KeyError.
 
-    A model's call receives only the config.
+    A model's call receives only the config, and an empty channel appears in no state.
     """
-    return config["configurable"][CONFIG_KEY_READ]([field])[field]
+    _, channels, *_ = config["configurable"][CONFIG_KEY_READ].args
+    return channels[field]
 
 
 def wrap_chat_models(

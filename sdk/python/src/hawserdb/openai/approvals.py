@@ -15,10 +15,12 @@ from typing import Any
 from agents import ApplyPatchTool, CustomTool, FunctionTool, HostedMCPTool, ShellTool, Tool
 
 from .._adapters.approval import Approvals, Recorded, ToolCall
+from .._engine.operation import AgentStep
 from ..durable import AsyncRun
 from . import compat
 
 Rule = bool | Callable[..., Any]  # the setting ``needs_approval`` of a tool
+FirstSteps = Callable[[str | None, str | None], Sequence[AgentStep]]  # takes a tool and a call id
 
 
 class Overrides:
@@ -28,10 +30,8 @@ class Overrides:
     the SDK demands an approval for all arguments that the function cannot inspect.
     """
 
-    def __init__(
-        self, run: AsyncRun, keys_of: Callable[[str | None, str | None], Sequence[str]]
-    ) -> None:
-        self._run, self._keys_of = run, keys_of
+    def __init__(self, run: AsyncRun, first_steps: FirstSteps) -> None:
+        self._run, self._first_steps = run, first_steps
         self._originals: list[tuple[Tool, dict[str, Any]]] = []
 
     def apply(self, tools: Sequence[Tool], output: Iterable[Mapping[str, Any]]) -> None:
@@ -41,13 +41,14 @@ class Overrides:
         for item in output:
             name, kind = item.get("name", ""), item.get("type")
             if kind in ("function_call", "custom_tool_call"):
-                call = ToolCall(name, item.get("call_id"), self._keys_of(name, item.get("call_id")))
+                call = ToolCall(
+                    name, item.get("call_id"), self._first_steps(name, item.get("call_id"))
+                )
                 calls.setdefault(name, {})[call.id or ""] = approvals.recorded(call)
-            elif (
-                kind == "mcp_approval_request"
-                and approvals.recorded(ToolCall(name, item.get("id"), ())) is Recorded.QUESTION
-            ):
-                self._ask_instead_of_callback(tools, item.get("server_label"))
+            elif kind == "mcp_approval_request":
+                call = ToolCall(name, item.get("id"), self._first_steps(name, item.get("id")))
+                if approvals.recorded(call) is Recorded.QUESTION:
+                    self._ask_instead_of_callback(tools, item.get("server_label"))
         for tool in tools:
             recorded = calls.get(tool.name, {})
             if set(recorded.values()) <= {Recorded.NOTHING}:
@@ -86,22 +87,27 @@ class Overrides:
 
 
 def follow_journal(
-    run: AsyncRun, tool: ShellTool | ApplyPatchTool, key_of: Callable[[Any, str], str]
+    run: AsyncRun,
+    tool: ShellTool | ApplyPatchTool,
+    first_steps: FirstSteps,
+    steps_of: Callable[[Any], Sequence[AgentStep]] = lambda _: (),
 ) -> None:
     """Wrap the rule and the callback of the adapter's copy of a tool.
 
-    ``key_of`` returns the step key of an action.
+    ``steps_of`` returns the steps of an action, if these differ from the step of its call.
     """
     rule = tool.needs_approval
 
+    def recorded(call_id: str, *others: AgentStep) -> Recorded:
+        steps = [*first_steps(tool.name, call_id), *others]
+        return Approvals(run).recorded(ToolCall(tool.name, call_id, steps))
+
     async def needs_approval(context: Any, action: Any, call_id: str) -> bool:
-        recorded = Approvals(run).recorded(ToolCall(tool.name, call_id, [key_of(action, call_id)]))
-        return await _needs_approval(recorded, rule, context, action, call_id)
+        found = recorded(call_id, *steps_of(action))
+        return await _needs_approval(found, rule, context, action, call_id)
 
     tool.needs_approval = needs_approval
-    tool.on_approval = _unless_asked(
-        tool.on_approval, lambda call_id: Approvals(run).recorded(ToolCall(tool.name, call_id, ()))
-    )
+    tool.on_approval = _unless_asked(tool.on_approval, recorded)
 
 
 def _rule_for(recorded: Mapping[str, Recorded], rule: Rule) -> Rule:

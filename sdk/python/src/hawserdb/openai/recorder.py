@@ -20,6 +20,7 @@ from agents import (
 )
 from agents.tool_context import ToolContext
 
+from .._engine.operation import AgentStep
 from . import compat, tools
 from .steps import RecordedSession, Steps, recorded_model
 
@@ -70,14 +71,15 @@ class Recorder:
             compat.with_methods(clone, get_mcp_tools=get_mcp_tools)
         return self._agents[id(agent)][1]
 
-    def keys_of(self, item: ToolApprovalItem) -> list[str]:
-        """Return the keys of the steps with which an interrupted call can begin.
+    def first_steps(self, item: ToolApprovalItem) -> list[AgentStep]:
+        """Return the steps with which an interrupted call can begin."""
+        return (self._steps_of(item.agent) or self._steps).first_steps(item.name, item.call_id)
 
-        Its agent may be used as a tool.
-        """
-        if id(item.agent) in self._agents and self._agents[id(item.agent)][1] is item.agent:
-            return self._steps.keys_of(item.name, item.call_id)
-        return [key for inner in self._inner.values() for key in inner.keys_of(item)]
+    def _steps_of(self, agent: Agent[Any]) -> Steps | None:
+        """Return the steps of a recording copy, which may be used as a tool."""
+        if id(agent) in self._agents and self._agents[id(agent)][1] is agent:
+            return self._steps
+        return next(filter(None, (inner._steps_of(agent) for inner in self._inner.values())), None)
 
     def close(self) -> None:
         """Restore the approval rules of tools that are not copies, such as those of a sandbox."""
@@ -113,7 +115,8 @@ class Recorder:
         self._steps.inner_agents[tool.name] = agent.name
 
         async def invoke(context: ToolContext[Any], arguments: str) -> Any:
-            key = self._steps.tool_key(tool.name, context.tool_call_id)
+            step = self._steps.of_tool(tool.name, context.tool_call_id)
+            key = step.key
             if key not in self._inner and "result" in (run.sync._execution.journal.step(key) or {}):
                 # Release 0.1.0 has recorded the call.
                 result = await as_one_step.on_invoke_tool(context, arguments)
@@ -126,7 +129,7 @@ class Recorder:
                     config = given.get("run_config") or RunConfig()
                     if isinstance(config.model_provider, _Provider):
                         config = config.model_provider.config
-                    self._inner[key] = Recorder(Steps(run, agent.name, f"{key} / "), config)
+                    self._inner[key] = Recorder(Steps(run, agent.name, step), config)
                 return self._inner[key].agent(agent), self._inner[key].options(given)
 
             with compat.intercepting(agent, prepare):

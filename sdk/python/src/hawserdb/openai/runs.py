@@ -41,7 +41,7 @@ async def run_agent(
 
     Each model response, each tool result and each use of the ``session`` is a step of the run, and
     is not repeated. Changes that tools make to ``context`` are recorded with their results. Tools
-    that need an approval ask a person. ``key`` distinguishes two calls of the same agent; the
+    that need an approval ask a person. ``key`` names the agent in the run's records; the
     default is the agent's name. With ``stream``, the model's text goes to the run's output stream
     while the model writes it.
     """
@@ -151,7 +151,9 @@ async def _ask(
                 )
             )
         if await Approvals(run).aallows(
-            ToolCall(item.name, item.call_id, recorder.keys_of(item), arguments, item.agent.name)
+            ToolCall(
+                item.name, item.call_id, recorder.first_steps(item), arguments, item.agent.name
+            )
         ):
             state.approve(item)
         else:

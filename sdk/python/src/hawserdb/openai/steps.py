@@ -16,7 +16,9 @@ from agents import Model, ModelResponse, RunContextWrapper, Tool, TResponseInput
 from agents.items import TResponseOutputItem, TResponseStreamEvent
 from pydantic import TypeAdapter
 
+from .._adapters.agent_call import begin_call, step_of
 from .._adapters.context import TrackedStep, ignores_instructions
+from .._engine.operation import AgentStep
 from ..durable import AsyncRun
 from ..durable._driver.policy import Policy
 from . import compat
@@ -34,51 +36,59 @@ PARTS = ("delta", "logprobs", "sequence_number", "obfuscation")
 class Steps:
     """Names the steps of one agent call.
 
-    ``outer`` is the key prefix if the agent is itself used as a tool.
+    ``outer`` is the tool call if the agent is itself used as a tool.
     """
 
-    def __init__(self, run: AsyncRun, key: str, outer: str = "", *, stream: bool = False) -> None:
-        self.run, self.outer, self._key = run, outer, outer + key
+    def __init__(
+        self, run: AsyncRun, key: str, outer: AgentStep | None = None, *, stream: bool = False
+    ) -> None:
+        self.run = run
+        self._call = outer.call if outer else begin_call(run, key)
+        self._prefix = f"{outer.key} / " if outer else ""
+        self._key = self._prefix + key
         self.stream = stream  # whether the text of responses goes to the run's output stream
-        self.model_policy = Policy(agent=self._key)
         self._counts: collections.Counter[str] = collections.Counter()
         self.context: Any = None  # the ``context`` argument of the runner
         # The names of the agents that are used as tools, by the name of the tool.
         self.inner_agents: dict[str, str] = {}
-        self.overrides = Overrides(run, self.keys_of)
+        self.overrides = Overrides(run, self.first_steps)
 
-    def tool_key(self, tool: str | None, call_id: str | None) -> str:
-        """Return the key of the step of a tool call."""
-        return f"{self.outer}{tool} {call_id}"
+    def _step(self, key: str) -> AgentStep:
+        """Return the step with a key. The SDK rejects a model that repeats the id of a call."""
+        return step_of(self._call, key, key)
 
-    def keys_of(self, tool: str | None, call_id: str | None) -> list[str]:
-        """Return the keys of the steps with which a tool call can begin.
+    def of_tool(self, tool: str | None, call_id: str | None) -> AgentStep:
+        """Return the step of a tool call."""
+        return self._step(f"{self._prefix}{tool} {call_id}")
+
+    def first_steps(self, tool: str | None, call_id: str | None) -> list[AgentStep]:
+        """Return the steps with which a tool call can begin.
 
         An agent that is a tool begins with its model.
         """
-        key = self.tool_key(tool, call_id)
+        step = self.of_tool(tool, call_id)
         if tool not in self.inner_agents:
-            return [key]
-        return [
-            key,
-            *(
-                f"{key} / {self.inner_agents[tool]}: {kind} 1"
-                for kind in ("answer", "streamed answer")
-            ),
-        ]
+            return [step]
+        agent = f"{step.key} / {self.inner_agents[tool]}"
+        return [step, *(self._step(f"{agent}: {kind} 1") for kind in ("answer", "streamed answer"))]
 
-    def peek(self, kind: str) -> str:
-        """Return the key that :meth:`next` will return."""
-        return f"{self._key}: {kind} {self._counts[kind] + 1}"
+    def peek(self, kind: str) -> AgentStep:
+        """Return the step that :meth:`next` will return."""
+        return self._step(f"{self._key}: {kind} {self._counts[kind] + 1}")
 
-    def next(self, kind: str) -> str:
-        """Return the key of the next step of a kind."""
-        key = self.peek(kind)
+    def next(self, kind: str) -> AgentStep:
+        """Return the next step of a kind."""
+        step = self.peek(kind)
         self._counts[kind] += 1
-        return key
+        return step
 
     async def tracked(
-        self, label: str, key: str, call: Callable[..., Awaitable[Any]], *args: Any, **policy: Any
+        self,
+        label: str,
+        key: str | AgentStep,
+        call: Callable[..., Awaitable[Any]],
+        *args: Any,
+        **policy: Any,
     ) -> Any:
         """Return the result of a step that can change the context."""
         context = (
@@ -89,7 +99,7 @@ class Steps:
         )
 
     async def added(
-        self, label: str, key: str, call: Callable[[], Any], *args: Any, **policy: Any
+        self, label: str, key: str | AgentStep, call: Callable[[], Any], *args: Any, **policy: Any
     ) -> Any:
         """Return the result of a step that 0.1.0 did not record.
 
@@ -153,7 +163,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             steps.next("answer"),
             ask,
             steps.compared(system_instructions, input),
-            steps.model_policy,
+            Policy(),
         )
         steps.overrides.apply(_tools_in(args, kwargs), record["output"])
         answer = ANSWER.validate_python({**record, "output": []})
@@ -188,7 +198,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
                 steps.next("streamed answer"),
                 ask,
                 steps.compared(system_instructions, input),
-                steps.model_policy,
+                Policy(),
             )
         )
         step.add_done_callback(lambda _: live.put_nowait(None))

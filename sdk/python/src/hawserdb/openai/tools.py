@@ -49,7 +49,7 @@ def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> 
                 return {FAILED: output}
             return output if tool.output_json_schema is not None else _kept(output)
 
-        key = steps.tool_key(tool.name, context.tool_call_id)
+        key = steps.of_tool(tool.name, context.tool_call_id)
         retries = None if tool.timeout_seconds is None else 0
         output = await (steps.added if is_mcp else steps.tracked)(
             f"tool {tool.name!r}", key, call, arguments, retries=retries
@@ -83,7 +83,7 @@ def native_tool(steps: Steps, tool: Tool) -> Tool:
     def step(call: Callable[..., Any], *args: Any, call_id: str, asked: Any) -> Awaitable[Any]:
         return steps.added(
             f"tool {tool.name!r}",
-            steps.tool_key(tool.name, call_id),
+            steps.of_tool(tool.name, call_id),
             lambda: call(*args),
             asked,
             retries=0,
@@ -97,7 +97,7 @@ def native_tool(steps: Steps, tool: Tool) -> Tool:
             execute, request, call_id=request.data.call_id, asked=request.data.action
         )
         if isinstance(tool, ShellTool):
-            follow_journal(steps.run, clone, lambda _, call_id: steps.tool_key(tool.name, call_id))
+            follow_journal(steps.run, clone, steps.first_steps)
     elif isinstance(tool, CustomTool):
         invoke = tool.on_invoke_tool
         clone.on_invoke_tool = lambda context, text: step(
@@ -106,7 +106,10 @@ def native_tool(steps: Steps, tool: Tool) -> Tool:
     elif isinstance(tool, ApplyPatchTool):
         clone.editor = _Editor(steps, tool.editor)
         follow_journal(
-            steps.run, clone, lambda operation, _: steps.peek(f"{operation.type} {operation.path}")
+            steps.run,
+            clone,
+            steps.first_steps,
+            lambda operation: [steps.peek(f"{operation.type} {operation.path}")],
         )
     elif not isinstance(tool, HostedMCPTool):
         return tool

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
+import decimal
 import functools
 import weakref
 from collections.abc import Awaitable, Callable
@@ -44,7 +45,7 @@ _READ = {  # in addition to the names that the adapter imports
     "models.Model": "_refresh_http_client _run_scope",
     "models.ModelRequestContext": "_usage_responses streaming",
     "external_events": "_current_waiter _IN_PROCESS_WAITER",
-    "_usage_attribution": "record_request record_tool_call record_usage",
+    "_usage_attribution": "_active record_request record_tool_call record_usage",
     "_cancel.RunCancellation": "cancel cancel_requested timed_out __init__._tokens",
     "_enqueue.PendingMessageQueue": "append_in_call_order __init__._capability_loads",
     "_appended_messages.AppendedMessages": "messages start",
@@ -67,6 +68,7 @@ with RELEASE.checked(PARTS):
         ModelMessage,
         ModelResponse,
         RunContext,
+        RunUsage,
         UserError,
         _enqueue,
         _usage_attribution,
@@ -211,6 +213,21 @@ def add_rejected(ctx: RunContext[Any], rejected: ModelResponse) -> None:
     append_to_history(ctx, rejected)
     _usage_attribution.record_request(ctx.usage)
     _usage_attribution.record_usage(ctx.usage, rejected.usage)
+    _subtract_from_span([rejected.usage])
+
+
+def omit_from_span(replayed: ModelResponse) -> None:
+    """Keep the tokens of a replayed response out of the span of the agent's run.
+
+    Pydantic AI adds them to both the run's usage and that span, after all hooks.
+    """
+    attempts = replayed.failed_attempts or ()
+    _subtract_from_span([replayed.usage, *(each.usage for each in attempts if each.usage)])
+
+
+def _subtract_from_span(usages: list[Any]) -> None:
+    if (of_span := _usage_attribution._active.get()) is not None:
+        of_span.incr(RunUsage(cost=decimal.Decimal(0)) - sum(usages, RunUsage()))
 
 
 def count_tool_call(ctx: RunContext[Any]) -> None:

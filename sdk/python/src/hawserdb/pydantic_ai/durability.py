@@ -42,7 +42,8 @@ from pydantic_ai.durable_exec import (
 )
 from pydantic_ai.exceptions import ToolFailedError, ToolRetryError
 
-from .._adapters.approval import Approvals, Recorded, ToolCall
+from .._adapters.agent_call import begin_call
+from .._adapters.approval import Approvals, Recorded
 from ..durable import AsyncRun
 from ..durable._journal.failure import unpack_error
 from ..durable.run import current
@@ -63,7 +64,7 @@ ERRORS = {"retry": ModelRetry, "failed": ToolFailed}
 _steps: contextvars.ContextVar[Steps | None] = contextvars.ContextVar(
     "hawserdb agent", default=None
 )
-# Counts agent runs per replay.
+# Counts agent runs per replay, for the keys of their records.
 _begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = weakref.WeakKeyDictionary()
 # A worker starts runs on several threads, and a method that is wrapped twice records twice.
 _patching = threading.Lock()
@@ -76,7 +77,7 @@ class HawserDurability(compat._Durability):
     ``agent.run`` with the ``run``, or add it to the agent without a run. In the second case it
     finds the current run itself, and does nothing outside a coroutine workflow. Tools that require
     an approval ask a person. Changes that steps make to ``deps`` are recorded with their results.
-    ``key`` distinguishes two calls of the same agent; the default is the agent's name. With
+    ``key`` names the agent in the run's records; the default is the agent's name. With
     ``stream``, the model's text goes to the run's output stream while the model writes it.
     """
 
@@ -121,13 +122,17 @@ class HawserDurability(compat._Durability):
     def _begin(self, agent: Any) -> Steps:
         name = self._key or (agent and agent.name) or "agent"
         if self._run:
-            return Steps(self, self._run, name, self._counts, name)
+            return Steps(
+                self, self._run, name, self._counts, begin_call(self._run, name, in_subtask=True)
+            )
         run = current.get()
         assert run  # noqa: S101
         begun = _begun.setdefault(run.sync._execution.scope(), collections.Counter())
         begun[name] += 1
         numbered = f"{name} #{begun[name]}" if begun[name] > 1 else name
-        return Steps(self, run, numbered, collections.Counter(), name)
+        return Steps(
+            self, run, numbered, collections.Counter(), begin_call(run, name, in_subtask=True)
+        )
 
     def _current(self) -> Steps:
         steps = _steps.get()
@@ -222,7 +227,10 @@ class HawserDurability(compat._Durability):
         if ctx.tool_call_approved:  # perhaps by another capability
             await self._pass_deferral(ctx, call)
         is_undecided = call.tool_call_id not in steps.decided
-        if is_undecided and Approvals(steps.run).recorded(_call_of(call)) is Recorded.QUESTION:
+        if (
+            is_undecided
+            and Approvals(steps.run).recorded(steps.tool_call(call)) is Recorded.QUESTION
+        ):
             steps.has_overruled = True
             if not ctx.tool_call_approved:
                 raise ApprovalRequired
@@ -256,7 +264,8 @@ class HawserDurability(compat._Durability):
             outcome = await outcome_of(run(), raised) | changes.end()
             return outcome | {"approved": True} if raised and ctx.tool_call_approved else outcome
 
-        steps, key = self._current(), _key_of(call)
+        steps = self._current()
+        key = steps.of_tool(call)
         outcome, is_replayed = await steps.step(
             ctx, steps.tracked(f"tool {call.tool_name!r}", ctx), key, noted, call.args_as_dict()
         )
@@ -287,11 +296,11 @@ class HawserDurability(compat._Durability):
         approvals = Approvals(steps.run)
         await self._pass_deferral(ctx, call)
         steps.decided.add(call.tool_call_id)
-        if approvals.recorded(_call_of(call)) is Recorded.OUTCOME:
+        if approvals.recorded(steps.tool_call(call)) is Recorded.OUTCOME:
             steps.has_overruled = True
         else:
             steps.asked.add(call.tool_call_id)
-        return await approvals.aallows(_call_of(call))
+        return await approvals.aallows(steps.tool_call(call))
 
     async def _pass_deferral(self, ctx: RunContext[Any], call: ToolCallPart) -> None:
         """Replay the step in which a tool has requested its approval.
@@ -301,7 +310,7 @@ class HawserDurability(compat._Durability):
         steps = self._current()
         if call.tool_call_id in steps.deferred:
             return
-        recorded = Approvals(steps.run).next_record(_key_of(call)).get("result")
+        recorded = Approvals(steps.run).next_record(steps.of_tool(call)).get("result")
         if not _is_deferral(recorded):
             return
         steps.has_overruled = True
@@ -316,14 +325,6 @@ def _has_traced_steps(capability: object) -> bool:
         return False
     run = capability._run or current.get()
     return run is not None and run.sync._execution.trace is not None
-
-
-def _key_of(call: ToolCallPart) -> str:
-    return f"{call.tool_name} {call.tool_call_id}"
-
-
-def _call_of(call: ToolCallPart) -> ToolCall:
-    return ToolCall(call.tool_name, call.tool_call_id, [_key_of(call)], call.args_as_json_str())
 
 
 def _is_deferral(result: object) -> bool:

@@ -11,7 +11,6 @@ AI's handler, and applies the recorded changes of each phase instead of running 
 from __future__ import annotations
 
 import contextvars
-import dataclasses
 from typing import Any
 
 from pydantic import TypeAdapter
@@ -24,7 +23,7 @@ from ..durable._driver.policy import Policy
 from . import compat
 from .changes import Changes, History, collecting, replay, stable_parts, without_instructions
 from .order import asked_last, result_ids, sort_results
-from .steps import HANDLER, Steps, outcome_of, raise_recorded
+from .steps import Steps, outcome_of, raise_recorded
 
 ANSWER = TypeAdapter(ModelResponse)
 
@@ -105,14 +104,15 @@ class Request:
                 outcome["order"] = self._order
             return {**outcome, "phases": self._phases}
 
-        policy = dataclasses.replace(HANDLER, agent=self.steps.agent)
         token = _request.set(self)
         try:
             outcome, is_replayed = await self.steps.step(
-                self.ctx, self.tracked, self._key, call, self.asked, policy
+                self.ctx, self.tracked, self._key, call, self.asked
             )
             if is_replayed:
-                return await self._replay(outcome)
+                response = await self._replay(outcome)
+                compat.omit_from_span(response)
+                return response
         finally:
             _request.reset(token)
         raise_recorded(outcome, raised)

@@ -12,10 +12,13 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 import anyio
-from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext
+from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext, ToolCallPart
 
+from .._adapters.agent_call import step_of
+from .._adapters.approval import ToolCall
 from .._adapters.context import TrackedStep
 from .._adapters.text_stream import StepText
+from .._engine.operation import AgentCall, AgentStep
 from ..durable import AsyncRun
 from ..durable._driver.policy import Policy
 from ..durable._journal.failure import pack_error, unpack_error
@@ -61,7 +64,8 @@ class Steps:
     run: AsyncRun
     name: str
     counts: collections.Counter[tuple[str, str]]
-    agent: str  # the name without the number that distinguishes runs of one agent
+    call: AgentCall
+    responses: int = 0  # the number of model requests that have begun
     deps: Any = None  # for steps that get no RunContext
     # The text of the latest model request, if that request streams and is not replayed.
     text: StepText | None = None
@@ -75,16 +79,28 @@ class Steps:
 
     def begin_response(self) -> None:
         """Forget the approvals of the previous response."""
+        self.responses += 1
         self.deferred, self.decided, self.asked, self.has_overruled = set(), set(), set(), False
 
-    def next(self, kind: str) -> str:
-        """Return the key of the next step of a kind.
+    def next(self, kind: str) -> AgentStep:
+        """Return the next step of a kind.
 
         Nested steps have their own counters, because a replay skips them.
         """
         key = self.run.sync._execution.scope().outer, kind
         self.counts[key] += 1
-        return f"{self.name}: {kind} {self.counts[key]}"
+        return step_of(self.call, kind, f"{self.name}: {kind} {self.counts[key]}")
+
+    def of_tool(self, call: ToolCallPart) -> AgentStep:
+        """Return the step of a tool call in the latest response."""
+        key = f"{call.tool_name} {call.tool_call_id}"
+        return step_of(self.call, f"{self.responses}: {key}", key)
+
+    def tool_call(self, call: ToolCallPart) -> ToolCall:
+        """Describe a tool call in the latest response for its approval."""
+        return ToolCall(
+            call.tool_name, call.tool_call_id, [self.of_tool(call)], call.args_as_json_str()
+        )
 
     def tracked(self, label: str, ctx: RunContext[Any] | None) -> TrackedStep:
         """Return a step that records its changes to ``deps``."""
@@ -94,7 +110,7 @@ class Steps:
         self,
         ctx: RunContext[Any],
         tracked: TrackedStep,
-        key: str,
+        key: AgentStep,
         call: Callable[[], Awaitable[dict[str, Any]]],
         args: Any,
         policy: Policy = HANDLER,

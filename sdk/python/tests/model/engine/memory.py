@@ -194,6 +194,8 @@ class Process:
     def has_queued_tasks(self):
         return self.is_async and any(task.is_queued for task in self.tasks)
 
+    has_lock_waiters = has_queued_tasks
+
     def execute(self):
         main = self.spawn(Task(is_side=False), MAIN, self.body, self.run.body())
         try:

@@ -116,10 +116,11 @@ class Tasks:
         That is assumed if the task waits for a lock. It is also assumed if the task is not in
         ``asyncio.sleep``, and has neither completed an operation nor started a task so far.
         """
+        caller = branch_of_caller()
         others = (
             (awaits(task), has_begun)
-            for task, has_begun in self._free.items()
-            if task is not asyncio.current_task()
+            for task, has_begun in [*self._free.items()]
+            if task is not caller
         )
         return any(
             wait is Awaits.LOCK or not (has_begun or wait is Awaits.SLEEP)

@@ -14,7 +14,6 @@ import asyncio
 import collections
 import functools
 import itertools
-import math
 import threading
 import weakref
 from collections.abc import Callable, Hashable
@@ -22,7 +21,7 @@ from typing import NamedTuple
 
 from ..._engine.journal import short_digest
 from ..._engine.labels import MAIN, UNNUMBERED, Branch
-from ..._engine.operation import Operation
+from ..._engine.operation import AgentCall, AgentStep
 from .._journal.claim import log
 from .._journal.functions import place_of_caller
 from .._journal.sources import CallSite, call_site
@@ -35,14 +34,6 @@ def task_or_thread() -> object:
     """Return the current task, or else the current thread."""
     loop = asyncio._get_running_loop()
     return (loop and asyncio.current_task(loop)) or threading.current_thread()
-
-
-class _Request(NamedTuple):
-    """A model request of an agent."""
-
-    label: str  # the task or thread that made the request
-    tick: int
-    first_key: str  # the key of the earliest of the equal requests that ran in parallel branches
 
 
 class _Start(NamedTuple):
@@ -77,7 +68,6 @@ class BranchLabels:
         """
         self.ended: set[str] = set()
         """The labels of the branches that have ended."""
-        self._parents: dict[str, str] = {}  # the label of the parent of each group
         self._starts: dict[str, _Start] = {}
         self._sizes: collections.Counter[str] = collections.Counter()  # branches begun per group
         self._running = {MAIN}
@@ -86,12 +76,7 @@ class BranchLabels:
         # For each distinct step call, the label of the first task or thread that made the call,
         # among those whose labels are not stable across replays.
         self._first_callers: dict[Hashable, str] = {}
-        # Ticks order the starts and ends of branches, and the model requests.
-        self._ticks = itertools.count()
-        self._began_at: dict[str, int] = {}
-        self._ended_at: dict[str, int] = {}
-        # The newest model request for each agent key and digest of arguments.
-        self._requests: dict[tuple[str, str], _Request] = {}
+        self._checked_agents: weakref.WeakSet[AgentCall] = weakref.WeakSet()
 
     def __contains__(self, label: object) -> bool:
         """Report whether the task or thread with this label has started and not yet ended."""
@@ -105,18 +90,15 @@ class BranchLabels:
         group = _group_of(parent, function)
         label = f"{group}.{self._sizes[group]}"
         self._sizes[group] += 1
-        self._parents[group] = parent
         within = (parent, *self._starts[parent].within[1 - MAX_ANCESTORS :]) if parent else ()
         self._starts[label] = _Start(within, follows, self.call_site(parent))
         self._running.add(label)
-        self._began_at[label] = next(self._ticks)
         return label
 
     def end(self, label: str) -> None:
         """Record that the task or thread pool call with this label has ended."""
         self._running.discard(label)
         self.ended.add(label)
-        self._ended_at.setdefault(label, next(self._ticks))
 
     def branch(self, label: str) -> Branch:
         """Describe the task or thread with a label for the replay engine."""
@@ -144,13 +126,6 @@ class BranchLabels:
             return self.by_caller[caller]
         return self._unnumbered.setdefault(caller, self.new_unnumbered())
 
-    def lineage(self, label: str) -> set[str]:
-        """Return ``label`` and the known labels of the ancestor tasks and threads."""
-        found = {label, MAIN}
-        while (label := self._parents.get(label.partition(".")[0], MAIN)) not in found:
-            found.add(label)
-        return found
-
     def check_unnumbered_call(self, name: str, identity: Hashable, label: str) -> None:
         """Warn if two tasks or threads without a stable start order make the same step call.
 
@@ -166,33 +141,18 @@ class BranchLabels:
             "with asyncio.gather, a task group, asyncio.as_completed or a ThreadPoolExecutor"
         )
 
-    def check_model_request(self, agent: str, op: Operation) -> str:
-        """Warn if an agent with the same key has made an equal request in a parallel branch.
-
-        Return the key of the first such request, or an empty string. An adapter's steps get their
-        records in the order of arrival, which may differ in a replay.
-        """
-        earlier = self._requests.get((agent, op.args))
-        if not (earlier and self._is_parallel_to(earlier, op.branch.name)):
-            return ""
-        _warn(
-            f"parallel agents with the key {agent!r} send the same messages to the model, "
-            "and a replay cannot tell these agents apart; "
-            "give each agent its own key=, or run each agent inside run.step with its own key"
-        )
-        return earlier.first_key
-
-    def note_model_request(self, agent: str, op: Operation, key: str) -> None:
-        """Record a model request and the key of its record, for :meth:`check_model_request`."""
-        request = _Request(op.branch.name, next(self._ticks), op.equal_request or key)
-        self._requests[agent, op.args] = request
-
-    def _is_parallel_to(self, earlier: _Request, label: str) -> bool:
-        """Report whether the branch ``label`` began before an earlier request's branch ended."""
-        earlier_labels, later_labels = self.lineage(earlier.label), self.lineage(label)
-        ends = [self._ended_at.get(each, math.inf) for each in earlier_labels - later_labels]
-        starts = [self._began_at[each] for each in later_labels - earlier_labels]
-        return min([next(self._ticks), *starts]) < max([earlier.tick, *ends])
+    def check_unnumbered_agent(self, step: AgentStep, args: str) -> None:
+        """Warn if agents with one key begin alike in branches without a stable start order."""
+        call = step.call
+        if call in self._checked_agents:
+            return
+        self._checked_agents.add(call)
+        label = call.branch.name
+        if self._first_callers.setdefault((call.name, step.name, args), label) != label:
+            _warn(
+                f"parallel agents with the key {call.name!r} begin with equal steps, "
+                "and a replay cannot tell their branches apart; give each agent its own key="
+            )
 
 
 def warn_of_divergence(run_id: str, question: str) -> None:

@@ -50,6 +50,14 @@ class ProgramView:
         return all(wait in (Awaits.LOCK, Awaits.TASK) for wait in self._tasks.waits())
 
     @functools.cached_property
+    def has_lock_waiters(self) -> bool:
+        """Whether a task waits for a lock or a semaphore."""
+        if self._tasks:
+            return Awaits.LOCK in self._tasks.waits()
+        tasks = asyncio.all_tasks(self._loop) if self._loop else ()
+        return any(awaits(task) is Awaits.LOCK for task in tasks)
+
+    @functools.cached_property
     def has_queued_tasks(self) -> bool:
         """Whether some task will probably call a step soon, for example after it gets a lock.
 
@@ -58,7 +66,7 @@ class ProgramView:
         """
         if self._tasks:
             return self._tasks.has_queued()
-        return bool(self._loop) and any(awaits(task) is Awaits.LOCK for task in asyncio.all_tasks())
+        return self.has_lock_waiters
 
 
 class IdleReporter:

@@ -38,8 +38,6 @@ class Policy:
     attach: Callable[[], Any] | None = None
     # Is called with the JSON from ``attach``, just before the workflow gets the outcome.
     restore: Callable[[Any], None] | None = None
-    # For an adapter's model request, the agent's key without any number that the adapter has added.
-    agent: str = ""
 
     def __post_init__(self) -> None:
         retries, pause, timeout = self.retries, self.pause, self.timeout

@@ -27,7 +27,7 @@ from ..._codec.values import printable
 from ..._engine import commands, events, kinds
 from ..._engine.journal import in_doubt
 from ..._engine.labels import UNNUMBERED
-from ..._engine.operation import Deadline, Kind, Operation, Origin, Spelling
+from ..._engine.operation import AgentStep, Deadline, Kind, Operation, Origin, Spelling
 from ..._engine.records import StepRecord, has_due_time, has_result
 from ..._engine.scope import StepState
 from ..._engine.step import ended as record_of
@@ -72,6 +72,7 @@ class StepCall:
     is_keyless: bool = False  # `key` is only the function's name; the arguments identify the step
     # A framework adapter chose the key, and concurrent tasks must not use the same key.
     is_exclusive: bool = False
+    agent: AgentStep | None = None
     # The values that a replay compares with the record, if they differ from the given arguments.
     compared: Sequence[Any] | None = None
     origin: Origin = Origin()  # noqa: RUF009  # immutable
@@ -134,22 +135,15 @@ class Step:
         self._command: commands.Command | None = None
         self._woken: Future[None] | None = None  # ends the current wait for a command or a pause
         op = self._operation()
-        if op.branch.name.startswith(UNNUMBERED) and op.kind is not Kind.SLEEP:
+        if op.agent:
+            if op.agent.call.branch.label == UNNUMBERED:
+                execution.labels_of_caller().check_unnumbered_agent(op.agent, op.args)
+        elif op.branch.name.startswith(UNNUMBERED) and op.kind is not Kind.SLEEP:
             execution.labels_of_caller().check_unnumbered_call(
                 op.name, _identity_of(op), op.branch.name
             )
         self._state = StepState(self._scope, op)
-        if call.policy.agent and op.branch.label != UNNUMBERED:
-            self._reach_model_request(call.policy.agent, op)
-        else:
-            self._feed(events.Reached())
-
-    def _reach_model_request(self, agent: str, op: Operation) -> None:
-        """Report a model request to the engine, with its equal request in a parallel branch."""
-        labels = self._execution.labels_of_caller()
-        op.equal_request = labels.check_model_request(agent, op)
         self._feed(events.Reached())
-        labels.note_model_request(agent, op, self._state.key)
 
     def _operation(self) -> Operation:
         """Describe the step, and the task or thread that calls it, for the replay engine."""
@@ -175,6 +169,7 @@ class Step:
             once=self.policy.once,
             is_timed=bool(self.policy.timeout),
             is_exclusive=call.is_exclusive,
+            agent=call.agent,
             deadline=call.deadline,
             default=call.default,
             child=call.child.source if call.child else "",

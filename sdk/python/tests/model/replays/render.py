@@ -1,0 +1,168 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Renders the runs of a plan as a module, in one folder for each version."""
+
+from __future__ import annotations
+
+import string
+import textwrap
+
+from model.plans import Plan
+from model.replays.grammar import WIDTH, Block
+
+HEAD = """\
+import asyncio, queue, time, uuid
+from concurrent import futures
+from hawserdb import durable
+from model.replays import probe
+
+@durable.step
+def new_key(block):
+    return uuid.uuid4().hex
+
+@durable.step
+def fetch(block, item):
+    time.sleep(0.1 * item)
+    return item
+
+@durable.workflow(name="booking")
+def booking(run, order, variant):
+    run.step("pay", probe.pay, order)
+"""
+SOURCES = {
+    "random": 'value = at.random("$id").randrange(2)',
+    "clock": "value = at.clock() % 2",
+    "race": """
+with futures.ThreadPoolExecutor() as pool:
+    quotes = [pool.submit(lambda n: at.late(fetch("$id", n)), n) for n in range(2)]
+    value = futures.wait(quotes, return_when=futures.FIRST_COMPLETED).done.pop().result()
+""",
+    "timeout": """
+with futures.ThreadPoolExecutor() as pool:
+    try:
+        value = min(1, pool.submit(fetch, "$id", 5).result(timeout=0.3))
+    except TimeoutError:
+        value = 0
+""",
+    "to_thread": """
+quotes = [asyncio.create_task(asyncio.to_thread(at.late, n)) for n in range(2)]
+done, _ = await asyncio.wait(quotes, return_when=asyncio.FIRST_COMPLETED)
+value = done.pop().result()
+""",
+}
+BOOK = 'run.step(f"book $id {value}", probe.pay, "$id", value)'
+GUARD = 'if value or %s == "yes":\n    await run.step("pay $id", probe.pay, "$id")'
+USES = {
+    "book": f"await {BOOK}",
+    "book_in_task": f"await asyncio.create_task({BOOK})",
+    "book_in_child": 'await run.call(booking, "$id", value)',
+    "guard": GUARD % 'await run.ask("Pay $id")',
+    "guard_in_task": GUARD % 'await asyncio.create_task(run.ask("Pay $id"))',
+}
+HOSTS = {
+    "pool": "with futures.ThreadPoolExecutor() as pool:\n    list(pool.map($branch, $items))",
+    "to_thread": "await asyncio.gather(*(asyncio.to_thread($branch, item) for item in $items))",
+    "tasks": """
+async def in_$branch(item):
+    await asyncio.to_thread(at.late, item)
+    $branch(item)
+await asyncio.gather(*map(in_$branch, $items))
+""",
+}
+BRANCHES = {
+    "queue": """
+orders = queue.$container()
+for order in range(6):
+    orders.put(f"$id {order}")
+def $branch(item):
+    for _ in range(2):
+        at.late(item)
+        order, key = orders.get(), new_key("$id")
+        run.sync.step(f"charge {order} {key}", probe.pay, order, key)
+""",
+    "tickets": """
+def $branch(item):
+    probe.saw(f"$id {at.late(item)}", new_key("$id"))
+""",
+    "cache": """
+def $branch(item):
+    if at.execution == at.first_execution_of("$id"):
+        fetch("$id", item)
+""",
+}
+COLLECT = """
+def $branch(item):
+    return at.late(fetch("$id", item / 10))
+%s
+await run.step("summarize $id", probe.pay, "$id", pages)
+"""
+COLLECTORS = {
+    "pool": """
+with futures.ThreadPoolExecutor() as pool:
+    fetches = {pool.submit($branch, item) for item in $items}
+    pages = [each.result() for each in futures.as_completed(fetches)]
+""",
+    "to_thread": """
+fetches = [asyncio.to_thread($branch, item) for item in $items]
+pages = [await each for each in asyncio.as_completed(fetches)]
+""",
+    "tasks": """
+fetches = [asyncio.get_running_loop().run_in_executor(None, $branch, item) for item in $items]
+pages = [await each for each in asyncio.as_completed(fetches)]
+""",
+}
+AGENTS = """
+converse = ${framework}_clerk.make(run, probe.pay, $options)
+async def $branch(item):
+    await asyncio.to_thread(at.late, item)
+    probe.saw(f"$id {item}", await converse(f"$id {item}", $prompt))
+await asyncio.gather(*map($branch, $items))
+"""
+
+
+def sources(plan: Plan) -> dict[str, str]:
+    return {"v0/app.py": _module(plan, ""), "v1/app.py": _module(plan, plan.get("deploy", ""))}
+
+
+def _module(plan: Plan, deploy: str) -> str:
+    blocks = [block for run in plan["runs"] for block in run["blocks"]]
+    frameworks = sorted({block["framework"] for block in blocks if "framework" in block})
+    lines = [*(f"from model.replays import {name}_clerk" for name in frameworks), HEAD]
+    for number, run in enumerate(plan["runs"]):
+        body = ["at = probe.Probe(run.id)", *(_block(block, deploy) for block in run["blocks"])]
+        body.append('await run.ask("Next: the end")')
+        lines += [f'@durable.workflow(name="run{number}")', f"async def run{number}(run):"]
+        lines += [*map(_indent, body), ""]
+    return "\n".join(lines)
+
+
+def _block(block: Block, deploy: str) -> str:
+    text = _template(block) + '\nawait run.ask("Next: after $id")'
+    if block.get("nested"):
+        text = f'async def $id():\n{_indent(text)}\nawait run.step("$id", $id)'
+    # No replay can notice that a deploy reverses branches whose calls are equal.
+    is_reversed = deploy == "reverse" and block["kind"] == "agents" and not block.get("equal")
+    text = string.Template(text).substitute(
+        block,
+        branch=("renamed_" if deploy == "rename" else "branch_") + block["id"],
+        items=sorted(range(WIDTH), reverse=is_reversed),
+        prompt='"Pay"' if block.get("equal") else 'f"Pay {item}"',
+        options=f"approvals={'approvals' in block}, repeats={'repeats' in block}",
+    )
+    return "\n".join(line for line in text.splitlines() if line)
+
+
+def _template(block: Block) -> str:
+    match block["kind"]:
+        case "choice":
+            return f"{SOURCES[block['source']]}\n{USES[block['use']]}"
+        case "collect":
+            return COLLECT % COLLECTORS[block["host"]]
+        case "agents":
+            return AGENTS
+    return BRANCHES[block["kind"]] + HOSTS[block["host"]]
+
+
+def _indent(text: str) -> str:
+    return textwrap.indent(text, "    ")

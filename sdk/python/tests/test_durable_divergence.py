@@ -1,0 +1,256 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""A replay of unchanged code that has left its record does nothing new, and asks a person."""
+
+import itertools
+import re
+import sys
+
+import pytest
+from test_durable_rules import calls, program
+
+from hawserdb import durable
+from hawserdb.testing import plugin
+
+__all__ = ["kit", "program"]
+
+kit = plugin.hawser
+
+LEFT = "the replay has left its record"
+NEXT = "await run.ask('Next?')"
+PAY = "await run.step('pay', note, 'pay')"
+TOP = """
+import threading
+from concurrent import futures
+from test_durable_divergence import world
+fetch = durable.step(note)
+def in_pool(function, items):
+    with futures.ThreadPoolExecutor(3) as pool:
+        return [*pool.map(function, items)]
+def flaky():
+    if world['first']:
+        raise ValueError('declined')
+@durable.workflow
+def child(run):
+    pass
+"""
+HELPER = TOP + "async def prepare(run):\n    "
+BOOK = "run.step(f'book {first}', note, first)"
+
+world = {}  # the programs read it outside of steps
+
+
+@pytest.fixture(autouse=True)
+def _first_execution():
+    world["first"] = True
+
+
+def deploy(program, *lines, **modules):
+    """Execute a workflow whose variable ``first`` is false in all later executions."""
+    try:
+        return program.deploy("first = world['first']", *lines, top=TOP, **modules)
+    finally:
+        world["first"] = False
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        f"await {BOOK}",
+        f"await asyncio.gather({BOOK}, run.step('other', int))",
+        f"await (asyncio.create_task({BOOK}) if first else {BOOK})",
+        f"await ({BOOK} if first else asyncio.create_task({BOOK}))",
+        f"await ({BOOK} if first else run.spawn(child))",
+        f"await ({BOOK} if first else run.receive())",
+        "in_pool(lambda _: run.sync.step(f'book {first}', note, first), 'a')",
+    ],
+)
+def test_another_path_starts_nothing(program, line):
+    deploy(program, line, NEXT)
+    question = program.answer("yes")
+    assert re.search(rf"{LEFT}.*'book True'.* at \S+ruled.py:\d+", question)
+    assert calls == [True]
+
+
+def test_one_answer_lets_a_run_continue_on_another_path(program):
+    deploy(program, f"await {BOOK}", NEXT, PAY, NEXT)
+    assert LEFT in program.answer("yes")
+    assert program.answer("continue") == "Next? #2"
+    assert (program.answer("yes"), calls) == (None, [True, False, "pay"])
+
+
+def test_a_new_question_does_not_rejoin_the_record(program):
+    deploy(program, "first or await run.ask('Other?')", f"await {BOOK}", NEXT)
+    assert program.go() == "Other?"
+    assert (LEFT in program.answer("yes"), calls) == (True, [True])
+
+
+def test_a_branch_does_not_act_in_place_of_an_idle_branch(program):
+    lines = (
+        "booked = asyncio.Event()",
+        "async def branch(wins):",
+        f"    await ({BOOK} if wins else booked.wait())",
+        "    booked.set()",
+    )
+    deploy(program, *lines, "await asyncio.gather(branch(first), branch(not first))", NEXT)
+    assert (LEFT in program.go(), calls) == (True, [True])
+
+
+@pytest.mark.parametrize("rest", [PAY, "return 'approved'"])
+@pytest.mark.parametrize(
+    "call", ["guard()", "asyncio.create_task(guard())", "run.step('a', guard)"]
+)
+def test_a_replay_does_not_pass_an_answer(program, call, rest):
+    guard = "async def guard(): return first and await run.ask('Allow?') == 'no'"
+    deploy(program, guard, f"if await {call}: return", rest)
+    assert "it has not come to 'Allow?'" in program.answer("no")
+    assert (LEFT in program.go(), calls) == (True, [])
+    assert program.answer("continue") in (None, "approved")
+
+
+def test_an_answer_counts_even_if_the_replay_rejoins(program):
+    deploy(program, "first and await run.ask('Allow?')", "fetch('log')", NEXT, PAY)
+    world["first"] = True
+    assert program.answer("no") == "Next?"
+    world["first"] = False
+    assert (LEFT in program.answer("yes"), calls) == (True, ["log"])
+
+
+@pytest.mark.parametrize(
+    "load", ["fetch('a')", "in_pool(fetch, 'ab')", "await asyncio.gather(run.step('a', int))"]
+)
+@pytest.mark.parametrize(
+    "rejoin",
+    [
+        NEXT,
+        "await run.sleep(DAY)",
+        "in_pool(lambda key: [run.sync.sleep(DAY, key=key), run.sync.step(key, str)], 'x')",
+    ],
+)
+def test_a_replay_may_skip_a_cached_step_and_rejoin(program, load, rejoin):
+    deploy(program, f"first and {load}", rejoin, f"return {PAY}")
+    assert (program.answer("yes") if rejoin == NEXT else program.go(days=2)) == "pay"
+
+
+@pytest.mark.parametrize(
+    "step", ["run.step(name, note, name)", "asyncio.gather(run.step(name, note, name))"]
+)
+def test_a_task_may_overtake_recorded_tasks_at_a_semaphore(program, step):
+    lines = (
+        "slots = asyncio.Semaphore()",
+        "async def bill(name):",
+        "    [await asyncio.sleep(0) for _ in range(5 * (name == 'a' and not first))]",
+        "    async with slots:",
+        f"        await {step}",
+        "        name == 'a' and await run.sleep(DAY)",
+    )
+    assert deploy(program, *lines, "await asyncio.gather(*map(bill, 'ab'))") == "sleeping"
+    assert (program.go(days=2), calls) == (None, ["a", "b"])
+
+
+def test_a_thread_may_overtake_recorded_threads(program):
+    lines = (
+        "ended = threading.Event()",
+        "def bill(name):",
+        "    name == 'a' and not first and ended.wait(120)",
+        "    (name == 'a' or not first) and run.sync.step(name, note, name)",
+        "    ended.set()",
+    )
+    deploy(program, *lines, "in_pool(bill, 'ab')", "first and await run.sleep(DAY)")
+    assert (program.go(), calls) == (None, ["a", "b"])
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ("try: flaky()", "except ValueError: fetch('alert'); raise"),
+        (
+            "[error] = await asyncio.gather(run.step('a', flaky), return_exceptions=True)",
+            "if error: fetch('alert'); raise error",
+        ),
+        ("await run.step('a', lambda: [run.sync.step(str(first), bool, first), flaky()])",),
+    ],
+    ids=["handler", "collected error", "nested steps"],
+)
+def test_a_retry_may_skip_the_consequences_of_its_error(program, lines):
+    with pytest.raises(ValueError, match="declined"):
+        deploy(program, *lines, f"return {PAY}")
+    assert program.answer("again") == "pay"
+
+
+@pytest.mark.parametrize("call", ["await run.step({})", "await asyncio.gather(run.step({}))"])
+def test_a_change_of_a_file_that_calls_steps_is_a_deploy(program, call):
+    old, added = call.format("'a', note, 'a'"), call.format("'b', note, 'b'")
+    lines = "await helper.prepare(run)", NEXT
+    deploy(program, *lines, helper=HELPER + old)
+    assert deploy(program, *lines, helper=HELPER + added) == "Next?"
+    assert (program.answer("yes"), calls) == (None, ["a", "b"])
+
+
+def test_a_file_that_is_not_imported_yet_counts_as_unchanged(program):
+    lines = "import helper", "await helper.prepare(run)", f"await {BOOK}", NEXT
+    deploy(program, *lines, helper=HELPER + "fetch('a')")
+    del sys.modules["helper"]
+    assert LEFT in program.go()
+
+
+def test_a_record_of_older_code_counts_once_the_new_code_has_reached_it(program):
+    deploy(program, f"await {BOOK}", NEXT)
+    world["first"] = True
+    assert deploy(program, f"await {BOOK}  # changed", NEXT) == "Next?"
+    assert (LEFT in program.go(), calls) == (True, [True])
+
+
+@pytest.mark.parametrize(
+    "collect",
+    [
+        "(each.result() for each in futures.as_completed({pool.submit(load, n) for n in 'ab'}))",
+        "asyncio.as_completed([asyncio.to_thread(load, n) for n in 'ab'])",
+    ],
+)
+def test_as_completed_keeps_its_order_if_a_thread_is_late_after_its_step(program, collect):
+    lines = (
+        "turn, pages = threading.Event(), []",
+        "def load(name):",
+        "    fetch(name)",
+        "    name == 'ab'[first] and turn.wait(120 if first else 0.2)",
+        "    return name",
+        "with futures.ThreadPoolExecutor() as pool:",
+        f"    for page in {collect}:",
+        "        pages.append(page if isinstance(page, str) else await page), turn.set()",
+    )
+    deploy(program, *lines, "await run.step('sum', len, pages)", NEXT, "return pages")
+    assert program.answer("yes") == ["a", "b"]
+
+
+@pytest.mark.parametrize("operation", ["run.step('key', random.random)", "run.ask('Allow?')"])
+def test_renamed_branches_get_different_outcomes_only_if_a_person_allows_it(program, operation):
+    def lines(name):
+        return (
+            f"async def {name}(): return await {operation}",
+            f"note(await asyncio.gather({name}(), {name}()))",
+            NEXT,
+        )
+
+    if deploy(program, *lines("draw")) != "Next?":
+        durable.answer("a", "no", question="Allow? #2")
+        program.answer("yes")
+    assert "each other's results" in deploy(program, *lines("issue"))
+    assert program.answer("continue", question="Branches") == program.go() == "Next?"
+    assert calls[0] == calls[1] == calls[2]
+
+
+def test_the_fixture_fails_a_test_whose_replay_leaves_its_record(kit):
+    executions = itertools.count()
+
+    @durable.workflow
+    def payout(run):
+        if not next(executions):
+            run.step("check", int)
+            run.sleep(3600)
+
+    kit.worker(payout)
+    handle = payout.start("a")
+    with pytest.raises(AssertionError, match=f"not deterministic.*{LEFT}"):
+        kit.result(handle)
