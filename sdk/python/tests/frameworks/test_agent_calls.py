@@ -46,18 +46,18 @@ def test_a_second_call_with_the_same_ids_has_its_own_steps_and_approvals(db, cle
 @every_clerk
 @pytest.mark.parametrize("is_equal", [False, True])
 def test_agents_in_renamed_branches_repeat_nothing(db, clerk, is_equal):
-    paid, outputs, names = [], [], ["old"]
+    paid, outputs = [], []
 
     @durable.workflow(name="shop")
     async def shop(run):
         converse = clerk.make(run, paid.append)
-        converse.__name__ = names[-1]
+        converse.__name__ = shop._code
         calls = (converse(name, "Pay" if is_equal else name) for name in ("ann", "ben"))
         outputs.append(sorted(await asyncio.gather(*calls)))
         await run.sleep(86400)
 
     advance(db, shop, "run")
-    names.append("new")
+    shop._code = "renamed"  # stands for a deploy, and names the function of the branches
     if is_equal:
         assert "each other's results" in str(advance(db, shop, "run"))
         durable.answer("run", "continue")

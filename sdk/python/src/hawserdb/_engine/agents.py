@@ -74,7 +74,8 @@ class Agents:
         self._remaining = collections.Counter(call.label for call in self._recorded.values())
         # For each call that has begun, whether its branch has recorded a call at that position.
         self._has_position: dict[AgentCall, bool] = {}
-        self._requested: set[tuple[str, ...]] = set()  # the first steps of those calls
+        # The labels of the branches of those calls, by their first steps.
+        self._requested: dict[tuple[str, ...], set[str]] = {}
         self._bound: dict[AgentCall, _Call] = {}
         self._ownerless: dict[str, list[str]] | None = None
 
@@ -113,7 +114,7 @@ class Agents:
         if step.call in self._bound:
             return True
         self._begin(step.call)
-        self._requested.add(_request_of(step, op))
+        self._requested.setdefault(_request_of(step, op), set()).add(step.call.branch.name)
         own = self._own(step.call)
         if own and step.name in own.keys:
             return op.has_args_of(self._records[own.keys[step.name]], self._scope.shared.program)
@@ -209,14 +210,13 @@ class Agents:
         """Return the numbers of the calls that a first step may have mixed up with its own."""
         call = self._bound[step.call]
         is_own = call.label == self._branch_of(step.call).label != UNNUMBERED
-        if is_own or call.label == ANY or self.has_begun(step):
+        is_new = call.number not in self._recorded
+        if is_own or is_new or call.label == ANY or self.has_begun(step):
             return []
         equal = self._by_request.get(_request_of(step, op), [])
-        if len({each.branch for each in equal}) > 1 or (
-            len(equal) > 1 and call.label != UNNUMBERED
-        ):
-            return [each.number for each in equal]
-        return []
+        writers = {each.branch for each in equal}
+        takers = self._requested.get(_request_of(step, op), ())
+        return [each.number for each in equal] if len(writers) > 1 or len(takers) > 1 else []
 
     def disown(self, numbers: list[int]) -> None:
         """Record that a person lets any branch take the calls with these numbers."""
