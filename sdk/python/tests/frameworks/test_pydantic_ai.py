@@ -31,7 +31,7 @@ from pydantic_ai.capabilities import Hooks, ModelFallback, ProcessHistory
 from pydantic_ai.models.function import AgentInfo, FunctionModel
 from pydantic_ai.models.test import TestModel
 
-from hawserdb import Invalid, durable, testing
+from hawserdb import durable, testing
 from hawserdb.durable.run import Stopped
 from hawserdb.pydantic_ai import HawserDurability
 
@@ -128,7 +128,7 @@ def test_keeps_what_tools_tell(hawser: testing.Server) -> None:
     assert told["choose"] == ("this", "success")
 
 
-def test_a_person_refuses_and_two_calls_have_keys(hawser: testing.Server) -> None:
+def test_a_person_refuses_each_of_two_calls(hawser: testing.Server) -> None:
     async def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
         [*_, last] = messages[-1].parts
         return (
@@ -152,19 +152,17 @@ def test_a_person_refuses_and_two_calls_have_keys(hawser: testing.Server) -> Non
 
     def sailed(run: str, *keys: str) -> Any:
         sail.start(run, *keys, hawser=hawser)
-        with pytest.raises(Stopped), hawser.agent(f"runs/{run}").claim(ttl=60) as own:
-            sail._continue(own)
-        durable.answer(
-            run, "no", question="The agent wants to call sink with {} (sink-0)", hawser=hawser
-        )
+        for _ in keys:
+            with pytest.raises(Stopped), hawser.agent(f"runs/{run}").claim(ttl=60) as own:
+                sail._continue(own)
+            durable.answer(
+                run, "no", question="The agent wants to call sink with {} (sink-0)", hawser=hawser
+            )
         with hawser.agent(f"runs/{run}").claim(ttl=60) as own:
             return sail._continue(own)
 
     assert sailed("sail", "", "second") == ["The tool call was denied."] * 2
-    with pytest.raises(
-        Invalid, match="two steps with the key 'captain: answer 1'; give each step a unique key"
-    ):
-        sailed("sail-2", "", "")
+    assert sailed("sail-2", "", "") == ["The tool call was denied."] * 2
 
 
 def test_errors_are_outcomes(hawser: testing.Server) -> None:

@@ -123,8 +123,8 @@ def _apply_to_scope(scope: Scope, event: Event) -> Command | None:
         case events.Returned():
             return scope.on_return(event)
         case events.HandlersFailed():
-            for name in event.names:
-                waive(scope.journal, name)
+            for key in event.keys:
+                waive(scope.journal, key)
         case events.ChildCancelled():
             drop_fields(scope.journal, event.key, "abandoned")
         case _:

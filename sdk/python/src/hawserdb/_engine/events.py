@@ -85,7 +85,7 @@ class Returned(Event):
 class HandlersFailed(Event):
     """An error has ended the workflow, so a retry may skip the handlers of that error."""
 
-    names: Sequence[str]  # the keys of their operations, and the short names of their questions
+    keys: Sequence[str]  # the keys of their operations; their answers stay expected
 
 
 @dataclass(slots=True)

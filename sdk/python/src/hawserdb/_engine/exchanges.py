@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import collections
 import functools
-import re
 from collections.abc import Hashable, Sequence
 
 from .calls import identity_of_call
@@ -140,5 +139,6 @@ def _identity_of(key: str, record: StepRecord) -> Hashable:
         return identity_of_call(record)
     if is_keyless_wait(record):
         return identity_of(record)
+    name, mark, number = key.rpartition(" #")
     may_be_repeat = "repeat" in record or label_of(record) == ANY  # 0.4.0 wrote no flag
-    return (re.sub(r" #\d+$", "", key) if may_be_repeat else key), record["args"]
+    return (name if may_be_repeat and mark and number.isdigit() else key), record["args"]

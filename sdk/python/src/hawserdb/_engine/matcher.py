@@ -163,7 +163,7 @@ class Matcher(Scope):
             if asked.branch.must_relabel(recorded):
                 fields["branch"] = asked.branch.name
             if not fields.items() <= recorded.items():
-                self.journal.note_asked(name, {**fields})
+                self.journal.note_asked(name, {**recorded, **fields})
         self.reach(name, lead, is_handler=asked.is_handler)
         branches.advance(asked.previous, name, self.journal.about["asked"][name], is_anchor=True)
         self._advance()

@@ -410,7 +410,7 @@ def ended(step: StepState, outcome: StepRecord, began: StepRecord | None = None)
         record["failures"] = began["failures"]
     if step.op.once and has_failed(outcome):
         record["once"] = True
-    if has_result(outcome) and (missed := missed_answers(step.scope.shared, step.key)):
+    if began and has_result(outcome) and (missed := missed_answers(step.scope.shared, step.key)):
         record["skipped"] = [each.name for each in missed.values()]
     if began and has_lost_result(outcome):
         return began | record

@@ -281,7 +281,6 @@ class Run:
                 question, previous.get() or "", handles_error, is_side, branch, modules, agent
             )
             execution.replay.feed(scope, asked)
-        execution.errors.note_handler(name_of_question(question))
         if previous.get() is not None:
             previous.set(name_of_question(question))
         if scope.is_unwinding and not is_answered(execution.journal, question):

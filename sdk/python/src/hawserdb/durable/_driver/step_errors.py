@@ -26,22 +26,22 @@ class StepErrors:
         # its id. The second maps the key of each step that raised the error to the value of
         # count_reached() at that time.
         self._raised: dict[int, tuple[BaseException, dict[str, int]]] = {}
-        # The error that the caller of an operation or a question was handling, by key or name.
+        # The error that the caller of an operation was handling, by key.
         self._handlers: dict[str, BaseException] = {}
 
-    def note_handler(self, name: str) -> None:
-        """Record the error that the caller of an operation or a question is handling, if any."""
+    def note_handler(self, key: str) -> None:
+        """Record the error that the caller of an operation is handling, if any."""
         if (error := sys.exc_info()[1]) is not None:
-            self._handlers[name] = error
+            self._handlers[key] = error
 
     def handlers_of(self, error: BaseException) -> list[str]:
-        """Return the operations and questions in the handlers of an error and of its causes."""
+        """Return the keys of the operations in the handlers of an error and of its causes."""
         errors = [error]
         for each in errors:  # the loop also visits the errors that it appends
             if len(errors) <= MAX_CAUSES:
                 errors += [*members_of(each), *filter(None, [each.__cause__ or each.__context__])]
         ids = {*map(id, errors)}
-        return [name for name, handled in self._handlers.copy().items() if id(handled) in ids]
+        return [key for key, handled in self._handlers.copy().items() if id(handled) in ids]
 
     def note(self, key: str, error: BaseException) -> None:
         """Record that a step raises an error.
