@@ -55,7 +55,7 @@ func Attach(pid int) (*Clock, error) {
 		return nil, fmt.Errorf("vDSO of process %d: %w", pid, err)
 	}
 	at += begin
-	for range 100 {
+	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); { // threads stop slowly on a busy machine
 		installed, err := install(pid, memory, at, size)
 		if err != nil {
 			return nil, fmt.Errorf("clock of process %d: %w", pid, err)
