@@ -41,7 +41,7 @@ async function statusAt(index: number): Promise<Status | undefined> {
 
 let kills = 0;
 let nextKill = gapIncrease;
-for (; isRunning(); await sleep(100)) {
+for (; isRunning(); await sleep(250)) {
   const status = await statusAt(nextKill).catch(() => undefined);
   const node = urls.indexOf(`http://${status?.members.find((member) => member.leader)?.http_address}`);
   if (!status || node < 0 || !isRunning()) continue;
