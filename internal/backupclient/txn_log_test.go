@@ -70,7 +70,7 @@ func fillLog(t *testing.T, conn *client.Client) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := conn.Agent("undone").Rollback(t.Context(), 1); err != nil {
+	if _, err := conn.Agent("undone").Rollback(t.Context(), 1, client.ExpectVersion(2)); err != nil {
 		t.Fatal(err)
 	}
 }
