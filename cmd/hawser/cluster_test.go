@@ -283,6 +283,9 @@ func TestProcesses_EverySnapshotExampleRuns(t *testing.T) {
 	}
 	source.want(t, cmdutil.ExitOK, "plan", "state", "save", "crew/planner")
 	source.want(t, cmdutil.ExitOK, "notes", "state", "save", "reader", "--namespace", "research")
+	source.runExample(t, dir, "effect run researcher-7 charge-4711 -- echo paid")
+	source.runExample(t, dir, "cut create before-upgrade researcher-7")
+	source.beginOrder(t)
 	source.runExample(t, dir, "snapshot save monday.hawser")
 	source.want(t, cmdutil.ExitOK, "a better plan", "state", "save", "crew/planner")
 	source.runExample(t, dir, "snapshot save tuesday.hawser")

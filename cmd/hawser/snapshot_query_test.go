@@ -26,16 +26,16 @@ import (
 // and for a chain of increments.
 func TestSnapshot_QueriesEqualLive(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	conn, backups, file := f.dial(t, "test"), t.TempDir(), filepath.Join(t.TempDir(), "all.hawser")
+	nodes := startAtMaxLevel(t)
+	conn, backups, file := nodes.Client(), t.TempDir(), filepath.Join(t.TempDir(), "all.hawser")
 	run := func(line string, more ...string) string {
 		t.Helper()
-		return f.want(t, cmdutil.ExitOK, "text", append(strings.Fields(line), more...)...).stdout
+		got := commandReading(t, "text", map[string]string{"HAWSER_ENDPOINTS": nodes.Endpoint(0), "HAWSER_TIMEOUT": "1m"}, append(strings.Fields(line), more...)...)
+		if got.code != cmdutil.ExitOK {
+			t.Fatalf("%s: %+v", line, got)
+		}
+		return got.stdout
 	}
-	eventually(t, func() bool {
-		_, err := conn.TxnLogStatus(t.Context())
-		return err == nil
-	})
 	run("state save a --label step=1")
 	run("state save b")
 	run("backup now --backup-to", backups)
@@ -51,8 +51,7 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 			return conn.Agent(name).VoteYes(ctx, "pay-"+name, []byte("paid"), false, client.ExpectVersion(1)) == nil
 		})
 	}
-	_, err := conn.Agent("b").Rollback(ctx, 1)
-	cmdtest.NoError(t, err)
+	run("state rollback b 1")
 	first, err := conn.Txn(ctx, "pay-a")
 	cmdtest.NoError(t, err)
 	for _, line := range []string{
@@ -61,14 +60,14 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 	} {
 		run(line)
 	}
-	run("agent delete gone --yes")
+	run("agent delete gone")
 	run("backup now --incremental --backup-to", backups)
 	run("snapshot save", file)
 
-	decided := first.DecidedAt.Format(time.RFC3339Nano)
+	decided, after := first.DecidedAt.Format(time.RFC3339Nano), first.DecidedAt.Add(1).Format(time.RFC3339Nano)
 	for line, text := range map[string]string{
 		"txn list": "pay-a", "txn list --log": "b@2", "txn list --agent b": "undone", "txn list --log --limit 1": "pay-a",
-		"txn list --until " + decided: "pay-a", "txn list --since " + decided: "pay-a", "txn list --since 2200-01-01T00:00:00Z": "TXN",
+		"txn list --until " + decided: "pay-a", "txn list --since " + decided: "pay-a", "txn list --since " + after: "pay-b",
 		"txn show pay-a": "at most once", "txn show pay-b": "(undone)",
 		"agent list": "crew/fork", "agent show a": "head sha256", "state versions a": "pinned", "state show a@2": "default/a",
 		"message list a": "text", "effect list a": "later", "effect list crew/fork": "inherited", "effect show crew/fork mail -f -": "sent",
@@ -93,6 +92,10 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 	want(t, cmdutil.ExitOK, "0 added, 0 removed", "snapshot", "diff", file, crew)
 	want(t, cmdutil.ExitFailure, "2 agents could not be compared", "snapshot", "diff", file, crew, "--exit-code")
 	want(t, cmdutil.ExitOK, "outside namespace other", "snapshot", "diff", file, cmdtest.ArchiveFile(t), "--namespace", "other", "--exit-code")
+	want(t, cmdutil.ExitOK, "crew/fork", "snapshot", "agent", "list", crew)
+	for _, line := range [][]string{{"sizes", crew, "a"}, {"message", "list", crew, "a"}, {"cut", "list", crew}} {
+		want(t, cmdutil.ExitNotFound, "covers only default/crew", append([]string{"snapshot"}, line...)...)
+	}
 	key := filepath.Join(t.TempDir(), "key")
 	cmdtest.NoError(t, os.WriteFile(key, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
 	run("snapshot save --force --encryption-key-file", key, crew)
@@ -107,14 +110,14 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 func TestSnapshot_QueriesOfReleases(t *testing.T) {
 	t.Parallel()
 	shown := 0
-	for _, file := range compat.Files(t, "archive.hawser") {
+	for _, file := range append(compat.Files(t, "archive.hawser"), "../../snapshot/testdata/golden.hawser", "../../snapshot/testdata/golden-2.hawser") {
 		checkDump(t, file)
 		if strings.Contains(want(t, cmdutil.ExitOK, "", "snapshot", "inspect", file, "-o", "json").stdout, `"format": 1,`) {
 			want(t, cmdutil.ExitNotFound, "format 1", "snapshot", "txn", "list", file)
 			continue
 		}
 		for _, txn := range decode[[]jsonview.Transaction](t, want(t, cmdutil.ExitOK, "", "snapshot", "txn", "list", file, "--log", "-o", "json").stdout) {
-			want(t, cmdutil.ExitOK, txn.State, "snapshot", "txn", "show", file, txn.Txn)
+			want(t, cmdutil.ExitOK, txn.State, "snapshot", "txn", "show", file, txn.Txn, "-o", "json")
 			shown++
 		}
 	}

@@ -28,6 +28,20 @@ func (v View) checkAgent(id hawser.AgentID) error {
 	return nil
 }
 
+// checkOverlap returns an error if the archive cannot contain any agent below a prefix. An empty namespace
+// selects all agents.
+func (v View) checkOverlap(namespace, prefix string) error {
+	h := v.Header()
+	asked, err := table.Select(namespace, prefix)
+	if err != nil || namespace == "" || h.Namespace == namespace && asked.Contains(h.Prefix) {
+		return err
+	}
+	if !Covers(h, hawser.AgentID{Namespace: namespace, Name: prefix}) {
+		return notFound("agents below", namespace+"/"+prefix, "the archive covers only %s", Scope(h))
+	}
+	return nil
+}
+
 func (v View) entry(id hawser.AgentID) (snapshot.Entry, error) {
 	if err := v.checkAgent(id); err != nil {
 		return snapshot.Entry{}, err
@@ -55,8 +69,8 @@ func (v View) Agent(ctx context.Context, id hawser.AgentID) (Agent, error) {
 // Agents lists either the live or the deleted agents below a prefix, sorted by name.
 func (v View) Agents(ctx context.Context, namespace, prefix string, isDeleted bool) iter.Seq2[Agent, error] {
 	return sequence(func(emit func(Agent, error) error) error {
-		if h := v.Header(); !h.Whole() && h.Namespace != namespace {
-			return v.checkNamespace("agents", namespace)
+		if err := v.checkOverlap(namespace, prefix); err != nil {
+			return err
 		}
 		for e, err := range v.archive.Agents(namespace, prefix) {
 			if err == nil && (e.Live == 0) == isDeleted {

@@ -29,6 +29,9 @@ type Size struct {
 // as snapshot.Archive.Agents does, and reads only the table of agents.
 func (v View) Sizes(ctx context.Context, namespace, prefix string, depth int) iter.Seq2[Size, error] {
 	return sequence(func(emit func(Size, error) error) error {
+		if err := v.checkOverlap(namespace, prefix); err != nil {
+			return err
+		}
 		var sum Size
 		flush := func() error {
 			if sum == (Size{}) {

@@ -99,6 +99,9 @@ func workQuery(env *cmdutil.Env, f func(*cli.Context, archiveview.View, hawser.A
 			if err != nil {
 				return err
 			}
+			if i < 0 {
+				cmdutil.Notef(env.Stderr, "hawser: the archive contains no history of agent %q\n", readings[0].Agent)
+			}
 			return f(c, archiveview.Of(a), readings[max(i, 0)].Agent)
 		})
 	}
