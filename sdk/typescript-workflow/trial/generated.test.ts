@@ -6,6 +6,7 @@
 // TEST_SEED is the first seed (default 1), and TEST_PLANS the number of plans (default 1). With
 // TEST_MINUTES, the test instead plays new seeds for that long. WORKFLOW_TARGET_WORLD selects another
 // release, and TEST_SILENCE sets the seconds without a call after which runs count as stuck.
+// TEST_FAULTS=0 plays only the last program of each plan, on healthy servers.
 
 import { randomInt } from "node:crypto";
 import { expect, test } from "vitest";
@@ -18,7 +19,8 @@ const firstSeed = Number(process.env.TEST_SEED || (minutes ? randomInt(2 ** 31) 
 const planTimeout = 900_000;
 
 async function check(seed: number): Promise<void> {
-  const plan = planOf(seed);
+  let plan = planOf(seed);
+  if (process.env.TEST_FAULTS === "0") plan = { ...plan, programs: plan.programs.slice(-1), faults: [], restarts: 0 };
   const history = await play(plan);
   console.log(`seed ${seed}: ${plan.faults.join(", ")}; ${history.outcomes.length} runs, ${history.calls.length} calls`);
   expect(violationsOf(plan, history), `TEST_SEED=${seed} TEST_PLANS=1 plays ${JSON.stringify(plan)}`).toEqual([]);

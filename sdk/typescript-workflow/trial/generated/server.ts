@@ -4,8 +4,8 @@
 // A server of a generated plan. It prints "ready", the calls of its steps, and "grace ended" if closing took that long.
 // It prints "early step" if a step begins before its start is saved, because then another server could run it too.
 
-import type { AnyEventRequest } from "@workflow/world";
 import { serve } from "@hono/node-server";
+import type { AnyEventRequest } from "@workflow/world";
 import { setWorld } from "workflow/runtime";
 
 const grace = 5000;

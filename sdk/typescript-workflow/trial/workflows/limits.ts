@@ -22,11 +22,6 @@ async function poll(line: string, readyAt: number): Promise<string> {
 }
 poll.maxRetries = 5;
 
-async function meet(barrier: string): Promise<void> {
-  "use step";
-  await fetch(barrier);
-}
-
 /** Keeps the writer's lock, so that the runtime does not wait for the chunks. */
 async function write(stream: WritableStream<string>, words: string[]): Promise<void> {
   "use step";
@@ -59,12 +54,6 @@ export async function parent(line: string, ms: number): Promise<string> {
 export async function polling(line: string, readyAt: number): Promise<string> {
   "use workflow";
   return await poll(line, readyAt);
-}
-
-export async function joining(line: string, barrier: string): Promise<string> {
-  "use workflow";
-  await Promise.all([barrier, barrier, barrier].map((url) => meet(url)));
-  return await work(line);
 }
 
 export async function endless(): Promise<void> {
