@@ -105,7 +105,7 @@ export function planOf(seed: number): Plan {
   const deliveries = Number(smallLimits.WORKFLOW_MAX_QUEUE_DELIVERIES);
   const failing = (): Operation => ({ kind: "step", name: `s${names++}`, ms: 0, failures: pick(1, 3, deliveries + 2) });
   const sleep = (): Operation => ({ kind: "sleep", seconds: pick(1, 3) });
-  const long = () => step(pick(2000, 8000));
+  const long = () => step(pick(2000, 20_000));
   for (const program of programs) {
     const branches = several(2, 4, () => [pick(long, long, failing, sleep, hook)()]);
     program.root = insert(program.root, { kind: "parallel", branches }, 3);
