@@ -88,7 +88,7 @@ def $branch(item):
     "cache": """
 def $branch(item):
     if at.execution == at.first_execution_of("$id"):
-        fetch("$id", item)
+        run.sync.step(f"load $id {item}", str, ["$id", item])
 """,
 }
 COLLECT = """
