@@ -227,10 +227,8 @@ class HawserDurability(compat._Durability):
         if ctx.tool_call_approved:  # perhaps by another capability
             await self._pass_deferral(ctx, call)
         is_undecided = call.tool_call_id not in steps.decided
-        if (
-            is_undecided
-            and Approvals(steps.run).recorded(steps.tool_call(call)) is Recorded.QUESTION
-        ):
+        approvals = Approvals(steps.run)
+        if is_undecided and approvals.recorded(steps.tool_call(call)) is Recorded.QUESTION:
             steps.has_overruled = True
             if not ctx.tool_call_approved:
                 raise ApprovalRequired
