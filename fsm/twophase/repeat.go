@@ -105,6 +105,7 @@ func (b *BeginTxn) repeatCommit(c Txns, asked *table.TxnRecord, used uses) (tabl
 	case used.live != nil && !used.live.State.Decided():
 		return c.Refuse(b.mismatch("this id has committed, and a program that does not limit it to one commit is using it again"))
 	case !commit.Repeat.Once: // the caller now relies on this entry, so protect it
+		c.Revise()
 		commit.Repeat.Once = true
 		if used.live != nil {
 			used.live.Changed = true
