@@ -18,13 +18,16 @@ type Tolerance struct {
 	// part of its history. While a purge is unfinished, the agent's inbox may be missing independently.
 	Purged map[hawser.AgentID]bool
 	// IsImported is set if the copy is the state of a cluster at the end of an import. An import aborts
-	// undecided transactions, renews sessions, and dates the agents that were never saved. The restore
-	// enables access control later.
+	// and logs undecided transactions, renews sessions, and dates the agents that were never saved. The
+	// restore enables access control later.
 	IsImported bool
 }
 
 // Diff describes the items in which a copy differs from its source, in sorted order.
 func Diff(source, copied *State, allowed Tolerance) (differences []string) {
+	if allowed.IsImported {
+		source = withLoggedAborts(source, copied)
+	}
 	omitted := maps.Clone(allowed.Purged)
 	for k, got := range copied.items {
 		if allowed.IsImported && isPlaceholder(got.parse()) {
@@ -48,6 +51,33 @@ func Diff(source, copied *State, allowed Tolerance) (differences []string) {
 		}
 	}
 	return slices.Sorted(slices.Values(append(differences, diffFloors(source, copied, omitted, allowed.Purged)...)))
+}
+
+// withLoggedAborts returns source with the log entries that an import must add: one for each undecided
+// transaction, equal to its abort in the copy. The first entry of a namespace also starts its log.
+func withLoggedAborts(source, copied *State) *State {
+	want := *source
+	want.items = maps.Clone(source.items)
+	for k, v := range source.items {
+		if k.kind != kindTxn {
+			continue
+		}
+		before, isInSource := v.parse().(*snapshot.Transaction)
+		after, isInCopy := copied.items[k].parse().(*snapshot.Transaction)
+		if !isInSource || !isInCopy || before.State.Decided() {
+			continue
+		}
+		for i := range after.Participants {
+			after.Participants[i].Acknowledged = true
+		}
+		k.kind = kindDecision
+		want.items[k] = value{item: encode(&snapshot.Decision{Transaction: *after})}
+		logKey := key{kind: kindTxnLog, name: before.ID.Namespace}
+		if _, ok := source.items[logKey]; !ok {
+			want.items[logKey] = copied.items[logKey]
+		}
+	}
+	return &want
 }
 
 // diffFloors compares the floors. A purge raises the floors of its namespace above the numbers of the

@@ -34,6 +34,7 @@ func sample() []snapshot.Item {
 		&snapshot.Journal{Number: 2, Owner: second, Parent: 1, Position: 2}, &snapshot.Effect{Journal: 2, Sequence: 2},
 		&snapshot.Effect{Effect: hawser.Effect{Result: []byte("more")}, Journal: 2, Sequence: 2, Continues: true},
 		&snapshot.Transaction{}, &snapshot.Cut{},
+		&snapshot.TxnLogMarker{}, &snapshot.TxnLog{}, &snapshot.TxnRollback{}, &snapshot.Decision{},
 	}
 }
 
@@ -85,6 +86,33 @@ func TestDiff_Purges(t *testing.T) {
 		source, _ := build(sample())
 		copied, _ := build(items)
 		got := strings.Join(Diff(source, copied, Tolerance{Purged: map[hawser.AgentID]bool{tt.purged: true}}), "\n")
+		if !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+// Claim: an import must log the abort of an undecided transaction, and may add no other entry.
+func TestDiff_ImportLogsItsAborts(t *testing.T) {
+	pending := snapshot.Transaction{
+		ID: hawser.TxnID{Namespace: "n", ID: "t"}, State: hawser.TxnPending, Begun: 1, Deadline: 3, BegunAt: 1, Participants: []snapshot.Participant{{Name: "a"}},
+	}
+	aborted := pending
+	aborted.State, aborted.Decided, aborted.DecidedAt, aborted.Reason = hawser.TxnAborted, 2, 2, "restored"
+	aborted.Participants = []snapshot.Participant{{Name: "a", Acknowledged: true}}
+	logged := []snapshot.Item{&aborted, &snapshot.TxnLog{Namespace: "n", Keep: 1, MaxBytes: 1}, &snapshot.Decision{Transaction: aborted}}
+	for name, tt := range map[string]struct {
+		source snapshot.Item
+		copied []snapshot.Item
+		want   string
+	}{
+		"logged":         {&pending, logged, ""},
+		"not logged":     {&pending, logged[:2], `decision "n/t" 1 is missing`},
+		"decided before": {&aborted, logged, `decision "n/t" 1 is not in the source`},
+	} {
+		source, _ := build([]snapshot.Item{tt.source})
+		copied, _ := build(tt.copied)
+		got := strings.Join(Diff(source, copied, Tolerance{IsImported: true}), "\n")
 		if !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}

@@ -54,6 +54,8 @@ type value struct {
 
 const kindAgent, kindVersion, kindInbox, kindMessage = "record", "version", "inbox", "message"
 
+const kindTxn, kindTxnLog, kindDecision = "transaction", "transaction log", "decision"
+
 func (k key) isOfInbox() bool { return k.kind == kindInbox || k.kind == kindMessage }
 
 // Len returns the number of items.
@@ -170,7 +172,15 @@ func keyOf(item snapshot.Item) (key, error) {
 	case *snapshot.Session:
 		return key{kind: "session", name: item.Namespace + "/" + item.ID.String()}, nil
 	case *snapshot.Transaction:
-		return key{kind: "transaction", name: item.ID.String(), number: item.BegunAt}, nil
+		return key{kind: kindTxn, name: item.ID.String(), number: item.BegunAt}, nil
+	case *snapshot.TxnLogMarker:
+		return key{kind: "marker of the transaction logs"}, nil
+	case *snapshot.TxnLog:
+		return key{kind: kindTxnLog, name: item.Namespace}, nil
+	case *snapshot.TxnRollback:
+		return key{kind: "logged rollback", name: item.Agent.String(), number: item.Made}, nil
+	case *snapshot.Decision:
+		return key{kind: kindDecision, name: item.ID.String(), number: item.BegunAt}, nil
 	case *snapshot.Cut:
 		return key{kind: "cut", name: item.Name.String()}, nil
 	case *snapshot.Token:

@@ -175,7 +175,7 @@ func (r *resident) transact(ctx context.Context, name string) error {
 		return err
 	}
 	const voteAfter = 200 * time.Millisecond
-	txn := client.Txn{ID: r.newName("txn-"), Participants: []client.TxnTask{{Agent: name}}, Timeout: time.Second}
+	txn := client.Txn{ID: r.newName("txn-"), Once: r.rng.IntN(2) == 0, Participants: []client.TxnTask{{Agent: name}}, Timeout: time.Second}
 	var initiator sync.WaitGroup
 	defer initiator.Wait()
 	initiator.Go(func() { _, _ = r.conn.Transact(ctx, txn) }) // every outcome is stored
