@@ -65,6 +65,9 @@ const (
 	// it created. Value is the transaction ID, which retries share. A failed transfer was either
 	// aborted, with a Reason, or never begun.
 	Transfer Kind = "transfer"
+	// Order is one call that pays the amount Sum under the transaction ID Value. If the call received a
+	// decision, Revision is that decision's revision, and Number its attempt. Reason is the error's reason.
+	Order Kind = "order"
 	// Vote is a yes vote by the owner of Agent in the transaction Value. The owner read version
 	// Number, and staged a state whose SHA-256 is Key.
 	Vote Kind = "vote"
@@ -216,6 +219,10 @@ type Op struct {
 	Agents []string `json:"agents,omitempty"`
 	Sum    int      `json:"sum,omitempty"`
 	Txns   []string `json:"txns,omitempty"`
+	// Once is true if the transaction may commit at most once. Repeated is true if the call returned the
+	// commit of another call.
+	Once     bool `json:"once,omitempty"`
+	Repeated bool `json:"repeated,omitempty"`
 	// Effect is the ID of an effect. If a save records the effect's result, the result is
 	// Values[0]. Key is the key with which the effect ran, or "" if it did not run.
 	Effect string `json:"effect,omitempty"`
@@ -237,7 +244,7 @@ type Op struct {
 	Return  time.Duration `json:"return,omitempty"`
 	Outcome Outcome       `json:"outcome"`
 	Error   string        `json:"error,omitempty"`
-	// Code is the error code of a save or restore.
+	// Code is the error code of a save, restore or transaction.
 	Code hawser.Code `json:"code,omitempty"`
 }
 

@@ -28,12 +28,35 @@ func (t *Runner) Inspect(ctx context.Context) (err error) {
 	if t.final, t.delivered, err = t.finalState(ctx, t.Recorder.Ended()); err != nil {
 		return err
 	}
+	for _, w := range t.Workloads {
+		if inspector, ok := w.(workload.Inspector); ok {
+			if err := t.inspectNodes(ctx, inspector); err != nil {
+				return fmt.Errorf("read the final state of %s: %w", w.Name(), err)
+			}
+		}
+	}
 	for _, inspect := range []func(context.Context) (check.Verdict, error){t.checkContents, t.checkDigests} {
 		v, err := inspect(ctx)
 		if err != nil {
 			return err
 		}
 		t.others = append(t.others, v)
+	}
+	return nil
+}
+
+// inspectNodes lets a workload read its data from each node.
+func (t *Runner) inspectNodes(ctx context.Context, w workload.Inspector) error {
+	ctx, cancel := context.WithTimeout(ctx, RecoverTime)
+	defer cancel()
+	for _, n := range t.Cluster.Nodes() {
+		node, err := workload.DialNode(t.Site, n.Client)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(w.Inspect(ctx, n.Name, node, t.last), node.Close()); err != nil {
+			return fmt.Errorf("node %s: %w", n.Name, err)
+		}
 	}
 	return nil
 }

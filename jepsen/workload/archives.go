@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"sync"
@@ -147,7 +148,7 @@ func (a *Archives) export(ctx context.Context, id int, conn *client.Client, rng 
 		return nil
 	}
 	defer func() { _ = errors.Join(f.Close(), os.Remove(f.Name())) }()
-	header, err := writeArchive(ctx, conn, f, namespace, prefix)
+	header, err := writeArchive(ctx, conn.Export, f, namespace, prefix)
 	if err != nil {
 		op.Outcome, op.Error = history.Failed, err.Error()
 		return nil
@@ -160,11 +161,14 @@ func (a *Archives) export(ctx context.Context, id int, conn *client.Client, rng 
 	return some
 }
 
+// exportFunc is the method Export or ExportAll of a client.
+type exportFunc func(context.Context, string, string, func(client.ExportStart) error, func([][]byte) error, ...client.ReadOption) error
+
 // writeArchive writes an archive to f.
-func writeArchive(ctx context.Context, conn *client.Client, f *os.File, namespace, prefix string) (h snapshot.Header, err error) {
+func writeArchive(ctx context.Context, export exportFunc, f io.Writer, namespace, prefix string, opts ...client.ReadOption) (h snapshot.Header, err error) {
 	var w *snapshot.Writer
-	err = conn.Export(ctx, namespace, prefix, func(s client.ExportStart) (err error) {
-		h = snapshot.Header{Generation: s.Generation, Revision: s.Revision, CreatedAt: s.Time, Namespace: namespace, Prefix: prefix}
+	err = export(ctx, namespace, prefix, func(s client.ExportStart) (err error) {
+		h = snapshot.Header{Generation: s.Generation, Revision: s.Revision, CreatedAt: s.Time, Namespace: namespace, Prefix: prefix, Work: s.Work}
 		copy(h.ClusterID[:], s.Cluster)
 		w, err = snapshot.NewWriter(f, h)
 		return err
@@ -175,7 +179,7 @@ func writeArchive(ctx context.Context, conn *client.Client, f *os.File, namespac
 			}
 		}
 		return nil
-	})
+	}, opts...)
 	if err == nil {
 		err = w.Close()
 	}

@@ -55,6 +55,12 @@ type Finisher interface {
 	Finish(ctx context.Context, conn *client.Client) error
 }
 
+// Inspector is a workload that reads each node's own copy of its data at the end of a run.
+type Inspector interface {
+	// Inspect reads the data up to the revision at. node contacts only the node with the given name.
+	Inspect(ctx context.Context, name string, node *client.Client, at hawser.Revision) error
+}
+
 // Site describes a cluster to its clients, regardless of their endpoints.
 type Site struct {
 	// Resource is the socket of the resource that locks guard.
@@ -83,7 +89,7 @@ func All(r *history.Recorder, site Site) []Workload {
 		&Register{recorder: r}, &Claims{recorder: r}, &Bank{recorder: r, site: site}, &Locks{recorder: r, resource: fencedresource.Dial(toResource)},
 		&Leases{recorder: r}, &Messages{recorder: r}, &Effects{recorder: r}, &Cuts{recorder: r}, &Archives{recorder: r},
 		&Semaphores{recorder: r}, &Pools{recorder: r}, &Identities{recorder: r, site: site}, &Queues{recorder: r, site: site},
-		&Streams{recorder: r}, &Tags{recorder: r, site: site},
+		&Streams{recorder: r}, &Tags{recorder: r, site: site}, &Orders{recorder: r, site: site},
 	}
 }
 

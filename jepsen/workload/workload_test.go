@@ -61,7 +61,7 @@ func TestWorkloads(t *testing.T) {
 		isLimited := func(op history.Op) bool {
 			return op.Kind == history.Save && op.Outcome == history.OK && strings.HasPrefix(op.Agent, workload.QueuesName) && op.Key != ""
 		}
-		return len(ops) >= minOps && has(history.Archive) && has(history.Transfer) && has(history.Streamed) && slices.ContainsFunc(ops, isLimited)
+		return len(ops) >= minOps && has(history.Archive) && has(history.Transfer) && has(history.Order) && has(history.Streamed) && slices.ContainsFunc(ops, isLimited)
 	})
 	ops, final, err := end(t.Context(), all, conn, watcher, recorder)
 	if err != nil {
@@ -166,6 +166,11 @@ func end(
 	errs = append(errs, err)
 	_, err = watcher.Deliveries(ctx, last.Revision)
 	errs = append(errs, err)
+	for _, w := range all {
+		if inspector, ok := w.(workload.Inspector); ok {
+			errs = append(errs, inspector.Inspect(ctx, "n", conn, last.Revision))
+		}
+	}
 	ops, err := recorder.Close()
 	errs = append(errs, err)
 	chains, err := workload.Final(ctx, conn, max(last.Revision, hawser.Revision(1)), ops)
