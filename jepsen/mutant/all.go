@@ -123,8 +123,14 @@ func All() []Mutant {
 		{
 			Name: "transfer-done-again", Defect: "a committed transaction is begun again when it is retried",
 			By:   []string{"bank"},
-			File: "fsm/twophase/begin.go", Change: []string{"\tt, err := c.Txn(b.ID)\n", "\tt, err := c.Txn(b.ID)\n\tif t != nil && t.State == hawser.TxnCommitted {\n\t\tt = nil\n\t}\n"},
+			File: "fsm/twophase/begin.go", Change: []string{"\trec := b.newRecord(", "\tif used.commit != nil {\n\t\tused = uses{}\n\t}\n\trec := b.newRecord("},
 			Faults: []string{"pause-leader"}, Workloads: []string{"bank"},
+		},
+		{
+			Name: "order-paid-again", Defect: "an id that must commit at most once commits again after its deadline",
+			By:   []string{"orders commit at most once"},
+			File: "fsm/twophase/begin.go", Change: []string{"\trec := b.newRecord(", "\tif used.live == nil {\n\t\tused.commit = nil\n\t}\n\trec := b.newRecord("},
+			Faults: []string{"kill-client"}, Workloads: []string{"orders"},
 		},
 		{
 			Name: "event-left-out", Defect: "a watch occasionally drops an event",

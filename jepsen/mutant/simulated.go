@@ -57,6 +57,18 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 			Faults: []string{"crash-loop"},
 		},
 		{
+			Name: "save-erases-commit", Defect: "a transaction moves the owner's handle, so a save from an older load succeeds",
+			By:   []string{"money adds up"},
+			File: "client/participant_view.go", Change: []string{"p.Commit != nil && !p.KeepPosition", "true"},
+			Faults: []string{"kill-client"}, Workloads: []string{"orders"},
+		},
+		{
+			Name: "abort-unlogged", Defect: "the transaction log omits aborts",
+			By:   []string{"transaction logs match the versions"},
+			File: "fsm/twophase/txn.go", Change: []string{"return log.Add(t.TxnRecord)", "if t.State == hawser.TxnAborted {\nreturn nil\n}\nreturn log.Add(t.TxnRecord)"},
+			Faults: []string{"kill-client"}, Workloads: []string{"orders"},
+		},
+		{
 			Name: "table-unsynced", Defect: "the tables of the engine are not synced",
 			By:   []string{Ended},
 			File: "internal/storage/engine/table.go", Change: []string{"return f.File.Sync()", "return nil", "return f.File.SyncData()", "return nil"},
