@@ -45,7 +45,10 @@ class _Generator:
         names = ["chat", *(each["name"] for each in changes if each["kind"] == "graph")]
         events = [event for _ in range(3) for event in self._turn(rng.choice(names))]
         plan = {"graph": graph, "changes": changes, "events": events}
-        return plan | self._maybe(0.3, reads=rng.choice(["toolless", "empty"]))
+        plan |= self._maybe(0.3, reads=rng.choice(["toolless", "empty"]))
+        if rng.random() < 0.25:  # a few random changes seldom remove the open question
+            plan["changes"] += _without_questions(graph)
+        return plan
 
     def _blocks(self, depth: int) -> list[Part]:
         kinds = ["node", "ask", "ask", "send", "parallel"]
@@ -95,6 +98,16 @@ class _Generator:
         if fault["kind"] != "stop":
             fault["fleet"] = rng.choice(FLEETS)
         return self._maybe(0.5, fault=fault)
+
+
+def _without_questions(graph: list[Part]) -> list[Part]:
+    """Return the changes that remove all questions and approvals from a graph."""
+    return [
+        {"kind": "switch", "name": block["name"], "key": key}
+        for block in walk(graph)
+        for key in ("waived", "asks", "approval")
+        if key in block or (block["kind"], key) == ("ask", "waived")
+    ]
 
 
 def graphs_of(plan: Plan, version: str) -> set[str]:
