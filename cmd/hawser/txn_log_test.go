@@ -68,7 +68,7 @@ func TestTxnLog_Commands(t *testing.T) {
 	shows("txn log set --max-size 100")
 	c.Eventually("the log has only its protected entry, and the doctor reports it", func() error {
 		report := run("doctor -o json --patience 30s").stdout
-		if shows("txn list --log") != [2]bool{true, false} || !slices.Contains(findingNames(decode[doctorcmd.ReportView](t, report).Findings), "txn-log-full") {
+		if shows("txn list --log") != [2]bool{true, false} || !slices.Contains(findingNames(decode[doctorcmd.ReportView](t, report).Findings), "txn-log-full default") {
 			return errors.New(report)
 		}
 		return nil
