@@ -90,7 +90,9 @@ func TestRoute_LeaderChange(t *testing.T) {
 		cluster.StopNode(0)
 		time.AfterFunc(700*time.Millisecond, func() { cluster.Lead(1) })
 		took := elapsed(func() { save(t, a) })
-		if took < 700*time.Millisecond || took > 1200*time.Millisecond {
+		// The first attempt after the election may go to the dead node, so two backoffs can pass.
+		const maxBackoff = 500 * time.Millisecond
+		if took < 700*time.Millisecond || took > 700*time.Millisecond+2*maxBackoff {
 			t.Errorf("the save took %v, there was no leader for 700ms", took)
 		}
 		save(t, c.Agent("another")) // the response to the first save named the leader
