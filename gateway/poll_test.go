@@ -17,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/proc/fdlimit"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -48,6 +49,7 @@ func memory() uint64 {
 // Claim: a thousand requests that wait for a message use less than 200 MB, including the clients'
 // memory. Every request receives the message.
 func TestReceive_AThousandWait(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	const polls, most = 1000, 200 << 20
 	if fdlimit.HTTP(fdlimit.Limit()) < polls+100 {
 		t.Skip("this process may not open files enough for a thousand connections")
