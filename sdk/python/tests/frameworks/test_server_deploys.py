@@ -81,7 +81,7 @@ def test_new_input_discards_a_missing_node_permanently(server, graph):
     assert (chat.state()["next"], notes(chat)) == ([], ["paid"])
 
 
-@pytest.mark.parametrize("graph", ["successor", "caught"])
+@pytest.mark.parametrize("graph", ["successor", "remembering"])
 def test_the_thread_protocol_can_leave_a_question_that_no_code_continues(server, graph):
     chat = Chat(server, graph)
     [question] = chat.ask()
