@@ -73,7 +73,8 @@ func (c *Client) SetTxnLog(ctx context.Context, s hawser.TxnLogSettings) error {
 }
 
 // requireTxnLog returns an error unless the cluster keeps a transaction log. It gives nodes of all
-// releases the same clear refusal. It waits a few seconds, because a new cluster starts at level 1.
+// releases the same clear refusal. It checks twice, because a node may lag, and for a few seconds at
+// level 1, at which a new cluster starts.
 func (c *conn) requireTxnLog(ctx context.Context, op string) error {
 	const level, checks, pause = 7, 20, 200 * time.Millisecond
 	for i := 0; !c.hasTxnLog.Load(); i++ {
@@ -83,7 +84,7 @@ func (c *conn) requireTxnLog(ctx context.Context, op string) error {
 		}
 		if status.GetFeatureLevel() >= level {
 			c.hasTxnLog.Store(true)
-		} else if i == checks || !async.Sleep(ctx, pause) {
+		} else if i == checks || i > 0 && status.GetFeatureLevel() > 1 || !async.Sleep(ctx, pause) {
 			return hawser.Errorf(hawser.CodeUnimplemented, op, "",
 				`this needs feature level %d, and the cluster is at %d; upgrade all nodes to 0.6.0 or later, and run "hawser cluster finish-upgrade" if the upgrade is on hold`,
 				level, status.GetFeatureLevel()).WithReason(hawser.ReasonFeatureLevel)

@@ -155,8 +155,12 @@ func TestTransact_OnceNeedsLevel7(t *testing.T) {
 		}).Client()
 		attendAll(t, c, new(atomic.Bool), "payer")
 		order := client.Txn{ID: "order", Once: true, Participants: tasks("payer")}
+		start := time.Now()
 		if _, err := c.Transact(t.Context(), order); !errors.Is(err, hawser.ErrUnimplemented) || hawser.ReasonOf(err) != hawser.ReasonFeatureLevel {
 			t.Fatal(err)
+		}
+		if took := time.Since(start); took > time.Second {
+			t.Errorf("the refusal took %s of virtual time; an HTTP client would give up", took)
 		}
 		if _, err := c.Cluster().FinishUpgrade(t.Context()); err != nil {
 			t.Fatal(err)
