@@ -38,6 +38,8 @@ type Agent struct {
 	// sem is the handle's lock. Every call that changes pos holds it. It is a channel so that
 	// waiting can be canceled.
 	sem chan struct{}
+	// view belongs to the running call of Participate, or is nil.
+	view atomic.Pointer[participantView]
 
 	mu  sync.Mutex
 	pos position // guarded by mu; moved only while sem is held
@@ -144,9 +146,13 @@ func (a *Agent) unlock() { <-a.sem }
 
 // adopt moves the handle's position to a version that this handle saved. The position never moves
 // backward within a generation, so a late retry of an old request has no effect.
-func (a *Agent) adopt(v hawser.Version, generation hawser.Generation) {
+func (a *Agent) adopt(ctx context.Context, v hawser.Version, generation hawser.Generation) {
 	p := a.position()
 	if generation == p.generation && v.Number < p.seen {
+		return
+	}
+	if p.head != v.Parent || p.skipped != "" { // a callback may have built on a version that only it has seen
+		a.recordHead(ctx, positionAt(v, generation))
 		return
 	}
 	a.setPosition(positionAt(v, generation))

@@ -68,7 +68,7 @@ func (a *Agent) Append(ctx context.Context, state Appended, opts ...SaveOption) 
 		}
 		v := wire.VersionFromProto(resp.GetVersion())
 		a.warnOfSave(a.position(), &o)
-		a.adopt(v, hawser.Generation(resp.GetHeader().GetGeneration()))
+		a.adopt(ctx, v, hawser.Generation(resp.GetHeader().GetGeneration()))
 		return v, nil
 	})
 }

@@ -76,7 +76,7 @@ func VoteNo(reason string) error { return &voteNoError{reason} }
 // cause. The agent's next owner completes any unfinished transaction, because a yes vote binds the
 // agent rather than the process.
 //
-// A transaction does not move the handle, and neither does a restore with a callback's context. A
+// A transaction does not move the handle, and neither does a callback that reads its result. A
 // save that is based on a version before the transaction therefore fails with a
 // *hawser.ConflictError; restore, and try again.
 //
@@ -113,6 +113,8 @@ func (a *Agent) participate(ctx context.Context, p Participant, fence uint64) er
 	defer cancel(nil)
 	view := a.newView(ctx, p)
 	ctx = context.WithValue(ctx, viewKey{a}, view)
+	a.view.Store(view)
+	defer a.view.CompareAndSwap(view, nil)
 	w := &participantRunner{agent: a, fence: fence, participant: p, view: view, updates: newMailbox()}
 	done := make(chan struct{})
 	go func() {

@@ -11,15 +11,18 @@ import (
 
 // participantView separates the versions that a participant has seen from those that the rest of
 // the program has seen. Both use one handle, but only the latter may become the condition of the
-// program's next save. The context of the participant's callbacks carries the view.
+// program's next save. A call belongs to the participant if it has a callback's context, or is made
+// on the callbacks' goroutine.
 type participantView struct {
 	agent *Agent
+	// goroutine runs the callbacks.
+	goroutine string
 	// movesHandle is set if the program may keep its state current in Commit.
 	movesHandle bool
 	// hazard is logged by a save that relies on movesHandle. It is empty for package agent, which is
 	// known to keep its state current.
 	hazard hazard
-	// restored is the last head that a callback has restored. The handle's lock guards it.
+	// restored is the last head that a callback has seen. The handle's lock guards it.
 	restored uint64
 }
 
@@ -27,18 +30,24 @@ type participantView struct {
 type viewKey struct{ agent *Agent }
 
 func (a *Agent) newView(ctx context.Context, p Participant) *participantView {
-	v := &participantView{agent: a, movesHandle: p.Commit != nil && !p.KeepPosition}
+	v := &participantView{agent: a, goroutine: stepping.Goroutine(), movesHandle: p.Commit != nil && !p.KeepPosition}
 	if !stepping.AppliesCommits(ctx, a.id) {
 		v.hazard = skippedByTxn
 	}
 	return v
 }
 
-// viewOf returns the view of the handle's participant if ctx belongs to one of its callbacks, and
+// viewOf returns the view of the handle's participant if the caller is one of its callbacks, and
 // nil otherwise.
 func (a *Agent) viewOf(ctx context.Context) *participantView {
-	v, _ := ctx.Value(viewKey{a}).(*participantView)
-	return v
+	if v, ok := ctx.Value(viewKey{a}).(*participantView); ok {
+		return v
+	}
+	// A view without a hazard belongs to package agent, whose saves need not pay for this check.
+	if v := a.view.Load(); v != nil && v.hazard != "" && v.goroutine == stepping.Goroutine() {
+		return v
+	}
+	return nil
 }
 
 // observe records a head that only the participant has seen. The caller holds the handle's lock.
@@ -58,8 +67,8 @@ func (v *participantView) observe(next position) {
 	v.agent.setPosition(p)
 }
 
-// recordRestore records the result of restoring the head. The caller holds the handle's lock.
-func (a *Agent) recordRestore(ctx context.Context, next position) {
+// recordHead records a head that the caller has restored or written. The caller holds the handle's lock.
+func (a *Agent) recordHead(ctx context.Context, next position) {
 	v := a.viewOf(ctx)
 	if v == nil {
 		a.setPosition(next)

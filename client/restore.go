@@ -69,12 +69,12 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 	cp, generation, err := a.restore(ctx, o)
 	switch {
 	case err == nil:
-		a.recordRestore(ctx, positionAt(cp.Version, generation))
+		a.recordHead(ctx, positionAt(cp.Version, generation))
 	case errors.Is(err, hawser.ErrNotFound) && !o.stale:
 		p := a.position()
 		p.head, p.pending = 0, nil
 		p.hasState, p.schema, p.skipped = true, "", ""
-		a.recordRestore(ctx, p)
+		a.recordHead(ctx, p)
 	}
 	return cp, err
 }

@@ -183,15 +183,15 @@ func (a *Agent) sendSave(ctx context.Context, out *outgoingState, req *hawserv1.
 		a.recordPending(id, err)
 		return hawser.Version{}, err
 	}
-	a.saved(out, v, resp.GetHeader(), resp.GetChain())
+	a.saved(ctx, out, v, resp.GetHeader(), resp.GetChain())
 	return v, nil
 }
 
 // saved records a successful save. It moves the handle's position to the new version v, and caches
 // the state that was sent.
-func (a *Agent) saved(out *outgoingState, v hawser.Version, h *hawserv1.Header, chain *hawserv1.Chain) {
+func (a *Agent) saved(ctx context.Context, out *outgoingState, v hawser.Version, h *hawserv1.Header, chain *hawserv1.Chain) {
 	generation := hawser.Generation(h.GetGeneration())
-	a.adopt(v, generation)
+	a.adopt(ctx, v, generation)
 	a.client.cache.put(versionMeta{
 		agent: a.id, number: v.Number, generation: generation, sha: v.SHA256, chain: wire.ChainFromProto(chain), marks: out.marks, crc: out.crc,
 	}, out.state)

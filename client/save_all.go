@@ -271,7 +271,7 @@ func (j *jointSave) send(ctx context.Context) ([]hawser.Version, error) {
 		err = j.sizeErr
 	}
 	if err == nil {
-		return j.adopt(resp)
+		return j.adopt(ctx, resp)
 	}
 	return nil, j.failed(err)
 }
@@ -291,7 +291,7 @@ func (j *jointSave) failed(err error) error {
 }
 
 // adopt moves the handles to the saved versions.
-func (j *jointSave) adopt(resp *hawserv1.SaveAllResponse) ([]hawser.Version, error) {
+func (j *jointSave) adopt(ctx context.Context, resp *hawserv1.SaveAllResponse) ([]hawser.Version, error) {
 	versions := make([]hawser.Version, len(j.parts))
 	for i, p := range j.parts {
 		if i < len(resp.GetSaves()) {
@@ -303,7 +303,7 @@ func (j *jointSave) adopt(resp *hawserv1.SaveAllResponse) ([]hawser.Version, err
 	}
 	for i, p := range j.parts {
 		p.agent.warnOfSave(p.agent.position(), &p.o)
-		p.agent.saved(p.out, versions[i], resp.GetHeader(), resp.GetSaves()[i].GetChain())
+		p.agent.saved(ctx, p.out, versions[i], resp.GetHeader(), resp.GetSaves()[i].GetChain())
 	}
 	return versions, nil
 }

@@ -66,7 +66,7 @@ func (a *Agent) sendRollback(ctx context.Context, number uint64, o *writeOptions
 		a.recordPending(id, err)
 		return hawser.Version{}, err
 	}
-	a.adopt(v, hawser.Generation(resp.GetHeader().GetGeneration()))
+	a.adopt(ctx, v, hawser.Generation(resp.GetHeader().GetGeneration()))
 	return v, nil
 }
 

@@ -131,6 +131,30 @@ func TestHandle_SaveConflictsWithATransaction(t *testing.T) {
 	}
 }
 
+// Claim: whichever context a callback uses, its restores and saves do not let an older load erase a commit.
+func TestHandle_CallbacksHideNoTransaction(t *testing.T) {
+	for _, c := range []struct{ outerContext, saves bool }{{true, false}, {false, true}, {true, true}} {
+		withAccount(t, func(t *testing.T, a *account) {
+			a.participate(client.Participant{Prepare: a.deposit, KeepPosition: true, Commit: func(ctx context.Context, _ hawser.TxnID, _ uint64) error {
+				if c.outerContext {
+					ctx = t.Context() //nolint:contextcheck // the mistake under test
+				}
+				cp, err := a.handle.Restore(ctx)
+				for i := 0; i < 2 && c.saves && err == nil; i++ {
+					_, err = a.handle.Save(ctx, cp.State)
+				}
+				return err
+			}})
+			a.must(a.handle.Restore(t.Context()))
+			a.transact("yes")
+			if _, err := client.SaveJSON(t.Context(), a.handle, 101); !errors.Is(err, hawser.ErrConflict) {
+				t.Errorf("%+v: got %v, want a conflict", c, err)
+			}
+			a.check(130, "")
+		})
+	}
+}
+
 // Claim: a callback can save on top of its own restore.
 func TestHandle_CallbackSavesAfterItsRestore(t *testing.T) {
 	withAccount(t, func(_ *testing.T, a *account) {

@@ -31,7 +31,7 @@ var steppers sync.Map
 // The callback must call that function, and must let transactions change the agent while the
 // function runs. The callback returns an error if the step cannot continue.
 func Enter(agent hawser.AgentID, aside func(wait func()) error) (leave func()) {
-	id := goroutine()
+	id := Goroutine()
 	outer, isNested := steppers.Swap(id, stepper{agent, aside})
 	return func() {
 		if isNested {
@@ -46,7 +46,7 @@ func Enter(agent hawser.AgentID, aside func(wait func()) error) (leave func()) {
 // may change that agent's state until wait returns. Wait returns an error only if that step cannot
 // continue.
 func Wait(agents []hawser.AgentID, wait func()) error {
-	found, _ := steppers.Load(goroutine())
+	found, _ := steppers.Load(Goroutine())
 	if s, ok := found.(stepper); ok && slices.Contains(agents, s.agent) {
 		return s.aside(wait)
 	}
@@ -54,9 +54,9 @@ func Wait(agents []hawser.AgentID, wait func()) error {
 	return nil
 }
 
-// goroutine returns the ID of the calling goroutine, parsed from the first line of its stack trace:
+// Goroutine returns the ID of the calling goroutine, parsed from the first line of its stack trace:
 // "goroutine 18 [running]:".
-func goroutine() string {
+func Goroutine() string {
 	var trace [32]byte
 	return string(bytes.Fields(trace[:runtime.Stack(trace[:], false)])[1])
 }
