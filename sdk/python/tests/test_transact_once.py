@@ -136,3 +136,8 @@ def test_a_failing_prepare_is_reported(hawser: testing.Server, agent: Agent, txn
     with wallet(hawser, agent.name, prepare=prepare):
         hawser.transact({agent.name: 1}, id=txn, timeout=LONG)
     assert agent.load()["log"] == "ConnectionError: the bank is down"
+
+
+def test_without_an_id_the_result_is_a_plain_dict(hawser: testing.Server, agent: Agent) -> None:
+    with wallet(hawser, agent.name):
+        assert type(hawser.transact({agent.name: -30}, timeout=LONG)) is dict

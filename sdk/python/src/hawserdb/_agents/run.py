@@ -207,13 +207,29 @@ class Turn(Generic[S]):
         with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
             return block(voter.await_change(head))
 
+    @overload
+    def transact(
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str,  # noqa: A002
+    ) -> Committed: ...
+    @overload
     def transact(
         self,
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
         id: str | None = None,  # noqa: A002
-    ) -> Committed:
+    ) -> dict[str, int]: ...
+    def transact(
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str | None = None,  # noqa: A002
+    ) -> dict[str, int]:
         """Start a transaction in which this agent may take part.
 
         See :meth:`Hawser.transact` for parameters, result and errors. A committed transaction

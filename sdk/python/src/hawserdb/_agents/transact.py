@@ -29,7 +29,7 @@ IN_STEP = "it is in the middle of a step"
 
 
 class Committed(dict[str, int]):
-    """The result of :meth:`Hawser.transact`: a dict of each agent's new version, by name."""
+    """The result of :meth:`Hawser.transact` with an id: each agent's new version, by name."""
 
     id: str = ""
     """The id of the transaction."""
@@ -108,7 +108,7 @@ def _new_deadline(now: datetime.datetime, timeout: float) -> str:
 
 async def transact(
     db: Connection, payloads: Mapping[str, Any], timeout: float, once_id: str | None = None
-) -> Committed:
+) -> dict[str, int]:
     """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
     if not 0 < timeout <= MAX_TIMEOUT:
         raise Invalid(
@@ -146,7 +146,7 @@ async def _await_id(db: Connection, txn: str, timeout: float) -> bool:
 
 async def _attempt(
     db: Connection, parts: list[dict[str, Any]], timeout: float, once_id: str | None
-) -> Committed:
+) -> dict[str, int]:
     """Send a transaction with a new deadline, and wait for its decision."""
     txn = secrets.token_hex(16) if once_id is None else _checked_id(once_id)
     cluster = db._transport.call("GET", "cluster").json()
@@ -178,7 +178,10 @@ async def _attempt(
         raise OutcomeUnknown(
             f"transaction {txn} may have committed; {remedy}: {error.detail}"
         ) from error
-    result = Committed({part["agent"]: part.get("version", 0) for part in decided["participants"]})
+    versions = {part["agent"]: part.get("version", 0) for part in decided["participants"]}
+    if not once:
+        return versions  # some serializers accept only a plain dict
+    result = Committed(versions)
     result.id = txn
     # After a lost response, the node marks this call's own commit as a repeat.
     result.repeated = decided.get("repeated", False) and decided["deadline_at"] != deadline

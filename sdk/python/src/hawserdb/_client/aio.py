@@ -148,7 +148,7 @@ async def _poll(coroutine: Coroutine[Any, Any, T], *, leave: bool = True) -> T:
 
 async def _transact(
     db: Connection, payloads: Mapping[str, Any], timeout: float, once_id: str | None
-) -> Committed:
+) -> dict[str, int]:
     """Await a transaction. A call that is cancelled while it waits for its id begins nothing."""
     call = transact(db, payloads, timeout, once_id)
     return await (_poll(call) if once_id else _run(call, leave=True))
@@ -478,13 +478,29 @@ class AsyncTurn(Generic[S]):
             with self.sync._waiting("a transaction"):
                 return await _poll(voter.await_change(head))
 
+    @overload
+    async def transact(
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str,  # noqa: A002
+    ) -> Committed: ...
+    @overload
     async def transact(
         self,
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
         id: str | None = None,  # noqa: A002
-    ) -> Committed:
+    ) -> dict[str, int]: ...
+    async def transact(
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str | None = None,  # noqa: A002
+    ) -> dict[str, int]:
         """Start a transaction in which this agent may take part. See :meth:`Turn.transact`."""
         async with self._allow_transactions(is_operand=False):
             with self.sync._waiting("a transaction"):
@@ -832,13 +848,29 @@ class AsyncHawser:
         yield AsyncTransaction(transaction)
         await _call(transaction._commit)
 
+    @overload
+    async def transact(
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str,  # noqa: A002
+    ) -> Committed: ...
+    @overload
     async def transact(
         self,
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
         id: str | None = None,  # noqa: A002
-    ) -> Committed:
+    ) -> dict[str, int]: ...
+    async def transact(
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str | None = None,  # noqa: A002
+    ) -> dict[str, int]:
         """Ask the owners of agents to change them together. See :meth:`Hawser.transact`."""
         return await _transact(self.sync, payloads, timeout, id)
 

@@ -13,7 +13,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from .._agents.question import Questions
 from .._agents.registry import Registration, Service
@@ -567,13 +567,29 @@ class Hawser:
         )
         worker.run((stop or threading.Event()).is_set)
 
+    @overload
+    def transact(
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str,  # noqa: A002
+    ) -> Committed: ...
+    @overload
     def transact(
         self,
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
         id: str | None = None,  # noqa: A002
-    ) -> Committed:
+    ) -> dict[str, int]: ...
+    def transact(
+        self,
+        payloads: Mapping[str, Any],
+        *,
+        timeout: float = TIMEOUT,
+        id: str | None = None,  # noqa: A002
+    ) -> dict[str, int]:
         """Ask the owners of agents to change them atomically.
 
         Each owner, in any language, gets its payload in ``prepare`` of :meth:`Hawser.run` and
@@ -587,7 +603,8 @@ class Hawser:
                 (seven days by default), and ends at a restore from a backup.
 
         Returns:
-            The number of each agent's new version, by name, with the attribute ``repeated``.
+            The number of each agent's new version, by name. With an ``id``, the dict is a
+            :class:`Committed`, which has the attribute ``repeated``.
 
         Raises:
             Aborted: An owner voted no, or did not vote in time. Nothing is changed.
