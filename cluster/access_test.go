@@ -168,7 +168,7 @@ func allowed(row authz.Row, who string) bool {
 	if who == "other" { // any identity that has at least one rule may make these calls
 		return strings.HasPrefix(row.On, "any agent") && !strings.Contains(row.On, "namespace;") && !strings.HasSuffix(row.On, "namespace")
 	}
-	return err == nil && !row.Whole && role >= row.Role
+	return err == nil && !row.Whole && row.On != "the namespace" && role >= row.Role
 }
 
 func isRefused(err error) bool {

@@ -77,7 +77,12 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 		var reporter client.Reporter
 		reporter.Set(hawser.HealthReport{Steps: 1, Waiting: true})
 		t.Cleanup(own.Report(&reporter))
-		begin(t, connAs(t, c, 0, root), fmt.Sprint(i, strings.Repeat("hidden", strings.Count(name, "hidden"))), name, "hidden/z")
+		id, conn := fmt.Sprint(i, strings.Repeat("hidden", strings.Count(name, "hidden"))), connAs(t, c, 0, root)
+		begin(t, conn, id, name, "hidden/z")
+		begin(t, conn, id+"-aborted", name, "hidden/z")
+		if _, err := admin.AbortTxn(ctx, id+"-aborted", "for the log"); err != nil {
+			t.Fatal(err)
+		}
 	}
 	names := func(text string) []string {
 		return slices.Compact(slices.DeleteFunc(regexp.MustCompile(`"crew[^"]*"`).FindAllString(text, -1), func(name string) bool { return strings.Contains(name, "hidden") }))

@@ -19,16 +19,16 @@ func TestConvert_TransactionRoundTrips(t *testing.T) {
 	at := func(s int64) time.Time { return time.Unix(1_700_000_000+s, 7).UTC() }
 	info := hawser.TxnInfo{
 		ID: hawser.TxnID{Namespace: "team", ID: "t-1"}, State: hawser.TxnCommitted, Done: true, Manual: true, BegunAt: at(1), DeadlineAt: at(2),
-		DecidedAt: at(3), Reason: "why", Revision: 9, Kept: true,
+		DecidedAt: at(3), Reason: "why", Revision: 9, Kept: true, Once: true, Repeated: true, Undone: true, EarlierCommits: 2, Attempt: 7,
 		Participants: []hawser.TxnParticipant{{
 			Agent: hawser.AgentID{Namespace: "team", Name: "a"}, Vote: hawser.VoteYes, Reason: "r", Epoch: 4, Version: 5, Acknowledged: true, Resolved: true,
-			Waiting: hawser.TxnID{Namespace: "team", ID: "t-0"},
+			Waiting: hawser.TxnID{Namespace: "team", ID: "t-0"}, Undone: true,
 		}},
 	}
 	if got := TxnFromProto(TxnToProto(info)); !reflect.DeepEqual(got, info) {
 		t.Errorf("got %+v, want %+v", got, info)
 	}
-	if n, m := reflect.TypeFor[hawser.TxnInfo]().NumField(), reflect.TypeFor[hawser.TxnParticipant]().NumField(); n != 11 || m != 8 {
+	if n, m := reflect.TypeFor[hawser.TxnInfo]().NumField(), reflect.TypeFor[hawser.TxnParticipant]().NumField(); n != 16 || m != 9 {
 		t.Errorf("TxnInfo has %d fields, TxnParticipant %d: add the new one to the conversion and to this test", n, m)
 	}
 }
