@@ -73,6 +73,9 @@ func TestTxnLog_Commands(t *testing.T) {
 		}
 		return nil
 	})
+	if got := run("txn list --since 1h"); !strings.Contains(got.stderr, "complete only since") {
+		t.Errorf("a list of the shortened log: %+v", got)
+	}
 	if err := transact("order-3", true); !errors.Is(err, hawser.ErrStorageFull) {
 		t.Errorf("a new transaction with Once: %v", err)
 	}

@@ -101,7 +101,7 @@ func (b *BeginTxn) repeatCommit(c Txns, asked *table.TxnRecord, used uses) (tabl
 	case commit.Repeat.IsZero():
 		return c.Refuse(b.mismatch(`a transaction with this id has committed, but it began before the upgrade, so its payloads cannot be compared; check it with "hawser txn show"`))
 	case commit.Repeat.Content != asked.Repeat.Content:
-		return c.Refuse(b.mismatch("a transaction with this id has committed, and differs in its participants, its payloads or who decides it; use another id"))
+		return c.Refuse(b.mismatch(`a transaction with this id has committed, and differs in its participants, the bytes of its payloads or who decides it; check with "hawser txn show" whether it did the same work`))
 	case used.live != nil && !used.live.State.Decided():
 		return c.Refuse(b.mismatch("this id has committed, and a program that does not limit it to one commit is using it again"))
 	case !commit.Repeat.Once: // the caller now relies on this entry, so protect it

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
@@ -130,7 +131,7 @@ func TestAgentScan_ReportsTimeouts(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	c.Freeze(0)
 	defer c.Mend()
-	s := &agentScan{cfg: client.Config{Endpoints: []string{c.Endpoint(0)}}, timeout: 10 * time.Millisecond}
+	s := &agentScan{cfg: client.Config{Endpoints: []string{c.Endpoint(0)}}, timeout: 10 * time.Millisecond, level: fsm.MaxLevel}
 	s.checkAgents(t.Context(), []string{"a", "b"})
 	if n := strings.Count(strings.Join(s.skipped, "\n"), "timed out; increase"); n != len(agentChecks) || s.incomplete != severityWarning {
 		t.Errorf("not examined: %q", s.skipped)

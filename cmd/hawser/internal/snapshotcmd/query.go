@@ -4,8 +4,11 @@
 package snapshotcmd
 
 import (
+	"strings"
+
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/archiveview"
 	"github.com/hawserdb/hawser/internal/increment"
@@ -25,7 +28,7 @@ func queryGroup(name, usage string, commands ...*cli.Command) *cli.Command {
 // queryHelp returns the description of a command that mirrors a live command.
 func queryHelp(live, remark, example string) string {
 	return `Prints the output of "hawser ` + live + `" as of the archive, without a server.` + remark +
-		"\n\n" + chainHelp + "\n\nExample:\n   hawser snapshot " + live + " backup.hawser" + example
+		"\n\n" + chainHelp + "\n\nExample:\n   " + string(hawser.Suggest("hawser snapshot", strings.Fields(live))) + " backup.hawser" + example
 }
 
 // query returns an action that calls f with a view of the whole archive or chain in the first argument.

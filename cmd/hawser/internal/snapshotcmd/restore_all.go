@@ -102,7 +102,7 @@ func (v *retentionView) text() string {
 	case v.PausedUntil.IsZero():
 		return "retention is not paused, and removes " + removed + " at once"
 	case v.Versions == 0:
-		return "retention is paused until " + cmdutil.FormatTime(v.PausedUntil) + ", and has nothing to remove then"
+		return "retention is paused until " + cmdutil.FormatTime(v.PausedUntil) + ", and has no versions to remove then"
 	}
 	return "retention is paused until " + cmdutil.FormatTime(v.PausedUntil) + ", and then removes " + removed +
 		"; change the policies to keep them, or end the pause with \"hawser retention resume\""

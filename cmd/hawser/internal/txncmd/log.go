@@ -59,6 +59,10 @@ func listLog(env *cmdutil.Env, c *cli.Context) error {
 		return err
 	}
 	return cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
+		// The list itself reports any error, except that the status needs a wider role.
+		if log, err := conn.TxnLogStatus(ctx); err == nil && log.Shortened && filter.Since.Before(log.Since) {
+			cmdutil.Notef(env.Stderr, "hawser: the size limit has dropped entries, so the list is complete only since %s\n", cmdutil.FormatTime(log.Since))
+		}
 		return conn.TxnLog(ctx, filter, cmdutil.LimitPlusOne(limit))
 	}, jsonview.OfTransaction, LogColumns)(c)
 }
