@@ -213,7 +213,7 @@ class Turn(Generic[S]):
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
-        id: str,  # noqa: A002
+        id: str,
     ) -> Committed: ...
     @overload
     def transact(
@@ -221,7 +221,7 @@ class Turn(Generic[S]):
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
-        id: str | None = None,  # noqa: A002
+        id: str | None = None,
     ) -> dict[str, int]: ...
     def transact(
         self,

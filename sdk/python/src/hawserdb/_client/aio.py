@@ -484,7 +484,7 @@ class AsyncTurn(Generic[S]):
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
-        id: str,  # noqa: A002
+        id: str,
     ) -> Committed: ...
     @overload
     async def transact(
@@ -492,7 +492,7 @@ class AsyncTurn(Generic[S]):
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
-        id: str | None = None,  # noqa: A002
+        id: str | None = None,
     ) -> dict[str, int]: ...
     async def transact(
         self,
@@ -854,7 +854,7 @@ class AsyncHawser:
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
-        id: str,  # noqa: A002
+        id: str,
     ) -> Committed: ...
     @overload
     async def transact(
@@ -862,7 +862,7 @@ class AsyncHawser:
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
-        id: str | None = None,  # noqa: A002
+        id: str | None = None,
     ) -> dict[str, int]: ...
     async def transact(
         self,

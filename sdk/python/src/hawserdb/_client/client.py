@@ -573,7 +573,7 @@ class Hawser:
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
-        id: str,  # noqa: A002
+        id: str,
     ) -> Committed: ...
     @overload
     def transact(
@@ -581,7 +581,7 @@ class Hawser:
         payloads: Mapping[str, Any],
         *,
         timeout: float = TIMEOUT,
-        id: str | None = None,  # noqa: A002
+        id: str | None = None,
     ) -> dict[str, int]: ...
     def transact(
         self,
