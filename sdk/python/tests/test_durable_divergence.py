@@ -224,6 +224,69 @@ def test_as_completed_keeps_its_order_if_a_thread_is_late_after_its_step(program
     assert program.answer("yes") == ["a", "b"]
 
 
+def race(entrants):
+    """Return a workflow that books the winner of a race, which is "a" in the first execution."""
+    return (
+        "turn, names = asyncio.Event(), []",
+        "async def offer(name): name == 'a' or await turn.wait()",
+        "async def keyed(name): await run.step(name, offer, name); return name",
+        "async def keyless(name): await durable.step(offer)(name); return name",
+        f"for each in asyncio.as_completed({entrants}):",
+        "    names += await each",
+        "    turn.set()",
+        "await run.step(f'book {names[0]}', note, names[0])",
+        NEXT,
+    )
+
+
+@pytest.mark.parametrize(
+    "entrants",
+    [
+        "[keyed('a'), keyed('b')]",
+        "[keyless('a'), keyless('b')]",
+        "[asyncio.gather(keyed('a')), asyncio.gather(keyless('b'))]",
+    ],
+)
+def test_as_completed_keeps_its_winner_if_a_deploy_reorders_the_input(program, entrants):
+    deploy(program, *race(entrants))
+    assert deploy(program, *race(entrants + "[::-1]")) == program.go() == "Next?"
+    assert deploy(program, *race(entrants)) == "Next?"
+    assert calls == ["a"]
+
+
+@pytest.mark.parametrize(
+    "entrants",
+    [
+        "map(keyed, 'ab' if first else 'ba')",
+        "{asyncio.gather(keyed('a')), asyncio.create_task(keyed('b'))}",
+    ],
+)
+def test_as_completed_keeps_its_winner_if_the_input_has_no_order(program, entrants):
+    deploy(program, *race(entrants))
+    assert (program.answer("yes"), calls) == (None, ["a"])
+
+
+def test_as_completed_numbers_the_keys_of_a_dict(program):
+    tickets = "dict.fromkeys(run.step('ticket', random.random) for _ in 'ab').keys()"
+    deploy(program, f"note([await each for each in asyncio.as_completed({tickets})])", NEXT)
+    assert program.answer("yes") is None
+    assert calls[0] == calls[1]
+
+
+def test_as_completed_does_not_rank_a_future_that_a_wait_has_stopped(program):
+    lines = (
+        "turn = threading.Event()",
+        "def wait(): run.sync.sleep(DAY, key='day'); turn.wait(120); return 'late'",
+        "def ask(): first and turn.wait(120); return run.sync.ask('Next?')",
+        "with futures.ThreadPoolExecutor() as pool:",
+        "    for each in futures.as_completed([pool.submit(wait), pool.submit(ask)]):",
+        "        turn.set(), fetch(each.result())",
+    )
+    assert deploy(program, *lines) == "Next?"
+    durable.answer("a", "yes")
+    assert (program.go(days=2), calls) == (None, ["yes", "late"])
+
+
 @pytest.mark.parametrize("operation", ["run.step('key', random.random)", "run.ask('Allow?')"])
 def test_renamed_branches_get_different_outcomes_only_if_a_person_allows_it(program, operation):
     def lines(name):

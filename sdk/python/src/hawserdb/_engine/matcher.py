@@ -159,6 +159,7 @@ class Matcher(Scope):
         else:
             self._expected.discard(name)
             self._expected.rejoin_at_question(recorded, asked.branch)
+            self.completions.note_taker(recorded, asked.branch, asked.agent)
             fields = self._stamp(recorded, asked.modules)
             if asked.branch.must_relabel(recorded):
                 fields["branch"] = asked.branch.name
@@ -368,6 +369,8 @@ class Matcher(Scope):
     def _reconcile_replay(self, step: StepState) -> Flow[None]:
         op = step.op
         self._expected.rejoin_at_record(step.key, op.branch)
+        if step.record:
+            self.completions.note_taker(step.record, op.branch, op.agent)
         if has_outcome(step.record):
             self.last_ended = step.key
         if step.key in self._unexpected:  # the workflow has reached it, so later replays expect it

@@ -61,6 +61,7 @@ class Location(TypedDict, total=False):
     revision: int  # the last revision of the code that has reached this position; absent for 0
     sources: Sources  # the files that have first called an operation here
     collected: dict[str, int]  # the ranks of the futures that as_completed has yielded up to here
+    shifted: bool  # the scope's ranks are invalid, because a record has gone to another branch
 
 
 class ErrorRecord(TypedDict, total=False):
@@ -186,6 +187,7 @@ Field = Literal[
     "attached", "cancelled", "unseen", "after", "at", "timers", "optional", "bypassed", "lent",
     "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children",
     "equal_request", "within", "follows", "revision", "sources", "collected", "skipped", "agent",
+    "shifted",
 ]  # fmt: skip
 
 Records = Mapping[str, StepRecord]

@@ -19,7 +19,7 @@ import queue
 import sys
 import threading
 import types
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Set
+from collections.abc import Awaitable, Callable, Iterable, Iterator, KeysView, Set
 from typing import Any, NamedTuple, Protocol
 
 from ..._engine.labels import MAIN
@@ -184,7 +184,7 @@ def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
         return _original_as_completed(fs, *args, **kwargs)
 
     def begin() -> SortedTasks:
-        has_order = not isinstance(fs, Set)
+        has_order = _has_order(fs)
         # Start the coroutines in the given order. asyncio would use the order of a set.
         with contextlib.nullcontext() if has_order else _without_position(scope.labels):
             tasks = [asyncio.ensure_future(each) for each in dict.fromkeys(fs)]
@@ -203,18 +203,26 @@ def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
 def _sorter_of(futures: list[Any], scope: Attempt | Execution, *, has_order: bool) -> Sorter:
     """Return the Sorter for one call of ``as_completed``.
 
-    A future is named by the label of its branch, or else by its position in the input.
+    The futures are named by the labels of their branches, or else by their positions in the input.
+    A position counts for only one revision of the code. If only some futures had names, a replay
+    would yield those first.
     """
     labels = scope.labels
-    names: dict[Any, str] = {}
-    if has_order and (parent := _parent_in(context_of_run())):
-        call = parent.begin("(as_completed)")
-        labels.end(call)
-        names = {future: f"{call}.{position}" for position, future in enumerate(futures)}
-    names |= {future: labels.by_caller[future] for future in futures if future in labels.by_caller}
     execution = scope.execution if isinstance(scope, Attempt) else scope
     steps = execution.scope_of(scope) if isinstance(scope, Attempt) else execution.replay.root
-    return Sorter(names, steps.completions, execution.journal.changing)
+    names: dict[Any, str] = {}
+    if all(future in labels.by_caller for future in futures):
+        names = {future: labels.by_caller[future] for future in futures}
+    elif has_order and (parent := _parent_in(context_of_run())):
+        call = parent.begin(f"(as_completed {steps.shared.revision.number})")
+        labels.end(call)
+        names = {future: f"{call}.{position}" for position, future in enumerate(futures)}
+    return Sorter(names, steps.completions, execution)
+
+
+def _has_order(futures: Iterable[Any]) -> bool:
+    """Report whether the input of ``as_completed`` has the same order in every execution."""
+    return isinstance(futures, KeysView) or not isinstance(futures, Set)
 
 
 @contextlib.contextmanager
@@ -247,7 +255,7 @@ def _sorted_futures(fs: Any, timeout: float | None, scope: Attempt | Execution) 
     after a deploy that renames them, and in runs of releases up to 0.5.0.
     """
     futures = [*dict.fromkeys(fs)]
-    sorter = _sorter_of(futures, scope, has_order=not isinstance(fs, Set))
+    sorter = _sorter_of(futures, scope, has_order=_has_order(fs))
     finished = _original_futures_as_completed(futures, timeout)
     del fs, futures  # like the original, keep no yielded future alive
     for each in finished:

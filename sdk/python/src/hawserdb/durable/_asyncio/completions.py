@@ -12,23 +12,23 @@ import asyncio
 import collections
 import functools
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import AbstractContextManager
 from typing import Any
 
 from ..._engine.completions import Completions
+from .._driver.execution import Execution
 
 
 class Sorter:
     """Holds back each finished future until the futures that were recorded before it finish."""
 
     def __init__(
-        self, names: Mapping[Any, str], completions: Completions, lock: AbstractContextManager[Any]
+        self, names: Mapping[Any, str], completions: Completions, execution: Execution
     ) -> None:
-        """``names`` identifies futures across executions, and ``lock`` guards ``completions``."""
+        """``names`` identifies all futures across executions, or is empty."""
         self._names = dict(names)
         self._completions = completions
-        self._lock = lock
-        with lock:
+        self._execution = execution
+        with execution.journal.changing:
             ranks = completions.ranks
             ranked = [future for future, name in names.items() if name in ranks]
             ranked.sort(key=lambda future: ranks[names[future]])
@@ -38,11 +38,15 @@ class Sorter:
     def release(self, finished: Any) -> Iterator[Any]:
         """Add a finished future, and yield the futures whose turn has come."""
         self._held[finished] = None
+        if self._completions.is_shifted:
+            self._recorded.clear()
         while self._held and (not self._recorded or self._recorded[0] in self._held):
             future = self._recorded.popleft() if self._recorded else next(iter(self._held))
             del self._held[future]
-            if name := self._names.pop(future, ""):
-                with self._lock:
+            name = self._names.pop(future, "")
+            # A stop ends the futures that have yet to finish their work.
+            if name and not self._execution.ending.is_stopped:
+                with self._execution.journal.changing:
                     self._completions.note(name)
             yield future
 
