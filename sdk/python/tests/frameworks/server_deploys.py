@@ -121,6 +121,10 @@ def waived_task():
     return sequence(("ask", prepare if is_new() else lambda state: task(ask)(state).result()), pay)
 
 
+def waived_beside():
+    return waived().add_node("other", ask).add_edge(START, "other")
+
+
 def smaller_state():
     builder = sequence(prepare, pay, state=State if is_new() else OldState)
     return builder.compile(interrupt_before=["pay"])

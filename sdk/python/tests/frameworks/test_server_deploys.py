@@ -25,7 +25,8 @@ MISSING = {
     "functional": "the node 'flow'",
 }
 WAIVED = ("waived", "waived_inside", "waived_task")
-NAMES = (*MISSING, *WAIVED, "smaller_state", "stopped", "misdirected", "billing", "delegating")
+OTHERS = ("waived_beside", "smaller_state", "stopped", "misdirected", "billing", "delegating")
+NAMES = (*MISSING, *WAIVED, *OTHERS)
 CONFIG = {
     "graphs": {name: f"server_deploys:{name}" for name in NAMES},
     "auth": {"path": "server_deploys:auth"},
@@ -119,6 +120,45 @@ def test_no_node_starts_after_an_ignored_answer(server, graph):
     agent = server.deployment.hawser.agent(f"server/threads/{chat.id}")
     records = (agent.load(version=each.number) for each in agent.versions())
     assert any(entry.get("has_unused_answer") for record in records for entry in record["open"])
+
+
+@pytest.mark.parametrize("durability", ["sync", "exit"])
+@pytest.mark.parametrize("graph", WAIVED)
+def test_no_later_run_continues_after_an_ignored_answer(server, graph, durability):
+    chat = Chat(server, graph)
+    chat.ask()
+    with new_code(server):
+        chat.answer("no", durability=durability)
+    named = {"checkpoint": chat.state()["checkpoint"]}
+    for options in ({}, named, {"command": {"update": {"answers": []}}}):
+        assert (error_of(chat.run(**options)), status(chat)) == ("UnusedAnswer", "error")
+    copy = chat.sdk.threads.copy(chat.id)["thread_id"]
+    assert error_of(chat.sdk.runs.wait(copy, graph, raise_error=False)) == "UnusedAnswer"
+    assert chat.ask()
+    assert notes(chat) == []
+    assert (error_of(chat.answer("yes")), status(chat)) == (None, "idle")
+
+
+def test_an_edit_lets_a_thread_continue_without_its_ignored_answer(server):
+    chat = Chat(server, "waived")
+    chat.ask()
+    with new_code(server):
+        chat.answer("yes")
+        chat.sdk.threads.update_state(chat.id, {"answers": ["yes"]})
+        chat.run()
+    assert (status(chat), notes(chat)) == ("idle", ["paid"])
+
+
+def test_the_answer_to_a_parallel_question_does_not_pass_an_ignored_answer(server):
+    chat = Chat(server, "waived_beside")
+    chat.ask()
+    ids = {task["name"]: task["interrupts"][0]["id"] for task in chat.state()["tasks"]}
+    with new_code(server):
+        assert error_of(chat.answer({ids["ask"]: "no"})) == "UnusedAnswer"
+        assert error_of(chat.answer({ids["other"]: "yes"})) == "UnusedAnswer"
+    started = command(server, chat.id, "run.start", assistant_id=chat.graph, input={"answers": []})
+    result = chat.sdk.runs.join(chat.id, started.json()["result"]["run_id"])
+    assert (len(result["__interrupt__"]), notes(chat)) == (2, [])
 
 
 def test_an_approval_passes_a_breakpoint_after_a_key_was_removed(server):

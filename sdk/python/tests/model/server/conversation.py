@@ -113,6 +113,9 @@ class Conversation:
         play = {"edit": self._edit, "stale": self._answer_late, "invalid": self._send_invalid}.get(
             event["kind"], self._run
         )
+        if self._oracle.passes_ignored_answer(request):
+            self._stage.count("retry after an ignored answer")
+            play = self._send_invalid
         play(self._host.new_turn(request, self._user))
         self.check()
 
@@ -208,7 +211,7 @@ class Conversation:
         self.remote.call(path, body, 409, check="stale-answer")
 
     def _send_invalid(self, turn: Turn) -> None:
-        """Send an input that the state rejects. Plain LangGraph does not get it."""
+        """Start a run that must fail and change nothing. Plain LangGraph does not get it."""
         self._admit(turn, *self.remote.encode(turn.request))
         self._deployment.until(
             "the invalid run does not end",

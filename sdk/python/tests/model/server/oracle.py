@@ -36,6 +36,7 @@ class Knowledge:
     # Plain LangGraph cannot end a run as the server has, so only a message makes them equal again.
     needs_message: bool = False
     has_extra_steps: bool = False  # the server has added checkpoints to drop a step
+    ignored_at: str = ""  # the id of the checkpoint at which an ignored answer has stopped a run
 
 
 class Oracle:
@@ -96,6 +97,15 @@ class Oracle:
             request.pop("protocol", None)
         return request
 
+    def passes_ignored_answer(self, request: Part) -> bool:
+        """Report whether a request would run the nodes that follow an ignored answer."""
+        state = self.plain.state()
+        if not state["tasks"] or state["checkpoint"]["checkpoint_id"] != self.known.ignored_at:
+            return False
+        if request["kind"] == "regenerate":
+            return self.plain.origins()[request["origin"]] == self.known.ignored_at
+        return request["kind"] == "continue"
+
     def _is_passed(self, checkpoint_id: str) -> bool:
         """Report whether the thread stopped at a checkpoint's breakpoint, and then continued."""
         is_newest = checkpoint_id == self.plain.state()["checkpoint"]["checkpoint_id"]
@@ -142,6 +152,8 @@ class Oracle:
         known.needs_message |= turn.expected.outcome["error"] == "Halt"
         if turn.expected.outcome["error"] and "wrong" not in turn.request:
             known.used |= answered
+        if "waived" in turn.request and not turn.expected.outcome["error"]:
+            known.ignored_at = self.plain.state()["checkpoint"]["checkpoint_id"]
         view = turn.expected.view = self.view()
         if view.next and not view.questions and not turn.fails:
             known.breakpoints.add(self.plain.state()["checkpoint"]["checkpoint_id"])

@@ -112,6 +112,7 @@ class Chat:
         if "command" in body and fleet.route_to(self._graph):
             self._check_closed(body, ending)
         if not ending.thread:
+            self._check_retry()
             self._begin_thread()
             return
         self._thread = ending.thread
@@ -226,6 +227,14 @@ class Chat:
         if not ending.thread or not ending.thread.question:
             without_id = {**body, "command": {"resume": answer_of({})}}
             self._remote.call("/runs", without_id, 409, check="closed-question")
+
+    def _check_retry(self) -> None:
+        """Check that a run without input makes no call after an ignored answer."""
+        self._fleet.actual = Calls()
+        self._remote.call("/runs", {"assistant_id": self._graph})
+        self._until("the retry does not end", self._remote.is_idle)
+        if calls := self._fleet.actual.made:
+            raise Violation(Invariant.TRANSPARENCY, "retry", f"{calls} follow an ignored answer")
 
     def check(self) -> None:
         """Compare the thread with the oracle, through each process that has its graph."""

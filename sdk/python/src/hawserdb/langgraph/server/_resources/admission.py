@@ -309,7 +309,7 @@ class Admission:
             and thread["status"] == "interrupted"
             and "input" in request
             and not checkpoint
-            and not await self._has_lost_its_code()
+            and not await self._cannot_continue()
         )
         if not is_answer(command) and not input_may_answer:
             return [BREAKPOINT] if await self._approves_breakpoint(request) else []
@@ -333,10 +333,15 @@ class Admission:
         _, last = await self._records.find_run(self._thread_id, ended[-1]["run_id"])
         return last.get("outcome") if last else None
 
-    async def _has_lost_its_code(self) -> bool:
-        """Report whether the thread's last run has found no process that could continue it."""
+    async def _cannot_continue(self) -> bool:
+        """Report whether the last run has lacked its code, or has stopped at an ignored answer."""
         outcome = await self._last_outcome()
-        error = outcome.get("error") if outcome else None
+        if not outcome:
+            return False
+        ignored = self._thread.get("ignored_answer")
+        if ignored and ignored["checkpoint_id"] == outcome.get("checkpoint_id"):
+            return True
+        error = outcome.get("error")
         return error is not None and error["error"] == GraphChanged.__name__
 
     async def _approves_breakpoint(self, request: RunRequest) -> bool:

@@ -210,9 +210,11 @@ def bind(
 
 def _advice(thread: StoredThread) -> str:
     """Return the remedy for a refused answer."""
-    if thread.get("answered") and not thread["open"]:
-        return "its last run has not finished, so retry it without input, or send new input"
-    return "read the thread's state again"
+    if not thread.get("answered") or thread["open"]:
+        return "read the thread's state again"
+    if "ignored_answer" in thread:
+        return "its last run has not finished, so send new input"
+    return "its last run has not finished, so retry it without input, or send new input"
 
 
 def passes_breakpoint(request: RunRequest) -> bool:
@@ -247,6 +249,23 @@ async def returns_to_breakpoint(
             break
         named = saved.parent_config["configurable"]["checkpoint_id"]
     return False
+
+
+async def passes_ignored_answer(
+    saver: ServerSaver, thread: StoredThread, request: RunRequest
+) -> bool:
+    """Report whether a request would run the nodes that were stopped after an ignored answer.
+
+    If the questions are still open, a request may answer them again.
+    """
+    ignored, command = thread.get("ignored_answer"), request["command"]
+    is_new_input = not command and request.get("input") is not None
+    if not ignored or is_new_input or answers_by_id(command).keys() >= set(ignored["questions"]):
+        return False
+    if request["checkpoint"].get("checkpoint_id") not in (None, ignored["checkpoint_id"]):
+        return False
+    newest = await asyncio.to_thread(saver.step_at, thread["thread_id"])
+    return bool(newest and newest.tasks and newest.checkpoint["id"] == ignored["checkpoint_id"])
 
 
 def _waits_at_breakpoint(thread: StoredThread, state: StateSnapshot) -> bool:

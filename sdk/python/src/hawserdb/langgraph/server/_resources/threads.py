@@ -274,7 +274,7 @@ async def count(call: ApiCall) -> int:
 
 def _copied_fields(source: StoredThread, status: ThreadStatus) -> ThreadOverrides:
     """Return the fields of a thread's incomplete copy."""
-    inherited = ("graph_id", "assistant_id", "config", "answered", "breakpoints")
+    inherited = ("graph_id", "assistant_id", "config", "answered", "breakpoints", "ignored_answer")
     fields: ThreadOverrides = {"is_deleted": True, "status": status}
     fields.update(cast("ThreadOverrides", pick(source, inherited)))
     return fields

@@ -44,6 +44,15 @@ class Handover(TypedDict):
     """The processes that have left the run."""
 
 
+class IgnoredAnswer(TypedDict):
+    """The place at which the server has stopped a graph, because a task has ignored its answer."""
+
+    checkpoint_id: str
+    """The id of the root graph's checkpoint whose pending nodes must not run."""
+    questions: list[str]
+    """The ids of the interrupts that the stopped run has answered."""
+
+
 class EntryNotes(TypedDict, total=False):
     """The fields of an entry that an attempt saves for later attempts while its graph runs."""
 
@@ -117,6 +126,8 @@ class OptionalThreadFields(GraphIds, total=False):
     """The ids of the interrupts that unsuccessful runs have answered since the last success."""
     breakpoints: list[str]
     """The checkpoints at which runs have stopped without an interrupt. Release 0.4.0 lists none."""
+    ignored_answer: IgnoredAnswer
+    """The last stop after an ignored answer. It applies while its checkpoint is the newest one."""
     is_stateless: bool
     """Whether this is the temporary thread of a stateless run, which searches omit."""
     is_deleted: bool

@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from langgraph.errors import GraphDrained, is_invalid_resume
@@ -26,7 +26,12 @@ from .._graph.exits import GraphExit
 from .._graph.halt import Halt
 from .._graph.saver import ServedRun, served_run
 from .._graph.untracked import Untracked
-from .._resources.answers import UnusedAnswer, plan_delivery, returns_to_breakpoint
+from .._resources.answers import (
+    UnusedAnswer,
+    passes_ignored_answer,
+    plan_delivery,
+    returns_to_breakpoint,
+)
 from .._resources.backend import Backend
 from .._resources.state import reading
 from .._schema.run import RunError, RunOutcome, RunStatus, StoredRun, has_failed, is_answer
@@ -39,8 +44,8 @@ from .run_parts import PAUSED
 MAX_MESSAGE = 4000  # characters of an error
 UNUSED = (
     "no interrupt has received the answer, because its node has not asked again; "
-    "the graph has stopped before its next node, and a run without input would continue it "
-    "without the answer"
+    "the graph has stopped before its next node; send new input to discard the pending nodes, "
+    "or update the thread's state to continue without the answer"
 )
 
 
@@ -59,6 +64,8 @@ class Result:
     """Whether the thread's questions are open for other answers, although the run has failed."""
     is_halted: bool = False
     """Whether the server has stopped the graph. Its next nodes then wait for no approval."""
+    has_unused_answer: bool = False
+    """Whether a task has ignored the run's answer."""
 
 
 def halted(kind: type[Exception], message: str) -> Result:
@@ -139,6 +146,10 @@ class GraphExecution:
     async def _call(self) -> Result | None:
         if self.entry.get("has_unused_answer"):
             return halted(UnusedAnswer, UNUSED)
+        if not self.continues and await passes_ignored_answer(
+            self.backend.saver, self.thread, self.run["request"]
+        ):
+            return halted(UnusedAnswer, f"in an earlier run, {UNUSED}")
         try:
             return await self._run_graph(await self._delivery())
         except GraphChanged:
@@ -166,7 +177,7 @@ class GraphExecution:
             result = await self._stream(delivery, halt)
         if isinstance(halt.reason, UnusedAnswer):
             log.error("run %s of thread %s: %s", self.run["run_id"], self.run["thread_id"], UNUSED)
-            return halted(UnusedAnswer, UNUSED)
+            return replace(halted(UnusedAnswer, UNUSED), has_unused_answer=True)
         if halt.reason:
             raise halt.reason
         if result and result.is_idle:

@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from langgraph.types import StateSnapshot
 
 from .._access.auth import Caller
@@ -57,6 +59,17 @@ async def set_status(
         thread.pop("answered", None)
     elif used:
         thread["answered"] = [*thread.get("answered", ()), *used][-MAX_ANSWERED:]
+    if result.has_unused_answer or entry.get("has_unused_answer"):  # also after a cancellation
+        await _record_ignored_answer(backend, thread, entry)
+
+
+async def _record_ignored_answer(backend: Backend, thread: StoredThread, entry: RunEntry) -> None:
+    """Keep later runs from starting the nodes that follow an ignored answer."""
+    if step := await asyncio.to_thread(backend.saver.step_at, thread["thread_id"]):
+        thread["ignored_answer"] = {
+            "checkpoint_id": step.checkpoint["id"],
+            "questions": entry["answers"],
+        }
 
 
 async def _read(
