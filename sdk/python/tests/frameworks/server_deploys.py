@@ -78,6 +78,24 @@ def deferred():
     return sequence(prepare, ask).add_node(name, pay, defer=True).add_edge("prepare", name)
 
 
+def postponed():
+    builder = sequence(prepare).add_node(ask, defer=is_new()).add_node(pay)
+    return builder.add_edge("prepare", "ask").add_edge("ask", "pay")
+
+
+def advanced():
+    return sequence(prepare, ask).add_node(pay, defer=not is_new()).add_edge("prepare", "pay")
+
+
+def postponed_join():
+    return sequence(prepare, ask).add_node(pay, defer=is_new()).add_edge(["prepare", "ask"], "pay")
+
+
+def advanced_join():
+    builder = sequence(prepare, ask).add_node(pay, defer=not is_new())
+    return builder.add_edge(["prepare", "ask"], "pay")
+
+
 def joined():
     """A new join changes the id of the asking task."""
     builder = sequence(prepare, ask, pay)
@@ -132,6 +150,14 @@ def smaller_state():
 
 def stopped():
     return sequence(prepare, renamed(pay)).compile(interrupt_after=["prepare"])
+
+
+def nested():
+    return sequence(("call", sequence(prepare, renamed(ask)).compile()), pay)
+
+
+def partial(runtime):
+    return sequence(prepare, ask, pay) if runtime.execution_runtime else sequence(prepare)
 
 
 async def gate(state):

@@ -16,7 +16,9 @@ from server_processes import TIMEOUT, Deployment, command
 from test_server_results import Chat, error_of
 from wait import until
 
+DEFERRALS = ("postponed", "advanced", "postponed_join", "advanced_join")
 MISSING = {
+    **dict.fromkeys(DEFERRALS, "the earlier value of defer"),
     "successor": "the node 'pay'",
     "deferred": "the node 'pay'",
     "joined": "edges to the node 'ask'",
@@ -26,7 +28,7 @@ MISSING = {
 }
 WAIVED = ("waived", "waived_inside", "waived_task")
 OTHERS = ("waived_beside", "smaller_state", "stopped", "misdirected", "billing", "delegating")
-NAMES = (*MISSING, *WAIVED, *OTHERS)
+NAMES = (*MISSING, *WAIVED, *OTHERS, "nested", "partial")
 CONFIG = {
     "graphs": {name: f"server_deploys:{name}" for name in NAMES},
     "auth": {"path": "server_deploys:auth"},
@@ -71,13 +73,14 @@ def test_a_run_names_the_missing_part_and_continues_after_a_rollback(server, gra
     assert (status(chat), notes(chat)) == ("idle", ["paid"])
 
 
-@pytest.mark.parametrize("graph", ["successor", "deferred", "remembering"])
+@pytest.mark.parametrize("graph", ["successor", "deferred", "remembering", *DEFERRALS])
 def test_new_input_discards_a_missing_node_permanently(server, graph):
     chat = Chat(server, graph)
     chat.ask()
     with new_code(server):
         chat.ask()
         chat.answer("yes")
+        assert chat.sdk.threads.get_history(chat.id, limit=100)
     chat.run()
     assert (chat.state()["next"], notes(chat)) == ([], ["paid"])
 
@@ -106,6 +109,22 @@ def test_an_edit_moves_a_thread_to_a_renamed_node_only_on_request(server):
         chat.sdk.threads.update_state(chat.id, {"answers": []}, as_node="prepare")
         chat.run()
     assert (chat.state()["next"], notes(chat)) == ([], ["paid"])
+
+
+def test_an_edit_of_a_subgraph_keeps_a_missing_node(server):
+    chat = Chat(server, "nested")
+    chat.ask()
+    with new_code(server), pytest.raises(ConflictError, match="'ask' of the subgraph"):
+        chat.edit_subgraph({"answers": []})
+    assert chat.answer("yes")["answers"] == ["yes"]
+
+
+def test_an_edit_keeps_a_node_that_a_factory_builds_only_for_runs(server):
+    chat = Chat(server, "partial")
+    chat.ask()
+    with pytest.raises(ConflictError, match="whole graph"):
+        chat.sdk.threads.update_state(chat.id, {"answers": []}, as_node="prepare")
+    assert chat.answer("yes")["answers"] == ["yes"]
 
 
 @pytest.mark.parametrize("graph", WAIVED)

@@ -40,7 +40,7 @@ with RELEASE.checked({}):
     from langchain_core.callbacks import BaseCallbackHandler
     from langchain_core.callbacks.manager import BaseRunManager
     from langchain_core.messages import BaseMessage
-    from langgraph._internal._typing import MISSING
+    from langgraph._internal._typing import MISSING as MISSING
     from langgraph.channels.base import BaseChannel
     from langgraph.channels.delta import DeltaChannel
     from langgraph.constants import TAG_HIDDEN

@@ -34,6 +34,7 @@ from ._common.log import log
 from ._common.response import error_response, json_response
 from ._common.tasks import background
 from ._common.traces import TraceHeaders
+from ._graph.deferral import ignore_other_formats
 from ._graph.exits import catch_exits_of_tasks
 from ._project.loader import Project
 from ._resources.backend import Backend
@@ -142,6 +143,7 @@ def create_app(
     local = LocalApp()
     connect_local_clients(local)
     allow_subgraphs_without_checkpoints()
+    ignore_other_formats()
     project = Project(pathlib.Path(config), replace_storage=replace_storage)
     has_cluster = os.environ.get("HAWSER_URL") or os.environ.get("HAWSER_CONTEXT")
     hawser = AsyncHawser(None if has_cluster else f"file:{project.folder / FOLDER}")

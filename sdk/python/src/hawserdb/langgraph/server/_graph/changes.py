@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
-from typing import Any
+from typing import Any, Protocol
 
 from langgraph.checkpoint.base import Checkpoint
 from langgraph.checkpoint.serde.types import INTERRUPT
@@ -15,9 +15,22 @@ from langgraph.pregel import Pregel
 from langgraph.types import Send
 
 from ..compat import JOIN
+from .deferral import fits
 from .pending import PendingStep, is_trigger, node_of, sources_of
 
 Nodes = Mapping[str, Any]
+
+
+class Graph(Protocol):
+    """The parts of a graph that must match a checkpoint."""
+
+    @property
+    def nodes(self) -> Nodes:
+        """The nodes, by name."""
+
+    @property
+    def channels(self) -> Mapping[str, object]:
+        """The channels, by name."""
 
 
 class GraphChanged(Exception):
@@ -38,12 +51,13 @@ def missing_nodes(names: Iterable[str], nodes: Nodes, namespace: str = "") -> li
     return [f"the node {name!r}{_where(namespace)}" for name in missing]
 
 
-def missing_parts(step: PendingStep, nodes: Nodes, *, keeps_results: bool = True) -> list[str]:
+def missing_parts(step: PendingStep, graph: Graph, *, keeps_results: bool = True) -> list[str]:
     """Describe the pending nodes and joins that a graph lacks.
 
     ``keeps_results`` means that the step's finished tasks do not run again, so the graph also needs
     the nodes that those tasks have selected.
     """
+    nodes, channels = graph.nodes, graph.channels
     writes = step.writes if keeps_results else ()
     triggers = {*step.triggers, *(write.channel for write in writes if is_trigger(write.channel))}
     sent = (write.value.node for write in writes if isinstance(write.value, Send))
@@ -53,6 +67,12 @@ def missing_parts(step: PendingStep, nodes: Nodes, *, keeps_results: bool = True
         name = node_of(join)
         if name in nodes and join not in nodes[name].triggers:
             parts.append(f"the edge from {sources_of(join)} to {name!r}{_where(step.namespace)}")
+    for trigger in step.triggers.keys() & channels.keys():
+        if not fits(channels[trigger], step.checkpoint["channel_values"][trigger]):
+            name = node_of(trigger)
+            parts.append(
+                f"the earlier value of defer for the node {name!r}{_where(step.namespace)}"
+            )
     return parts
 
 
@@ -67,7 +87,7 @@ def missing_in_subgraphs(
     for task in step.unfinished:
         subgraph = nodes[task.name].bound if task.name in nodes else None
         if isinstance(subgraph, Pregel) and (inner := read(task.namespace)):
-            yield from missing_parts(inner, subgraph.nodes)
+            yield from missing_parts(inner, subgraph)
             yield from missing_in_subgraphs(inner, subgraph.nodes, read)
 
 

@@ -58,6 +58,11 @@ class GraphSteps:
         return dict(self._loop.nodes)
 
     @property
+    def channels(self) -> Mapping[str, object]:
+        """The graph's channels without their values, by name."""
+        return dict(self._loop.specs)
+
+    @property
     def task_ids(self) -> set[str]:
         """The ids of the tasks of the planned step."""
         return set(self._loop.tasks)

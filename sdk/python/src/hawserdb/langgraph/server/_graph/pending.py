@@ -166,15 +166,15 @@ def _triggers_of(checkpoint: Checkpoint) -> Iterator[tuple[str, bool]]:
     for channel, value in checkpoint["channel_values"].items():
         if not is_trigger(channel) or (START in versions and versions[channel] < versions[START]):
             continue
-        content, is_due = value if _is_deferred(value) else (value, True)
+        content, is_due = value if is_deferred(value) else (value, True)
         if channel.startswith(JOIN):
             if content:
                 arrived = "+".join(content).split("+")  # a name can contain the separator
                 yield channel, is_due and sorted(arrived) == sorted(sources_of(channel))
-        elif _is_deferred(value) or all(version < versions[channel] for version in seen):
+        elif is_deferred(value) or all(version < versions[channel] for version in seen):
             yield channel, is_due
 
 
-def _is_deferred(value: object) -> bool:
+def is_deferred(value: object) -> bool:
     """Report whether a trigger's value is that of a deferred node: its content, and a flag."""
     return isinstance(value, (list, tuple)) and len(value) == 2 and isinstance(value[1], bool)

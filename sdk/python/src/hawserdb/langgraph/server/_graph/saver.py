@@ -129,7 +129,7 @@ def _check_first_step(run: ServedRun, steps: GraphSteps, step: PendingStep) -> N
     """Stop the attempt before any node starts, if a graph cannot continue a stored step."""
 
     def check(plan_step: Callable[[], bool]) -> bool:
-        if missing := changes.missing_parts(step, steps.nodes):
+        if missing := changes.missing_parts(step, steps):
             run.halt.stop_graph(GraphChanged(missing))
         has_step = plan_step()
         if replaced := changes.replaced_tasks(step, steps.task_ids):
@@ -190,7 +190,7 @@ class ServerSaver(StepsSaver):
         if not record:
             return
         step, nodes = self._step("", record), loop.ref().nodes
-        missing = changes.missing_parts(step, nodes, keeps_results=not named)
+        missing = changes.missing_parts(step, GraphSteps(loop.ref()), keeps_results=not named)
         if not named:  # otherwise the subgraphs begin again
             read = functools.partial(self.step_at, place.thread)
             missing += changes.missing_in_subgraphs(step, nodes, read)

@@ -91,6 +91,11 @@ class Factory:
         """Whether the graph can depend on a config."""
         return "config" in self._kinds.values()
 
+    @property
+    def takes_arguments(self) -> bool:
+        """Whether the graph can depend on a config or a runtime, which differ outside of runs."""
+        return bool(self._kinds)
+
     async def call(self, stack: contextlib.AsyncExitStack, config: Json, runtime: object) -> Any:
         """Return the factory's graph. If the factory is a context manager, ``stack`` closes it."""
         arguments = {

@@ -13,6 +13,7 @@ import time
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from typing import Any, cast
 
+from langgraph.constants import END
 from langgraph.types import StateSnapshot
 from starlette.exceptions import HTTPException
 
@@ -27,7 +28,7 @@ from .._graph.stepwise import states_of
 from .._project.factory import Factory
 from .._schema.thread import StoredThread, ThreadStatus, has_graph
 from .._storage.records import retried
-from ..compat import without_validation
+from ..compat import subgraph_of, without_validation
 from .backend import ApiCall, Backend, config_for
 
 CHECKPOINT: Fields = {
@@ -386,21 +387,35 @@ async def own_idle(
         yield own
 
 
-async def _check_editable(call: ApiCall, graph: Any, config: Json) -> None:
+def _graph_at(graph: Any, namespace: str) -> Any:
+    """Return the graph or subgraph of a namespace, or None if LangGraph cannot discover it."""
+    for part in namespace.split("|"):
+        if graph and part and not part.isdigit():  # a number counts the calls within one node
+            graph, _ = subgraph_of(graph, part.partition(":")[0])
+    return graph
+
+
+async def _check_editable(call: ApiCall, root: Any, config: Json) -> None:
     """Raise 409 if an update would drop pending nodes, because the graph lacks them.
 
-    With ``as_node``, the client selects the next nodes.
+    With ``as_node``, the graph's edges select the next nodes, so runs must have the same graph.
     """
-    where = config["configurable"]
-    if where["checkpoint_ns"] or "as_node" in call.options:
+    where, as_node = config["configurable"], call.options.get("as_node")
+    source = call.backend.project.graphs[where["graph_id"]]
+    may_differ = isinstance(source, Factory) and source.takes_arguments
+    graph = _graph_at(root, where["checkpoint_ns"])
+    if not graph or as_node == END or (as_node and not may_differ):
         return
-    read = call.backend.saver.step_at
-    step = await asyncio.to_thread(read, where["thread_id"], "", where.get("checkpoint_id"))
-    if step and (missing := missing_parts(step, graph.nodes, keeps_results=False)):
+    place = where["thread_id"], where["checkpoint_ns"], where.get("checkpoint_id")
+    step = await asyncio.to_thread(call.backend.saver.step_at, *place)
+    if step and (missing := missing_parts(step, graph, keeps_results=False)):
+        remedy = "pass as_node to continue after another node"
+        if may_differ:
+            remedy = "let the factory build the whole graph for updates"
         raise HTTPException(
             409,
             f"the graph lacks {min(missing)}, which the thread has pending; "
-            "pass as_node to continue after another node, or send new input",
+            f"{remedy}, or send new input",
         )
 
 
