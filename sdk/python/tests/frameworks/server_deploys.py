@@ -172,5 +172,7 @@ async def delegate(state):
 
 
 misdirected = sequence(prepare).add_conditional_edges("prepare", lambda state: Send("pay", state))
+misspelled = sequence(ask, pay).add_node(prepare).add_edge(START, "prepare")
+misspelled.add_conditional_edges("prepare", lambda _: "END")
 billing = sequence(gate, pay)
 delegating = sequence(delegate, ("later", lambda state: note(state, "later")))

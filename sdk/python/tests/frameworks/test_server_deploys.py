@@ -28,7 +28,7 @@ MISSING = {
 }
 WAIVED = ("waived", "waived_inside", "waived_task")
 OTHERS = ("waived_beside", "smaller_state", "stopped", "misdirected", "billing", "delegating")
-NAMES = (*MISSING, *WAIVED, *OTHERS, "nested", "partial")
+NAMES = (*MISSING, *WAIVED, *OTHERS, "nested", "partial", "misspelled")
 CONFIG = {
     "graphs": {name: f"server_deploys:{name}" for name in NAMES},
     "auth": {"path": "server_deploys:auth"},
@@ -191,6 +191,16 @@ def test_an_approval_passes_a_breakpoint_after_a_key_was_removed(server):
 def test_a_run_that_leaves_a_node_pending_fails(server):
     error = Chat(server, "misdirected").run({"name": "none"})["__error__"]
     assert (error["error"], "'pay'" in error["message"]) == ("UnfinishedRun", True)
+
+
+def test_the_first_run_of_a_thread_needs_the_node_of_its_goto(server):
+    assert error_of(Chat(server, "waived").run(command={"goto": "renamed"})) == "GraphChanged"
+
+
+def test_a_branch_that_has_ended_at_an_unknown_name_does_not_block_an_answer(server):
+    chat = Chat(server, "misspelled")
+    chat.ask()
+    assert (error_of(chat.answer("yes")), notes(chat)) == (None, ["paid"])
 
 
 def test_another_user_changes_only_the_timing_of_a_cron(server):

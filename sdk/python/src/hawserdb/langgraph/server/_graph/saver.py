@@ -121,6 +121,8 @@ def _follow(run: ServedRun, loop: Loop) -> GraphSteps:
         steps.on_writes(examine)
     run.untracked.follow(steps)
     keep_last_valid(steps)
+    channels = loop.channels
+    steps.on_writes(lambda _, writes: changes.without_unknown_targets(writes, channels))
     steps.on_writes(without_unwinding)
     return steps
 
@@ -185,19 +187,21 @@ class ServerSaver(StepsSaver):
 
         This precedes the first save of the attempt, so the thread stays as it was.
         """
+        nodes = loop.ref().nodes
+        if isinstance(loop.input, Command):
+            targets = listed(loop.input.goto)
+            names = (each.node if isinstance(each, Send) else each for each in targets)
+            if missing := changes.missing_nodes(names, nodes):
+                raise GraphChanged(missing)
         place, named = place_of(config), config["configurable"].get("checkpoint_id")
         record = self._log(place).read(named) if _continues(loop) else None
         if not record:
             return
-        step, nodes = self._step("", record), loop.ref().nodes
+        step = self._step("", record)
         missing = changes.missing_parts(step, GraphSteps(loop.ref()), keeps_results=not named)
         if not named:  # otherwise the subgraphs begin again
             read = functools.partial(self.step_at, place.thread)
             missing += changes.missing_in_subgraphs(step, nodes, read)
-        if isinstance(loop.input, Command):
-            targets = listed(loop.input.goto)
-            names = (each.node if isinstance(each, Send) else each for each in targets)
-            missing += changes.missing_nodes(names, nodes)
         if RESUMED_ID in config["configurable"] and record.request:
             for stops in Request.load(self.serde, record).breakpoints.values():
                 missing += changes.missing_nodes(set(stops) - {"*"}, nodes)
