@@ -46,6 +46,8 @@ export class Delivery {
   keyId: string | undefined;
   /** The ids of the steps that have started and not ended. */
   readonly runningSteps = new Set<string>();
+  /** The ids of the steps that have completed or failed in this delivery. */
+  readonly endedSteps = new Set<string>();
   /** The ids of the unfinished steps that have waited for another run, in this delivery or in an interrupted one. */
   waitingSteps = new Set<string>();
   /** Saves the ids in `waitingSteps` with the job. It never rejects. */

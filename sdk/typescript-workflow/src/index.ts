@@ -93,8 +93,8 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
   const jobs = new Jobs<Message>(hawser, `${prefix}/queue`, { concurrency, ttl, topic: topicOf(deployment), onError: logRetry });
   const catalog = new Catalog(hawser, prefix);
   const deployments = new Deployments(hawser, prefix);
-  const { runs, steps, events, hooks, retag } = createStorage(hawser, prefix, catalog, keys);
-  const { createQueueHandler, ...queue } = createQueue({ hawser, prefix, deployment, jobs, keys, shutdown });
+  const { runs, steps, events, hooks, retag, awaitsStep } = createStorage(hawser, prefix, catalog, keys);
+  const { createQueueHandler, ...queue } = createQueue({ hawser, prefix, deployment, jobs, keys, shutdown, awaitsStep });
   const tasks: Promise<void>[] = [];
   let started: Promise<void> | undefined;
 

@@ -70,6 +70,11 @@ export class Log {
     return this.#openSteps.size === 0 && this.hooks.size + this.waits.size > 0;
   }
 
+  /** Reports whether the run still needs the result of a step. */
+  awaitsStep(id: string): boolean {
+    return !this.isOver && this.#openSteps.has(id);
+  }
+
   /**
    * Validates a request against the run's current state, and returns the events to append for it.
    * For an invalid request, it throws the error that the workflow runtime expects. `endedOwner` is a

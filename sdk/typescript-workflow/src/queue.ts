@@ -26,6 +26,7 @@ import {
 import type { Shutdown } from "./shutdown.js";
 
 const handoverDelay = 500; // ms until another server may continue the message of a closing server
+const skipDelay = 1000; // ms until a message that has skipped its step is delivered again
 
 /** A queued message. */
 export interface Message {
@@ -58,6 +59,7 @@ export interface QueueContext {
   jobs: Jobs<Message>;
   keys: Keys;
   shutdown: Shutdown;
+  awaitsStep(runId: string, stepId: string): Promise<boolean>;
 }
 
 /** What the deliveries of one queue share. */
@@ -159,7 +161,7 @@ type Handler = Parameters<Queue["createQueueHandler"]>[1];
 
 /** Runs a job if it is due and not locked. It throws a `Refusal` if this server must not run the job. */
 async function deliver(context: DeliveryContext, name: string, delivery: Delivery, handler: Handler): Promise<void> {
-  const { hawser, prefix, deployment, jobs, keys, shutdown, running } = context;
+  const { hawser, prefix, deployment, jobs, keys, shutdown, running, awaitsStep } = context;
   if (shutdown.closing.aborted) throw new Refusal("the server is closing");
   shutdown.track(delivery.ended);
   const newestRun = async () => (delivery.runId ? newestOf(hawser, runNameOf(prefix, delivery.runId)) : undefined);
@@ -190,6 +192,13 @@ async function deliver(context: DeliveryContext, name: string, delivery: Deliver
     }
   }
 
+  // The runtime skips a step that another message is starting in this process. If that attempt fails, its
+  // retry has the key of the skipping message, and is not queued. So a step's message stays until the step ends.
+  async function hasSkippedStep(message: QueuePayload): Promise<boolean> {
+    if ("__healthCheck" in message || !message.stepId || delivery.endedSteps.has(message.stepId)) return false;
+    return awaitsStep(message.runId, message.stepId);
+  }
+
   const work: RestartingWork<Message> = async (
     { id, attempt: counted, payload: { message, queueName }, waits },
     lost,
@@ -212,6 +221,7 @@ async function deliver(context: DeliveryContext, name: string, delivery: Deliver
     }
     const { timeoutSeconds } = (result ?? {}) as { timeoutSeconds?: number };
     if (typeof timeoutSeconds === "number") return { delay: 1000 * timeoutSeconds, attempt: attemptsAfterDelay(message) };
+    if (await hasSkippedStep(message)) return { delay: skipDelay, attempt: 0 };
     if (delivery.runId && (isOver || hasEnded(await newestRun()))) await deleteJobs(hawser, prefix, delivery.runId, name);
     return undefined;
   };

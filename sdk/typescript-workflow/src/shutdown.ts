@@ -85,6 +85,7 @@ export function protectingSteps(events: Storage["events"], shutdown: Shutdown): 
       // The end of the grace period fails the readers of streams, which is no error of the step.
       if (eventType !== "step_completed" && shutdown.closed.aborted && delivery.waitingSteps.has(stepId)) handOver(delivery);
       const result = await (eventType === "step_retrying" ? save() : throughOutages(save, shutdown.closed));
+      if (eventType !== "step_retrying") delivery.endedSteps.add(stepId);
       await delivery.forgetWait(stepId);
       const { events: _events, cursor: _cursor, hasMore: _hasMore, ...withoutLog } = result;
       return mustEnd(delivery) ? withoutLog : result; // without the new events, the runtime calls `list`

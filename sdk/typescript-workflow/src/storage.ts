@@ -32,13 +32,16 @@ import { renewStreams } from "./streams.js";
 type Params = { resolveData?: EventsResolveData; pagination?: PaginationOptions };
 type Holder = { runId: string; hookId: string; token: string };
 
-/** Returns the runs, steps, events and hooks below a prefix. `retag` updates the labels and tags of a run's agents. */
-export function createStorage(
-  hawser: Hawser,
-  prefix: string,
-  catalog: Catalog,
-  keys: Keys,
-): Storage & { retag(name: string): Promise<void> } {
+/** The runtime's storage, with the methods that the other parts of the World need. */
+interface RunStorage extends Storage {
+  /** Updates the labels and tags of a run's agents. */
+  retag(name: string): Promise<void>;
+  /** Reports whether a run still needs the result of a step. */
+  awaitsStep(runId: string, stepId: string): Promise<boolean>;
+}
+
+/** Returns the runs, steps, events and hooks below a prefix. */
+export function createStorage(hawser: Hawser, prefix: string, catalog: Catalog, keys: Keys): RunStorage {
   const all = new Rows<Event>(hawser, `${prefix}/runs`);
   const recent = new Recent((name) => new Run(hawser, prefix, name));
   const runOf = (id: string) => recent.get(all.nameOf(id));
@@ -130,6 +133,7 @@ export function createStorage(
   const missing = (what: string) => fail(new WorkflowWorldError(`${what} not found`, { status: 404 }));
   return {
     retag,
+    awaitsStep: (runId, stepId) => withLog(runId, (log) => log.awaitsStep(stepId)),
     runs: {
       get: async (id: string, params?: Params) =>
         shown((await withLog(id, (log) => log.run)) ?? fail(new WorkflowRunNotFoundError(id)), params),
@@ -177,7 +181,7 @@ export function createStorage(
         return { ...found, data: found.data.map((hook) => shown(hook, params)) };
       },
     },
-  } as ReturnType<typeof createStorage>;
+  } as RunStorage;
 }
 
 /** Returns a page of items in the order of their keys, by default descending. A cursor is the last key of a page. */

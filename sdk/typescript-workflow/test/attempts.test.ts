@@ -40,3 +40,17 @@ test("a delay restarts the count of attempts, but the message of a run has only 
   await until(async () => (await namesBelow("delays/queue")).length === 0);
   assert.deepEqual(attempts, { step: [1, 1, 1, 2, 1], run: [1, 2, 2, 3, 2] });
 });
+
+test("the retry of a step survives a message that has skipped the step", async (t) => {
+  const message = { runId: "run", stepId: "step", stepName: "step" };
+  const attempts: number[] = [];
+  const world = await serve(t, "skipped", async (runId, world, attempt) => {
+    if (attempts.push(attempt) > 1) return write(world, runId, "step_completed", "step", { result: bytes });
+    await write(world, runId, "step_retrying", "step", { error: bytes });
+    return world.queue(queueName, message, { idempotencyKey: "step" });
+  });
+  await write(world, await begin(world, "run"), "step_started", "step", { stepName: "step", input: bytes });
+  await world.queue(queueName, message, { idempotencyKey: "step" });
+  await until(async () => (await namesBelow("skipped/queue")).length === 0);
+  assert.deepEqual(attempts, [1, 1]);
+});

@@ -117,7 +117,9 @@ test("a message for a step that the server is running takes no slot", async (t) 
   const handled: string[] = [];
   const handle: Handle = async (runId, world) => {
     handled.push(runId);
-    if (handled.length === 1) await runStep(world, "waits", async () => world.runs.waitForTerminalStatus?.("child"));
+    if (handled.length > 1) return;
+    await runStep(world, "waits", async () => world.runs.waitForTerminalStatus?.("child"));
+    await write(world, runId, "step_completed", "waits", { result: bytes });
   };
   const server = await listen(t, "twice", handle, { concurrency: 1, grace: 0 });
   const refusals = () => server.statuses.filter((status) => status === 409).length;
