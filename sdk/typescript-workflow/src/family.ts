@@ -11,16 +11,20 @@ import type { Event } from "@workflow/world";
 import type { Hawser, Version } from "hawserdb";
 import { decodeRow, Lines } from "hawserdb/records";
 import type { Catalog } from "./catalog.js";
-import { hasEnded, type Lineage, lineageOf, newestOf, noParent, runNameOf } from "./metadata.js";
+import { hasEnded, type Lineage, lineageOf, newestOf, noParent, orderOf, runNameOf, tagOf, versionsBelow } from "./metadata.js";
+
+/** Returns the run in the name of a stream of `getWritable()`, or `undefined` for another stream. */
+export function runInName(stream: string): string | undefined {
+  const id = /^strm_(.+?)_user(_|$)/.exec(stream)?.[1];
+  return id && `wrun_${id}`;
+}
 
 /**
  * Returns the run with whose family a stream ends. `runId` may be a run that only reads the stream. A stream
  * that is an argument or a result has no such run: its source may outlast the run, and closes the stream itself.
  */
 export function ownerOf(runId: string, stream: string): string | undefined {
-  const id = /^strm_(.+?)_user(_|$)/.exec(stream)?.[1];
-  if (id) return `wrun_${id}`;
-  return /^strm_[0-9A-Z]{26}(_system_abort)?$/.test(stream) ? undefined : runId;
+  return /^strm_[0-9A-Z]{26}(_system_abort)?$/.test(stream) ? undefined : (runInName(stream) ?? runId);
 }
 
 /** A run and its descendants. */
@@ -41,19 +45,34 @@ export class Family {
 
   /** Reports whether all these runs have ended, except the descendant `reader`, which would wait for itself. */
   async hasEnded(reader: string | undefined): Promise<boolean> {
-    const known = this.#unfinished && (await newestOf(this.#hawser, this.#unfinished));
-    if (known && !hasEnded(known)) return false;
     const run = await this.#newest(this.#runId);
     if (!run || !hasEnded(run)) return false;
-    const { root = this.#runId } = await this.#lineage(run);
+    return !(await this.#hasUnfinished(run, reader));
+  }
+
+  /** Like `hasEnded`, for a run that has expired, was deleted or has never existed. */
+  async isGone(reader: string | undefined): Promise<boolean> {
+    if (await this.#newest(this.#runId)) return false;
+    // If `start` could not create the run, its first message does.
+    for await (const _ of versionsBelow(this.#hawser, `${this.#prefix}/queue`, tagOf("run", this.#runId))) return false;
+    if (await this.#newest(this.#runId)) return false;
+    return !(await this.#hasUnfinished(undefined, reader));
+  }
+
+  /** Reports whether a descendant other than `reader` is unfinished. `run` is the run's newest version, if it exists. */
+  async #hasUnfinished(run: Version | undefined, reader: string | undefined): Promise<boolean> {
+    const known = this.#unfinished && (await newestOf(this.#hawser, this.#unfinished));
+    if (known && !hasEnded(known)) return true;
+    const root = (run && (await this.#lineage(run)).root) ?? this.#runId;
+    const order = run?.order ?? orderOf(this.#runId, new Date(0));
     const ignored = reader && runNameOf(this.#prefix, reader);
     const visited = new Set([noParent]);
-    for await (const other of this.#catalog.unfinishedSince(run.order ?? 0)) {
+    for await (const other of this.#catalog.unfinishedSince(order)) {
       if (other.agent === ignored || !(await this.#isDescendant(other, root, visited))) continue;
       this.#unfinished = other.agent;
-      return false;
+      return true;
     }
-    return true;
+    return false;
   }
 
   /** `familyRoot` is the family's first ancestor. `visited` collects the ids of the parents that need no further check. */

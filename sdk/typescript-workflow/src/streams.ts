@@ -9,6 +9,7 @@
 // it encrypts all chunks of an encrypted run.
 
 import { createHash } from "node:crypto";
+import { WorkflowRunNotFoundError } from "@workflow/errors";
 import type { Streamer } from "@workflow/world";
 import type { Hawser, Watch } from "hawserdb";
 import { Recent, Remembered } from "hawserdb/adapter";
@@ -17,7 +18,7 @@ import type { Catalog } from "./catalog.js";
 import { healthCheck } from "./compat.js";
 import { currentDelivery, currentStepId } from "./delivery.js";
 import { isOutage, pause } from "./errors.js";
-import { Family, ownerOf } from "./family.js";
+import { Family, ownerOf, runInName } from "./family.js";
 import type { Keys, Sealed } from "./keys.js";
 import { expiringWith } from "./metadata.js";
 
@@ -187,7 +188,15 @@ export function createStreams(
     if (!owner) return async () => false;
     const family = new Family(hawser, prefix, catalog, owner);
     const reader = currentDelivery()?.runId;
-    return () => family.hasEnded(reader);
+    return async () => (await family.hasEnded(reader)) || (owner === runInName(name) && family.isGone(reader));
+  }
+
+  /** Throws if neither a stream of `getWritable()` nor its run exists. An end would look like a run without output. */
+  async function checkExists(name: string): Promise<void> {
+    const runId = runInName(name);
+    if (!runId || !(await new Family(hawser, prefix, catalog, runId).isGone(currentDelivery()?.runId))) return;
+    const { end, done } = await lastPage(name);
+    if (end === 0 && !done) throw new WorkflowRunNotFoundError(runId);
   }
 
   const lastPage = async (name: string) => streamOf(name).read(await streamOf(name).pageOf());
@@ -223,6 +232,7 @@ export function createStreams(
       };
     },
     async get(runId, name, start = 0) {
+      await checkExists(name);
       const stream = streamOf(name);
       let index = start < 0 ? Math.max((await lastPage(name)).end + start, 0) : start;
       let first = await stream.pageOf(index);

@@ -71,3 +71,26 @@ test("a step ends after the writes that the runtime has buffered", async (t) => 
   await until(() => tailIndex !== undefined);
   assert.equal(tailIndex, 5);
 });
+
+test("a reader waits for a missing run only while its message is queued", async () => {
+  const world = worldOf("missing");
+  const stream = ["wrun_new", "strm_new_user"] as const;
+  await assert.rejects(world.streams.get(...stream), { name: "WorkflowRunNotFoundError" });
+  await world.queue(queueName, { runId: "wrun_new" });
+  await (await world.streams.get(...stream)).cancel();
+  assert.equal(await isDone(world, ...stream), false);
+});
+
+test("the stream of an expired run ends with its child", async () => {
+  const world = worldOf("expired");
+  const stream = ["wrun_parent", "strm_parent_user"] as const;
+  await beginChild(world, "wrun_child", await begin(world, "wrun_parent"));
+  await end(world, "wrun_parent");
+  await hawser.agent("expired/runs/wrun_parent").delete();
+  const live = await world.streams.get(...stream);
+  await world.streams.write(...stream, "late");
+  assert.equal(await isDone(world, ...stream), false);
+  await end(world, "wrun_child");
+  assert.equal(await isDone(world, ...stream), true);
+  assert.deepEqual(await Promise.all([text(live as never), read(world, ...stream)]), ["late", "late"]);
+});
