@@ -141,9 +141,9 @@ export class HawserChats {
         const command = plain(message.json<Command>());
         if (command.type !== "stop") queued.push({ ...command, number: message.number });
       }
-      if (queued[0] && replacesAnswer(state, queued[0])) {
+      if (queued[0]?.type === "message" && replacesAnswer(state, queued[0])) {
         removeAnswer(state);
-        state.messages.pop(); // the queued request has that message
+        queued[0].message = state.messages.pop() as UIMessage; // the page's copy may be marked as omitted
       }
       if ((await agent.loadNewer()) === undefined) return { ...state, agent, queued };
     }

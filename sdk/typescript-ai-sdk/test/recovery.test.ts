@@ -122,10 +122,12 @@ describe("regenerate", { concurrency: true }, () => {
         { id: "m-answer", role: "assistant", parts: [{ type: "text", text: "Half" }] },
       ],
       chunks: [{ type: "start", messageId: "m-answer" }, ...(text("Half") as State["chunks"]), { type: "error", errorText: "" }],
+      rejected: ["m"],
     } satisfies State);
     const page = await load(app.chats, "a");
     const sent = page.regenerate();
     await eventually(async () => lines(await app.chats.messages("a")), ["one"]);
+    assert.deepEqual(await omitted(app.chats, "a"), []);
     const reloaded = await load(app.chats, "a");
     const resumed = reloaded.resumeStream();
     await eventually(() => reloaded.status === "ready", false);
