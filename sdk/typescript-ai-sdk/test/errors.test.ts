@@ -18,6 +18,7 @@ const maxAttempts = 5;
 const contentErrors: Failure["status"][] = [400, 413, 422];
 const otherErrors: Failure["status"][] = [401, 402, 403, 404];
 const transientErrors: Failure["status"][] = [429, 500, 529, "broken"];
+const timeouts: Failure["status"][] = [504, "silent"];
 
 interface Plan extends Failure {
   reloads: boolean;
@@ -53,6 +54,7 @@ function plainPage(provider: Provider): Page {
 
 /** Returns the outcome that the manual promises if five calls in a row would fail in this way. */
 function outcomeOf({ status, position }: Failure): { calls: number; fails: boolean; omits: boolean } {
+  if (timeouts.includes(status)) return { calls: maxAttempts, fails: true, omits: false };
   const hasOutput = position === "reasoning" || position === "text";
   if (!transientErrors.includes(status)) return { calls: 1, fails: true, omits: contentErrors.includes(status) && !hasOutput };
   const isRefused = status === "broken" ? position === "request" : !hasOutput;
@@ -103,7 +105,7 @@ async function play(id: string, plan: Plan): Promise<void> {
 
 describe("after an error of the provider", { concurrency: true }, () => {
   const numbers = new random.Random();
-  for (const status of [...contentErrors, ...otherErrors, ...transientErrors]) {
+  for (const status of [...contentErrors, ...otherErrors, ...transientErrors, ...timeouts]) {
     for (const position of Object.keys(positions) as Failure["position"][]) {
       const plan: Plan = { status, position, reloads: numbers.below(2) === 0, regenerates: numbers.below(3) === 0 };
       test(JSON.stringify(plan), () => play(`${status}-${position}`, plan));

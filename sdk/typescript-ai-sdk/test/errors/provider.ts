@@ -28,9 +28,9 @@ export const positions = {
   text: saying("Half"),
 };
 
-/** An error of a call. `broken` is a lost connection, about which the provider reports nothing. */
+/** An error of a call. `broken` is a lost connection, and `silent` a timeout of `fetch`. The provider reports neither. */
 export interface Failure {
-  status: number | "broken";
+  status: number | "broken" | "silent";
   position: keyof typeof positions;
 }
 
@@ -53,10 +53,12 @@ function respond(events: object[], last: object): Response {
 function fail({ status, position }: Failure): Response {
   const error = { type: "injected", code: String(status), message: "injected" };
   if (position !== "request") {
-    const last = status === "broken" ? lost("terminated", "UND_ERR_BODY_TIMEOUT") : { type: "error", sequence_number: 9, error };
-    return respond(positions[position], last);
+    if (status === "broken") return respond(positions[position], lost("terminated", "UND_ERR_SOCKET"));
+    if (status === "silent") return respond(positions[position], lost("terminated", "UND_ERR_BODY_TIMEOUT"));
+    return respond(positions[position], { type: "error", sequence_number: 9, error });
   }
   if (status === "broken") throw lost("fetch failed", "ECONNREFUSED");
+  if (status === "silent") throw lost("fetch failed", "UND_ERR_HEADERS_TIMEOUT");
   return Response.json({ error }, { status });
 }
 
