@@ -32,7 +32,8 @@ const fileErrors = [
 
 /** Reports whether the content of a message can cause an error. */
 function canCause({ parts }: UIMessage, error: unknown): boolean {
-  if (fileErrors.some((kind) => kind.isInstance(error))) return parts.some(isFileUIPart);
+  const isInvalidBase64 = error instanceof DOMException && error.name === "InvalidCharacterError";
+  if (isInvalidBase64 || fileErrors.some((kind) => kind.isInstance(error))) return parts.some(isFileUIPart);
   if (!APICallError.isInstance(error) && !StreamProviderError.isInstance(error)) return false;
   return contentStatuses.includes(statusOf(error)) && !wrongSetting.test(`${error.message} ${JSON.stringify(error.data)}`);
 }

@@ -58,6 +58,22 @@ describe("a message", { concurrency: true }, () => {
     assert.equal(app.prompts.at(-1)?.length, errors.length + 1);
   });
 
+  for (const url of [
+    "data:image/png;base64,%%%%",
+    "data:image/png;base64,A",
+    "data:text/plain,not base64!",
+    "data:",
+    "blob:file",
+  ]) {
+    test(`is omitted if its file has the URL ${url}`, async (t) => {
+      const app = new Application();
+      const page = await app.start(t);
+      await page.sendMessage({ text: "file", files: [{ type: "file", mediaType: "image/png", url }] });
+      assert.deepEqual(await omitted(app.chats, "a"), ["file"]);
+      await app.continues(page, "file");
+    });
+  }
+
   test("whose fault was hidden by a wrong key does not fail the chat permanently", async (t) => {
     const app = new Application();
     const page = await app.start(t);
