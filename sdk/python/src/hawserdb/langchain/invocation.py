@@ -44,7 +44,7 @@ def schema_with(begin: Callable[[], Invocation]) -> Any:
         invocation: Invocation
 
         def from_checkpoint(self, checkpoint: Any) -> Channel:
-            channel = super().from_checkpoint(checkpoint)
+            channel: Channel = super().from_checkpoint(checkpoint)
             channel.invocation = begin()
             return channel
 
