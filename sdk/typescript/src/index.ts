@@ -10,7 +10,14 @@
 export type { Instance, RegisterOptions, Registration, Service } from "./agents/registry.js";
 export { type Done, done, type RunOptions, type Step, type Turn } from "./agents/run.js";
 export type { ServeOptions, ServeStep, ServeTurn } from "./agents/serve.js";
-export type { Committed, TransactOnceOptions, TransactOptions, TxnInfo, TxnParticipant } from "./agents/transact.js";
+export type {
+  Committed,
+  TransactOnceOptions,
+  TransactOptions,
+  TransactResult,
+  TxnInfo,
+  TxnParticipant,
+} from "./agents/transact.js";
 export { type TxnRequest, VoteNo } from "./agents/votes.js";
 export { HawserError, hasCode, NotDone, type Retry } from "./base/errors.js";
 export type { TagOptions } from "./base/tags.js";

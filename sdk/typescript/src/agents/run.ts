@@ -21,7 +21,7 @@ import { TurnStream } from "../store/turn-stream.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { answerTo, Questions } from "./question.js";
-import { type Committed, type TransactOnceOptions, type TransactOptions, transact } from "./transact.js";
+import { type TransactOnceOptions, type TransactOptions, type TransactResult, transact } from "./transact.js";
 import { overtaken, type TxnRequest, Voter } from "./votes.js";
 
 export { isTransient };
@@ -299,7 +299,10 @@ export class Turn<S> {
    * Starts a transaction in which this agent may take part: see `Hawser.transact`. A committed
    * transaction is not undone if the step fails, so pass an `id` that a repeated step computes again.
    */
-  transact(payloads: Record<string, unknown>, options: TransactOnceOptions): Promise<Committed>;
+  transact<Id extends string | undefined>(
+    payloads: Record<string, unknown>,
+    options: TransactOnceOptions<Id>,
+  ): Promise<TransactResult<Id>>;
   /** Starts a transaction without an id, which commits again if the step is repeated. */
   transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>>;
   async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<unknown> {

@@ -24,12 +24,12 @@ export interface TransactOptions {
 }
 
 /** Options for a transaction that commits at most once. */
-export interface TransactOnceOptions extends TransactOptions {
+export interface TransactOnceOptions<Id extends string | undefined = string> extends TransactOptions {
   /**
    * The id of the transaction. The guarantee lasts as long as the transaction log (seven days by
    * default), and ends at a restore from a backup.
    */
-  id: string;
+  id: Id;
 }
 
 /** The result of a transaction with an id. */
@@ -39,6 +39,9 @@ export interface Committed {
   /** Whether an earlier call with this id made the commit, so that this call changed nothing. */
   repeated: boolean;
 }
+
+/** The result of a transaction whose id may be `undefined`. */
+export type TransactResult<Id> = Id extends string ? Committed : Record<string, number>;
 
 /** One agent's part in a transaction. */
 export interface TxnParticipant {

@@ -6,10 +6,10 @@ import { type RegisterOptions, type Registration, register, Service } from "../a
 import { Runner, type RunOptions, type Step } from "../agents/run.js";
 import { type ServeOptions, type ServeStep, serve } from "../agents/serve.js";
 import {
-  type Committed,
   showTransaction,
   type TransactOnceOptions,
   type TransactOptions,
+  type TransactResult,
   type TxnInfo,
   transact,
 } from "../agents/transact.js";
@@ -254,7 +254,10 @@ export class Hawser {
    * returns the first commit. It throws `request_mismatch` for other agents or payloads, and
    * `txn_undone` if a rollback has undone the commit.
    */
-  transact(payloads: Record<string, unknown>, options: TransactOnceOptions): Promise<Committed>;
+  transact<Id extends string | undefined>(
+    payloads: Record<string, unknown>,
+    options: TransactOnceOptions<Id>,
+  ): Promise<TransactResult<Id>>;
   /** Runs a new transaction with every call, and returns only the new version of each agent. */
   transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>>;
   async transact(payloads: Record<string, unknown>, options: TransactOptions = {}): Promise<unknown> {
