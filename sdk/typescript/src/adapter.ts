@@ -33,6 +33,6 @@ export {
 export { discardChunks, effectStatus, setLabels } from "./adapters/turns.js";
 export { invalid } from "./base/errors.js";
 export { scrub } from "./base/scrub.js";
-export { causes, isTimeout, isTransient, statusOf } from "./base/transient.js";
+export { causes, type Failure, isTimeout, isTransient, statusOf } from "./base/transient.js";
 export { sleep } from "./tasks/waits.js";
 export { timeFor } from "./transport/http.js";

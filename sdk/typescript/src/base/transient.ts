@@ -36,24 +36,43 @@ const maxText = 20_000; // characters of an error message that are searched
 
 /** The fields that the errors of common libraries have. */
 export interface Failure {
+  /** The status in the AWS SDK. */
   $metadata?: { httpStatusCode?: number };
+  /** The response in the AWS SDK. */
   $response?: { headers?: unknown };
+  /** The wrapped error. */
   cause?: unknown;
+  /** A system error code, a gRPC code or an HTTP status. */
   code?: unknown;
+  /** The text of a gRPC error. */
   details?: unknown;
+  /** The response body in the OpenAI and Anthropic SDKs. */
   error?: { code?: unknown; type?: unknown; error?: { code?: unknown; type?: unknown } };
+  /** The errors in an `AggregateError`. */
   errors?: unknown;
+  /** The response headers. */
   headers?: unknown;
+  /** The error of the AI SDK's last retry. */
   lastError?: unknown;
+  /** The text of the error. */
   message?: unknown;
+  /** The gRPC trailers. */
   metadata?: unknown;
+  /** The kind of the error. */
   name?: string;
+  /** The response in HTTP clients such as axios. */
   response?: { status?: number; statusCode?: number; headers?: unknown; data?: unknown };
+  /** The response body in the AI SDK. */
   responseBody?: unknown;
+  /** The response headers in the AI SDK. */
   responseHeaders?: unknown;
+  /** The delay that the application requests. */
   retryAfterMs?: unknown;
+  /** The HTTP status. */
   status?: unknown;
+  /** The HTTP status in the AI SDK. */
   statusCode?: number;
+  /** Whether the application has marked the error as transient. */
   transient?: unknown;
 }
 
