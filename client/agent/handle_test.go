@@ -135,9 +135,9 @@ func TestHandle_SaveConflictsWithATransaction(t *testing.T) {
 func TestHandle_CallbacksHideNoTransaction(t *testing.T) {
 	for _, c := range []struct{ outerContext, saves bool }{{true, false}, {false, true}, {true, true}} {
 		withAccount(t, func(t *testing.T, a *account) {
-			a.participate(client.Participant{Prepare: a.deposit, KeepPosition: true, Commit: func(ctx context.Context, _ hawser.TxnID, _ uint64) error {
+			a.participate(client.Participant{Prepare: a.deposit, KeepPosition: true, Commit: func(ctx context.Context, _ hawser.TxnID, _ uint64) error { //nolint:contextcheck // the outer context is under test
 				if c.outerContext {
-					ctx = t.Context() //nolint:contextcheck // the mistake under test
+					ctx = t.Context()
 				}
 				cp, err := a.handle.Restore(ctx)
 				for i := 0; i < 2 && c.saves && err == nil; i++ {

@@ -5,6 +5,7 @@ package txnlog
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -34,7 +35,7 @@ func (p Position) revision() uint64 { return binary.BigEndian.Uint64(p[8:]) }
 func (p Position) begun() uint64 { return binary.BigEndian.Uint64(p[16:]) }
 
 // keyIn returns the key of p in the list with the given prefix. It does not modify list.
-func (p Position) keyIn(list []byte) []byte { return append(list[:len(list):len(list)], p[:]...) }
+func (p Position) keyIn(list []byte) []byte { return append(slices.Clip(list), p[:]...) }
 
 func parsePosition(b []byte) (p Position, err error) {
 	if copy(p[:], b) < len(p) {
