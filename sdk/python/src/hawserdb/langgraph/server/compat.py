@@ -19,7 +19,7 @@ from typing import Any
 
 from ..._adapters.compat import LANGCHAIN_CORE
 from ..._adapters.release import Release
-from ..compat import RUNTIME
+from ..compat import MISSING, RUNTIME
 
 LANGGRAPH = Release("LangGraph", "langgraph", "1.3.5", oldest="1.2.25")
 SDK = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17", oldest="0.4.17")
@@ -240,6 +240,16 @@ def without_validation(graph: Any) -> Any:
         for name, node in graph.nodes.items()
     }
     return copy_of(graph, nodes=nodes)
+
+
+def filter_saved_values(kind: Any, accepts: Callable[[object, object], bool]) -> None:
+    """Make the channels of a class load as empty, unless ``accepts(channel, value)`` is true."""
+    load = kind.from_checkpoint
+
+    def from_checkpoint(self: object, checkpoint: object) -> Any:
+        return load(self, checkpoint if accepts(self, checkpoint) else MISSING)
+
+    kind.from_checkpoint = from_checkpoint
 
 
 def validate_input(graph: Any, name: str, values: Mapping[str, Any]) -> None:

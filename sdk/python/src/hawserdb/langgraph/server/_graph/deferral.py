@@ -10,11 +10,10 @@ the other format, or misreads it.
 from __future__ import annotations
 
 import functools
-from typing import Any
 
 from langgraph.channels import LastValueAfterFinish, NamedBarrierValue, NamedBarrierValueAfterFinish
 
-from ...compat import MISSING
+from ..compat import filter_saved_values
 from .pending import is_deferred
 
 DEFERRING = (LastValueAfterFinish, NamedBarrierValueAfterFinish)
@@ -32,13 +31,4 @@ def ignore_other_formats() -> None:
     Reads and new input then work. ``missing_parts`` keeps a run from losing a pending node.
     """
     for kind in (*DEFERRING, NamedBarrierValue):
-        _ignore_other_format(kind)
-
-
-def _ignore_other_format(kind: Any) -> None:
-    load = kind.from_checkpoint
-
-    def from_checkpoint(self: Any, checkpoint: object) -> Any:
-        return load(self, checkpoint if fits(self, checkpoint) else MISSING)
-
-    kind.from_checkpoint = from_checkpoint
+        filter_saved_values(kind, fits)

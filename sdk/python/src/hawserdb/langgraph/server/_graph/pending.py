@@ -10,7 +10,7 @@ channels that start the nodes of a ``StateGraph`` contain the names of those nod
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from langgraph.checkpoint.base import Checkpoint
@@ -78,23 +78,24 @@ def sources_of(join: str) -> list[str]:
     return join.split(":")[1].split("+")
 
 
-@dataclass
 class PendingStep:
     """The work after a checkpoint, which needs only the values of triggers, START and TASKS."""
 
-    namespace: str
-    checkpoint: Checkpoint
-    metadata: Mapping[str, Any]
-    writes: Sequence[SavedWrite]
-    progress: dict[str, TaskProgress] = field(init=False)
-    """The progress by task id. It includes the calls of ``@task`` functions."""
-    triggers: dict[str, bool] = field(init=False)
-    """The channels that will start a node, and whether they do so in this step."""
-    tasks: list[PendingTask] = field(init=False)
-
-    def __post_init__(self) -> None:
-        self.progress = _progress_of(self.writes)
-        self.triggers = dict(_triggers_of(self.checkpoint))
+    def __init__(
+        self,
+        namespace: str,
+        checkpoint: Checkpoint,
+        metadata: Mapping[str, Any],
+        writes: Sequence[SavedWrite],
+    ) -> None:
+        self.namespace = namespace
+        self.checkpoint = checkpoint
+        self.metadata = metadata
+        self.writes = writes
+        self.progress = _progress_of(writes)
+        """The progress by task id. It includes the calls of ``@task`` functions."""
+        self.triggers = dict(_triggers_of(checkpoint))
+        """The channels that will start a node, and whether they do so in this step."""
         ids_by_path: dict[str, set[str]] = {}
         for write in self.writes:
             ids_by_path.setdefault(write.path, set()).add(write.task_id)
