@@ -24,6 +24,7 @@ COMMITS = sorted({"0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*
 
 
 class Recording(NamedTuple):
+    commit: str
     folder: Any
     ids: dict[str, str]
     responses: dict[str, Any]
@@ -47,7 +48,9 @@ def old(request, tmp_path_factory):
             path: server.http.get(path, headers={"authorization": "ada"}).json()
             for path in answers["responses"]
         }
-        yield Recording(folder, answers["ids"], answers["responses"], reads, ada, bob)
+        yield Recording(
+            request.param, folder, answers["ids"], answers["responses"], reads, ada, bob
+        )
 
 
 def without_new_keys(now, recorded):
@@ -156,6 +159,8 @@ def test_a_cron_runs_as_its_user(old):
     )
 
 
-def test_an_operator_reads_the_items_without_a_prefix(old):
+def test_an_operator_reads_the_items_that_a_graph_stored(old):
+    # The graphs of 0.4.0 did not ask the store's handler, which adds the user's prefix.
+    namespace = ("notes",) if old.commit == "0c0f2053" else ("ada", "notes")
     with Hawser(f"file:{old.folder / DATA}") as hawser:
-        assert HawserStore(hawser).get(("notes",), "a note").value == {"text": "a note"}
+        assert HawserStore(hawser).get(namespace, "a note").value == {"text": "a note"}
