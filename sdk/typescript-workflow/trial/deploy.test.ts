@@ -5,7 +5,7 @@
 
 import { expect, test } from "vitest";
 import { type Call, type History, violationsOf } from "./generated/checks.ts";
-import { type Plan, planOf } from "./generated/plan.ts";
+import { type Plan, planOf, written } from "./generated/plan.ts";
 import { play } from "./generated/play.ts";
 
 test("a run stays on its build through SIGTERM and a deploy that changes its program", async () => {
@@ -35,11 +35,18 @@ test("the checks find a wrong build, a wrong result and an unfinished run", () =
   const programs = [{ root: [{ kind: "step" as const, name: "a", ms: 0 }], child: [] }];
   const calls = [{ run: "r", origin: 0, build: 1, name: "a", previous: "", server: 0 }];
   const outcomes = [
-    { run: "right", status: "completed", build: 0, result: ["a of build 0"] },
-    { run: "r", status: "completed", build: 0, result: ["a of build 1"] },
+    { run: "right", status: "completed", build: 0, result: ["a of build 0"], streamed: [written] },
+    { run: "r", status: "completed", build: 0, result: ["a of build 1"], streamed: [written] },
     { run: "failed child", status: "failed" },
     { run: "stuck child", status: "pending" },
   ];
   const kinds = violationsOf({ programs }, { calls, interruptions: [], outcomes }).map((text) => text.split(":")[0]);
   expect(kinds).toEqual(["wrong build", "wrong result", "wrong result", "unfinished run"]);
+});
+
+test("the checks find an endless and an incomplete stream", () => {
+  const completed = { run: "r", status: "completed", build: 0, result: [] };
+  const outcomes = [completed, { ...completed, streamed: [] }];
+  const violations = violationsOf({ programs: [{ root: [], child: [] }] }, { calls: [], interruptions: [], outcomes });
+  expect(violations).toEqual(["endless stream: r", "incomplete stream: r"]);
 });
