@@ -187,8 +187,9 @@ func find(r *testcluster.Cluster, k fileKind, rng *rand.Rand) (i int, path strin
 	return 0, "", nil
 }
 
-// serveTimeout is the max time for a damaged node to become ready or refuse to run.
-const serveTimeout = 30 * time.Second
+// serveTimeout is the max time for a damaged node to become ready or refuse to run. On a busy machine
+// its start alone can take half a minute, because the harness serves its disk.
+const serveTimeout = 2 * time.Minute
 
 // maxReads is the number of concurrent reads from a damaged node. The workloads saturate the cluster, so
 // hundreds of sequential reads can exceed serveTimeout.

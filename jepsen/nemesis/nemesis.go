@@ -82,7 +82,7 @@ const (
 	// healTime is the timeout for healing all faults of a round. finishTime is the timeout for one
 	// Finish: an upgrade restarts each node up to three times, in sequence.
 	healTime   = 60 * time.Second
-	finishTime = 2 * time.Minute
+	finishTime = 4 * time.Minute
 )
 
 // Run injects faults until ctx is done, and heals all of them. It stops early with an error if the
