@@ -86,7 +86,7 @@ func (c *Group) Start() error {
 	}
 	c.starts++
 	task := c.task
-	task.Begin, task.First = c.recorder.StartTime(), int64(c.starts)*valueStride
+	task.Begin, task.First = c.recorder.StartTime(), c.recorder.Next()*valueStride // unique among all groups
 	task.Members = nil
 	for _, m := range c.task.Members {
 		m.ID += (c.starts - 1) * idStride
