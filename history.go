@@ -48,6 +48,8 @@ const (
 	MomentDecision
 	// MomentStateBad means that a version is corrupt, or that the agent's program cannot use it.
 	MomentStateBad
+	// MomentNodeDemoted means that a voter became a standby.
+	MomentNodeDemoted
 )
 
 var momentNames = [...]string{
@@ -55,7 +57,7 @@ var momentNames = [...]string{
 	MomentNodeRemoved: "NODE_REMOVED", MomentNodeSilent: "NODE_SILENT", MomentNodeBack: "NODE_BACK", MomentConditionBegan: "CONDITION_BEGAN",
 	MomentConditionEnded: "CONDITION_ENDED", MomentLevelRaised: "LEVEL_RAISED", MomentArchiveRestored: "ARCHIVE_RESTORED", MomentClaimLost: "CLAIM_LOST",
 	MomentTakenOver: "TAKEN_OVER", MomentWriteRefused: "WRITE_REFUSED", MomentUnhealthy: "UNHEALTHY", MomentHealthy: "HEALTHY",
-	MomentDecision: "DECISION", MomentStateBad: "STATE_BAD",
+	MomentDecision: "DECISION", MomentStateBad: "STATE_BAD", MomentNodeDemoted: "NODE_DEMOTED",
 }
 
 // String returns the kind as it appears in JSON, such as "LEADER_ELECTED".

@@ -47,7 +47,15 @@ func (n *Node) startAudit() *clusteraudit.Collector {
 		Settings: n.auditSettings,
 	})
 	g.RecordFact(audit.Fact{Kind: hawser.MomentNodeStarted, Node: n.id, Name: n.cfg.Version, Since: n.started.UnixNano()})
-	n.board.OnChange = func(c condition.Condition, ended bool) { g.RecordFact(conditionFact(c, ended)) }
+	n.board.OnChange = func(c condition.Condition, ended bool) {
+		f := conditionFact(c, ended)
+		if f.Kind == hawser.MomentNodeBack {
+			if _, isMember := n.replica.Configuration().Find(f.Node); !isMember {
+				return // the condition has ended because the node was removed
+			}
+		}
+		g.RecordFact(f)
+	}
 	return g
 }
 

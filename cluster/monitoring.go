@@ -87,7 +87,7 @@ func (n *Node) followers() []monitor.Member {
 		g := gossiped[server.ID]
 		others = append(others, monitor.Member{
 			Server: server, Responsive: known && time.Since(last.Contact) < maxResponseAge, Last: last, Liveness: n.liveness(server.ID),
-			Version: g.Meta.Version, VersionKnown: g.Liveness == gossip.Alive && g.MetaKnown,
+			Unanswered: time.Since(g.LastAnswer), Version: g.Meta.Version, VersionKnown: g.Liveness == gossip.Alive && g.MetaKnown,
 		})
 	}
 	return others

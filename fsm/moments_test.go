@@ -215,3 +215,16 @@ func TestMoments_OfNodes(t *testing.T) {
 		}
 	}
 }
+
+// Claim: the cluster history records a demotion from level 7 on.
+func TestMoments_Demotion(t *testing.T) {
+	for _, level := range []uint32{table.Level6, table.Level7} {
+		d := newDriver(t)
+		d.must(&RaiseLevel{Level: level})
+		d.must(&audit.Record{Members: []audit.Member{{Node: "n1", Voter: true}}})
+		d.must(&audit.Record{Members: []audit.Member{{Node: "n1"}}})
+		if got := d.moments(audit.MomentQuery{}); slices.Contains(got, "NODE_DEMOTED n1") != (level == table.Level7) {
+			t.Errorf("level %d: %q", level, got)
+		}
+	}
+}

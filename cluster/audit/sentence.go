@@ -32,6 +32,8 @@ func Sentence(m *audit.Moment, members ...string) string {
 		return node(m.Node) + " joined as a standby"
 	case hawser.MomentNodePromoted:
 		return node(m.Node) + " became a voter"
+	case hawser.MomentNodeDemoted:
+		return node(m.Node) + " became a standby"
 	case hawser.MomentNodeRemoved:
 		return node(m.Node) + " was removed from the cluster"
 	case hawser.MomentNodeSilent:

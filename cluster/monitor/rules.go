@@ -200,12 +200,17 @@ func memberBehind(s *Snapshot) []condition.Finding {
 	})
 }
 
+// maxUnanswered is the time within which a reachable member answers a gossip probe. With a blocked
+// port, outgoing TCP connections can keep the member alive in gossip, or revive it repeatedly.
+const maxUnanswered = 3 * time.Second
+
 func gossipBlocked(s *Snapshot) []condition.Finding {
 	return s.eachMember(func(m Member) string {
-		if !m.Responsive || m.Liveness == policy.Alive || m.Liveness == policy.Suspect {
+		isListed := m.Liveness == policy.Alive || m.Liveness == policy.Suspect
+		if !m.Responsive || isListed && m.Unanswered < maxUnanswered {
 			return ""
 		}
-		return "answers the leader, but gossip does not reach it, so that failures are noticed late: open its gossip port for UDP and TCP"
+		return "answers the leader, but gossip does not reach it, so that failures are noticed late: open its gossip port, and the leader's, for UDP and TCP"
 	})
 }
 

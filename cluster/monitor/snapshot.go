@@ -88,6 +88,8 @@ type Member struct {
 	Responsive bool
 	Last       membership.Follower
 	Liveness   policy.Liveness
+	// Unanswered is the time since the member last answered a gossip probe directly.
+	Unanswered time.Duration
 	// Version is the version of the member's program. VersionKnown is true if gossip has reported it.
 	Version      string
 	VersionKnown bool

@@ -209,10 +209,13 @@ func (c *clusterState) addStandby(n Node) {
 	}
 }
 
-// dead reports whether n counts as dead. Raft and gossip must agree. All rules use this definition.
+// dead reports whether n counts as dead. A voter without Raft contact cannot vote, even if it gossips.
+// For a standby, gossip must agree.
 func (c *clusterState) dead(n Node) bool {
-	return !n.Self && n.Silent > c.Stabilise && n.Gossip != Alive && n.Gossip != Suspect
+	return !n.Self && n.Silent > c.Stabilise && (n.Voter || !n.gossips())
 }
+
+func (n Node) gossips() bool { return n.Gossip == Alive || n.Gossip == Suspect }
 
 func (c *clusterState) noteDisagreement(n Node, role string) {
 	switch {
@@ -254,7 +257,7 @@ func retireVoter(c *clusterState) (Action, bool) {
 	}
 	action := Action{Kind: Demote, Node: dead.ID, Reason: fmt.Sprintf(
 		"voter %s has been dead for %s, and %d voters remain without it", dead.ID, formatDuration(dead.Silent), c.voters-1)}
-	if next, ok := c.successor(dead); ok {
+	if next, ok := c.successor(dead); ok && !dead.gossips() {
 		action.Kind = Remove
 		action.Reason += "; it returned as " + next.ID
 	}

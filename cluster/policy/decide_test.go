@@ -77,8 +77,8 @@ func TestDecide(t *testing.T) {
 		{name: "no standby: the dead voter stays", nodes: []string{"n1", "n2", "n3:dead"}, says: "no standby is ready"},
 		{name: "rolling reboot", nodes: []string{"n1", "n2", "n3:rebooting", "n4:standby"}, says: "taken for dead after 30s"},
 		{name: "gossip alone kills nobody", nodes: []string{"n1", "n2", "n3:gossip-dead", "n4:standby"}, says: "nothing is done on gossip alone"},
-		{name: "nor raft alone", nodes: []string{"n1", "n2", "n3:silent", "n4:standby"}, says: "gossip says it is alive"},
-		{name: "nor with a suspicion", nodes: []string{"n1", "n2", "n3:silent suspect", "n4:standby"}, says: "gossip says it is suspect"},
+		{name: "a voter that only gossips is replaced", nodes: []string{"n1", "n2", "n3:silent", "n4:standby"}, want: "promote n4"},
+		{name: "and becomes a standby", nodes: []string{"n1", "n2", "n3:silent suspect", "n4"}, want: "demote n3"},
 		{name: "gossip forgot it", nodes: []string{"n1", "n2", "n3:forgotten", "n4:standby"}, want: "promote n4"},
 		{name: "standby lags", nodes: []string{"n1", "n2", "n3:dead", "n4:standby lags"}, says: "90000 entries behind"},
 		{name: "standby is new", nodes: []string{"n1", "n2", "n3:dead", "n4:standby new"}, says: "close for 5s of 30s"},
@@ -182,7 +182,9 @@ func unsafe(in Input, got Action) string {
 		return "it is no standby that follows"
 	case got.Kind == Promote && reach+1 < (voters+1)/2+1:
 		return "loses the quorum"
-	case (got.Kind == Remove || got.Kind == Demote) && (in.Nodes[at].Silent <= in.Stabilise || in.Nodes[at].Gossip == Alive || in.Nodes[at].Gossip == Suspect):
+	case (got.Kind == Remove || got.Kind == Demote) && in.Nodes[at].Silent <= in.Stabilise:
+		return "it responds"
+	case got.Kind == Remove && (in.Nodes[at].Gossip == Alive || in.Nodes[at].Gossip == Suspect):
 		return "it may live"
 	case (got.Kind == Remove || got.Kind == Demote) && in.Nodes[at].Voter && (reach < (voters-1)/2+1 || voters-1 < in.Wanted):
 		return "leaves too few voters"

@@ -10,9 +10,9 @@
 // # Members
 //
 // The goal is Wanted live voters, or the current number of voters if operators promoted more. A
-// voter is dead only if the leader has had no Raft contact with it for the stabilisation time, and
-// gossip does not see it. A standby that has kept up for the stabilisation time is promoted to
-// replace the dead voter. The dead voter then becomes a standby, and is removed if it stays dead.
+// voter is dead if the leader has had no Raft contact with it for the stabilisation time. A standby
+// that has kept up for that time is promoted to replace the dead voter. The dead voter then becomes a
+// standby. It is removed only if it stays dead, and gossip does not see it either.
 // Changes happen one at a time: nothing is decided before the previous configuration is committed.
 // The number of voters is even only during a change, because an even number tolerates no more
 // failures than the odd number below it.

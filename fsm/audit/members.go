@@ -54,6 +54,8 @@ func (m members) compare(tx *table.Tx) (facts []Fact, err error) {
 			facts = append(facts, Fact{Kind: hawser.MomentNodeJoined, Node: now.Node})
 		case now.Voter && !(*before)[i].Voter:
 			facts = append(facts, Fact{Kind: hawser.MomentNodePromoted, Node: now.Node})
+		case !now.Voter && (*before)[i].Voter && tx.State.Level >= table.Level7:
+			facts = append(facts, Fact{Kind: hawser.MomentNodeDemoted, Node: now.Node})
 		}
 	}
 	for _, was := range *before {
