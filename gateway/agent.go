@@ -171,8 +171,9 @@ type versionsRequest struct {
 	paged
 	reading
 	encodedFilter
-	Labels wanted `query:"label" doc:"key=value: only versions with this label"`
-	Before uint64 `query:"before" doc:"only versions with a lower number"`
+	Labels wanted    `query:"label" doc:"key=value: only versions with this label"`
+	Before uint64    `query:"before" doc:"only versions with a lower number"`
+	At     time.Time `query:"at" doc:"only the version that the agent had at this time, such as 2026-01-31T08:00:00Z; not with other filters"`
 }
 
 type versionsAnswer struct {
@@ -184,6 +185,13 @@ func (s *Server) versions(ctx context.Context, in *versionsRequest) (*versionsAn
 	filter, err := in.with(in.Labels)
 	if err != nil {
 		return nil, err
+	}
+	if !in.At.IsZero() {
+		if in.Before != 0 || len(filter.options()) > 0 {
+			return nil, invalid("at", "cannot be combined with other filters")
+		}
+		v, err := in.agent().VersionAt(ctx, in.At, in.Consistency.options()...)
+		return &versionsAnswer{Versions: []jsonview.Version{jsonview.OfVersion(v)}}, err
 	}
 	out := &versionsAnswer{Versions: []jsonview.Version{}, Next: in.Page}
 	options := append(in.listOptions(in.paged, &out.Next), filter.options()...)

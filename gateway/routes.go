@@ -61,7 +61,7 @@ var routes = []route{
 	on("GET", "/v1/wait/{name...}", "Watch", http.StatusOK, "Show an agent after it has changed; an owner's saves are noticed when its claim ends", (*Server).wait, hawser.CodeNotFound),
 	on("POST", "/v1/states", "Restore", http.StatusOK, "Restore many states; each is one line of JSON (restoredPart) followed by the state", (*Server).manyStates),
 	on("GET", "/v1/progress/{id}", "", http.StatusOK, "Show whether the request with this Progress-Id is making progress on this node", (*Server).showProgress, hawser.CodeNotFound),
-	on("GET", "/v1/versions/{name...}", "Versions", http.StatusOK, "List an agent's versions, newest first", (*Server).versions, hawser.CodeNotFound, hawser.CodeWrongGeneration),
+	on("GET", "/v1/versions/{name...}", "Versions", http.StatusOK, "List an agent's versions, newest first", (*Server).versions, hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodeWrongGeneration),
 	on("GET", "/v1/agents", "Agents", http.StatusOK, "List agents by name", (*Server).agents, hawser.CodeWrongGeneration),
 	on("GET", "/v1/groups", "Agents", http.StatusOK, "Summarize agents, grouped by the next segment of their names", (*Server).groups, hawser.CodeWrongGeneration),
 	on("GET", "/v1/activity", "Agents", http.StatusOK, "List conversations and runs, with the most recent activity first", (*Server).listActivity, hawser.CodeWrongGeneration),

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/thread/layout"
+	"github.com/hawserdb/hawser/internal/versiontime"
 )
 
 // Rollback returns the subgraphs of a thread to their state at the time of the thread's version
@@ -176,10 +177,11 @@ func subgraphsAt(ctx context.Context, c *client.Client, thread hawser.Agent, num
 	if err != nil {
 		return at, nil, err
 	}
+	moment := versiontime.Moment{Time: at.CreatedAt, Revision: at.Revision}
 	subgraphs := make([]subgraph, len(heads))
 	for i, head := range heads {
 		subgraphs[i] = subgraph{head, head}
-		if number != thread.Version.Number && isAfter(head, at) {
+		if number != thread.Version.Number && moment.Precedes(head) {
 			if subgraphs[i].then, err = versionAt(ctx, c.Agent(head.Agent.Name), at); err != nil {
 				return at, nil, err
 			}
@@ -188,34 +190,16 @@ func subgraphsAt(ctx context.Context, c *client.Client, thread hawser.Agent, num
 	return at, subgraphs, nil
 }
 
-func isAfter(v, other hawser.Version) bool {
-	return cmp.Or(v.CreatedAt.Compare(other.CreatedAt), cmp.Compare(v.Revision, other.Revision)) > 0
-}
-
 // versionAt returns the version that a subgraph had when the thread saved version at, or zero if
 // the subgraph was created later.
 func versionAt(ctx context.Context, a *client.Agent, at hawser.Version) (hawser.Version, error) {
-	var next hawser.Version
-	for v, err := range a.Versions(ctx, client.Limit(0)) {
-		if err != nil {
-			return hawser.Version{}, err
-		}
-		if isAfter(v, at) {
-			next = v
-			continue
-		}
-		if next.Parent == v.Number || next.Parent == 0 { // a parent of 0 means that the subgraph was deleted and created again
-			return v, nil
-		}
-		break
+	v, err := a.VersionAsOf(ctx, at)
+	switch {
+	case errors.Is(err, versiontime.ErrTooEarly):
+		return v, nil
+	case errors.Is(err, hawser.ErrVersionGone):
+		return v, hawser.Errorf(hawser.CodeVersionGone, "subgraph", a.ID().String(),
+			"the version that belongs to version %d of the thread was removed; choose a later version of the thread", at.Number)
 	}
-	if next.Parent == 0 {
-		return hawser.Version{}, nil
-	}
-	info, err := a.Show(ctx)
-	if err != nil || info.CreatedAt.After(at.CreatedAt) {
-		return hawser.Version{}, err
-	}
-	return hawser.Version{}, hawser.Errorf(hawser.CodeVersionGone, "subgraph", a.ID().String(),
-		"the version that belongs to version %d of the thread was removed; choose a later version of the thread", at.Number)
+	return v, err
 }
