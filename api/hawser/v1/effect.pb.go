@@ -923,6 +923,200 @@ func (x *ShowEffectResponse) GetEffect() *Effect {
 	return nil
 }
 
+type RestoreJournalRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	// The restored version, and the journal in the response to the previous call of this restore.
+	Restored *RestoredFrom `protobuf:"bytes,2,opt,name=restored,proto3" json:"restored,omitempty"`
+	// The agent's new messages get numbers above this one.
+	LastMessage uint64 `protobuf:"varint,3,opt,name=last_message,json=lastMessage,proto3" json:"last_message,omitempty"`
+	// At most 256 effects, with 256 KiB of results and texts in total, or a single effect.
+	Effects       []*ArchivedEffect `protobuf:"bytes,4,rep,name=effects,proto3" json:"effects,omitempty"`
+	Generation    uint64            `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreJournalRequest) Reset() {
+	*x = RestoreJournalRequest{}
+	mi := &file_hawser_v1_effect_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreJournalRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreJournalRequest) ProtoMessage() {}
+
+func (x *RestoreJournalRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_effect_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreJournalRequest.ProtoReflect.Descriptor instead.
+func (*RestoreJournalRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *RestoreJournalRequest) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *RestoreJournalRequest) GetRestored() *RestoredFrom {
+	if x != nil {
+		return x.Restored
+	}
+	return nil
+}
+
+func (x *RestoreJournalRequest) GetLastMessage() uint64 {
+	if x != nil {
+		return x.LastMessage
+	}
+	return 0
+}
+
+func (x *RestoreJournalRequest) GetEffects() []*ArchivedEffect {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+func (x *RestoreJournalRequest) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+type ArchivedEffect struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Effect *Effect                `protobuf:"bytes,1,opt,name=effect,proto3" json:"effect,omitempty"`
+	// Set if the restored state includes the effect's outcome.
+	Included bool `protobuf:"varint,2,opt,name=included,proto3" json:"included,omitempty"`
+	// Set if the effect has only a piece of its result. It must then be the only effect of the call.
+	Piece         *EffectPiece `protobuf:"bytes,3,opt,name=piece,proto3" json:"piece,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ArchivedEffect) Reset() {
+	*x = ArchivedEffect{}
+	mi := &file_hawser_v1_effect_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArchivedEffect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArchivedEffect) ProtoMessage() {}
+
+func (x *ArchivedEffect) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_effect_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArchivedEffect.ProtoReflect.Descriptor instead.
+func (*ArchivedEffect) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ArchivedEffect) GetEffect() *Effect {
+	if x != nil {
+		return x.Effect
+	}
+	return nil
+}
+
+func (x *ArchivedEffect) GetIncluded() bool {
+	if x != nil {
+		return x.Included
+	}
+	return false
+}
+
+func (x *ArchivedEffect) GetPiece() *EffectPiece {
+	if x != nil {
+		return x.Piece
+	}
+	return nil
+}
+
+type RestoreJournalResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Identifies the agent's journal, or is 0 if it has none.
+	Journal       uint64 `protobuf:"varint,2,opt,name=journal,proto3" json:"journal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreJournalResponse) Reset() {
+	*x = RestoreJournalResponse{}
+	mi := &file_hawser_v1_effect_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreJournalResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreJournalResponse) ProtoMessage() {}
+
+func (x *RestoreJournalResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_effect_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreJournalResponse.ProtoReflect.Descriptor instead.
+func (*RestoreJournalResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *RestoreJournalResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *RestoreJournalResponse) GetJournal() uint64 {
+	if x != nil {
+		return x.Journal
+	}
+	return 0
+}
+
 var File_hawser_v1_effect_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_effect_proto_rawDesc = "" +
@@ -1000,12 +1194,28 @@ const file_hawser_v1_effect_proto_rawDesc = "" +
 	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"j\n" +
 	"\x12ShowEffectResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12)\n" +
-	"\x06effect\x18\x02 \x01(\v2\x11.hawser.v1.EffectR\x06effect2\xe9\x03\n" +
+	"\x06effect\x18\x02 \x01(\v2\x11.hawser.v1.EffectR\x06effect\"\xec\x01\n" +
+	"\x15RestoreJournalRequest\x12&\n" +
+	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x123\n" +
+	"\brestored\x18\x02 \x01(\v2\x17.hawser.v1.RestoredFromR\brestored\x12!\n" +
+	"\flast_message\x18\x03 \x01(\x04R\vlastMessage\x123\n" +
+	"\aeffects\x18\x04 \x03(\v2\x19.hawser.v1.ArchivedEffectR\aeffects\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x05 \x01(\x04R\n" +
+	"generation\"\x85\x01\n" +
+	"\x0eArchivedEffect\x12)\n" +
+	"\x06effect\x18\x01 \x01(\v2\x11.hawser.v1.EffectR\x06effect\x12\x1a\n" +
+	"\bincluded\x18\x02 \x01(\bR\bincluded\x12,\n" +
+	"\x05piece\x18\x03 \x01(\v2\x16.hawser.v1.EffectPieceR\x05piece\"]\n" +
+	"\x16RestoreJournalResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x18\n" +
+	"\ajournal\x18\x02 \x01(\x04R\ajournal2\xc0\x04\n" +
 	"\aEffects\x12L\n" +
 	"\vBeginEffect\x12\x1d.hawser.v1.BeginEffectRequest\x1a\x1e.hawser.v1.BeginEffectResponse\x12O\n" +
 	"\fFinishEffect\x12\x1e.hawser.v1.FinishEffectRequest\x1a\x1f.hawser.v1.FinishEffectResponse\x12R\n" +
 	"\rResolveEffect\x12\x1f.hawser.v1.ResolveEffectRequest\x1a .hawser.v1.ResolveEffectResponse\x12R\n" +
-	"\rForgetEffects\x12\x1f.hawser.v1.ForgetEffectsRequest\x1a .hawser.v1.ForgetEffectsResponse\x12L\n" +
+	"\rForgetEffects\x12\x1f.hawser.v1.ForgetEffectsRequest\x1a .hawser.v1.ForgetEffectsResponse\x12U\n" +
+	"\x0eRestoreJournal\x12 .hawser.v1.RestoreJournalRequest\x1a!.hawser.v1.RestoreJournalResponse\x12L\n" +
 	"\vListEffects\x12\x1d.hawser.v1.ListEffectsRequest\x1a\x1e.hawser.v1.ListEffectsResponse\x12I\n" +
 	"\n" +
 	"ShowEffect\x12\x1c.hawser.v1.ShowEffectRequest\x1a\x1d.hawser.v1.ShowEffectResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
@@ -1022,70 +1232,82 @@ func file_hawser_v1_effect_proto_rawDescGZIP() []byte {
 	return file_hawser_v1_effect_proto_rawDescData
 }
 
-var file_hawser_v1_effect_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_hawser_v1_effect_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_hawser_v1_effect_proto_goTypes = []any{
-	(*BeginEffectRequest)(nil),    // 0: hawser.v1.BeginEffectRequest
-	(*BeginEffectResponse)(nil),   // 1: hawser.v1.BeginEffectResponse
-	(*FinishEffectRequest)(nil),   // 2: hawser.v1.FinishEffectRequest
-	(*EffectPiece)(nil),           // 3: hawser.v1.EffectPiece
-	(*FinishEffectResponse)(nil),  // 4: hawser.v1.FinishEffectResponse
-	(*ResolveEffectRequest)(nil),  // 5: hawser.v1.ResolveEffectRequest
-	(*ResolveEffectResponse)(nil), // 6: hawser.v1.ResolveEffectResponse
-	(*ForgetEffectsRequest)(nil),  // 7: hawser.v1.ForgetEffectsRequest
-	(*ForgetEffectsResponse)(nil), // 8: hawser.v1.ForgetEffectsResponse
-	(*ListEffectsRequest)(nil),    // 9: hawser.v1.ListEffectsRequest
-	(*ListEffectsResponse)(nil),   // 10: hawser.v1.ListEffectsResponse
-	(*ShowEffectRequest)(nil),     // 11: hawser.v1.ShowEffectRequest
-	(*ShowEffectResponse)(nil),    // 12: hawser.v1.ShowEffectResponse
-	(*Agent)(nil),                 // 13: hawser.v1.Agent
-	(EffectPolicy)(0),             // 14: hawser.v1.EffectPolicy
-	(*Header)(nil),                // 15: hawser.v1.Header
-	(*Effect)(nil),                // 16: hawser.v1.Effect
-	(*EffectEnd)(nil),             // 17: hawser.v1.EffectEnd
-	(EffectState)(0),              // 18: hawser.v1.EffectState
-	(*ReadOptions)(nil),           // 19: hawser.v1.ReadOptions
+	(*BeginEffectRequest)(nil),     // 0: hawser.v1.BeginEffectRequest
+	(*BeginEffectResponse)(nil),    // 1: hawser.v1.BeginEffectResponse
+	(*FinishEffectRequest)(nil),    // 2: hawser.v1.FinishEffectRequest
+	(*EffectPiece)(nil),            // 3: hawser.v1.EffectPiece
+	(*FinishEffectResponse)(nil),   // 4: hawser.v1.FinishEffectResponse
+	(*ResolveEffectRequest)(nil),   // 5: hawser.v1.ResolveEffectRequest
+	(*ResolveEffectResponse)(nil),  // 6: hawser.v1.ResolveEffectResponse
+	(*ForgetEffectsRequest)(nil),   // 7: hawser.v1.ForgetEffectsRequest
+	(*ForgetEffectsResponse)(nil),  // 8: hawser.v1.ForgetEffectsResponse
+	(*ListEffectsRequest)(nil),     // 9: hawser.v1.ListEffectsRequest
+	(*ListEffectsResponse)(nil),    // 10: hawser.v1.ListEffectsResponse
+	(*ShowEffectRequest)(nil),      // 11: hawser.v1.ShowEffectRequest
+	(*ShowEffectResponse)(nil),     // 12: hawser.v1.ShowEffectResponse
+	(*RestoreJournalRequest)(nil),  // 13: hawser.v1.RestoreJournalRequest
+	(*ArchivedEffect)(nil),         // 14: hawser.v1.ArchivedEffect
+	(*RestoreJournalResponse)(nil), // 15: hawser.v1.RestoreJournalResponse
+	(*Agent)(nil),                  // 16: hawser.v1.Agent
+	(EffectPolicy)(0),              // 17: hawser.v1.EffectPolicy
+	(*Header)(nil),                 // 18: hawser.v1.Header
+	(*Effect)(nil),                 // 19: hawser.v1.Effect
+	(*EffectEnd)(nil),              // 20: hawser.v1.EffectEnd
+	(EffectState)(0),               // 21: hawser.v1.EffectState
+	(*ReadOptions)(nil),            // 22: hawser.v1.ReadOptions
+	(*RestoredFrom)(nil),           // 23: hawser.v1.RestoredFrom
 }
 var file_hawser_v1_effect_proto_depIdxs = []int32{
-	13, // 0: hawser.v1.BeginEffectRequest.agent:type_name -> hawser.v1.Agent
-	14, // 1: hawser.v1.BeginEffectRequest.policy:type_name -> hawser.v1.EffectPolicy
-	15, // 2: hawser.v1.BeginEffectResponse.header:type_name -> hawser.v1.Header
-	16, // 3: hawser.v1.BeginEffectResponse.effect:type_name -> hawser.v1.Effect
-	13, // 4: hawser.v1.FinishEffectRequest.agent:type_name -> hawser.v1.Agent
-	17, // 5: hawser.v1.FinishEffectRequest.end:type_name -> hawser.v1.EffectEnd
+	16, // 0: hawser.v1.BeginEffectRequest.agent:type_name -> hawser.v1.Agent
+	17, // 1: hawser.v1.BeginEffectRequest.policy:type_name -> hawser.v1.EffectPolicy
+	18, // 2: hawser.v1.BeginEffectResponse.header:type_name -> hawser.v1.Header
+	19, // 3: hawser.v1.BeginEffectResponse.effect:type_name -> hawser.v1.Effect
+	16, // 4: hawser.v1.FinishEffectRequest.agent:type_name -> hawser.v1.Agent
+	20, // 5: hawser.v1.FinishEffectRequest.end:type_name -> hawser.v1.EffectEnd
 	3,  // 6: hawser.v1.FinishEffectRequest.piece:type_name -> hawser.v1.EffectPiece
-	15, // 7: hawser.v1.FinishEffectResponse.header:type_name -> hawser.v1.Header
-	16, // 8: hawser.v1.FinishEffectResponse.effect:type_name -> hawser.v1.Effect
-	13, // 9: hawser.v1.ResolveEffectRequest.agent:type_name -> hawser.v1.Agent
-	18, // 10: hawser.v1.ResolveEffectRequest.state:type_name -> hawser.v1.EffectState
-	15, // 11: hawser.v1.ResolveEffectResponse.header:type_name -> hawser.v1.Header
-	16, // 12: hawser.v1.ResolveEffectResponse.effect:type_name -> hawser.v1.Effect
-	13, // 13: hawser.v1.ForgetEffectsRequest.agent:type_name -> hawser.v1.Agent
-	15, // 14: hawser.v1.ForgetEffectsResponse.header:type_name -> hawser.v1.Header
-	13, // 15: hawser.v1.ListEffectsRequest.agent:type_name -> hawser.v1.Agent
-	19, // 16: hawser.v1.ListEffectsRequest.read:type_name -> hawser.v1.ReadOptions
-	15, // 17: hawser.v1.ListEffectsResponse.header:type_name -> hawser.v1.Header
-	16, // 18: hawser.v1.ListEffectsResponse.effects:type_name -> hawser.v1.Effect
-	13, // 19: hawser.v1.ShowEffectRequest.agent:type_name -> hawser.v1.Agent
-	19, // 20: hawser.v1.ShowEffectRequest.read:type_name -> hawser.v1.ReadOptions
-	15, // 21: hawser.v1.ShowEffectResponse.header:type_name -> hawser.v1.Header
-	16, // 22: hawser.v1.ShowEffectResponse.effect:type_name -> hawser.v1.Effect
-	0,  // 23: hawser.v1.Effects.BeginEffect:input_type -> hawser.v1.BeginEffectRequest
-	2,  // 24: hawser.v1.Effects.FinishEffect:input_type -> hawser.v1.FinishEffectRequest
-	5,  // 25: hawser.v1.Effects.ResolveEffect:input_type -> hawser.v1.ResolveEffectRequest
-	7,  // 26: hawser.v1.Effects.ForgetEffects:input_type -> hawser.v1.ForgetEffectsRequest
-	9,  // 27: hawser.v1.Effects.ListEffects:input_type -> hawser.v1.ListEffectsRequest
-	11, // 28: hawser.v1.Effects.ShowEffect:input_type -> hawser.v1.ShowEffectRequest
-	1,  // 29: hawser.v1.Effects.BeginEffect:output_type -> hawser.v1.BeginEffectResponse
-	4,  // 30: hawser.v1.Effects.FinishEffect:output_type -> hawser.v1.FinishEffectResponse
-	6,  // 31: hawser.v1.Effects.ResolveEffect:output_type -> hawser.v1.ResolveEffectResponse
-	8,  // 32: hawser.v1.Effects.ForgetEffects:output_type -> hawser.v1.ForgetEffectsResponse
-	10, // 33: hawser.v1.Effects.ListEffects:output_type -> hawser.v1.ListEffectsResponse
-	12, // 34: hawser.v1.Effects.ShowEffect:output_type -> hawser.v1.ShowEffectResponse
-	29, // [29:35] is the sub-list for method output_type
-	23, // [23:29] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	18, // 7: hawser.v1.FinishEffectResponse.header:type_name -> hawser.v1.Header
+	19, // 8: hawser.v1.FinishEffectResponse.effect:type_name -> hawser.v1.Effect
+	16, // 9: hawser.v1.ResolveEffectRequest.agent:type_name -> hawser.v1.Agent
+	21, // 10: hawser.v1.ResolveEffectRequest.state:type_name -> hawser.v1.EffectState
+	18, // 11: hawser.v1.ResolveEffectResponse.header:type_name -> hawser.v1.Header
+	19, // 12: hawser.v1.ResolveEffectResponse.effect:type_name -> hawser.v1.Effect
+	16, // 13: hawser.v1.ForgetEffectsRequest.agent:type_name -> hawser.v1.Agent
+	18, // 14: hawser.v1.ForgetEffectsResponse.header:type_name -> hawser.v1.Header
+	16, // 15: hawser.v1.ListEffectsRequest.agent:type_name -> hawser.v1.Agent
+	22, // 16: hawser.v1.ListEffectsRequest.read:type_name -> hawser.v1.ReadOptions
+	18, // 17: hawser.v1.ListEffectsResponse.header:type_name -> hawser.v1.Header
+	19, // 18: hawser.v1.ListEffectsResponse.effects:type_name -> hawser.v1.Effect
+	16, // 19: hawser.v1.ShowEffectRequest.agent:type_name -> hawser.v1.Agent
+	22, // 20: hawser.v1.ShowEffectRequest.read:type_name -> hawser.v1.ReadOptions
+	18, // 21: hawser.v1.ShowEffectResponse.header:type_name -> hawser.v1.Header
+	19, // 22: hawser.v1.ShowEffectResponse.effect:type_name -> hawser.v1.Effect
+	16, // 23: hawser.v1.RestoreJournalRequest.agent:type_name -> hawser.v1.Agent
+	23, // 24: hawser.v1.RestoreJournalRequest.restored:type_name -> hawser.v1.RestoredFrom
+	14, // 25: hawser.v1.RestoreJournalRequest.effects:type_name -> hawser.v1.ArchivedEffect
+	19, // 26: hawser.v1.ArchivedEffect.effect:type_name -> hawser.v1.Effect
+	3,  // 27: hawser.v1.ArchivedEffect.piece:type_name -> hawser.v1.EffectPiece
+	18, // 28: hawser.v1.RestoreJournalResponse.header:type_name -> hawser.v1.Header
+	0,  // 29: hawser.v1.Effects.BeginEffect:input_type -> hawser.v1.BeginEffectRequest
+	2,  // 30: hawser.v1.Effects.FinishEffect:input_type -> hawser.v1.FinishEffectRequest
+	5,  // 31: hawser.v1.Effects.ResolveEffect:input_type -> hawser.v1.ResolveEffectRequest
+	7,  // 32: hawser.v1.Effects.ForgetEffects:input_type -> hawser.v1.ForgetEffectsRequest
+	13, // 33: hawser.v1.Effects.RestoreJournal:input_type -> hawser.v1.RestoreJournalRequest
+	9,  // 34: hawser.v1.Effects.ListEffects:input_type -> hawser.v1.ListEffectsRequest
+	11, // 35: hawser.v1.Effects.ShowEffect:input_type -> hawser.v1.ShowEffectRequest
+	1,  // 36: hawser.v1.Effects.BeginEffect:output_type -> hawser.v1.BeginEffectResponse
+	4,  // 37: hawser.v1.Effects.FinishEffect:output_type -> hawser.v1.FinishEffectResponse
+	6,  // 38: hawser.v1.Effects.ResolveEffect:output_type -> hawser.v1.ResolveEffectResponse
+	8,  // 39: hawser.v1.Effects.ForgetEffects:output_type -> hawser.v1.ForgetEffectsResponse
+	15, // 40: hawser.v1.Effects.RestoreJournal:output_type -> hawser.v1.RestoreJournalResponse
+	10, // 41: hawser.v1.Effects.ListEffects:output_type -> hawser.v1.ListEffectsResponse
+	12, // 42: hawser.v1.Effects.ShowEffect:output_type -> hawser.v1.ShowEffectResponse
+	36, // [36:43] is the sub-list for method output_type
+	29, // [29:36] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_effect_proto_init() }
@@ -1101,7 +1323,7 @@ func file_hawser_v1_effect_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_effect_proto_rawDesc), len(file_hawser_v1_effect_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

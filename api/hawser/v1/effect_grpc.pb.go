@@ -22,12 +22,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Effects_BeginEffect_FullMethodName   = "/hawser.v1.Effects/BeginEffect"
-	Effects_FinishEffect_FullMethodName  = "/hawser.v1.Effects/FinishEffect"
-	Effects_ResolveEffect_FullMethodName = "/hawser.v1.Effects/ResolveEffect"
-	Effects_ForgetEffects_FullMethodName = "/hawser.v1.Effects/ForgetEffects"
-	Effects_ListEffects_FullMethodName   = "/hawser.v1.Effects/ListEffects"
-	Effects_ShowEffect_FullMethodName    = "/hawser.v1.Effects/ShowEffect"
+	Effects_BeginEffect_FullMethodName    = "/hawser.v1.Effects/BeginEffect"
+	Effects_FinishEffect_FullMethodName   = "/hawser.v1.Effects/FinishEffect"
+	Effects_ResolveEffect_FullMethodName  = "/hawser.v1.Effects/ResolveEffect"
+	Effects_ForgetEffects_FullMethodName  = "/hawser.v1.Effects/ForgetEffects"
+	Effects_RestoreJournal_FullMethodName = "/hawser.v1.Effects/RestoreJournal"
+	Effects_ListEffects_FullMethodName    = "/hawser.v1.Effects/ListEffects"
+	Effects_ShowEffect_FullMethodName     = "/hawser.v1.Effects/ShowEffect"
 )
 
 // EffectsClient is the client API for Effects service.
@@ -51,6 +52,10 @@ type EffectsClient interface {
 	ResolveEffect(ctx context.Context, in *ResolveEffectRequest, opts ...grpc.CallOption) (*ResolveEffectResponse, error)
 	// ForgetEffects removes effects that ended before a version, 1,000 at a time.
 	ForgetEffects(ctx context.Context, in *ForgetEffectsRequest, opts ...grpc.CallOption) (*ForgetEffectsResponse, error)
+	// RestoreJournal adds effects from an archive to an agent's journal, unless the journal has their
+	// ids. The agent need not exist. Call it before the save that restores the state; see
+	// SaveRequest.restored. It requires feature level 7.
+	RestoreJournal(ctx context.Context, in *RestoreJournalRequest, opts ...grpc.CallOption) (*RestoreJournalResponse, error)
 	// ListEffects lists an agent's effects by id, without results.
 	ListEffects(ctx context.Context, in *ListEffectsRequest, opts ...grpc.CallOption) (*ListEffectsResponse, error)
 	// ShowEffect returns one effect with its result.
@@ -105,6 +110,16 @@ func (c *effectsClient) ForgetEffects(ctx context.Context, in *ForgetEffectsRequ
 	return out, nil
 }
 
+func (c *effectsClient) RestoreJournal(ctx context.Context, in *RestoreJournalRequest, opts ...grpc.CallOption) (*RestoreJournalResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RestoreJournalResponse)
+	err := c.cc.Invoke(ctx, Effects_RestoreJournal_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *effectsClient) ListEffects(ctx context.Context, in *ListEffectsRequest, opts ...grpc.CallOption) (*ListEffectsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListEffectsResponse)
@@ -146,6 +161,10 @@ type EffectsServer interface {
 	ResolveEffect(context.Context, *ResolveEffectRequest) (*ResolveEffectResponse, error)
 	// ForgetEffects removes effects that ended before a version, 1,000 at a time.
 	ForgetEffects(context.Context, *ForgetEffectsRequest) (*ForgetEffectsResponse, error)
+	// RestoreJournal adds effects from an archive to an agent's journal, unless the journal has their
+	// ids. The agent need not exist. Call it before the save that restores the state; see
+	// SaveRequest.restored. It requires feature level 7.
+	RestoreJournal(context.Context, *RestoreJournalRequest) (*RestoreJournalResponse, error)
 	// ListEffects lists an agent's effects by id, without results.
 	ListEffects(context.Context, *ListEffectsRequest) (*ListEffectsResponse, error)
 	// ShowEffect returns one effect with its result.
@@ -171,6 +190,9 @@ func (UnimplementedEffectsServer) ResolveEffect(context.Context, *ResolveEffectR
 }
 func (UnimplementedEffectsServer) ForgetEffects(context.Context, *ForgetEffectsRequest) (*ForgetEffectsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ForgetEffects not implemented")
+}
+func (UnimplementedEffectsServer) RestoreJournal(context.Context, *RestoreJournalRequest) (*RestoreJournalResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RestoreJournal not implemented")
 }
 func (UnimplementedEffectsServer) ListEffects(context.Context, *ListEffectsRequest) (*ListEffectsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListEffects not implemented")
@@ -271,6 +293,24 @@ func _Effects_ForgetEffects_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Effects_RestoreJournal_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RestoreJournalRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EffectsServer).RestoreJournal(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Effects_RestoreJournal_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EffectsServer).RestoreJournal(ctx, req.(*RestoreJournalRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Effects_ListEffects_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListEffectsRequest)
 	if err := dec(in); err != nil {
@@ -329,6 +369,10 @@ var Effects_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ForgetEffects",
 			Handler:    _Effects_ForgetEffects_Handler,
+		},
+		{
+			MethodName: "RestoreJournal",
+			Handler:    _Effects_RestoreJournal_Handler,
 		},
 		{
 			MethodName: "ListEffects",

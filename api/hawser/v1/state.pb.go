@@ -200,7 +200,7 @@ func (x OutcomeResponse_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutcomeResponse_Outcome.Descriptor instead.
 func (OutcomeResponse_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{34, 0}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{35, 0}
 }
 
 type SaveRequest struct {
@@ -248,7 +248,11 @@ type SaveRequest struct {
 	// If present, this replaces the agent's tags and order. It requires feature level 5. Nodes of 0.3.0
 	// and earlier would ignore the field, so also send the label "tags need feature level 5\n". Those
 	// nodes reject its newline, and later nodes drop the label.
-	Tags          *Tags `protobuf:"bytes,33,opt,name=tags,proto3" json:"tags,omitempty"`
+	Tags *Tags `protobuf:"bytes,33,opt,name=tags,proto3" json:"tags,omitempty"`
+	// Present if the save restores a version from an archive. The journal and the transaction log then
+	// treat the save as a rollback. This requires feature level 7, and is not allowed with a vote or in
+	// SaveAll.
+	Restored      *RestoredFrom `protobuf:"bytes,34,opt,name=restored,proto3" json:"restored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -423,6 +427,68 @@ func (x *SaveRequest) GetTags() *Tags {
 	return nil
 }
 
+func (x *SaveRequest) GetRestored() *RestoredFrom {
+	if x != nil {
+		return x.Restored
+	}
+	return nil
+}
+
+// RestoredFrom relates a version of an archive to the agent that receives it.
+type RestoredFrom struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number that the version had in this agent's history, or 0 if it comes from another agent.
+	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	// Unless it is 0, the call fails if the agent no longer has this journal; see RestoreJournal.
+	Journal       uint64 `protobuf:"varint,2,opt,name=journal,proto3" json:"journal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoredFrom) Reset() {
+	*x = RestoredFrom{}
+	mi := &file_hawser_v1_state_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoredFrom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoredFrom) ProtoMessage() {}
+
+func (x *RestoredFrom) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_state_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoredFrom.ProtoReflect.Descriptor instead.
+func (*RestoredFrom) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RestoredFrom) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *RestoredFrom) GetJournal() uint64 {
+	if x != nil {
+		return x.Journal
+	}
+	return 0
+}
+
 // Tags holds the tags by which FindAgents finds an agent.
 type Tags struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -437,7 +503,7 @@ type Tags struct {
 
 func (x *Tags) Reset() {
 	*x = Tags{}
-	mi := &file_hawser_v1_state_proto_msgTypes[1]
+	mi := &file_hawser_v1_state_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +515,7 @@ func (x *Tags) String() string {
 func (*Tags) ProtoMessage() {}
 
 func (x *Tags) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[1]
+	mi := &file_hawser_v1_state_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +528,7 @@ func (x *Tags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tags.ProtoReflect.Descriptor instead.
 func (*Tags) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{1}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Tags) GetTags() []string {
@@ -496,7 +562,7 @@ type Emission struct {
 
 func (x *Emission) Reset() {
 	*x = Emission{}
-	mi := &file_hawser_v1_state_proto_msgTypes[2]
+	mi := &file_hawser_v1_state_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -508,7 +574,7 @@ func (x *Emission) String() string {
 func (*Emission) ProtoMessage() {}
 
 func (x *Emission) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[2]
+	mi := &file_hawser_v1_state_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -521,7 +587,7 @@ func (x *Emission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Emission.ProtoReflect.Descriptor instead.
 func (*Emission) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{2}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Emission) GetAgent() *Agent {
@@ -568,7 +634,7 @@ type StagedVote struct {
 
 func (x *StagedVote) Reset() {
 	*x = StagedVote{}
-	mi := &file_hawser_v1_state_proto_msgTypes[3]
+	mi := &file_hawser_v1_state_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +646,7 @@ func (x *StagedVote) String() string {
 func (*StagedVote) ProtoMessage() {}
 
 func (x *StagedVote) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[3]
+	mi := &file_hawser_v1_state_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +659,7 @@ func (x *StagedVote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedVote.ProtoReflect.Descriptor instead.
 func (*StagedVote) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{3}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StagedVote) GetTxn() string {
@@ -633,7 +699,7 @@ type SavePartsRequest struct {
 
 func (x *SavePartsRequest) Reset() {
 	*x = SavePartsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[4]
+	mi := &file_hawser_v1_state_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +711,7 @@ func (x *SavePartsRequest) String() string {
 func (*SavePartsRequest) ProtoMessage() {}
 
 func (x *SavePartsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[4]
+	mi := &file_hawser_v1_state_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +724,7 @@ func (x *SavePartsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavePartsRequest.ProtoReflect.Descriptor instead.
 func (*SavePartsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{4}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SavePartsRequest) GetMessage() isSavePartsRequest_Message {
@@ -732,7 +798,7 @@ type PartsEnd struct {
 
 func (x *PartsEnd) Reset() {
 	*x = PartsEnd{}
-	mi := &file_hawser_v1_state_proto_msgTypes[5]
+	mi := &file_hawser_v1_state_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -744,7 +810,7 @@ func (x *PartsEnd) String() string {
 func (*PartsEnd) ProtoMessage() {}
 
 func (x *PartsEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[5]
+	mi := &file_hawser_v1_state_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -757,7 +823,7 @@ func (x *PartsEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartsEnd.ProtoReflect.Descriptor instead.
 func (*PartsEnd) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{5}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PartsEnd) GetParts() uint32 {
@@ -789,7 +855,7 @@ type SaveResponse struct {
 
 func (x *SaveResponse) Reset() {
 	*x = SaveResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[6]
+	mi := &file_hawser_v1_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +867,7 @@ func (x *SaveResponse) String() string {
 func (*SaveResponse) ProtoMessage() {}
 
 func (x *SaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[6]
+	mi := &file_hawser_v1_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +880,7 @@ func (x *SaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveResponse.ProtoReflect.Descriptor instead.
 func (*SaveResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{6}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SaveResponse) GetHeader() *Header {
@@ -856,7 +922,7 @@ type SaveAllRequest struct {
 
 func (x *SaveAllRequest) Reset() {
 	*x = SaveAllRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[7]
+	mi := &file_hawser_v1_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -868,7 +934,7 @@ func (x *SaveAllRequest) String() string {
 func (*SaveAllRequest) ProtoMessage() {}
 
 func (x *SaveAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[7]
+	mi := &file_hawser_v1_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -881,7 +947,7 @@ func (x *SaveAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveAllRequest.ProtoReflect.Descriptor instead.
 func (*SaveAllRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{7}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SaveAllRequest) GetSaves() []*SaveRequest {
@@ -904,7 +970,7 @@ type SaveAllResponse struct {
 
 func (x *SaveAllResponse) Reset() {
 	*x = SaveAllResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[8]
+	mi := &file_hawser_v1_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -916,7 +982,7 @@ func (x *SaveAllResponse) String() string {
 func (*SaveAllResponse) ProtoMessage() {}
 
 func (x *SaveAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[8]
+	mi := &file_hawser_v1_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -929,7 +995,7 @@ func (x *SaveAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveAllResponse.ProtoReflect.Descriptor instead.
 func (*SaveAllResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{8}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SaveAllResponse) GetHeader() *Header {
@@ -967,7 +1033,7 @@ type ReadOptions struct {
 
 func (x *ReadOptions) Reset() {
 	*x = ReadOptions{}
-	mi := &file_hawser_v1_state_proto_msgTypes[9]
+	mi := &file_hawser_v1_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1045,7 @@ func (x *ReadOptions) String() string {
 func (*ReadOptions) ProtoMessage() {}
 
 func (x *ReadOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[9]
+	mi := &file_hawser_v1_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1058,7 @@ func (x *ReadOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadOptions.ProtoReflect.Descriptor instead.
 func (*ReadOptions) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{9}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReadOptions) GetConsistency() Consistency {
@@ -1038,7 +1104,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[10]
+	mi := &file_hawser_v1_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1050,7 +1116,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[10]
+	mi := &file_hawser_v1_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1063,7 +1129,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{10}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RestoreRequest) GetAgent() *Agent {
@@ -1147,7 +1213,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[11]
+	mi := &file_hawser_v1_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1225,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[11]
+	mi := &file_hawser_v1_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1238,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{11}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RestoreResponse) GetHeader() *Header {
@@ -1253,7 +1319,7 @@ type AgentsRequest struct {
 
 func (x *AgentsRequest) Reset() {
 	*x = AgentsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[12]
+	mi := &file_hawser_v1_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1331,7 @@ func (x *AgentsRequest) String() string {
 func (*AgentsRequest) ProtoMessage() {}
 
 func (x *AgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[12]
+	mi := &file_hawser_v1_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1344,7 @@ func (x *AgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentsRequest.ProtoReflect.Descriptor instead.
 func (*AgentsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{12}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AgentsRequest) GetNamespace() string {
@@ -1328,7 +1394,7 @@ type AgentsResponse struct {
 
 func (x *AgentsResponse) Reset() {
 	*x = AgentsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[13]
+	mi := &file_hawser_v1_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1340,7 +1406,7 @@ func (x *AgentsResponse) String() string {
 func (*AgentsResponse) ProtoMessage() {}
 
 func (x *AgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[13]
+	mi := &file_hawser_v1_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1353,7 +1419,7 @@ func (x *AgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentsResponse.ProtoReflect.Descriptor instead.
 func (*AgentsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{13}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AgentsResponse) GetHeader() *Header {
@@ -1396,7 +1462,7 @@ type FindAgentsRequest struct {
 
 func (x *FindAgentsRequest) Reset() {
 	*x = FindAgentsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[14]
+	mi := &file_hawser_v1_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +1474,7 @@ func (x *FindAgentsRequest) String() string {
 func (*FindAgentsRequest) ProtoMessage() {}
 
 func (x *FindAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[14]
+	mi := &file_hawser_v1_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +1487,7 @@ func (x *FindAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAgentsRequest.ProtoReflect.Descriptor instead.
 func (*FindAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{14}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FindAgentsRequest) GetNamespace() string {
@@ -1488,7 +1554,7 @@ type FindAgentsResponse struct {
 
 func (x *FindAgentsResponse) Reset() {
 	*x = FindAgentsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[15]
+	mi := &file_hawser_v1_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1566,7 @@ func (x *FindAgentsResponse) String() string {
 func (*FindAgentsResponse) ProtoMessage() {}
 
 func (x *FindAgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[15]
+	mi := &file_hawser_v1_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1579,7 @@ func (x *FindAgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAgentsResponse.ProtoReflect.Descriptor instead.
 func (*FindAgentsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{15}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FindAgentsResponse) GetHeader() *Header {
@@ -1560,7 +1626,7 @@ type DeletedAgentsRequest struct {
 
 func (x *DeletedAgentsRequest) Reset() {
 	*x = DeletedAgentsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[16]
+	mi := &file_hawser_v1_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +1638,7 @@ func (x *DeletedAgentsRequest) String() string {
 func (*DeletedAgentsRequest) ProtoMessage() {}
 
 func (x *DeletedAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[16]
+	mi := &file_hawser_v1_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +1651,7 @@ func (x *DeletedAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedAgentsRequest.ProtoReflect.Descriptor instead.
 func (*DeletedAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{16}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeletedAgentsRequest) GetNamespace() string {
@@ -1639,7 +1705,7 @@ type DeletedAgent struct {
 
 func (x *DeletedAgent) Reset() {
 	*x = DeletedAgent{}
-	mi := &file_hawser_v1_state_proto_msgTypes[17]
+	mi := &file_hawser_v1_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1717,7 @@ func (x *DeletedAgent) String() string {
 func (*DeletedAgent) ProtoMessage() {}
 
 func (x *DeletedAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[17]
+	mi := &file_hawser_v1_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1730,7 @@ func (x *DeletedAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedAgent.ProtoReflect.Descriptor instead.
 func (*DeletedAgent) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{17}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeletedAgent) GetAgent() *Agent {
@@ -1714,7 +1780,7 @@ type DeletedAgentsResponse struct {
 
 func (x *DeletedAgentsResponse) Reset() {
 	*x = DeletedAgentsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[18]
+	mi := &file_hawser_v1_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +1792,7 @@ func (x *DeletedAgentsResponse) String() string {
 func (*DeletedAgentsResponse) ProtoMessage() {}
 
 func (x *DeletedAgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[18]
+	mi := &file_hawser_v1_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +1805,7 @@ func (x *DeletedAgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedAgentsResponse.ProtoReflect.Descriptor instead.
 func (*DeletedAgentsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{18}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeletedAgentsResponse) GetHeader() *Header {
@@ -1777,7 +1843,7 @@ type NamespacesRequest struct {
 
 func (x *NamespacesRequest) Reset() {
 	*x = NamespacesRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[19]
+	mi := &file_hawser_v1_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1855,7 @@ func (x *NamespacesRequest) String() string {
 func (*NamespacesRequest) ProtoMessage() {}
 
 func (x *NamespacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[19]
+	mi := &file_hawser_v1_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1868,7 @@ func (x *NamespacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespacesRequest.ProtoReflect.Descriptor instead.
 func (*NamespacesRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{19}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NamespacesRequest) GetLimit() uint32 {
@@ -1845,7 +1911,7 @@ type NamespaceInfo struct {
 
 func (x *NamespaceInfo) Reset() {
 	*x = NamespaceInfo{}
-	mi := &file_hawser_v1_state_proto_msgTypes[20]
+	mi := &file_hawser_v1_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1857,7 +1923,7 @@ func (x *NamespaceInfo) String() string {
 func (*NamespaceInfo) ProtoMessage() {}
 
 func (x *NamespaceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[20]
+	mi := &file_hawser_v1_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1870,7 +1936,7 @@ func (x *NamespaceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespaceInfo.ProtoReflect.Descriptor instead.
 func (*NamespaceInfo) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{20}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NamespaceInfo) GetName() string {
@@ -1904,7 +1970,7 @@ type NamespaceSize struct {
 
 func (x *NamespaceSize) Reset() {
 	*x = NamespaceSize{}
-	mi := &file_hawser_v1_state_proto_msgTypes[21]
+	mi := &file_hawser_v1_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1916,7 +1982,7 @@ func (x *NamespaceSize) String() string {
 func (*NamespaceSize) ProtoMessage() {}
 
 func (x *NamespaceSize) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[21]
+	mi := &file_hawser_v1_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1929,7 +1995,7 @@ func (x *NamespaceSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespaceSize.ProtoReflect.Descriptor instead.
 func (*NamespaceSize) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{21}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NamespaceSize) GetAgents() uint64 {
@@ -1979,7 +2045,7 @@ type NamespacesResponse struct {
 
 func (x *NamespacesResponse) Reset() {
 	*x = NamespacesResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[22]
+	mi := &file_hawser_v1_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1991,7 +2057,7 @@ func (x *NamespacesResponse) String() string {
 func (*NamespacesResponse) ProtoMessage() {}
 
 func (x *NamespacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[22]
+	mi := &file_hawser_v1_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2004,7 +2070,7 @@ func (x *NamespacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespacesResponse.ProtoReflect.Descriptor instead.
 func (*NamespacesResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{22}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NamespacesResponse) GetHeader() *Header {
@@ -2046,7 +2112,7 @@ type VersionsRequest struct {
 
 func (x *VersionsRequest) Reset() {
 	*x = VersionsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[23]
+	mi := &file_hawser_v1_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2124,7 @@ func (x *VersionsRequest) String() string {
 func (*VersionsRequest) ProtoMessage() {}
 
 func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[23]
+	mi := &file_hawser_v1_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2137,7 @@ func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsRequest.ProtoReflect.Descriptor instead.
 func (*VersionsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{23}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VersionsRequest) GetAgent() *Agent {
@@ -2127,7 +2193,7 @@ type VersionsResponse struct {
 
 func (x *VersionsResponse) Reset() {
 	*x = VersionsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[24]
+	mi := &file_hawser_v1_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2139,7 +2205,7 @@ func (x *VersionsResponse) String() string {
 func (*VersionsResponse) ProtoMessage() {}
 
 func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[24]
+	mi := &file_hawser_v1_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2152,7 +2218,7 @@ func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsResponse.ProtoReflect.Descriptor instead.
 func (*VersionsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{24}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *VersionsResponse) GetHeader() *Header {
@@ -2187,7 +2253,7 @@ type HeadsRequest struct {
 
 func (x *HeadsRequest) Reset() {
 	*x = HeadsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[25]
+	mi := &file_hawser_v1_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2199,7 +2265,7 @@ func (x *HeadsRequest) String() string {
 func (*HeadsRequest) ProtoMessage() {}
 
 func (x *HeadsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[25]
+	mi := &file_hawser_v1_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2212,7 +2278,7 @@ func (x *HeadsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadsRequest.ProtoReflect.Descriptor instead.
 func (*HeadsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{25}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HeadsRequest) GetAgents() []*Agent {
@@ -2242,7 +2308,7 @@ type HeadsResponse struct {
 
 func (x *HeadsResponse) Reset() {
 	*x = HeadsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[26]
+	mi := &file_hawser_v1_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2254,7 +2320,7 @@ func (x *HeadsResponse) String() string {
 func (*HeadsResponse) ProtoMessage() {}
 
 func (x *HeadsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[26]
+	mi := &file_hawser_v1_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2267,7 +2333,7 @@ func (x *HeadsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadsResponse.ProtoReflect.Descriptor instead.
 func (*HeadsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{26}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HeadsResponse) GetHeader() *Header {
@@ -2297,7 +2363,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[27]
+	mi := &file_hawser_v1_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2375,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[27]
+	mi := &file_hawser_v1_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2388,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{27}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ShowRequest) GetAgent() *Agent {
@@ -2357,7 +2423,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[28]
+	mi := &file_hawser_v1_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2369,7 +2435,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[28]
+	mi := &file_hawser_v1_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2382,7 +2448,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{28}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ShowResponse) GetHeader() *Header {
@@ -2423,7 +2489,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[29]
+	mi := &file_hawser_v1_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2435,7 +2501,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[29]
+	mi := &file_hawser_v1_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2448,7 +2514,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{29}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteRequest) GetAgent() *Agent {
@@ -2488,7 +2554,7 @@ type UndeleteRequest struct {
 
 func (x *UndeleteRequest) Reset() {
 	*x = UndeleteRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[30]
+	mi := &file_hawser_v1_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2500,7 +2566,7 @@ func (x *UndeleteRequest) String() string {
 func (*UndeleteRequest) ProtoMessage() {}
 
 func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[30]
+	mi := &file_hawser_v1_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2513,7 +2579,7 @@ func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteRequest.ProtoReflect.Descriptor instead.
 func (*UndeleteRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{30}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UndeleteRequest) GetAgent() *Agent {
@@ -2534,7 +2600,7 @@ type UndeleteResponse struct {
 
 func (x *UndeleteResponse) Reset() {
 	*x = UndeleteResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[31]
+	mi := &file_hawser_v1_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2546,7 +2612,7 @@ func (x *UndeleteResponse) String() string {
 func (*UndeleteResponse) ProtoMessage() {}
 
 func (x *UndeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[31]
+	mi := &file_hawser_v1_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2559,7 +2625,7 @@ func (x *UndeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteResponse.ProtoReflect.Descriptor instead.
 func (*UndeleteResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{31}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UndeleteResponse) GetHeader() *Header {
@@ -2589,7 +2655,7 @@ type DeleteResponse struct {
 
 func (x *DeleteResponse) Reset() {
 	*x = DeleteResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[32]
+	mi := &file_hawser_v1_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2667,7 @@ func (x *DeleteResponse) String() string {
 func (*DeleteResponse) ProtoMessage() {}
 
 func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[32]
+	mi := &file_hawser_v1_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2680,7 @@ func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{32}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DeleteResponse) GetHeader() *Header {
@@ -2650,7 +2716,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[33]
+	mi := &file_hawser_v1_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2662,7 +2728,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[33]
+	mi := &file_hawser_v1_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2675,7 +2741,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{33}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OutcomeRequest) GetAgent() *Agent {
@@ -2718,7 +2784,7 @@ type OutcomeResponse struct {
 
 func (x *OutcomeResponse) Reset() {
 	*x = OutcomeResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[34]
+	mi := &file_hawser_v1_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2730,7 +2796,7 @@ func (x *OutcomeResponse) String() string {
 func (*OutcomeResponse) ProtoMessage() {}
 
 func (x *OutcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[34]
+	mi := &file_hawser_v1_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2743,7 +2809,7 @@ func (x *OutcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeResponse.ProtoReflect.Descriptor instead.
 func (*OutcomeResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{34}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OutcomeResponse) GetHeader() *Header {
@@ -2794,7 +2860,7 @@ type RollbackRequest struct {
 
 func (x *RollbackRequest) Reset() {
 	*x = RollbackRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[35]
+	mi := &file_hawser_v1_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +2872,7 @@ func (x *RollbackRequest) String() string {
 func (*RollbackRequest) ProtoMessage() {}
 
 func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[35]
+	mi := &file_hawser_v1_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +2885,7 @@ func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{35}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RollbackRequest) GetAgent() *Agent {
@@ -2882,7 +2948,7 @@ type RollbackResponse struct {
 
 func (x *RollbackResponse) Reset() {
 	*x = RollbackResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[36]
+	mi := &file_hawser_v1_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2894,7 +2960,7 @@ func (x *RollbackResponse) String() string {
 func (*RollbackResponse) ProtoMessage() {}
 
 func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[36]
+	mi := &file_hawser_v1_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2907,7 +2973,7 @@ func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackResponse.ProtoReflect.Descriptor instead.
 func (*RollbackResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{36}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RollbackResponse) GetHeader() *Header {
@@ -2949,7 +3015,7 @@ type ForkRequest struct {
 
 func (x *ForkRequest) Reset() {
 	*x = ForkRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[37]
+	mi := &file_hawser_v1_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2961,7 +3027,7 @@ func (x *ForkRequest) String() string {
 func (*ForkRequest) ProtoMessage() {}
 
 func (x *ForkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[37]
+	mi := &file_hawser_v1_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2974,7 +3040,7 @@ func (x *ForkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkRequest.ProtoReflect.Descriptor instead.
 func (*ForkRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{37}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ForkRequest) GetAgent() *Agent {
@@ -3030,7 +3096,7 @@ type ForkResponse struct {
 
 func (x *ForkResponse) Reset() {
 	*x = ForkResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[38]
+	mi := &file_hawser_v1_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3042,7 +3108,7 @@ func (x *ForkResponse) String() string {
 func (*ForkResponse) ProtoMessage() {}
 
 func (x *ForkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[38]
+	mi := &file_hawser_v1_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3055,7 +3121,7 @@ func (x *ForkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkResponse.ProtoReflect.Descriptor instead.
 func (*ForkResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{38}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ForkResponse) GetHeader() *Header {
@@ -3091,7 +3157,7 @@ type PinRequest struct {
 
 func (x *PinRequest) Reset() {
 	*x = PinRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[39]
+	mi := &file_hawser_v1_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3103,7 +3169,7 @@ func (x *PinRequest) String() string {
 func (*PinRequest) ProtoMessage() {}
 
 func (x *PinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[39]
+	mi := &file_hawser_v1_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3116,7 +3182,7 @@ func (x *PinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinRequest.ProtoReflect.Descriptor instead.
 func (*PinRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{39}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PinRequest) GetAgent() *Agent {
@@ -3150,7 +3216,7 @@ type PinResponse struct {
 
 func (x *PinResponse) Reset() {
 	*x = PinResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[40]
+	mi := &file_hawser_v1_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3162,7 +3228,7 @@ func (x *PinResponse) String() string {
 func (*PinResponse) ProtoMessage() {}
 
 func (x *PinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[40]
+	mi := &file_hawser_v1_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3175,7 +3241,7 @@ func (x *PinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinResponse.ProtoReflect.Descriptor instead.
 func (*PinResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{40}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PinResponse) GetHeader() *Header {
@@ -3203,7 +3269,7 @@ type RemoveVersionsRequest struct {
 
 func (x *RemoveVersionsRequest) Reset() {
 	*x = RemoveVersionsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[41]
+	mi := &file_hawser_v1_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3215,7 +3281,7 @@ func (x *RemoveVersionsRequest) String() string {
 func (*RemoveVersionsRequest) ProtoMessage() {}
 
 func (x *RemoveVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[41]
+	mi := &file_hawser_v1_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3228,7 +3294,7 @@ func (x *RemoveVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVersionsRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{41}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RemoveVersionsRequest) GetAgent() *Agent {
@@ -3254,7 +3320,7 @@ type RemoveVersionsResponse struct {
 
 func (x *RemoveVersionsResponse) Reset() {
 	*x = RemoveVersionsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[42]
+	mi := &file_hawser_v1_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3266,7 +3332,7 @@ func (x *RemoveVersionsResponse) String() string {
 func (*RemoveVersionsResponse) ProtoMessage() {}
 
 func (x *RemoveVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[42]
+	mi := &file_hawser_v1_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3279,7 +3345,7 @@ func (x *RemoveVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVersionsResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{42}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RemoveVersionsResponse) GetHeader() *Header {
@@ -3302,7 +3368,7 @@ type ImpactRequest struct {
 
 func (x *ImpactRequest) Reset() {
 	*x = ImpactRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[43]
+	mi := &file_hawser_v1_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3314,7 +3380,7 @@ func (x *ImpactRequest) String() string {
 func (*ImpactRequest) ProtoMessage() {}
 
 func (x *ImpactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[43]
+	mi := &file_hawser_v1_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3327,7 +3393,7 @@ func (x *ImpactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImpactRequest.ProtoReflect.Descriptor instead.
 func (*ImpactRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{43}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ImpactRequest) GetAgent() *Agent {
@@ -3371,7 +3437,7 @@ type ImpactResponse struct {
 
 func (x *ImpactResponse) Reset() {
 	*x = ImpactResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[44]
+	mi := &file_hawser_v1_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3383,7 +3449,7 @@ func (x *ImpactResponse) String() string {
 func (*ImpactResponse) ProtoMessage() {}
 
 func (x *ImpactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[44]
+	mi := &file_hawser_v1_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3396,7 +3462,7 @@ func (x *ImpactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImpactResponse.ProtoReflect.Descriptor instead.
 func (*ImpactResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{44}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ImpactResponse) GetHeader() *Header {
@@ -3434,7 +3500,7 @@ type Affected struct {
 
 func (x *Affected) Reset() {
 	*x = Affected{}
-	mi := &file_hawser_v1_state_proto_msgTypes[45]
+	mi := &file_hawser_v1_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3446,7 +3512,7 @@ func (x *Affected) String() string {
 func (*Affected) ProtoMessage() {}
 
 func (x *Affected) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[45]
+	mi := &file_hawser_v1_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3459,7 +3525,7 @@ func (x *Affected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affected.ProtoReflect.Descriptor instead.
 func (*Affected) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{45}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Affected) GetAgent() *Agent {
@@ -3496,7 +3562,7 @@ type VerifyRequest struct {
 
 func (x *VerifyRequest) Reset() {
 	*x = VerifyRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[46]
+	mi := &file_hawser_v1_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3508,7 +3574,7 @@ func (x *VerifyRequest) String() string {
 func (*VerifyRequest) ProtoMessage() {}
 
 func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[46]
+	mi := &file_hawser_v1_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3521,7 +3587,7 @@ func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyRequest.ProtoReflect.Descriptor instead.
 func (*VerifyRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{46}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VerifyRequest) GetNamespace() string {
@@ -3562,7 +3628,7 @@ type VerifyResponse struct {
 
 func (x *VerifyResponse) Reset() {
 	*x = VerifyResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[47]
+	mi := &file_hawser_v1_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3574,7 +3640,7 @@ func (x *VerifyResponse) String() string {
 func (*VerifyResponse) ProtoMessage() {}
 
 func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[47]
+	mi := &file_hawser_v1_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3587,7 +3653,7 @@ func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResponse.ProtoReflect.Descriptor instead.
 func (*VerifyResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{47}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VerifyResponse) GetHeader() *Header {
@@ -3635,7 +3701,7 @@ type BadVersion struct {
 
 func (x *BadVersion) Reset() {
 	*x = BadVersion{}
-	mi := &file_hawser_v1_state_proto_msgTypes[48]
+	mi := &file_hawser_v1_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3647,7 +3713,7 @@ func (x *BadVersion) String() string {
 func (*BadVersion) ProtoMessage() {}
 
 func (x *BadVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[48]
+	mi := &file_hawser_v1_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3660,7 +3726,7 @@ func (x *BadVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadVersion.ProtoReflect.Descriptor instead.
 func (*BadVersion) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{48}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *BadVersion) GetNumber() uint64 {
@@ -3696,7 +3762,7 @@ type RetentionRules struct {
 
 func (x *RetentionRules) Reset() {
 	*x = RetentionRules{}
-	mi := &file_hawser_v1_state_proto_msgTypes[49]
+	mi := &file_hawser_v1_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3708,7 +3774,7 @@ func (x *RetentionRules) String() string {
 func (*RetentionRules) ProtoMessage() {}
 
 func (x *RetentionRules) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[49]
+	mi := &file_hawser_v1_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3721,7 +3787,7 @@ func (x *RetentionRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRules.ProtoReflect.Descriptor instead.
 func (*RetentionRules) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{49}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RetentionRules) GetKeepLast() uint64 {
@@ -3787,7 +3853,7 @@ type RetentionPolicy struct {
 
 func (x *RetentionPolicy) Reset() {
 	*x = RetentionPolicy{}
-	mi := &file_hawser_v1_state_proto_msgTypes[50]
+	mi := &file_hawser_v1_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3799,7 +3865,7 @@ func (x *RetentionPolicy) String() string {
 func (*RetentionPolicy) ProtoMessage() {}
 
 func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[50]
+	mi := &file_hawser_v1_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3812,7 +3878,7 @@ func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionPolicy.ProtoReflect.Descriptor instead.
 func (*RetentionPolicy) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{50}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RetentionPolicy) GetNamespace() string {
@@ -3851,7 +3917,7 @@ type SetRetentionRequest struct {
 
 func (x *SetRetentionRequest) Reset() {
 	*x = SetRetentionRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[51]
+	mi := &file_hawser_v1_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3863,7 +3929,7 @@ func (x *SetRetentionRequest) String() string {
 func (*SetRetentionRequest) ProtoMessage() {}
 
 func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[51]
+	mi := &file_hawser_v1_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3876,7 +3942,7 @@ func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{51}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SetRetentionRequest) GetNamespace() string {
@@ -3924,7 +3990,7 @@ type SetRetentionResponse struct {
 
 func (x *SetRetentionResponse) Reset() {
 	*x = SetRetentionResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[52]
+	mi := &file_hawser_v1_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3936,7 +4002,7 @@ func (x *SetRetentionResponse) String() string {
 func (*SetRetentionResponse) ProtoMessage() {}
 
 func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[52]
+	mi := &file_hawser_v1_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3949,7 +4015,7 @@ func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{52}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetRetentionResponse) GetHeader() *Header {
@@ -4000,7 +4066,7 @@ type RetentionRequest struct {
 
 func (x *RetentionRequest) Reset() {
 	*x = RetentionRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[53]
+	mi := &file_hawser_v1_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4012,7 +4078,7 @@ func (x *RetentionRequest) String() string {
 func (*RetentionRequest) ProtoMessage() {}
 
 func (x *RetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[53]
+	mi := &file_hawser_v1_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4025,7 +4091,7 @@ func (x *RetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRequest.ProtoReflect.Descriptor instead.
 func (*RetentionRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{53}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RetentionRequest) GetNamespace() string {
@@ -4066,7 +4132,7 @@ type RetentionResponse struct {
 
 func (x *RetentionResponse) Reset() {
 	*x = RetentionResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[54]
+	mi := &file_hawser_v1_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4078,7 +4144,7 @@ func (x *RetentionResponse) String() string {
 func (*RetentionResponse) ProtoMessage() {}
 
 func (x *RetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[54]
+	mi := &file_hawser_v1_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4091,7 +4157,7 @@ func (x *RetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionResponse.ProtoReflect.Descriptor instead.
 func (*RetentionResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{54}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RetentionResponse) GetHeader() *Header {
@@ -4137,7 +4203,7 @@ type ResumeRetentionRequest struct {
 
 func (x *ResumeRetentionRequest) Reset() {
 	*x = ResumeRetentionRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[55]
+	mi := &file_hawser_v1_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4149,7 +4215,7 @@ func (x *ResumeRetentionRequest) String() string {
 func (*ResumeRetentionRequest) ProtoMessage() {}
 
 func (x *ResumeRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[55]
+	mi := &file_hawser_v1_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4162,7 +4228,7 @@ func (x *ResumeRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{55}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{56}
 }
 
 type ResumeRetentionResponse struct {
@@ -4176,7 +4242,7 @@ type ResumeRetentionResponse struct {
 
 func (x *ResumeRetentionResponse) Reset() {
 	*x = ResumeRetentionResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[56]
+	mi := &file_hawser_v1_state_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4188,7 +4254,7 @@ func (x *ResumeRetentionResponse) String() string {
 func (*ResumeRetentionResponse) ProtoMessage() {}
 
 func (x *ResumeRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[56]
+	mi := &file_hawser_v1_state_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4201,7 +4267,7 @@ func (x *ResumeRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRetentionResponse.ProtoReflect.Descriptor instead.
 func (*ResumeRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{56}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ResumeRetentionResponse) GetHeader() *Header {
@@ -4222,7 +4288,7 @@ var File_hawser_v1_state_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xce\x06\n" +
+	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\x83\a\n" +
 	"\vSaveRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12.\n" +
 	"\arequest\x18\x02 \x01(\v2\x14.hawser.v1.RequestIDR\arequest\x12,\n" +
@@ -4246,11 +4312,15 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\tend_lease\x18\x1f \x01(\fR\bendLease\x12\x1d\n" +
 	"\n" +
 	"if_unowned\x18  \x01(\bR\tifUnowned\x12#\n" +
-	"\x04tags\x18! \x01(\v2\x0f.hawser.v1.TagsR\x04tags\x1a9\n" +
+	"\x04tags\x18! \x01(\v2\x0f.hawser.v1.TagsR\x04tags\x123\n" +
+	"\brestored\x18\" \x01(\v2\x17.hawser.v1.RestoredFromR\brestored\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x11\n" +
-	"\x0f_expect_versionJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x14\x10\x1f\"?\n" +
+	"\x0f_expect_versionJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x14\x10\x1f\"B\n" +
+	"\fRestoredFrom\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
+	"\ajournal\x18\x02 \x01(\x04R\ajournal\"?\n" +
 	"\x04Tags\x12\x12\n" +
 	"\x04tags\x18\x01 \x03(\tR\x04tags\x12\x19\n" +
 	"\x05order\x18\x02 \x01(\x04H\x00R\x05order\x88\x01\x01B\b\n" +
@@ -4596,248 +4666,250 @@ func file_hawser_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_hawser_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
+var file_hawser_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_hawser_v1_state_proto_goTypes = []any{
 	(Consistency)(0),                // 0: hawser.v1.Consistency
 	(RequestKind)(0),                // 1: hawser.v1.RequestKind
 	(OutcomeResponse_Outcome)(0),    // 2: hawser.v1.OutcomeResponse.Outcome
 	(*SaveRequest)(nil),             // 3: hawser.v1.SaveRequest
-	(*Tags)(nil),                    // 4: hawser.v1.Tags
-	(*Emission)(nil),                // 5: hawser.v1.Emission
-	(*StagedVote)(nil),              // 6: hawser.v1.StagedVote
-	(*SavePartsRequest)(nil),        // 7: hawser.v1.SavePartsRequest
-	(*PartsEnd)(nil),                // 8: hawser.v1.PartsEnd
-	(*SaveResponse)(nil),            // 9: hawser.v1.SaveResponse
-	(*SaveAllRequest)(nil),          // 10: hawser.v1.SaveAllRequest
-	(*SaveAllResponse)(nil),         // 11: hawser.v1.SaveAllResponse
-	(*ReadOptions)(nil),             // 12: hawser.v1.ReadOptions
-	(*RestoreRequest)(nil),          // 13: hawser.v1.RestoreRequest
-	(*RestoreResponse)(nil),         // 14: hawser.v1.RestoreResponse
-	(*AgentsRequest)(nil),           // 15: hawser.v1.AgentsRequest
-	(*AgentsResponse)(nil),          // 16: hawser.v1.AgentsResponse
-	(*FindAgentsRequest)(nil),       // 17: hawser.v1.FindAgentsRequest
-	(*FindAgentsResponse)(nil),      // 18: hawser.v1.FindAgentsResponse
-	(*DeletedAgentsRequest)(nil),    // 19: hawser.v1.DeletedAgentsRequest
-	(*DeletedAgent)(nil),            // 20: hawser.v1.DeletedAgent
-	(*DeletedAgentsResponse)(nil),   // 21: hawser.v1.DeletedAgentsResponse
-	(*NamespacesRequest)(nil),       // 22: hawser.v1.NamespacesRequest
-	(*NamespaceInfo)(nil),           // 23: hawser.v1.NamespaceInfo
-	(*NamespaceSize)(nil),           // 24: hawser.v1.NamespaceSize
-	(*NamespacesResponse)(nil),      // 25: hawser.v1.NamespacesResponse
-	(*VersionsRequest)(nil),         // 26: hawser.v1.VersionsRequest
-	(*VersionsResponse)(nil),        // 27: hawser.v1.VersionsResponse
-	(*HeadsRequest)(nil),            // 28: hawser.v1.HeadsRequest
-	(*HeadsResponse)(nil),           // 29: hawser.v1.HeadsResponse
-	(*ShowRequest)(nil),             // 30: hawser.v1.ShowRequest
-	(*ShowResponse)(nil),            // 31: hawser.v1.ShowResponse
-	(*DeleteRequest)(nil),           // 32: hawser.v1.DeleteRequest
-	(*UndeleteRequest)(nil),         // 33: hawser.v1.UndeleteRequest
-	(*UndeleteResponse)(nil),        // 34: hawser.v1.UndeleteResponse
-	(*DeleteResponse)(nil),          // 35: hawser.v1.DeleteResponse
-	(*OutcomeRequest)(nil),          // 36: hawser.v1.OutcomeRequest
-	(*OutcomeResponse)(nil),         // 37: hawser.v1.OutcomeResponse
-	(*RollbackRequest)(nil),         // 38: hawser.v1.RollbackRequest
-	(*RollbackResponse)(nil),        // 39: hawser.v1.RollbackResponse
-	(*ForkRequest)(nil),             // 40: hawser.v1.ForkRequest
-	(*ForkResponse)(nil),            // 41: hawser.v1.ForkResponse
-	(*PinRequest)(nil),              // 42: hawser.v1.PinRequest
-	(*PinResponse)(nil),             // 43: hawser.v1.PinResponse
-	(*RemoveVersionsRequest)(nil),   // 44: hawser.v1.RemoveVersionsRequest
-	(*RemoveVersionsResponse)(nil),  // 45: hawser.v1.RemoveVersionsResponse
-	(*ImpactRequest)(nil),           // 46: hawser.v1.ImpactRequest
-	(*ImpactResponse)(nil),          // 47: hawser.v1.ImpactResponse
-	(*Affected)(nil),                // 48: hawser.v1.Affected
-	(*VerifyRequest)(nil),           // 49: hawser.v1.VerifyRequest
-	(*VerifyResponse)(nil),          // 50: hawser.v1.VerifyResponse
-	(*BadVersion)(nil),              // 51: hawser.v1.BadVersion
-	(*RetentionRules)(nil),          // 52: hawser.v1.RetentionRules
-	(*RetentionPolicy)(nil),         // 53: hawser.v1.RetentionPolicy
-	(*SetRetentionRequest)(nil),     // 54: hawser.v1.SetRetentionRequest
-	(*SetRetentionResponse)(nil),    // 55: hawser.v1.SetRetentionResponse
-	(*RetentionRequest)(nil),        // 56: hawser.v1.RetentionRequest
-	(*RetentionResponse)(nil),       // 57: hawser.v1.RetentionResponse
-	(*ResumeRetentionRequest)(nil),  // 58: hawser.v1.ResumeRetentionRequest
-	(*ResumeRetentionResponse)(nil), // 59: hawser.v1.ResumeRetentionResponse
-	nil,                             // 60: hawser.v1.SaveRequest.LabelsEntry
-	nil,                             // 61: hawser.v1.Emission.LabelsEntry
-	nil,                             // 62: hawser.v1.VersionsRequest.LabelsEntry
-	(*Agent)(nil),                   // 63: hawser.v1.Agent
-	(*RequestID)(nil),               // 64: hawser.v1.RequestID
-	(*Payload)(nil),                 // 65: hawser.v1.Payload
-	(*VersionRef)(nil),              // 66: hawser.v1.VersionRef
-	(*EffectEnd)(nil),               // 67: hawser.v1.EffectEnd
-	(*Header)(nil),                  // 68: hawser.v1.Header
-	(*Version)(nil),                 // 69: hawser.v1.Version
-	(*Chain)(nil),                   // 70: hawser.v1.Chain
-	(*Base)(nil),                    // 71: hawser.v1.Base
-	(*Message)(nil),                 // 72: hawser.v1.Message
-	(*Effect)(nil),                  // 73: hawser.v1.Effect
-	(*AgentInfo)(nil),               // 74: hawser.v1.AgentInfo
-	(*timestamppb.Timestamp)(nil),   // 75: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 76: google.protobuf.Duration
+	(*RestoredFrom)(nil),            // 4: hawser.v1.RestoredFrom
+	(*Tags)(nil),                    // 5: hawser.v1.Tags
+	(*Emission)(nil),                // 6: hawser.v1.Emission
+	(*StagedVote)(nil),              // 7: hawser.v1.StagedVote
+	(*SavePartsRequest)(nil),        // 8: hawser.v1.SavePartsRequest
+	(*PartsEnd)(nil),                // 9: hawser.v1.PartsEnd
+	(*SaveResponse)(nil),            // 10: hawser.v1.SaveResponse
+	(*SaveAllRequest)(nil),          // 11: hawser.v1.SaveAllRequest
+	(*SaveAllResponse)(nil),         // 12: hawser.v1.SaveAllResponse
+	(*ReadOptions)(nil),             // 13: hawser.v1.ReadOptions
+	(*RestoreRequest)(nil),          // 14: hawser.v1.RestoreRequest
+	(*RestoreResponse)(nil),         // 15: hawser.v1.RestoreResponse
+	(*AgentsRequest)(nil),           // 16: hawser.v1.AgentsRequest
+	(*AgentsResponse)(nil),          // 17: hawser.v1.AgentsResponse
+	(*FindAgentsRequest)(nil),       // 18: hawser.v1.FindAgentsRequest
+	(*FindAgentsResponse)(nil),      // 19: hawser.v1.FindAgentsResponse
+	(*DeletedAgentsRequest)(nil),    // 20: hawser.v1.DeletedAgentsRequest
+	(*DeletedAgent)(nil),            // 21: hawser.v1.DeletedAgent
+	(*DeletedAgentsResponse)(nil),   // 22: hawser.v1.DeletedAgentsResponse
+	(*NamespacesRequest)(nil),       // 23: hawser.v1.NamespacesRequest
+	(*NamespaceInfo)(nil),           // 24: hawser.v1.NamespaceInfo
+	(*NamespaceSize)(nil),           // 25: hawser.v1.NamespaceSize
+	(*NamespacesResponse)(nil),      // 26: hawser.v1.NamespacesResponse
+	(*VersionsRequest)(nil),         // 27: hawser.v1.VersionsRequest
+	(*VersionsResponse)(nil),        // 28: hawser.v1.VersionsResponse
+	(*HeadsRequest)(nil),            // 29: hawser.v1.HeadsRequest
+	(*HeadsResponse)(nil),           // 30: hawser.v1.HeadsResponse
+	(*ShowRequest)(nil),             // 31: hawser.v1.ShowRequest
+	(*ShowResponse)(nil),            // 32: hawser.v1.ShowResponse
+	(*DeleteRequest)(nil),           // 33: hawser.v1.DeleteRequest
+	(*UndeleteRequest)(nil),         // 34: hawser.v1.UndeleteRequest
+	(*UndeleteResponse)(nil),        // 35: hawser.v1.UndeleteResponse
+	(*DeleteResponse)(nil),          // 36: hawser.v1.DeleteResponse
+	(*OutcomeRequest)(nil),          // 37: hawser.v1.OutcomeRequest
+	(*OutcomeResponse)(nil),         // 38: hawser.v1.OutcomeResponse
+	(*RollbackRequest)(nil),         // 39: hawser.v1.RollbackRequest
+	(*RollbackResponse)(nil),        // 40: hawser.v1.RollbackResponse
+	(*ForkRequest)(nil),             // 41: hawser.v1.ForkRequest
+	(*ForkResponse)(nil),            // 42: hawser.v1.ForkResponse
+	(*PinRequest)(nil),              // 43: hawser.v1.PinRequest
+	(*PinResponse)(nil),             // 44: hawser.v1.PinResponse
+	(*RemoveVersionsRequest)(nil),   // 45: hawser.v1.RemoveVersionsRequest
+	(*RemoveVersionsResponse)(nil),  // 46: hawser.v1.RemoveVersionsResponse
+	(*ImpactRequest)(nil),           // 47: hawser.v1.ImpactRequest
+	(*ImpactResponse)(nil),          // 48: hawser.v1.ImpactResponse
+	(*Affected)(nil),                // 49: hawser.v1.Affected
+	(*VerifyRequest)(nil),           // 50: hawser.v1.VerifyRequest
+	(*VerifyResponse)(nil),          // 51: hawser.v1.VerifyResponse
+	(*BadVersion)(nil),              // 52: hawser.v1.BadVersion
+	(*RetentionRules)(nil),          // 53: hawser.v1.RetentionRules
+	(*RetentionPolicy)(nil),         // 54: hawser.v1.RetentionPolicy
+	(*SetRetentionRequest)(nil),     // 55: hawser.v1.SetRetentionRequest
+	(*SetRetentionResponse)(nil),    // 56: hawser.v1.SetRetentionResponse
+	(*RetentionRequest)(nil),        // 57: hawser.v1.RetentionRequest
+	(*RetentionResponse)(nil),       // 58: hawser.v1.RetentionResponse
+	(*ResumeRetentionRequest)(nil),  // 59: hawser.v1.ResumeRetentionRequest
+	(*ResumeRetentionResponse)(nil), // 60: hawser.v1.ResumeRetentionResponse
+	nil,                             // 61: hawser.v1.SaveRequest.LabelsEntry
+	nil,                             // 62: hawser.v1.Emission.LabelsEntry
+	nil,                             // 63: hawser.v1.VersionsRequest.LabelsEntry
+	(*Agent)(nil),                   // 64: hawser.v1.Agent
+	(*RequestID)(nil),               // 65: hawser.v1.RequestID
+	(*Payload)(nil),                 // 66: hawser.v1.Payload
+	(*VersionRef)(nil),              // 67: hawser.v1.VersionRef
+	(*EffectEnd)(nil),               // 68: hawser.v1.EffectEnd
+	(*Header)(nil),                  // 69: hawser.v1.Header
+	(*Version)(nil),                 // 70: hawser.v1.Version
+	(*Chain)(nil),                   // 71: hawser.v1.Chain
+	(*Base)(nil),                    // 72: hawser.v1.Base
+	(*Message)(nil),                 // 73: hawser.v1.Message
+	(*Effect)(nil),                  // 74: hawser.v1.Effect
+	(*AgentInfo)(nil),               // 75: hawser.v1.AgentInfo
+	(*timestamppb.Timestamp)(nil),   // 76: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 77: google.protobuf.Duration
 }
 var file_hawser_v1_state_proto_depIdxs = []int32{
-	63,  // 0: hawser.v1.SaveRequest.agent:type_name -> hawser.v1.Agent
-	64,  // 1: hawser.v1.SaveRequest.request:type_name -> hawser.v1.RequestID
-	65,  // 2: hawser.v1.SaveRequest.payload:type_name -> hawser.v1.Payload
-	60,  // 3: hawser.v1.SaveRequest.labels:type_name -> hawser.v1.SaveRequest.LabelsEntry
-	66,  // 4: hawser.v1.SaveRequest.derived_from:type_name -> hawser.v1.VersionRef
-	6,   // 5: hawser.v1.SaveRequest.vote:type_name -> hawser.v1.StagedVote
-	5,   // 6: hawser.v1.SaveRequest.emit:type_name -> hawser.v1.Emission
-	67,  // 7: hawser.v1.SaveRequest.effects:type_name -> hawser.v1.EffectEnd
-	4,   // 8: hawser.v1.SaveRequest.tags:type_name -> hawser.v1.Tags
-	63,  // 9: hawser.v1.Emission.agent:type_name -> hawser.v1.Agent
-	61,  // 10: hawser.v1.Emission.labels:type_name -> hawser.v1.Emission.LabelsEntry
-	3,   // 11: hawser.v1.SavePartsRequest.save:type_name -> hawser.v1.SaveRequest
-	8,   // 12: hawser.v1.SavePartsRequest.end:type_name -> hawser.v1.PartsEnd
-	68,  // 13: hawser.v1.SaveResponse.header:type_name -> hawser.v1.Header
-	69,  // 14: hawser.v1.SaveResponse.version:type_name -> hawser.v1.Version
-	70,  // 15: hawser.v1.SaveResponse.chain:type_name -> hawser.v1.Chain
-	3,   // 16: hawser.v1.SaveAllRequest.saves:type_name -> hawser.v1.SaveRequest
-	68,  // 17: hawser.v1.SaveAllResponse.header:type_name -> hawser.v1.Header
-	9,   // 18: hawser.v1.SaveAllResponse.saves:type_name -> hawser.v1.SaveResponse
-	0,   // 19: hawser.v1.ReadOptions.consistency:type_name -> hawser.v1.Consistency
-	63,  // 20: hawser.v1.RestoreRequest.agent:type_name -> hawser.v1.Agent
-	12,  // 21: hawser.v1.RestoreRequest.read:type_name -> hawser.v1.ReadOptions
-	71,  // 22: hawser.v1.RestoreRequest.base:type_name -> hawser.v1.Base
-	68,  // 23: hawser.v1.RestoreResponse.header:type_name -> hawser.v1.Header
-	69,  // 24: hawser.v1.RestoreResponse.version:type_name -> hawser.v1.Version
-	65,  // 25: hawser.v1.RestoreResponse.keyframe:type_name -> hawser.v1.Payload
-	65,  // 26: hawser.v1.RestoreResponse.deltas:type_name -> hawser.v1.Payload
-	70,  // 27: hawser.v1.RestoreResponse.chain:type_name -> hawser.v1.Chain
-	72,  // 28: hawser.v1.RestoreResponse.messages:type_name -> hawser.v1.Message
-	73,  // 29: hawser.v1.RestoreResponse.effects:type_name -> hawser.v1.Effect
-	12,  // 30: hawser.v1.AgentsRequest.read:type_name -> hawser.v1.ReadOptions
-	68,  // 31: hawser.v1.AgentsResponse.header:type_name -> hawser.v1.Header
-	74,  // 32: hawser.v1.AgentsResponse.agents:type_name -> hawser.v1.AgentInfo
-	12,  // 33: hawser.v1.FindAgentsRequest.read:type_name -> hawser.v1.ReadOptions
-	68,  // 34: hawser.v1.FindAgentsResponse.header:type_name -> hawser.v1.Header
-	74,  // 35: hawser.v1.FindAgentsResponse.agents:type_name -> hawser.v1.AgentInfo
-	20,  // 36: hawser.v1.FindAgentsResponse.deleted:type_name -> hawser.v1.DeletedAgent
-	12,  // 37: hawser.v1.DeletedAgentsRequest.read:type_name -> hawser.v1.ReadOptions
-	63,  // 38: hawser.v1.DeletedAgent.agent:type_name -> hawser.v1.Agent
-	75,  // 39: hawser.v1.DeletedAgent.deleted_at:type_name -> google.protobuf.Timestamp
-	68,  // 40: hawser.v1.DeletedAgentsResponse.header:type_name -> hawser.v1.Header
-	20,  // 41: hawser.v1.DeletedAgentsResponse.agents:type_name -> hawser.v1.DeletedAgent
-	12,  // 42: hawser.v1.NamespacesRequest.read:type_name -> hawser.v1.ReadOptions
-	24,  // 43: hawser.v1.NamespaceInfo.size:type_name -> hawser.v1.NamespaceSize
-	75,  // 44: hawser.v1.NamespaceSize.counted_at:type_name -> google.protobuf.Timestamp
-	68,  // 45: hawser.v1.NamespacesResponse.header:type_name -> hawser.v1.Header
-	23,  // 46: hawser.v1.NamespacesResponse.namespaces:type_name -> hawser.v1.NamespaceInfo
-	63,  // 47: hawser.v1.VersionsRequest.agent:type_name -> hawser.v1.Agent
-	12,  // 48: hawser.v1.VersionsRequest.read:type_name -> hawser.v1.ReadOptions
-	62,  // 49: hawser.v1.VersionsRequest.labels:type_name -> hawser.v1.VersionsRequest.LabelsEntry
-	68,  // 50: hawser.v1.VersionsResponse.header:type_name -> hawser.v1.Header
-	69,  // 51: hawser.v1.VersionsResponse.versions:type_name -> hawser.v1.Version
-	63,  // 52: hawser.v1.HeadsRequest.agents:type_name -> hawser.v1.Agent
-	12,  // 53: hawser.v1.HeadsRequest.read:type_name -> hawser.v1.ReadOptions
-	68,  // 54: hawser.v1.HeadsResponse.header:type_name -> hawser.v1.Header
-	63,  // 55: hawser.v1.ShowRequest.agent:type_name -> hawser.v1.Agent
-	12,  // 56: hawser.v1.ShowRequest.read:type_name -> hawser.v1.ReadOptions
-	68,  // 57: hawser.v1.ShowResponse.header:type_name -> hawser.v1.Header
-	74,  // 58: hawser.v1.ShowResponse.agent:type_name -> hawser.v1.AgentInfo
-	69,  // 59: hawser.v1.ShowResponse.version:type_name -> hawser.v1.Version
-	63,  // 60: hawser.v1.DeleteRequest.agent:type_name -> hawser.v1.Agent
-	64,  // 61: hawser.v1.DeleteRequest.request:type_name -> hawser.v1.RequestID
-	63,  // 62: hawser.v1.UndeleteRequest.agent:type_name -> hawser.v1.Agent
-	68,  // 63: hawser.v1.UndeleteResponse.header:type_name -> hawser.v1.Header
-	69,  // 64: hawser.v1.UndeleteResponse.version:type_name -> hawser.v1.Version
-	68,  // 65: hawser.v1.DeleteResponse.header:type_name -> hawser.v1.Header
-	63,  // 66: hawser.v1.OutcomeRequest.agent:type_name -> hawser.v1.Agent
-	64,  // 67: hawser.v1.OutcomeRequest.request:type_name -> hawser.v1.RequestID
-	1,   // 68: hawser.v1.OutcomeRequest.kind:type_name -> hawser.v1.RequestKind
-	68,  // 69: hawser.v1.OutcomeResponse.header:type_name -> hawser.v1.Header
-	2,   // 70: hawser.v1.OutcomeResponse.outcome:type_name -> hawser.v1.OutcomeResponse.Outcome
-	69,  // 71: hawser.v1.OutcomeResponse.version:type_name -> hawser.v1.Version
-	63,  // 72: hawser.v1.RollbackRequest.agent:type_name -> hawser.v1.Agent
-	64,  // 73: hawser.v1.RollbackRequest.request:type_name -> hawser.v1.RequestID
-	68,  // 74: hawser.v1.RollbackResponse.header:type_name -> hawser.v1.Header
-	69,  // 75: hawser.v1.RollbackResponse.version:type_name -> hawser.v1.Version
-	63,  // 76: hawser.v1.ForkRequest.agent:type_name -> hawser.v1.Agent
-	64,  // 77: hawser.v1.ForkRequest.request:type_name -> hawser.v1.RequestID
-	63,  // 78: hawser.v1.ForkRequest.source:type_name -> hawser.v1.Agent
-	68,  // 79: hawser.v1.ForkResponse.header:type_name -> hawser.v1.Header
-	69,  // 80: hawser.v1.ForkResponse.version:type_name -> hawser.v1.Version
-	63,  // 81: hawser.v1.PinRequest.agent:type_name -> hawser.v1.Agent
-	68,  // 82: hawser.v1.PinResponse.header:type_name -> hawser.v1.Header
-	69,  // 83: hawser.v1.PinResponse.version:type_name -> hawser.v1.Version
-	63,  // 84: hawser.v1.RemoveVersionsRequest.agent:type_name -> hawser.v1.Agent
-	68,  // 85: hawser.v1.RemoveVersionsResponse.header:type_name -> hawser.v1.Header
-	63,  // 86: hawser.v1.ImpactRequest.agent:type_name -> hawser.v1.Agent
-	12,  // 87: hawser.v1.ImpactRequest.read:type_name -> hawser.v1.ReadOptions
-	68,  // 88: hawser.v1.ImpactResponse.header:type_name -> hawser.v1.Header
-	48,  // 89: hawser.v1.ImpactResponse.affected:type_name -> hawser.v1.Affected
-	63,  // 90: hawser.v1.Affected.agent:type_name -> hawser.v1.Agent
-	66,  // 91: hawser.v1.Affected.via:type_name -> hawser.v1.VersionRef
-	12,  // 92: hawser.v1.VerifyRequest.read:type_name -> hawser.v1.ReadOptions
-	68,  // 93: hawser.v1.VerifyResponse.header:type_name -> hawser.v1.Header
-	63,  // 94: hawser.v1.VerifyResponse.agent:type_name -> hawser.v1.Agent
-	51,  // 95: hawser.v1.VerifyResponse.bad:type_name -> hawser.v1.BadVersion
-	76,  // 96: hawser.v1.RetentionRules.keep_within:type_name -> google.protobuf.Duration
-	76,  // 97: hawser.v1.RetentionRules.expire_after:type_name -> google.protobuf.Duration
-	76,  // 98: hawser.v1.RetentionRules.expire_finished_after:type_name -> google.protobuf.Duration
-	52,  // 99: hawser.v1.RetentionPolicy.rules:type_name -> hawser.v1.RetentionRules
-	52,  // 100: hawser.v1.SetRetentionRequest.rules:type_name -> hawser.v1.RetentionRules
-	68,  // 101: hawser.v1.SetRetentionResponse.header:type_name -> hawser.v1.Header
-	75,  // 102: hawser.v1.SetRetentionResponse.paused_until:type_name -> google.protobuf.Timestamp
-	12,  // 103: hawser.v1.RetentionRequest.read:type_name -> hawser.v1.ReadOptions
-	68,  // 104: hawser.v1.RetentionResponse.header:type_name -> hawser.v1.Header
-	53,  // 105: hawser.v1.RetentionResponse.policies:type_name -> hawser.v1.RetentionPolicy
-	52,  // 106: hawser.v1.RetentionResponse.rules:type_name -> hawser.v1.RetentionRules
-	53,  // 107: hawser.v1.RetentionResponse.source:type_name -> hawser.v1.RetentionPolicy
-	75,  // 108: hawser.v1.RetentionResponse.paused_until:type_name -> google.protobuf.Timestamp
-	68,  // 109: hawser.v1.ResumeRetentionResponse.header:type_name -> hawser.v1.Header
-	3,   // 110: hawser.v1.State.Save:input_type -> hawser.v1.SaveRequest
-	7,   // 111: hawser.v1.State.SaveParts:input_type -> hawser.v1.SavePartsRequest
-	10,  // 112: hawser.v1.State.SaveAll:input_type -> hawser.v1.SaveAllRequest
-	13,  // 113: hawser.v1.State.Restore:input_type -> hawser.v1.RestoreRequest
-	15,  // 114: hawser.v1.State.Agents:input_type -> hawser.v1.AgentsRequest
-	17,  // 115: hawser.v1.State.FindAgents:input_type -> hawser.v1.FindAgentsRequest
-	22,  // 116: hawser.v1.State.Namespaces:input_type -> hawser.v1.NamespacesRequest
-	26,  // 117: hawser.v1.State.Versions:input_type -> hawser.v1.VersionsRequest
-	28,  // 118: hawser.v1.State.Heads:input_type -> hawser.v1.HeadsRequest
-	30,  // 119: hawser.v1.State.Show:input_type -> hawser.v1.ShowRequest
-	32,  // 120: hawser.v1.State.Delete:input_type -> hawser.v1.DeleteRequest
-	33,  // 121: hawser.v1.State.Undelete:input_type -> hawser.v1.UndeleteRequest
-	19,  // 122: hawser.v1.State.DeletedAgents:input_type -> hawser.v1.DeletedAgentsRequest
-	36,  // 123: hawser.v1.State.Outcome:input_type -> hawser.v1.OutcomeRequest
-	38,  // 124: hawser.v1.State.Rollback:input_type -> hawser.v1.RollbackRequest
-	40,  // 125: hawser.v1.State.Fork:input_type -> hawser.v1.ForkRequest
-	42,  // 126: hawser.v1.State.Pin:input_type -> hawser.v1.PinRequest
-	44,  // 127: hawser.v1.State.RemoveVersions:input_type -> hawser.v1.RemoveVersionsRequest
-	46,  // 128: hawser.v1.State.Impact:input_type -> hawser.v1.ImpactRequest
-	49,  // 129: hawser.v1.State.Verify:input_type -> hawser.v1.VerifyRequest
-	54,  // 130: hawser.v1.State.SetRetention:input_type -> hawser.v1.SetRetentionRequest
-	56,  // 131: hawser.v1.State.Retention:input_type -> hawser.v1.RetentionRequest
-	58,  // 132: hawser.v1.State.ResumeRetention:input_type -> hawser.v1.ResumeRetentionRequest
-	9,   // 133: hawser.v1.State.Save:output_type -> hawser.v1.SaveResponse
-	9,   // 134: hawser.v1.State.SaveParts:output_type -> hawser.v1.SaveResponse
-	11,  // 135: hawser.v1.State.SaveAll:output_type -> hawser.v1.SaveAllResponse
-	14,  // 136: hawser.v1.State.Restore:output_type -> hawser.v1.RestoreResponse
-	16,  // 137: hawser.v1.State.Agents:output_type -> hawser.v1.AgentsResponse
-	18,  // 138: hawser.v1.State.FindAgents:output_type -> hawser.v1.FindAgentsResponse
-	25,  // 139: hawser.v1.State.Namespaces:output_type -> hawser.v1.NamespacesResponse
-	27,  // 140: hawser.v1.State.Versions:output_type -> hawser.v1.VersionsResponse
-	29,  // 141: hawser.v1.State.Heads:output_type -> hawser.v1.HeadsResponse
-	31,  // 142: hawser.v1.State.Show:output_type -> hawser.v1.ShowResponse
-	35,  // 143: hawser.v1.State.Delete:output_type -> hawser.v1.DeleteResponse
-	34,  // 144: hawser.v1.State.Undelete:output_type -> hawser.v1.UndeleteResponse
-	21,  // 145: hawser.v1.State.DeletedAgents:output_type -> hawser.v1.DeletedAgentsResponse
-	37,  // 146: hawser.v1.State.Outcome:output_type -> hawser.v1.OutcomeResponse
-	39,  // 147: hawser.v1.State.Rollback:output_type -> hawser.v1.RollbackResponse
-	41,  // 148: hawser.v1.State.Fork:output_type -> hawser.v1.ForkResponse
-	43,  // 149: hawser.v1.State.Pin:output_type -> hawser.v1.PinResponse
-	45,  // 150: hawser.v1.State.RemoveVersions:output_type -> hawser.v1.RemoveVersionsResponse
-	47,  // 151: hawser.v1.State.Impact:output_type -> hawser.v1.ImpactResponse
-	50,  // 152: hawser.v1.State.Verify:output_type -> hawser.v1.VerifyResponse
-	55,  // 153: hawser.v1.State.SetRetention:output_type -> hawser.v1.SetRetentionResponse
-	57,  // 154: hawser.v1.State.Retention:output_type -> hawser.v1.RetentionResponse
-	59,  // 155: hawser.v1.State.ResumeRetention:output_type -> hawser.v1.ResumeRetentionResponse
-	133, // [133:156] is the sub-list for method output_type
-	110, // [110:133] is the sub-list for method input_type
-	110, // [110:110] is the sub-list for extension type_name
-	110, // [110:110] is the sub-list for extension extendee
-	0,   // [0:110] is the sub-list for field type_name
+	64,  // 0: hawser.v1.SaveRequest.agent:type_name -> hawser.v1.Agent
+	65,  // 1: hawser.v1.SaveRequest.request:type_name -> hawser.v1.RequestID
+	66,  // 2: hawser.v1.SaveRequest.payload:type_name -> hawser.v1.Payload
+	61,  // 3: hawser.v1.SaveRequest.labels:type_name -> hawser.v1.SaveRequest.LabelsEntry
+	67,  // 4: hawser.v1.SaveRequest.derived_from:type_name -> hawser.v1.VersionRef
+	7,   // 5: hawser.v1.SaveRequest.vote:type_name -> hawser.v1.StagedVote
+	6,   // 6: hawser.v1.SaveRequest.emit:type_name -> hawser.v1.Emission
+	68,  // 7: hawser.v1.SaveRequest.effects:type_name -> hawser.v1.EffectEnd
+	5,   // 8: hawser.v1.SaveRequest.tags:type_name -> hawser.v1.Tags
+	4,   // 9: hawser.v1.SaveRequest.restored:type_name -> hawser.v1.RestoredFrom
+	64,  // 10: hawser.v1.Emission.agent:type_name -> hawser.v1.Agent
+	62,  // 11: hawser.v1.Emission.labels:type_name -> hawser.v1.Emission.LabelsEntry
+	3,   // 12: hawser.v1.SavePartsRequest.save:type_name -> hawser.v1.SaveRequest
+	9,   // 13: hawser.v1.SavePartsRequest.end:type_name -> hawser.v1.PartsEnd
+	69,  // 14: hawser.v1.SaveResponse.header:type_name -> hawser.v1.Header
+	70,  // 15: hawser.v1.SaveResponse.version:type_name -> hawser.v1.Version
+	71,  // 16: hawser.v1.SaveResponse.chain:type_name -> hawser.v1.Chain
+	3,   // 17: hawser.v1.SaveAllRequest.saves:type_name -> hawser.v1.SaveRequest
+	69,  // 18: hawser.v1.SaveAllResponse.header:type_name -> hawser.v1.Header
+	10,  // 19: hawser.v1.SaveAllResponse.saves:type_name -> hawser.v1.SaveResponse
+	0,   // 20: hawser.v1.ReadOptions.consistency:type_name -> hawser.v1.Consistency
+	64,  // 21: hawser.v1.RestoreRequest.agent:type_name -> hawser.v1.Agent
+	13,  // 22: hawser.v1.RestoreRequest.read:type_name -> hawser.v1.ReadOptions
+	72,  // 23: hawser.v1.RestoreRequest.base:type_name -> hawser.v1.Base
+	69,  // 24: hawser.v1.RestoreResponse.header:type_name -> hawser.v1.Header
+	70,  // 25: hawser.v1.RestoreResponse.version:type_name -> hawser.v1.Version
+	66,  // 26: hawser.v1.RestoreResponse.keyframe:type_name -> hawser.v1.Payload
+	66,  // 27: hawser.v1.RestoreResponse.deltas:type_name -> hawser.v1.Payload
+	71,  // 28: hawser.v1.RestoreResponse.chain:type_name -> hawser.v1.Chain
+	73,  // 29: hawser.v1.RestoreResponse.messages:type_name -> hawser.v1.Message
+	74,  // 30: hawser.v1.RestoreResponse.effects:type_name -> hawser.v1.Effect
+	13,  // 31: hawser.v1.AgentsRequest.read:type_name -> hawser.v1.ReadOptions
+	69,  // 32: hawser.v1.AgentsResponse.header:type_name -> hawser.v1.Header
+	75,  // 33: hawser.v1.AgentsResponse.agents:type_name -> hawser.v1.AgentInfo
+	13,  // 34: hawser.v1.FindAgentsRequest.read:type_name -> hawser.v1.ReadOptions
+	69,  // 35: hawser.v1.FindAgentsResponse.header:type_name -> hawser.v1.Header
+	75,  // 36: hawser.v1.FindAgentsResponse.agents:type_name -> hawser.v1.AgentInfo
+	21,  // 37: hawser.v1.FindAgentsResponse.deleted:type_name -> hawser.v1.DeletedAgent
+	13,  // 38: hawser.v1.DeletedAgentsRequest.read:type_name -> hawser.v1.ReadOptions
+	64,  // 39: hawser.v1.DeletedAgent.agent:type_name -> hawser.v1.Agent
+	76,  // 40: hawser.v1.DeletedAgent.deleted_at:type_name -> google.protobuf.Timestamp
+	69,  // 41: hawser.v1.DeletedAgentsResponse.header:type_name -> hawser.v1.Header
+	21,  // 42: hawser.v1.DeletedAgentsResponse.agents:type_name -> hawser.v1.DeletedAgent
+	13,  // 43: hawser.v1.NamespacesRequest.read:type_name -> hawser.v1.ReadOptions
+	25,  // 44: hawser.v1.NamespaceInfo.size:type_name -> hawser.v1.NamespaceSize
+	76,  // 45: hawser.v1.NamespaceSize.counted_at:type_name -> google.protobuf.Timestamp
+	69,  // 46: hawser.v1.NamespacesResponse.header:type_name -> hawser.v1.Header
+	24,  // 47: hawser.v1.NamespacesResponse.namespaces:type_name -> hawser.v1.NamespaceInfo
+	64,  // 48: hawser.v1.VersionsRequest.agent:type_name -> hawser.v1.Agent
+	13,  // 49: hawser.v1.VersionsRequest.read:type_name -> hawser.v1.ReadOptions
+	63,  // 50: hawser.v1.VersionsRequest.labels:type_name -> hawser.v1.VersionsRequest.LabelsEntry
+	69,  // 51: hawser.v1.VersionsResponse.header:type_name -> hawser.v1.Header
+	70,  // 52: hawser.v1.VersionsResponse.versions:type_name -> hawser.v1.Version
+	64,  // 53: hawser.v1.HeadsRequest.agents:type_name -> hawser.v1.Agent
+	13,  // 54: hawser.v1.HeadsRequest.read:type_name -> hawser.v1.ReadOptions
+	69,  // 55: hawser.v1.HeadsResponse.header:type_name -> hawser.v1.Header
+	64,  // 56: hawser.v1.ShowRequest.agent:type_name -> hawser.v1.Agent
+	13,  // 57: hawser.v1.ShowRequest.read:type_name -> hawser.v1.ReadOptions
+	69,  // 58: hawser.v1.ShowResponse.header:type_name -> hawser.v1.Header
+	75,  // 59: hawser.v1.ShowResponse.agent:type_name -> hawser.v1.AgentInfo
+	70,  // 60: hawser.v1.ShowResponse.version:type_name -> hawser.v1.Version
+	64,  // 61: hawser.v1.DeleteRequest.agent:type_name -> hawser.v1.Agent
+	65,  // 62: hawser.v1.DeleteRequest.request:type_name -> hawser.v1.RequestID
+	64,  // 63: hawser.v1.UndeleteRequest.agent:type_name -> hawser.v1.Agent
+	69,  // 64: hawser.v1.UndeleteResponse.header:type_name -> hawser.v1.Header
+	70,  // 65: hawser.v1.UndeleteResponse.version:type_name -> hawser.v1.Version
+	69,  // 66: hawser.v1.DeleteResponse.header:type_name -> hawser.v1.Header
+	64,  // 67: hawser.v1.OutcomeRequest.agent:type_name -> hawser.v1.Agent
+	65,  // 68: hawser.v1.OutcomeRequest.request:type_name -> hawser.v1.RequestID
+	1,   // 69: hawser.v1.OutcomeRequest.kind:type_name -> hawser.v1.RequestKind
+	69,  // 70: hawser.v1.OutcomeResponse.header:type_name -> hawser.v1.Header
+	2,   // 71: hawser.v1.OutcomeResponse.outcome:type_name -> hawser.v1.OutcomeResponse.Outcome
+	70,  // 72: hawser.v1.OutcomeResponse.version:type_name -> hawser.v1.Version
+	64,  // 73: hawser.v1.RollbackRequest.agent:type_name -> hawser.v1.Agent
+	65,  // 74: hawser.v1.RollbackRequest.request:type_name -> hawser.v1.RequestID
+	69,  // 75: hawser.v1.RollbackResponse.header:type_name -> hawser.v1.Header
+	70,  // 76: hawser.v1.RollbackResponse.version:type_name -> hawser.v1.Version
+	64,  // 77: hawser.v1.ForkRequest.agent:type_name -> hawser.v1.Agent
+	65,  // 78: hawser.v1.ForkRequest.request:type_name -> hawser.v1.RequestID
+	64,  // 79: hawser.v1.ForkRequest.source:type_name -> hawser.v1.Agent
+	69,  // 80: hawser.v1.ForkResponse.header:type_name -> hawser.v1.Header
+	70,  // 81: hawser.v1.ForkResponse.version:type_name -> hawser.v1.Version
+	64,  // 82: hawser.v1.PinRequest.agent:type_name -> hawser.v1.Agent
+	69,  // 83: hawser.v1.PinResponse.header:type_name -> hawser.v1.Header
+	70,  // 84: hawser.v1.PinResponse.version:type_name -> hawser.v1.Version
+	64,  // 85: hawser.v1.RemoveVersionsRequest.agent:type_name -> hawser.v1.Agent
+	69,  // 86: hawser.v1.RemoveVersionsResponse.header:type_name -> hawser.v1.Header
+	64,  // 87: hawser.v1.ImpactRequest.agent:type_name -> hawser.v1.Agent
+	13,  // 88: hawser.v1.ImpactRequest.read:type_name -> hawser.v1.ReadOptions
+	69,  // 89: hawser.v1.ImpactResponse.header:type_name -> hawser.v1.Header
+	49,  // 90: hawser.v1.ImpactResponse.affected:type_name -> hawser.v1.Affected
+	64,  // 91: hawser.v1.Affected.agent:type_name -> hawser.v1.Agent
+	67,  // 92: hawser.v1.Affected.via:type_name -> hawser.v1.VersionRef
+	13,  // 93: hawser.v1.VerifyRequest.read:type_name -> hawser.v1.ReadOptions
+	69,  // 94: hawser.v1.VerifyResponse.header:type_name -> hawser.v1.Header
+	64,  // 95: hawser.v1.VerifyResponse.agent:type_name -> hawser.v1.Agent
+	52,  // 96: hawser.v1.VerifyResponse.bad:type_name -> hawser.v1.BadVersion
+	77,  // 97: hawser.v1.RetentionRules.keep_within:type_name -> google.protobuf.Duration
+	77,  // 98: hawser.v1.RetentionRules.expire_after:type_name -> google.protobuf.Duration
+	77,  // 99: hawser.v1.RetentionRules.expire_finished_after:type_name -> google.protobuf.Duration
+	53,  // 100: hawser.v1.RetentionPolicy.rules:type_name -> hawser.v1.RetentionRules
+	53,  // 101: hawser.v1.SetRetentionRequest.rules:type_name -> hawser.v1.RetentionRules
+	69,  // 102: hawser.v1.SetRetentionResponse.header:type_name -> hawser.v1.Header
+	76,  // 103: hawser.v1.SetRetentionResponse.paused_until:type_name -> google.protobuf.Timestamp
+	13,  // 104: hawser.v1.RetentionRequest.read:type_name -> hawser.v1.ReadOptions
+	69,  // 105: hawser.v1.RetentionResponse.header:type_name -> hawser.v1.Header
+	54,  // 106: hawser.v1.RetentionResponse.policies:type_name -> hawser.v1.RetentionPolicy
+	53,  // 107: hawser.v1.RetentionResponse.rules:type_name -> hawser.v1.RetentionRules
+	54,  // 108: hawser.v1.RetentionResponse.source:type_name -> hawser.v1.RetentionPolicy
+	76,  // 109: hawser.v1.RetentionResponse.paused_until:type_name -> google.protobuf.Timestamp
+	69,  // 110: hawser.v1.ResumeRetentionResponse.header:type_name -> hawser.v1.Header
+	3,   // 111: hawser.v1.State.Save:input_type -> hawser.v1.SaveRequest
+	8,   // 112: hawser.v1.State.SaveParts:input_type -> hawser.v1.SavePartsRequest
+	11,  // 113: hawser.v1.State.SaveAll:input_type -> hawser.v1.SaveAllRequest
+	14,  // 114: hawser.v1.State.Restore:input_type -> hawser.v1.RestoreRequest
+	16,  // 115: hawser.v1.State.Agents:input_type -> hawser.v1.AgentsRequest
+	18,  // 116: hawser.v1.State.FindAgents:input_type -> hawser.v1.FindAgentsRequest
+	23,  // 117: hawser.v1.State.Namespaces:input_type -> hawser.v1.NamespacesRequest
+	27,  // 118: hawser.v1.State.Versions:input_type -> hawser.v1.VersionsRequest
+	29,  // 119: hawser.v1.State.Heads:input_type -> hawser.v1.HeadsRequest
+	31,  // 120: hawser.v1.State.Show:input_type -> hawser.v1.ShowRequest
+	33,  // 121: hawser.v1.State.Delete:input_type -> hawser.v1.DeleteRequest
+	34,  // 122: hawser.v1.State.Undelete:input_type -> hawser.v1.UndeleteRequest
+	20,  // 123: hawser.v1.State.DeletedAgents:input_type -> hawser.v1.DeletedAgentsRequest
+	37,  // 124: hawser.v1.State.Outcome:input_type -> hawser.v1.OutcomeRequest
+	39,  // 125: hawser.v1.State.Rollback:input_type -> hawser.v1.RollbackRequest
+	41,  // 126: hawser.v1.State.Fork:input_type -> hawser.v1.ForkRequest
+	43,  // 127: hawser.v1.State.Pin:input_type -> hawser.v1.PinRequest
+	45,  // 128: hawser.v1.State.RemoveVersions:input_type -> hawser.v1.RemoveVersionsRequest
+	47,  // 129: hawser.v1.State.Impact:input_type -> hawser.v1.ImpactRequest
+	50,  // 130: hawser.v1.State.Verify:input_type -> hawser.v1.VerifyRequest
+	55,  // 131: hawser.v1.State.SetRetention:input_type -> hawser.v1.SetRetentionRequest
+	57,  // 132: hawser.v1.State.Retention:input_type -> hawser.v1.RetentionRequest
+	59,  // 133: hawser.v1.State.ResumeRetention:input_type -> hawser.v1.ResumeRetentionRequest
+	10,  // 134: hawser.v1.State.Save:output_type -> hawser.v1.SaveResponse
+	10,  // 135: hawser.v1.State.SaveParts:output_type -> hawser.v1.SaveResponse
+	12,  // 136: hawser.v1.State.SaveAll:output_type -> hawser.v1.SaveAllResponse
+	15,  // 137: hawser.v1.State.Restore:output_type -> hawser.v1.RestoreResponse
+	17,  // 138: hawser.v1.State.Agents:output_type -> hawser.v1.AgentsResponse
+	19,  // 139: hawser.v1.State.FindAgents:output_type -> hawser.v1.FindAgentsResponse
+	26,  // 140: hawser.v1.State.Namespaces:output_type -> hawser.v1.NamespacesResponse
+	28,  // 141: hawser.v1.State.Versions:output_type -> hawser.v1.VersionsResponse
+	30,  // 142: hawser.v1.State.Heads:output_type -> hawser.v1.HeadsResponse
+	32,  // 143: hawser.v1.State.Show:output_type -> hawser.v1.ShowResponse
+	36,  // 144: hawser.v1.State.Delete:output_type -> hawser.v1.DeleteResponse
+	35,  // 145: hawser.v1.State.Undelete:output_type -> hawser.v1.UndeleteResponse
+	22,  // 146: hawser.v1.State.DeletedAgents:output_type -> hawser.v1.DeletedAgentsResponse
+	38,  // 147: hawser.v1.State.Outcome:output_type -> hawser.v1.OutcomeResponse
+	40,  // 148: hawser.v1.State.Rollback:output_type -> hawser.v1.RollbackResponse
+	42,  // 149: hawser.v1.State.Fork:output_type -> hawser.v1.ForkResponse
+	44,  // 150: hawser.v1.State.Pin:output_type -> hawser.v1.PinResponse
+	46,  // 151: hawser.v1.State.RemoveVersions:output_type -> hawser.v1.RemoveVersionsResponse
+	48,  // 152: hawser.v1.State.Impact:output_type -> hawser.v1.ImpactResponse
+	51,  // 153: hawser.v1.State.Verify:output_type -> hawser.v1.VerifyResponse
+	56,  // 154: hawser.v1.State.SetRetention:output_type -> hawser.v1.SetRetentionResponse
+	58,  // 155: hawser.v1.State.Retention:output_type -> hawser.v1.RetentionResponse
+	60,  // 156: hawser.v1.State.ResumeRetention:output_type -> hawser.v1.ResumeRetentionResponse
+	134, // [134:157] is the sub-list for method output_type
+	111, // [111:134] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_state_proto_init() }
@@ -4847,21 +4919,21 @@ func file_hawser_v1_state_proto_init() {
 	}
 	file_hawser_v1_types_proto_init()
 	file_hawser_v1_state_proto_msgTypes[0].OneofWrappers = []any{}
-	file_hawser_v1_state_proto_msgTypes[1].OneofWrappers = []any{}
-	file_hawser_v1_state_proto_msgTypes[4].OneofWrappers = []any{
+	file_hawser_v1_state_proto_msgTypes[2].OneofWrappers = []any{}
+	file_hawser_v1_state_proto_msgTypes[5].OneofWrappers = []any{
 		(*SavePartsRequest_Save)(nil),
 		(*SavePartsRequest_Part)(nil),
 		(*SavePartsRequest_End)(nil),
 	}
-	file_hawser_v1_state_proto_msgTypes[33].OneofWrappers = []any{}
-	file_hawser_v1_state_proto_msgTypes[35].OneofWrappers = []any{}
+	file_hawser_v1_state_proto_msgTypes[34].OneofWrappers = []any{}
+	file_hawser_v1_state_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_state_proto_rawDesc), len(file_hawser_v1_state_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   60,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
