@@ -93,6 +93,7 @@ type saveOptions struct {
 	emit        []emission
 	effects     []*hawserv1.EffectEnd
 	readBase    bool
+	restored    *hawserv1.RestoredFrom
 	patched     *Patched
 	queue       *string     // the queue name that was passed to WakeAt, or nil
 	sha         hawser.Hash // the expected hash; zero disables the check

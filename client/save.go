@@ -130,6 +130,7 @@ func (a *Agent) saveRequest(o *saveOptions) *hawserv1.SaveRequest {
 		Instance:    a.client.cfg.Instance,
 		Labels:      wire.GuardLabels(o.labels, o.tags),
 		Tags:        o.tags,
+		Restored:    o.restored,
 		ContentType: o.contentType,
 		Schema:      o.schema,
 		DerivedFrom: convert(o.derivedFrom, wire.RefToProto),

@@ -95,6 +95,10 @@ var (
 			Piece: &effect.Piece{Offset: 300, Size: 400, SHA256: hawser.Hash{4}},
 		},
 		&effect.ResolveEffect{Agent: sampleSave.Agent, ID: "pay", State: hawser.EffectDone, Result: []byte("paid"), Reason: "r", Force: true, Generation: 300},
+		&history.RestoreJournal{
+			Agent: sampleSave.Agent, From: history.RestoredFrom{Version: 300, Journal: 4}, LastMessage: 300, Generation: 300,
+			Effects: []effect.Archived{{ID: "pay", State: hawser.EffectDone, Key: "k", Begun: 7, Included: true, Result: []byte{1}, Piece: &effect.Piece{Size: 2}}},
+		},
 		&effect.ForgetEffects{Agent: sampleSave.Agent, Version: 300, Fence: 1 << 40, Generation: 300},
 		&claim.ClaimFree{Lease: sampleLease, Namespace: "n", Names: []string{"a", "crew/b"}, Generation: 300},
 		&Continue{Cluster: [16]byte{8, 15: 9}},

@@ -126,6 +126,7 @@ var commandTypes = [...]struct {
 	81: {table.Level7, newCommand[txnlog.Configure]},
 	82: {table.Level7, newCommand[txnlog.Trim]},
 	83: {table.Level7, newCommand[twophase.ReportFailure]},
+	84: {table.Level7, newCommand[history.RestoreJournal]},
 }
 
 func newCommand[T any, P interface {

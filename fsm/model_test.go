@@ -51,6 +51,9 @@ type modelAgent struct {
 	live, floor uint64
 	// trash holds the agent's state before each delete that can be undone, oldest first.
 	trash []modelTrash
+	// Retention spares the versions up to spared until the time sparedUntil.
+	spared      uint64
+	sparedUntil int64
 	// numbers describes the request that used each version number. Number n is at index n-1.
 	numbers []*modelNumber
 	// epoch and fenced model the agent's claim epoch, and whether writes need a fence.
@@ -188,7 +191,11 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 				a.trash = nil
 			}
 			if c.Keep {
-				a.trash = append(a.trash[max(0, len(a.trash)-7):], modelTrash{a.live, a.floor, a.head(), m.level})
+				limit := 8
+				if m.level >= table.Level7 {
+					limit = 256
+				}
+				a.trash = append(a.trash[max(0, len(a.trash)+1-limit):], modelTrash{a.live, a.floor, a.head(), m.level})
 			}
 			number = m.add(a, modelNumber{kind: hawser.RequestDelete, nonce: c.Request.Nonce, expect: &c.Request.Seen, gone: true})
 			a.live, a.floor = 0, number
@@ -264,6 +271,9 @@ func (m *model) undelete(id hawser.AgentID) (hawser.Code, uint64) {
 		if a.live != 0 || len(was) > 1 {
 			m.outcomes["undeleted before other versions"]++
 		}
+		if m.level >= table.Level7 {
+			a.spared, a.sparedUntil = was[len(was)-1].live, m.time+7*24*3600e9
+		}
 		a.live, a.floor, a.trash = max(a.live, was[len(was)-1].live), was[0].floor, nil
 		m.revision++
 		return hawser.CodeOK, a.live
@@ -327,7 +337,8 @@ func (m *model) prune(c *history.Prune) hawser.Code {
 	pruned := false
 	for _, r := range c.Ranges {
 		for n := r.From; n <= min(r.To, a.head()); n++ {
-			if v, _ := a.version(n); v != nil && !v.pinned && n != a.live && !m.inCut(c.Agent, n) {
+			isSpared := n <= a.spared && m.time < a.sparedUntil
+			if v, _ := a.version(n); v != nil && !v.pinned && !isSpared && n != a.live && !m.inCut(c.Agent, n) {
 				v.gone, pruned = true, true
 			}
 		}

@@ -274,6 +274,7 @@ var Table = []Row{
 	agentRow[*hawserv1.FinishEffectRequest](hawserv1.Effects_FinishEffect_FullMethodName, auth.Write),
 	agentRow[*hawserv1.ResolveEffectRequest](hawserv1.Effects_ResolveEffect_FullMethodName, auth.Operate),
 	agentRow[*hawserv1.ForgetEffectsRequest](hawserv1.Effects_ForgetEffects_FullMethodName, auth.Write),
+	agentRow[*hawserv1.RestoreJournalRequest](hawserv1.Effects_RestoreJournal_FullMethodName, auth.Write),
 	agentRow[*hawserv1.ListEffectsRequest](hawserv1.Effects_ListEffects_FullMethodName, auth.Read),
 	agentRow[*hawserv1.ShowEffectRequest](hawserv1.Effects_ShowEffect_FullMethodName, auth.Read),
 

@@ -172,6 +172,9 @@ func (s *Service) saveAllCommand(ctx context.Context, b *Backend, r *hawserv1.Sa
 	command, ids, agents := &history.SaveAll{}, make([]hawser.RequestID, n), map[hawser.AgentID]bool{}
 	for i, m := range r.GetSaves() {
 		save, id, err := saveCommand(m)
+		if err == nil && save.Restored != nil {
+			err = invalid("save all", save.Agent, "restore a version from an archive with a single save")
+		}
 		if err != nil {
 			return nil, nil, err
 		}

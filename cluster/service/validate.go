@@ -58,6 +58,12 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 			return nil, none, err
 		}
 	}
+	if from := r.GetRestored(); from != nil {
+		if r.GetVote() != nil {
+			return nil, none, invalid("save", agent, "a vote cannot restore a version from an archive")
+		}
+		command.Restored = new(restoredFrom(from))
+	}
 	if err := setSaveTags(command, r.GetTags()); err != nil {
 		return nil, none, err
 	}

@@ -17,4 +17,7 @@
 // dropped, and effects that no rollback can reach are forgotten (trim.go). An effect whose result
 // was dropped is still done. A result that is too long for one command arrives in pieces
 // (piece.go).
+//
+// From [table.Level7] on, a partial restore adds effects from an archive (restore.go). It copies those
+// of deleted agents, and so does an undelete that cannot inherit them (copy.go).
 package effect

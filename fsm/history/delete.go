@@ -143,6 +143,7 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 		Nonce: d.Request.Nonce, Expect: &d.Request.Seen,
 		Parent: a.Live, Created: c.State.Time, Revision: hawser.Revision(c.State.Revision),
 	}
+	sparesTrash := reason == reasonExpired && c.State.Level >= table.Level7
 	if d.Keep {
 		if err := c.moveToTrash(a); err != nil {
 			return table.Result{}, err
@@ -150,12 +151,20 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 		if err := c.assignNumber(a, rec); err != nil { // give the delete its version number before marking the versions as deleted, so that assignNumber drops none of their records
 			return table.Result{}, err
 		}
-	} else if err := c.emptyTrash(a.ID); err != nil { // a permanent delete also removes earlier deleted agents with this name
-		return table.Result{}, err
+	} else if !sparesTrash { // a permanent delete also removes earlier deleted agents with this name
+		if err := c.emptyTrash(a.ID); err != nil {
+			return table.Result{}, err
+		}
 	}
 	if err := tag.Set(c.Tx, a, table.Tags{}); err != nil {
 		return table.Result{}, err
 	}
+	if sparesTrash {
+		if err := c.dropAboveTrash(a); err != nil {
+			return table.Result{}, err
+		}
+	}
+	a.SparedUpTo, a.SparedUntil = 0, 0
 	a.Live, a.Versions, a.Stored, a.Pins, a.Floor = 0, 0, 0, 0, rec.Number
 	a.Oldest, a.Stubs, a.Deleted = rec.Number+1, 0, c.State.Time
 	if err := c.Journals.Leave(a); err != nil {

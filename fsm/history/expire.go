@@ -16,6 +16,13 @@ import (
 // state. A child of a durable run has this label.
 const labelParent = "hawser.parent"
 
+// reasonExpired is the reason in the event for an expired agent.
+const reasonExpired = "expired"
+
+// maxAboveTrash limits the version numbers of an agent that expires while an earlier agent with its
+// name can be undeleted. An agent with more expires afterwards. It is part of [table.Level7].
+const maxAboveTrash = 4096
+
 // Expire deletes an agent that has been idle for as long as its retention policy allows. The
 // machine checks that the agent is still unchanged and unused: it has no claim, open transaction,
 // messages, pins or versions in cuts, and no effects that are recorded only in its journal.
@@ -92,7 +99,42 @@ func (e *Expire) Apply(tx *table.Tx) (table.Result, error) {
 	if needed || head.Cuts > 0 {
 		return refused("the agent is still in use")
 	}
-	return c.deleteAgent(a, &Delete{Agent: e.Agent, Request: Request{Nonce: e.Nonce, Seen: a.Live}}, "expired")
+	isSpared, err := c.isSpared(e.Agent, &a.AgentRecord, c.State.Time)
+	if err != nil {
+		return table.Result{}, err
+	}
+	if isSpared {
+		return refused("the agent was deleted or undeleted recently")
+	}
+	return c.deleteAgent(a, &Delete{Agent: e.Agent, Request: Request{Nonce: e.Nonce, Seen: a.Live}}, reasonExpired)
+}
+
+// isSpared reports whether an agent's expiry must wait, so that a delete can still be undone.
+func (c Histories) isSpared(id hawser.AgentID, a *table.AgentRecord, now int64) (bool, error) {
+	if a.Spared(now) != 0 {
+		return true, nil
+	}
+	if c.State.Level < table.Level7 || a.Head < a.Oldest+maxAboveTrash {
+		return false, nil
+	}
+	g, err := c.trash(id)
+	return g != nil, err
+}
+
+// dropAboveTrash removes the versions of an expiring agent at once if its name has a trash record.
+// [Reclaim] stops below that record, and an undelete must not bring these versions back.
+func (c Histories) dropAboveTrash(a *table.Agent) error {
+	g, err := c.trash(a.ID)
+	if err != nil || g == nil {
+		return err
+	}
+	recs, err := c.Records(a.ID, max(a.Oldest, a.Floor+1), a.Head)
+	for i := 0; err == nil && i < len(recs); i++ {
+		if recs[i] != nil {
+			err = c.dropVersion(a, recs[i])
+		}
+	}
+	return err
 }
 
 // isNeeded reports whether an agent is still in use and so must not expire. It does not check
@@ -182,7 +224,15 @@ func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules 
 	if !finished && !isOlder(rules.ExpireAfter) {
 		return false, false, nil
 	}
-	if needed, err := Of(s.v.Tx()).isNeeded(id, &a, finished); err != nil || needed {
+	c := Of(s.v.Tx())
+	if needed, err := c.isNeeded(id, &a, finished); err != nil || needed {
+		return false, false, err
+	}
+	if isSpared, err := c.isSpared(id, &a, s.now.UnixNano()); err != nil || isSpared {
+		return false, false, err
+	}
+	// An agent that sleeps is idle only from its wake time on.
+	if wake, has, err := queue.WakeTime(c.Tx, id, head); err != nil || has && wake >= since(rules.ExpireAfter, s.now) {
 		return false, false, err
 	}
 	if finished {

@@ -10,6 +10,9 @@ import (
 // FieldLevel returns the lowest feature level that supports the agent's name and all fields that
 // are set in the save.
 func (s *Save) FieldLevel() uint32 {
+	if s.Restored != nil {
+		return table.Level7
+	}
 	if s.Tags != nil {
 		return table.Level5
 	}

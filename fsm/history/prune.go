@@ -109,7 +109,7 @@ func (c Histories) prune(a *table.Agent, from, to uint64, gone []uint64) ([]uint
 	for i, rec := range recs {
 		number := from + uint64(i)
 		exists := rec != nil && number > a.Floor && rec.State != hawser.VersionGone
-		if exists && rec.Holds() == 0 && number != a.Live {
+		if exists && rec.Holds() == 0 && number != a.Live && number > a.Spared(c.State.Time) {
 			a.Versions--
 			a.Stored -= rec.Stored
 			if number+dedupWindow > a.Head {

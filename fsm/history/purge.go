@@ -98,6 +98,11 @@ func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
 	if err := stream.Erase(c.Tx, a); err != nil { // an agent without a version may still have a stream, because its owner can append before the first save
 		return table.Result{}, err
 	}
+	if c.State.Level >= table.Level7 && !a.Busy { // an interrupted restore leaves a journal without a version
+		if err := c.Journals.Leave(a); err != nil {
+			return table.Result{}, err
+		}
+	}
 	a.Deleted, a.Changed = c.State.Time, true // restart the tombstone's retention period, because the purge is remembered at least as long as the tombstone
 	res := c.Result()
 	res.Number = a.Head

@@ -220,7 +220,7 @@ func (s *retentionScan) due(id hawser.AgentID, a table.AgentRecord, rules hawser
 	}
 	k := newRetentionFilter(rules, s.now)
 	err = s.newestFirst(id, a.Floor+1, a.Head, func(v candidate) bool {
-		if !k.keep(v) {
+		if !k.keep(v) && v.number > a.Spared(s.now.UnixNano()) {
 			s.add(&p, v)
 		}
 		return !p.full()
@@ -250,7 +250,7 @@ func (s *retentionScan) dueOldest(p *Prunable, a table.AgentRecord, rules hawser
 		if newer < rules.KeepLast || rules.KeepWithin > 0 && v.created >= from || p.full() {
 			return false
 		}
-		if !v.pinned && v.number != a.Live && v.number != restorable {
+		if !v.pinned && v.number != a.Live && v.number != restorable && v.number > a.Spared(s.now.UnixNano()) {
 			s.add(p, v)
 		}
 		return true

@@ -75,6 +75,8 @@ type Save struct {
 	Effects []effect.EffectEnd
 	// Tags, if not nil, replaces the agent's tags. It needs [table.Level5].
 	Tags *table.Tags
+	// Restored is set if the state comes from an archive. It needs [table.Level7].
+	Restored *RestoredFrom
 }
 
 // Base names the version that a delta starts from.
@@ -91,7 +93,8 @@ func (s *Save) Fields(f *table.Fields) {
 	f.Optional(&s.Expect)
 	f.Uint(&s.Fence)
 	creates, endsLease, hasTags := s.creates(), !s.EndLease.IsZero(), s.Tags != nil
-	if table.Flags(f, &s.Force, &creates, &s.IfUnowned, &endsLease, &s.Appends, &hasTags); endsLease {
+	isRestored := s.Restored != nil
+	if table.Flags(f, &s.Force, &creates, &s.IfUnowned, &endsLease, &s.Appends, &hasTags, &isRestored); endsLease {
 		f.Raw(s.EndLease[:])
 		f.Check(!s.EndLease.IsZero())
 	}
@@ -100,6 +103,12 @@ func (s *Save) Fields(f *table.Fields) {
 			s.Tags = new(table.Tags)
 		}
 		s.Tags.Fields(f)
+	}
+	if isRestored {
+		if f.Decoding() {
+			s.Restored = new(RestoredFrom)
+		}
+		s.Restored.Fields(f)
 	}
 	f.String(&s.Instance)
 	f.Labels(&s.Labels)
@@ -165,6 +174,9 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 	if done {
 		return res, err
 	}
+	if refusal := s.Restored.check(a); refusal != nil {
+		return c.Refuse(refusal)
+	}
 	refusal, err := s.checkLease(c, a)
 	if err == nil && refusal == nil {
 		refusal, err = c.Inboxes.CheckMove(s.Agent, s.Consume, s.Emit)
@@ -181,6 +193,9 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 		return c.RefuseOr(refusal, err)
 	}
 	res, err = s.store(c, a, content)
+	if err == nil && res.Err == nil && s.Restored != nil {
+		err = s.Restored.record(c, a)
+	}
 	if err == nil && res.Err == nil && effects != nil {
 		err = effects.Saved(s.Effects, res.Number)
 	}

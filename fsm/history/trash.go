@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/tag"
@@ -24,6 +25,11 @@ const (
 	maxEmptyTrash = 512
 	// maxTrashedPerName limits the deletes of one name that can be undone. It is frozen at [table.Level3].
 	maxTrashedPerName = 8
+	// maxTrashedPerName7 replaces maxTrashedPerName from [table.Level7] on.
+	maxTrashedPerName7 = 256
+	// spareTime is the time for which retention spares undeleted versions. It is at least the time
+	// that they had left in the trash, and is part of [table.Level7].
+	spareTime = 7 * 24 * time.Hour
 )
 
 // reasonUndeleted is the reason in the event for an undeleted agent.
@@ -101,12 +107,22 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal, err := c.checkLock(a); err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
+	copied, refusal, err := c.journalsToCopy(g, a)
+	if err != nil || refusal != nil {
+		return c.RefuseOr(refusal, err)
+	}
+	c.Revise()
+	if err := c.copyJournals(g, a, copied); err != nil {
+		return table.Result{}, err
+	}
+	if c.State.Level >= table.Level7 {
+		a.SparedUpTo, a.SparedUntil = g.agents[len(g.agents)-1].Live, c.State.Time+int64(spareTime)
+	}
 	isBack := a.Live == 0
 	if err := c.prependAll(g, a); err != nil {
 		return table.Result{}, err
 	}
 	c.Drop(trashKey(u.Agent))
-	c.Revise()
 	a.Stubs, a.Changed = a.Head, true
 	c.Touch(table.Touched{ID: a.ID})
 	if err := c.Account(a); err != nil {
@@ -120,6 +136,35 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 		}
 	}
 	return c.undeleteResult(a)
+}
+
+// journalsToCopy returns the journals in g, newest first, if the journal of a cannot inherit them.
+func (c Histories) journalsToCopy(g *trashRecord, a *table.Agent) (sources []effect.Source, refusal, err error) {
+	if c.State.Level < table.Level7 {
+		return nil, nil, nil
+	}
+	sources = []effect.Source{{Journal: a.Journal}}
+	for _, was := range slices.Backward(g.agents) {
+		sources = append(sources, effect.Source{Journal: was.Journal, Version: was.Live})
+	}
+	if can, err := c.Journals.CanChain(sources); err != nil || can {
+		return nil, nil, err
+	}
+	refusal, err = c.Journals.CheckCopy("undelete", a.ID, sources[1:], "restore the agent from an archive under another name")
+	return sources[1:], refusal, err
+}
+
+// copyJournals copies the result of [Histories.journalsToCopy], and releases the originals.
+func (c Histories) copyJournals(g *trashRecord, a *table.Agent, sources []effect.Source) error {
+	if sources == nil {
+		return nil
+	}
+	err := c.Journals.Copy(a, sources)
+	for i := 0; err == nil && i < len(g.agents); i++ {
+		err = c.releaseJournal(&g.agents[i])
+		g.agents[i].Journal = 0
+	}
+	return err
 }
 
 // prependAll adds the deleted agents in g to the start of the history of agent a.
@@ -217,12 +262,16 @@ func (b *EmptyTrash) Apply(tx *table.Tx) (table.Result, error) {
 // moveToTrash adds an agent that is about to be deleted to the trash. The trash record takes over its
 // journal.
 func (c Histories) moveToTrash(a *table.Agent) error {
+	limit := maxTrashedPerName
+	if c.State.Level >= table.Level7 {
+		limit = maxTrashedPerName7
+	}
 	g, err := c.trash(a.ID)
 	switch {
 	case err != nil:
 	case g == nil:
 		g = &trashRecord{}
-	case !g.isSafe || len(g.agents) == maxTrashedPerName:
+	case !g.isSafe || len(g.agents) == limit:
 		err = c.dropFromTrash(a.ID, g, 1)
 	}
 	if err != nil {

@@ -69,6 +69,19 @@ type AgentRecord struct {
 	Streaming bool
 	// Tagged is set if the version Live has tags, from [Level5] on.
 	Tagged bool
+	// Retention spares the agent, and its versions up to SparedUpTo, until the time SparedUntil. An
+	// undelete sets both fields, from [Level7] on.
+	SparedUpTo  uint64
+	SparedUntil int64
+}
+
+// Spared returns the number up to which retention must keep the agent's versions at the given time,
+// or 0.
+func (a *AgentRecord) Spared(now int64) uint64 {
+	if now >= a.SparedUntil {
+		return 0
+	}
+	return a.SparedUpTo
 }
 
 // Fields implements [Record].
@@ -79,7 +92,13 @@ func (a *AgentRecord) Fields(f *Fields) {
 	f.Uint(&a.Epoch, &a.Queued, &a.Turn, &a.Open, &a.Journal)
 	f.Bool(&a.Fenced)
 	Flags(f, &a.Busy, &a.Streaming)
-	Flags(f, &a.Locked, &a.Indexed, &a.Tagged)
+	isSpared := a.SparedUpTo != 0
+	Flags(f, &a.Locked, &a.Indexed, &a.Tagged, &isSpared)
+	if isSpared {
+		f.Uint(&a.SparedUpTo)
+		f.Int(&a.SparedUntil)
+		f.Check(a.SparedUpTo != 0)
+	}
 	f.Check(a.Cleared <= a.Floor && a.Floor <= a.Head && a.Live <= a.Head && (a.Live == 0 || a.Live > a.Floor) && a.Stubs <= a.Head && a.MissingUpTo <= a.Head &&
 		(!a.Locked || a.Queued > 0) && (a.Turn == 0) == (a.Queued == 0))
 }
