@@ -113,7 +113,20 @@ func Dial(c *cli.Context, addresses []string, changes ...func(*client.Config)) (
 	for _, change := range changes {
 		change(&cfg)
 	}
+	if dial, ok := c.Context.Value(dialKey{}).(DialFunc); ok {
+		return dial(cfg)
+	}
 	return client.Dial(cfg)
+}
+
+// DialFunc has the type of client.Dial.
+type DialFunc func(client.Config) (*client.Client, error)
+
+type dialKey struct{}
+
+// WithDial returns a context whose commands connect with dial. Tests use it for simulated networks.
+func WithDial(ctx context.Context, dial DialFunc) context.Context {
+	return context.WithValue(ctx, dialKey{}, dial)
 }
 
 // ClientConfig returns the client configuration from the global flags.

@@ -4,6 +4,7 @@
 package cmdutil
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"strconv"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/client"
 )
 
 const (
@@ -87,12 +90,23 @@ func AtFlag(usage string) cli.Flag {
 	return &cli.StringFlag{Name: FlagAt, Usage: usage + " `TIME`, such as 14:05 or 2026-12-20T14:05:00Z"}
 }
 
-// AtFromFlag returns the time in --at, or the zero time if the flag is not set.
-func AtFromFlag(c *cli.Context) (time.Time, error) {
+// AtFromFlag returns the time in --at, or the zero time if the flag is not set. The time must be
+// in the past by this machine's clock, or by the cluster's clock, which dates the versions.
+func AtFromFlag(c *cli.Context, conn *client.Client) (time.Time, error) {
 	if !c.IsSet(FlagAt) {
 		return time.Time{}, nil
 	}
-	return parsePastTime(c.String(FlagAt), time.Now())
+	at, err := parsePastTime(c.String(FlagAt), time.Now())
+	if err == nil {
+		return at, nil
+	}
+	ctx, cancel := context.WithTimeout(c.Context, slowCallDelay)
+	defer cancel()
+	status, unknown := conn.Cluster().Status(ctx)
+	if unknown != nil {
+		return at, err
+	}
+	return parsePastTime(c.String(FlagAt), status.MachineTime.Local())
 }
 
 // dateLayouts lists the accepted forms of a time with a date, besides RFC 3339. The names of backups

@@ -30,8 +30,9 @@ copy, omit the flag.
 
 With --agent or --prefix, the command restores agents into a running cluster. The
 archive's newest version (or --version N) becomes each agent's new head, with the label
-hawser.archive. Missing agents are created. The cluster's history, messages, effects and
-cuts do not change. An agent whose head already has the same bytes is skipped. A
+hawser.archive. Missing agents are created. Each agent first gets the archived effects
+that its journal lacks. The cluster's history, messages and cuts do not change. An
+agent whose head already has the same state gets no new version. A
 concurrent save causes a conflict (exit code 4). If a process owns one of the agents,
 nothing is restored: stop the process, or add --force.
 
@@ -41,7 +42,7 @@ interruption, repeat the command.
 
 With --at, each agent gets the version that it had at that time. Choose the agents with
 --agent or --prefix; the default is all agents of --namespace. Agents that had no version
-then are skipped. The archive must be newer than that time.
+then, or whose version was removed, are skipped. The archive must be newer than that time.
 
 ` + chainHelp + `
 

@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/thread"
 	"github.com/hawserdb/hawser/internal/thread/layout"
+	"github.com/hawserdb/hawser/internal/versiontime"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -55,7 +56,7 @@ const (
 // restoreAgents appends versions from the archive to agents of a running cluster. It rebuilds and
 // verifies all versions before it saves the first.
 func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client) error {
-	at, err := cmdutil.AtFromFlag(c)
+	at, err := cmdutil.AtFromFlag(c, conn)
 	if err != nil {
 		return err
 	}
@@ -77,6 +78,7 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 	restored := map[string]bool{}
 	numbers, tooNew := make([]uint64, len(entries)), 0
 	var changed []target
+	var selected []*restoredAgent
 	for i, e := range entries {
 		if err := c.Err(); err != nil {
 			return err
@@ -87,12 +89,15 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 		}
 		v, _, err := rebuild(c.Context, env, a, e, which)
 		switch {
-		case errors.Is(err, errNoVersionYet) && (isSubgraph || c.String(cmdutil.FlagAgent) == ""):
+		case errors.Is(err, versiontime.ErrTooEarly) && (isSubgraph || c.String(cmdutil.FlagAgent) == ""):
 			tooNew++
+		case errors.Is(err, hawser.ErrVersionGone) && c.String(cmdutil.FlagAgent) == "" && canSkip(a, entries, e):
+			cmdutil.Notef(env.Stderr, "hawser: warning: skipped %s\n", cmdutil.Escape(err.Error()))
 		case err != nil:
 			return fmt.Errorf("nothing was restored: %w", err)
 		case unknown == nil:
 			numbers[i], restored[targets[i].id.Name] = v.Number, true
+			selected = append(selected, &restoredAgent{to: targets[i], from: e.ID, version: v})
 			if !targets[i].has(v) {
 				changed = append(changed, targets[i])
 			}
@@ -110,6 +115,10 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 	if err := confirmRenamed(env, c, changed); err != nil {
 		return err
 	}
+	withJournal, err := restoreWork(env, c, a, conn, selected)
+	if err != nil {
+		return fmt.Errorf("no state was restored: %w", err)
+	}
 	done := []RestoredView{}
 	defer func() { finishThreads(env, c, a, conn, done) }()
 	for i, e := range entries {
@@ -126,6 +135,7 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 			}
 		}
 		one, err := retryIfServed(c, conn, targets[i], func(to target) (RestoredView, error) {
+			to.withJournal = withJournal[to.id.Name]
 			return restoreOne(env, c, a, conn, hawser.VersionRef{Agent: e.ID, Number: v.Number}, to, v, state)
 		})
 		if err != nil {
@@ -181,37 +191,6 @@ func selectEntries(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive) ([]sna
 	return entries, nil
 }
 
-// versionSelector selects a version of an agent: by number, as of a time, or the newest if both fields are
-// zero.
-type versionSelector struct {
-	number uint64
-	at     time.Time
-}
-
-var errNoVersionYet = errors.New("has no version from before that time")
-
-// numberIn returns the number of the selected version in h, or 0 for the newest.
-func (w versionSelector) numberIn(h *snapshot.History) (uint64, error) {
-	if w.at.IsZero() {
-		return w.number, nil
-	}
-	number := uint64(0)
-	for v, err := range h.Versions() {
-		if err != nil {
-			return 0, err
-		}
-		if v.CreatedAt.After(w.at) {
-			break
-		}
-		number = v.Number
-	}
-	if number == 0 {
-		id := h.Agent().ID
-		return 0, &hawser.Error{Code: hawser.CodeNotFound, Op: "restore", Key: id.String(), Msg: "as of " + cmdutil.FormatTime(w.at), Err: errNoVersionYet}
-	}
-	return number, nil
-}
-
 // rebuild returns a version of an agent and its verified content. It rejects agent names that a
 // cluster would not accept.
 func rebuild(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, e snapshot.Entry, which versionSelector) (*snapshot.Version, []byte, error) {
@@ -239,15 +218,34 @@ type target struct {
 	head   uint64 // number of the newest version, or 0 if the agent has none
 	sha256 hawser.Hash
 	tags   []string
+	// created is the agent's creation time, and marks are those of its newest version.
+	created time.Time
+	marks   marks
+	// withJournal ties the save to the restored journal. It is nil if the cluster is too old.
+	withJournal client.SaveOption
 	// wasOwned is true if the agent accepts saves only from its owner, or with force.
 	wasOwned bool
+}
+
+// labelFinished is the label of a version with which an agent has finished.
+const labelFinished = "hawser.finished"
+
+// marks holds the parts of a version, other than its state, that determine how the agent continues.
+type marks struct {
+	isFinished   bool
+	wake, schema string
+}
+
+func marksOf(v hawser.Version) marks {
+	return marks{isFinished: client.Finished(v), wake: v.Labels[hawser.LabelWake], schema: v.Schema}
 }
 
 // has reports whether restoring v would change nothing, or would change an agent that the LangGraph
 // server must keep.
 func (t target) has(v *snapshot.Version) bool {
 	hasStaleTags := layout.HasDerivedTags(t.id.Name) && len(v.Tags) > 0 && !slices.Equal(t.tags, v.Tags)
-	return t.head != 0 && (t.sha256 == v.SHA256 && !hasStaleTags || layout.IsBookkeeping(t.id.Name))
+	isSame := t.sha256 == v.SHA256 && t.marks == marksOf(v.Version) && !hasStaleTags
+	return t.head != 0 && (isSame || layout.IsBookkeeping(t.id.Name))
 }
 
 // findTargets returns the target agent of each entry, with the agent's current head. Call it before
@@ -274,9 +272,9 @@ func findTarget(c *cli.Context, conn *client.Client, id hawser.AgentID) (target,
 	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
 		return target{}, err
 	}
-	to := target{id: id, wasOwned: info.Fenced}
+	to := target{id: id, wasOwned: info.Fenced, created: info.CreatedAt}
 	if v := info.Version; v != nil {
-		to.head, to.sha256, to.tags = v.Number, v.SHA256, v.Tags
+		to.head, to.sha256, to.tags, to.marks = v.Number, v.SHA256, v.Tags, marksOf(*v)
 	}
 	return to, nil
 }
@@ -333,6 +331,9 @@ func restoreOne(
 		return one, nil
 	}
 	options := []client.SaveOption{client.ExpectVersion(to.head), client.ContentType(v.ContentType), client.Schema(v.Schema)}
+	if to.withJournal != nil {
+		options = append(options, to.withJournal)
+	}
 	keepsTags := to.head != 0 && !layout.HasDerivedTags(to.id.Name) // as in a rollback
 	if len(v.Tags) > 0 && !keepsTags {
 		options = append(options, thread.TagOptions(v.Tags, v.Order)...)
@@ -354,13 +355,22 @@ func restoreOne(
 }
 
 // restoreLabels returns the labels for a restored version: the labels of v, plus the label that
-// records the source archive. If that exceeds the limit on labels, it drops the last label of v.
+// records the source archive. If that exceeds the limit on labels, it drops the user's last label.
 func restoreLabels(env *cmdutil.Env, a *snapshot.Archive, from hawser.VersionRef, v *snapshot.Version) []client.SaveOption {
 	var options []client.SaveOption
+	var ours, others []string
 	for _, key := range slices.Sorted(maps.Keys(v.Labels)) {
+		if strings.HasPrefix(key, "hawser.") {
+			ours = append(ours, key)
+		} else {
+			others = append(others, key)
+		}
+	}
+	for _, key := range append(ours, others...) {
 		switch {
 		case key == labelArchive: // drop the label from an earlier restore, because this restore sets its own
 		case isRunLabel(v, key):
+		case key == labelFinished && !client.Finished(v.Version): // a rollback or fork has only copied the label
 		case len(options) == hawser.MaxLabels-1:
 			cmdutil.Notef(env.Stderr, "hawser: %s: too many labels; dropped %q to add %s\n", cmdutil.Escape(from.String()), cmdutil.Escape(key), labelArchive)
 		default:

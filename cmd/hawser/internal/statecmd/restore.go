@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -84,7 +83,7 @@ Examples:
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the rollback that printed this request `ID`, with the same arguments"},
 		},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
-			at, err := cmdutil.AtFromFlag(c)
+			at, err := cmdutil.AtFromFlag(c, conn)
 			number := uint64(0)
 			switch {
 			case err != nil:
@@ -98,29 +97,15 @@ Examples:
 			}
 			agent := conn.Agent(c.Args().First())
 			if !at.IsZero() {
-				if number, err = numberAt(ctx, agent, at); err != nil {
+				v, err := agent.VersionAt(ctx, at)
+				if err != nil {
 					return err
 				}
+				number = v.Number
 			}
 			return rollback(ctx, env, c, conn, agent, number)
 		}),
 	}
-}
-
-// numberAt returns the number of the version that was the agent's head at the given time.
-func numberAt(ctx context.Context, agent *client.Agent, at time.Time) (uint64, error) {
-	oldest := hawser.Version{}
-	for v, err := range agent.Versions(ctx, client.Limit(0)) {
-		if err != nil {
-			return 0, err
-		}
-		if !v.CreatedAt.After(at) {
-			return v.Number, nil
-		}
-		oldest = v
-	}
-	return 0, hawser.Errorf(hawser.CodeNotFound, "rollback", agent.ID().String(),
-		"no version from before %s; the oldest retained version is %d, saved at %s", cmdutil.FormatTime(at), oldest.Number, cmdutil.FormatTime(oldest.CreatedAt))
 }
 
 func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client, agent *client.Agent, number uint64) error {
