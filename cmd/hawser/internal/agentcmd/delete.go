@@ -123,6 +123,7 @@ func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cl
 	if c.Bool(flagPurge) {
 		options = append(options, client.Purge())
 	}
+	hadMessages := !c.Bool(flagPurge) && hasMessages(ctx, agent)
 	remove := func() error { return agent.Delete(ctx, options...) }
 	if err := thread.Delete(ctx, conn, c.Args().First(), thread.Condition{Expect: expect}, c.Bool(flagPurge), remove); err != nil {
 		return err
@@ -130,12 +131,23 @@ func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cl
 	if c.Bool(flagPurge) {
 		left.checkBackups(ctx, conn)
 	}
+	if hadMessages {
+		cmdutil.Notef(env.Stderr, "hawser: warning: the agent's pending messages are discarded, and an undelete does not restore them\n")
+	}
 	return env.Result(c, struct {
 		Namespace string `json:"namespace"`
 		Agent     string `json:"agent"`
 		Deleted   bool   `json:"deleted"`
 		leftovers
 	}{agent.ID().Namespace, agent.ID().Name, true, *left}, "deleted %s\n", cmdutil.Escape(agent.ID().String()))
+}
+
+// hasMessages reports whether an agent is known to have pending messages.
+func hasMessages(ctx context.Context, agent *client.Agent) bool {
+	for _, err := range agent.Messages(ctx, client.Limit(1)) {
+		return err == nil
+	}
+	return false
 }
 
 // deleteBatch deletes the agents that --prefix and --tag select. With --purge it includes deleted
@@ -291,6 +303,7 @@ func UndeleteCommand(env *cmdutil.Env) *cli.Command {
 		Description: `Restores an agent that was deleted in the last 7 days, with all its versions,
 pins and effects. Its pending messages and its owner's claim are not restored. A thread is
 restored with all agents that were deleted with it, such as its subgraphs and runs.
+Retention spares the restored versions for 7 days.
 
 If a program has created a new agent with that name, the deleted versions are inserted before
 the new versions, and the head does not change. The command prints how to continue from

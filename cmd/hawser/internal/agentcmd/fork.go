@@ -29,7 +29,7 @@ Examples:
    hawser agent fork researcher-7@1 researcher-7c`,
 		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the fork that printed this request `ID`, with the same arguments"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
-			source, number, options, err := forkSource(c)
+			source, number, options, err := forkSource(ctx, c, conn)
 			if err != nil {
 				return err
 			}
@@ -50,11 +50,19 @@ Examples:
 	}
 }
 
-// forkSource parses the argument SOURCE[@VERSION] and --request-id. The version follows the last @,
-// so the user must give a version if the source's name contains an @.
-func forkSource(c *cli.Context) (source string, number uint64, options []client.ForkOption, err error) {
+// forkSource parses the argument SOURCE[@VERSION] and --request-id. An agent whose name is the whole
+// argument takes precedence, as in "hawser state get".
+func forkSource(ctx context.Context, c *cli.Context, conn *client.Client) (source string, number uint64, options []client.ForkOption, err error) {
 	source = c.Args().First()
-	if strings.Contains(source, "@") {
+	hasVersion := strings.Contains(source, "@")
+	if hasVersion {
+		_, err := conn.Agent(source).ShowVersion(ctx, 0)
+		hasVersion = errors.Is(err, hawser.ErrNotFound) || errors.Is(err, hawser.ErrPermissionDenied) || errors.Is(err, hawser.ErrInvalid)
+		if err != nil && !hasVersion {
+			return "", 0, nil, err
+		}
+	}
+	if hasVersion {
 		ref, err := cmdutil.ParseVersionRef(c, source)
 		if err != nil {
 			return "", 0, nil, err
