@@ -15,7 +15,7 @@ const node = await startServer();
 after(() => node.stop());
 
 async function leads(url: string): Promise<boolean> {
-  const { headers } = await fetch(`${url}/v1/openapi.json`, { method: "HEAD" });
+  const { headers } = await fetch(`${url}/v1/openapi.json`, { method: "HEAD", signal: AbortSignal.timeout(60_000) });
   return headers.get("Raft-Role")?.startsWith("leader") ?? false;
 }
 
@@ -61,11 +61,12 @@ test("saves leave a frozen leader for its successor", async (t) => {
   const urls = cluster.url.split(",").reverse(); // the first node usually leads
   const { save } = await connect(t, urls);
   /** Saves until a save reaches only the leader, and returns the leader's index. */
-  async function reachLeader(): Promise<number> {
+  async function reachLeader(frozen?: number): Promise<number> {
     let used: number[] = [];
     await until(async () => {
       used = await save();
-      return used.length === 1 && leads(urls[used[0] as number] as string);
+      // A node can still serve a save just after SIGSTOP, but then never reports its role.
+      return used.length === 1 && used[0] !== frozen && leads(urls[used[0] as number] as string);
     }, 200); // each slow response doubles the pause before the next search
     return used[0] as number;
   }
@@ -73,7 +74,7 @@ test("saves leave a frozen leader for its successor", async (t) => {
   const pid = cluster.pids.at(-1 - frozen) as number;
   process.kill(pid, "SIGSTOP");
   try {
-    assert.notEqual(await reachLeader(), frozen);
+    await reachLeader(frozen);
   } finally {
     process.kill(pid, "SIGCONT");
   }
