@@ -222,6 +222,9 @@ type Version struct {
 	// Order sorts the results of a query by tag, highest first. If it is 0, the agent's creation time
 	// in Unix microseconds applies.
 	Order uint64
+	// Resumes is set only by a rollback to a cut. It is the number of the version from which the agent
+	// continues as if it had stopped there: finished, or with the same open questions.
+	Resumes uint64
 }
 
 // VersionRef identifies a version of an agent.

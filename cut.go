@@ -39,6 +39,8 @@ type CutAgent struct {
 	// Problem explains why the version can no longer be restored. It is empty if the version can be
 	// restored.
 	Problem string
+	// OmitsMessages is set if the agent had more pending messages than the cut could keep.
+	OmitsMessages bool
 }
 
 // CutRollback records one rollback to a cut.
@@ -60,7 +62,7 @@ type RollbackReport struct {
 	// DryRun is set if nothing was changed.
 	DryRun bool
 	// Repeated is set if an earlier attempt performed the rollback. The report then lacks the
-	// previous owners and the aborted transactions.
+	// previous owners, the aborted transactions and the numbers of messages.
 	Repeated bool
 	// Revision is the revision of the rollback, or the revision that a dry run examined. Time is
 	// the cluster time at that revision.
@@ -71,6 +73,9 @@ type RollbackReport struct {
 	// Problem is set only by a dry run. It explains why the cluster would reject the rollback as a
 	// whole. The problems of individual agents are in Agents.
 	Problem string
+	// Newer lists agents below the cut's prefix that are not in the cut, and so stay as they are. It
+	// has at most [MaxCutAgents] entries.
+	Newer []AgentID
 }
 
 // AgentRollback describes how a rollback affects one agent.
@@ -89,6 +94,11 @@ type AgentRollback struct {
 	Txns []string
 	// Problem explains why the agent cannot be rolled back.
 	Problem string
+	// Returned counts the consumed messages that return to the inbox. Withdrawn counts the messages of
+	// the undone work that leave it.
+	Returned, Withdrawn uint64
+	// Warnings describes the work that the rollback cannot undo.
+	Warnings []string
 }
 
 // Limits of cuts.

@@ -36,7 +36,7 @@ func everyKind(t *testing.T) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, item := range slices.Concat(items, workItems(), txnLogItems()[7:]) {
+	for _, item := range slices.Concat(items, workItems(), keptItems(), txnLogItems()[7:]) {
 		err = errors.Join(err, w.Append(item))
 	}
 	if err := errors.Join(err, w.Close()); err != nil {

@@ -55,6 +55,9 @@ const (
 	typeTxnLog
 	typeTxnRollback
 	typeDecision
+	// The following types hold the messages of cuts. They were added in format 5.
+	typeKeptInboxes
+	typeKeptMessage
 )
 
 // MaxItem is the maximum size of an encoded item in bytes.
@@ -199,6 +202,8 @@ var itemTypes = map[itemType]struct {
 	typeTxnLog:       {"transaction log", func() Item { return new(TxnLog) }},
 	typeTxnRollback:  {"rollback", func() Item { return new(TxnRollback) }},
 	typeDecision:     {"decision", func() Item { return new(Decision) }},
+	typeKeptInboxes:  {"kept inboxes", func() Item { return new(KeptInboxes) }},
+	typeKeptMessage:  {"kept message", func() Item { return new(KeptMessage) }},
 }
 
 // String returns the name of the type.

@@ -97,10 +97,10 @@ func (p *Part) fields(f *fields) {
 
 func (v *Version) fields(f *fields) {
 	hasExpect, hasOrigin, created := v.Expect != nil, !v.Origin.IsZero(), v.CreatedAt.UnixNano()
-	hasTxn := v.Txn != ""
+	hasTxn, resumes := v.Txn != "", v.Resumes != 0
 	f.Byte((*byte)(&v.Kind))
 	f.Byte((*byte)(&v.State))
-	f.flags(&v.Pinned, &hasExpect, &hasOrigin, &hasTxn)
+	f.flags(&v.Pinned, &hasExpect, &hasOrigin, &hasTxn, &resumes)
 	f.Raw(v.Nonce[:])
 	f.Raw(v.SHA256[:])
 	f.Uint(&v.Number)
@@ -126,6 +126,10 @@ func (v *Version) fields(f *fields) {
 	}
 	if hasTxn {
 		f.names(&v.Txn)
+	}
+	if resumes {
+		f.Uint(&v.Resumes)
+		f.check(v.Resumes > 0 && v.Resumes < v.Number, "it resumes no earlier version")
 	}
 	f.check(v.Kind == hawser.RequestSave || v.Kind == hawser.RequestRollback || v.Kind == hawser.RequestFork, "no version is made like that")
 	f.check(v.State == hawser.VersionLive || v.State == hawser.VersionBad, "its state is impossible")

@@ -33,6 +33,8 @@ type Summary struct {
 	Tokens, Rules uint64
 	// TxnLogs counts the transaction logs. Decisions and TxnRollbacks count the items in them.
 	TxnLogs, Decisions, TxnRollbacks uint64
+	// KeptInboxes and KeptMessages count the items of these types.
+	KeptInboxes, KeptMessages uint64
 
 	lateHeader
 }
@@ -52,7 +54,7 @@ func (s *Summary) numbers() map[uint64]*uint64 {
 		1: &s.Agents, 2: &s.Deleted, 3: &s.Versions, 4: &s.BadVersions, 9: &s.Segments, 10: &s.Contents,
 		11: &s.Policies, 12: &s.Floors, 13: &s.Transactions, 14: &s.Locks, 15: &s.Leases,
 		17: &s.Messages, 18: &s.Sessions, 19: &s.Effects, 20: &s.Cuts, 21: &s.Tokens, 22: &s.Rules,
-		28: &s.TxnLogs, 29: &s.TxnRollbacks, 30: &s.Decisions,
+		28: &s.TxnLogs, 29: &s.TxnRollbacks, 30: &s.Decisions, 31: &s.KeptInboxes, 32: &s.KeptMessages,
 	}
 }
 
@@ -67,7 +69,7 @@ const (
 	tagOffset       = 25
 	tagOffsetTime   = 26
 	tagWithheld     = 27
-	tagLast         = 30
+	tagLast         = 32
 )
 
 func encodeSummary(s Summary) []byte {
@@ -206,6 +208,10 @@ func (s *Summary) addWork(item Item) {
 		s.Transactions++
 	case *Cut:
 		s.Cuts++
+	case *KeptInboxes:
+		s.KeptInboxes++
+	case *KeptMessage:
+		s.KeptMessages++
 	case *TxnLog:
 		s.TxnLogs++
 	case *TxnRollback:

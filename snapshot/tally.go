@@ -67,6 +67,8 @@ var counters = []struct {
 	{"transaction logs", typeTxnLog, func(s *Summary) *uint64 { return &s.TxnLogs }},
 	{"rollbacks", typeTxnRollback, func(s *Summary) *uint64 { return &s.TxnRollbacks }},
 	{"decisions", typeDecision, func(s *Summary) *uint64 { return &s.Decisions }},
+	{"kept inboxes", typeKeptInboxes, func(s *Summary) *uint64 { return &s.KeptInboxes }},
+	{"kept messages", typeKeptMessage, func(s *Summary) *uint64 { return &s.KeptMessages }},
 }
 
 // checkCounts returns an error that matches hawser.ErrCorrupt if a count in read differs from the

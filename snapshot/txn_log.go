@@ -50,10 +50,12 @@ type TxnRepeat struct {
 // NeedsTxnLog reports whether item needs archive format 5, which release 0.5.0 cannot read.
 func NeedsTxnLog(item Item) bool {
 	switch item := item.(type) {
-	case *TxnLogMarker, *TxnLog, *TxnRollback, *Decision:
+	case *TxnLogMarker, *TxnLog, *TxnRollback, *Decision, *KeptInboxes, *KeptMessage:
 		return true
 	case *Version:
-		return item.Txn != ""
+		return item.Txn != "" || item.Resumes != 0
+	case *Inbox:
+		return item.Reset != 0
 	case *Transaction:
 		return item.Repeat != TxnRepeat{}
 	}
@@ -69,8 +71,10 @@ func WithoutTxnLog(item Item) Item {
 	switch item := item.(type) {
 	case *Version:
 		older := *item
-		older.Txn = ""
+		older.Txn, older.Resumes = "", 0
 		return &older
+	case *Inbox:
+		return &Inbox{ID: item.ID, Last: item.Last}
 	case *Transaction:
 		older := *item
 		older.Repeat = TxnRepeat{}

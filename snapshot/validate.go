@@ -248,6 +248,10 @@ func CheckNames(item Item) error {
 		return badName(hawser.CheckNamespace(item.Namespace))
 	case *TxnRollback:
 		return badName(checkAgent(item.Agent))
+	case *KeptInboxes:
+		return badName(checkAgent(item.Agent))
+	case *KeptMessage:
+		return CheckNames(&item.Message)
 	case *Decision:
 		return CheckNames(&item.Transaction)
 	case *Cut:

@@ -68,6 +68,9 @@ func (r *remover) work(ctx context.Context) error {
 				continue
 			}
 		}
+		if r.isKeptOfGone(item) {
+			continue
+		}
 		if err := r.w.Append(item); err != nil {
 			return err
 		}
@@ -76,6 +79,17 @@ func (r *remover) work(ctx context.Context) error {
 		return nil
 	}
 	return r.endInboxes()
+}
+
+// isKeptOfGone reports whether item is a part of a removed agent's inbox that a cut keeps.
+func (r *remover) isKeptOfGone(item Item) bool {
+	switch item := item.(type) {
+	case *KeptInboxes:
+		return r.gone(item.Agent)
+	case *KeptMessage:
+		return r.gone(item.Agent)
+	}
+	return false
 }
 
 // endInboxes writes, for each namespace, the message number at which new inboxes start. It writes

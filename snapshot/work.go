@@ -16,6 +16,9 @@ type Inbox struct {
 	ID hawser.AgentID
 	// Last is the highest message number ever assigned.
 	Last uint64
+	// Reset is the revision of the last rollback to a cut, after which a question may be
+	// missing. It is 0 below format 5.
+	Reset uint64
 }
 
 // Message is a message in an agent's inbox. An agent's messages appear in order.
@@ -158,5 +161,5 @@ func IsWork(encoded []byte) bool {
 }
 
 func (t itemType) isWork() bool {
-	return t >= typeInbox && t <= typeCut || t >= typeTxnLog && t <= typeDecision
+	return t >= typeInbox && t <= typeCut || t >= typeTxnLog && t <= typeKeptMessage
 }

@@ -12,6 +12,10 @@ func (i *Inbox) fields(f *fields) {
 	f.names(&i.ID.Namespace)
 	f.optionalNames(&i.ID.Name)
 	f.counters(&i.Last)
+	if f.More(i.Reset != 0) {
+		f.counters(&i.Reset)
+		f.check(i.Reset != 0, outOfRange)
+	}
 }
 
 func (m *Message) fields(f *fields) {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/cut"
@@ -58,5 +59,23 @@ func (v View) Cut(ctx context.Context, name hawser.AgentID) (hawser.Cut, error) 
 		}
 		info.Agents = append(info.Agents, a)
 	}
-	return info, nil
+	err := v.markOmitted(ctx, &info)
+	return info, err
+}
+
+// markOmitted marks the agents of a cut whose messages it has not kept.
+func (v View) markOmitted(ctx context.Context, info *hawser.Cut) error {
+	isOmitted := func(box snapshot.KeptInbox) bool { return box.Omitted && box.Cut == uint64(info.Revision) }
+	return v.eachWork(ctx, func(found snapshot.Located) error {
+		kept, ok := found.Item.(*snapshot.KeptInboxes)
+		if !ok || !slices.ContainsFunc(kept.Cuts, isOmitted) {
+			return nil
+		}
+		for i := range info.Agents {
+			if info.Agents[i].Agent == kept.Agent {
+				info.Agents[i].OmitsMessages = true
+			}
+		}
+		return nil
+	})
 }

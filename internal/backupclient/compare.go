@@ -130,7 +130,7 @@ func (t *tally) add(encoded []byte) error {
 			item = &snapshot.Transaction{ID: item.ID, Digest: item.Digest, Repeat: item.Repeat}
 		}
 		t.count(kindTransactions, 0, item)
-	case *snapshot.Cut:
+	case *snapshot.Cut, *snapshot.KeptInboxes, *snapshot.KeptMessage:
 		t.count(kindCuts, 0, item)
 	case *snapshot.TxnLog:
 		t.logs[item.Namespace] = *item

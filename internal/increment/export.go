@@ -42,7 +42,7 @@ func (r *Replay) Export(ctx context.Context, patch io.Writer) (*snapshot.PatchWr
 	if r.selection.isAll() {
 		steps = []func(context.Context) error{
 			x.findPurged, x.policies, x.floorItems, x.agents, x.indexWork, x.inboxes, x.sessions, x.journals, x.transactions, x.cuts,
-			x.txnLogs, x.txnRollbacks, x.decisions,
+			x.kept, x.txnLogs, x.txnRollbacks, x.decisions,
 			func(context.Context) error { return x.base.read.Check(x.base.Archive) },
 		}
 	}

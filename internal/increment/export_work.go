@@ -17,8 +17,8 @@ import (
 // workIndex locates the work items of the full archive. Each range extends from the first to the last
 // item of its kind.
 type workIndex struct {
-	inboxes, sessions, transactions, cuts snapshot.Range
-	txnLogs, txnRollbacks, decisions      snapshot.Range
+	inboxes, sessions, transactions, cuts, kept snapshot.Range
+	txnLogs, txnRollbacks, decisions            snapshot.Range
 	// journals is sorted by number. owned holds the indexes of the journals that have an owner, sorted
 	// by owner.
 	journals []storedJournal
@@ -47,6 +47,8 @@ func (x *exporter) indexWork(ctx context.Context) error {
 			r = &w.transactions
 		case *snapshot.Cut:
 			r = &w.cuts
+		case *snapshot.KeptInboxes, *snapshot.KeptMessage:
+			r = &w.kept
 		case *snapshot.TxnLog:
 			r = &w.txnLogs
 		case *snapshot.TxnRollback:
@@ -157,6 +159,34 @@ func (x *exporter) sessions(ctx context.Context) error {
 
 func (x *exporter) cuts(ctx context.Context) error {
 	return copyKind[*snapshot.Cut](ctx, x, x.work.cuts, kindCut)
+}
+
+// kept writes the inboxes that cuts keep. A purge removes them as it removes the current inbox.
+func (x *exporter) kept(ctx context.Context) error {
+	keyOf := func(item snapshot.Item) Key {
+		_, key := locateKept(item)
+		return key
+	}
+	return eachMerged(ctx, x, x.work.kept, keyOf, Key{kindKept}, Key{kindKept + 1}, func(m mergedItem[snapshot.Item]) error {
+		switch id, key := locateKept(m.item); {
+		case key == nil:
+			return errUnexpected(m.item)
+		case x.isPurged(id) || x.emptied[id] && m.old != nil:
+			return nil
+		}
+		return m.writeTo(x.w)
+	})
+}
+
+// locateKept returns the agent and the key of an item that a cut keeps. The key is nil for other items.
+func locateKept(item snapshot.Item) (hawser.AgentID, Key) {
+	switch item := item.(type) {
+	case *snapshot.KeptInboxes:
+		return item.Agent, KeptKey(item.Agent)
+	case *snapshot.KeptMessage:
+		return item.Agent, KeptMessageKey(item.Agent, item.Cut, item.Number)
+	}
+	return hawser.AgentID{}, nil
 }
 
 // transactions writes the current transactions, and then the remembered ones of each namespace, oldest

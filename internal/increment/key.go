@@ -34,6 +34,7 @@ const (
 	kindTxnLog      = 'S'
 	kindTxnRollback = 'T'
 	kindDecision    = 'U'
+	kindKept        = 'V'
 )
 
 // kindContinued exists only in the store of a [Replay]. It marks an agent whose history an increment
@@ -133,6 +134,14 @@ func TransactionKey(id hawser.TxnID, isPast bool) Key {
 
 // CutKey returns the key of a Cut item.
 func CutKey(name hawser.AgentID) Key { return nameKey(kindCut, name.Namespace, name.Name) }
+
+// KeptKey returns the key of a KeptInboxes item.
+func KeptKey(id hawser.AgentID) Key { return nameKey(kindKept, id.Namespace, id.Name) }
+
+// KeptMessageKey returns the key of a KeptMessage item.
+func KeptMessageKey(id hawser.AgentID, cut, number uint64) Key {
+	return binary.BigEndian.AppendUint64(numberKey(kindKept, id, cut), number)
+}
 
 // TxnLogKey returns the key of a TxnLog item.
 func TxnLogKey(namespace string) Key { return append(Key{kindTxnLog}, namespace...) }

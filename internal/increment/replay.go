@@ -148,6 +148,7 @@ func (r *Replay) emptyStaleInbox(id hawser.AgentID) error {
 		r.raiseInboxFloor(box)
 	}
 	r.store.pending().DeleteRange(MessageKey(id, 0), append(MessageKey(id, math.MaxUint64), 0))
+	r.store.pending().DeleteRange(KeptKey(id), append(KeptKey(id), 1))
 	return r.store.forget(InboxKey(id))
 }
 

@@ -65,7 +65,8 @@ type loader struct {
 // take imports the metadata of item. It modifies item.
 func (l *loader) take(item snapshot.Item) error {
 	switch item := item.(type) {
-	case *snapshot.Segment, *snapshot.Content, *snapshot.Part, *snapshot.Session, *snapshot.TxnLog, *snapshot.TxnRollback, *snapshot.Decision:
+	case *snapshot.Segment, *snapshot.Content, *snapshot.Part, *snapshot.Session, *snapshot.TxnLog, *snapshot.TxnRollback, *snapshot.Decision,
+		*snapshot.KeptInboxes, *snapshot.KeptMessage:
 		return nil
 	case *snapshot.Agent:
 		l.head = item.Live

@@ -153,7 +153,9 @@ type CutAgent struct {
 	Agent  *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Number uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	// If not empty, explains why the agent's version in the cut can no longer be restored.
-	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	// Set if the agent had more pending messages than the cut could keep.
+	OmitsMessages bool `protobuf:"varint,4,opt,name=omits_messages,json=omitsMessages,proto3" json:"omits_messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +209,13 @@ func (x *CutAgent) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *CutAgent) GetOmitsMessages() bool {
+	if x != nil {
+		return x.OmitsMessages
+	}
+	return false
 }
 
 type CutRollback struct {
@@ -317,7 +326,13 @@ type AgentRollback struct {
 	// The undecided transactions that the rollback aborts.
 	Txns []string `protobuf:"bytes,7,rep,name=txns,proto3" json:"txns,omitempty"`
 	// If not empty, explains why the agent cannot be rolled back.
-	Problem       string `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`
+	// The number of consumed messages that return to the inbox.
+	Returned uint64 `protobuf:"varint,9,opt,name=returned,proto3" json:"returned,omitempty"`
+	// The number of messages of the undone work that leave the inbox.
+	Withdrawn uint64 `protobuf:"varint,10,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
+	// The work that the rollback cannot undo.
+	Warnings      []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -406,6 +421,27 @@ func (x *AgentRollback) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *AgentRollback) GetReturned() uint64 {
+	if x != nil {
+		return x.Returned
+	}
+	return 0
+}
+
+func (x *AgentRollback) GetWithdrawn() uint64 {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return 0
+}
+
+func (x *AgentRollback) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type MakeCutRequest struct {
@@ -845,7 +881,9 @@ type PlanRollbackResponse struct {
 	Agents []*AgentRollback       `protobuf:"bytes,2,rep,name=agents,proto3" json:"agents,omitempty"`
 	// If not empty, explains why the rollback as a whole would be rejected. Problems of individual
 	// agents are reported in agents.
-	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	// Up to 250 agents below the cut's prefix that are not in the cut, and so stay as they are.
+	Newer         []*Agent `protobuf:"bytes,4,rep,name=newer,proto3" json:"newer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -899,6 +937,13 @@ func (x *PlanRollbackResponse) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *PlanRollbackResponse) GetNewer() []*Agent {
+	if x != nil {
+		return x.Newer
+	}
+	return nil
 }
 
 type RollbackToRequest struct {
@@ -991,11 +1036,13 @@ func (x *RollbackToRequest) GetReason() string {
 }
 
 type RollbackToResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Agents        []*AgentRollback       `protobuf:"bytes,2,rep,name=agents,proto3" json:"agents,omitempty"`
-	Repeated      bool                   `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
-	Time          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Header   *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Agents   []*AgentRollback       `protobuf:"bytes,2,rep,name=agents,proto3" json:"agents,omitempty"`
+	Repeated bool                   `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	Time     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	// Up to 250 agents below the cut's prefix that are not in the cut, and so stay as they are.
+	Newer         []*Agent `protobuf:"bytes,5,rep,name=newer,proto3" json:"newer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1054,6 +1101,13 @@ func (x *RollbackToResponse) GetRepeated() bool {
 func (x *RollbackToResponse) GetTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Time
+	}
+	return nil
+}
+
+func (x *RollbackToResponse) GetNewer() []*Agent {
+	if x != nil {
+		return x.Newer
 	}
 	return nil
 }
@@ -1191,11 +1245,12 @@ const file_hawser_v1_cut_proto_rawDesc = "" +
 	"\vrolled_back\x18\t \x01(\x04R\n" +
 	"rolledBack\x124\n" +
 	"\trollbacks\x18\n" +
-	" \x03(\v2\x16.hawser.v1.CutRollbackR\trollbacks\"d\n" +
+	" \x03(\v2\x16.hawser.v1.CutRollbackR\trollbacks\"\x8b\x01\n" +
 	"\bCutAgent\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xd2\x01\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12%\n" +
+	"\x0eomits_messages\x18\x04 \x01(\bR\romitsMessages\"\xd2\x01\n" +
 	"\vCutRollback\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
@@ -1203,7 +1258,7 @@ const file_hawser_v1_cut_proto_rawDesc = "" +
 	"\binstance\x18\x04 \x01(\tR\binstance\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04size\x18\x06 \x01(\rR\x04size\x12\x19\n" +
-	"\bleft_out\x18\a \x01(\rR\aleftOut\"\xd1\x01\n" +
+	"\bleft_out\x18\a \x01(\rR\aleftOut\"\xa7\x02\n" +
 	"\rAgentRollback\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x12\n" +
@@ -1212,7 +1267,11 @@ const file_hawser_v1_cut_proto_rawDesc = "" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05owner\x18\x06 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04txns\x18\a \x03(\tR\x04txns\x12\x18\n" +
-	"\aproblem\x18\b \x01(\tR\aproblem\"\xb9\x01\n" +
+	"\aproblem\x18\b \x01(\tR\aproblem\x12\x1a\n" +
+	"\breturned\x18\t \x01(\x04R\breturned\x12\x1c\n" +
+	"\twithdrawn\x18\n" +
+	" \x01(\x04R\twithdrawn\x12\x1a\n" +
+	"\bwarnings\x18\v \x03(\tR\bwarnings\"\xb9\x01\n" +
 	"\x0eMakeCutRequest\x12$\n" +
 	"\x04name\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x04name\x12\x16\n" +
 	"\x06agents\x18\x02 \x03(\tR\x06agents\x12\x1b\n" +
@@ -1244,23 +1303,25 @@ const file_hawser_v1_cut_proto_rawDesc = "" +
 	"\x03cut\x18\x02 \x01(\v2\x0e.hawser.v1.CutR\x03cut\"g\n" +
 	"\x13PlanRollbackRequest\x12$\n" +
 	"\x04name\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x04name\x12*\n" +
-	"\x04read\x18\x02 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\x8d\x01\n" +
+	"\x04read\x18\x02 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\xb5\x01\n" +
 	"\x14PlanRollbackResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x120\n" +
 	"\x06agents\x18\x02 \x03(\v2\x18.hawser.v1.AgentRollbackR\x06agents\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xd6\x01\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12&\n" +
+	"\x05newer\x18\x04 \x03(\v2\x10.hawser.v1.AgentR\x05newer\"\xd6\x01\n" +
 	"\x11RollbackToRequest\x12$\n" +
 	"\x04name\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
 	"\arequest\x18\x03 \x01(\v2\x14.hawser.v1.RequestIDR\arequest\x12\x1b\n" +
 	"\tleave_out\x18\x04 \x01(\bR\bleaveOut\x12\x1a\n" +
 	"\binstance\x18\x05 \x01(\tR\binstance\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xbd\x01\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xe5\x01\n" +
 	"\x12RollbackToResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x120\n" +
 	"\x06agents\x18\x02 \x03(\v2\x18.hawser.v1.AgentRollbackR\x06agents\x12\x1a\n" +
 	"\brepeated\x18\x03 \x01(\bR\brepeated\x12.\n" +
-	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"t\n" +
+	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12&\n" +
+	"\x05newer\x18\x05 \x03(\v2\x10.hawser.v1.AgentR\x05newer\"t\n" +
 	"\x10DeleteCutRequest\x12$\n" +
 	"\x04name\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +
@@ -1337,30 +1398,32 @@ var file_hawser_v1_cut_proto_depIdxs = []int32{
 	19, // 18: hawser.v1.PlanRollbackRequest.read:type_name -> hawser.v1.ReadOptions
 	18, // 19: hawser.v1.PlanRollbackResponse.header:type_name -> hawser.v1.Header
 	3,  // 20: hawser.v1.PlanRollbackResponse.agents:type_name -> hawser.v1.AgentRollback
-	16, // 21: hawser.v1.RollbackToRequest.name:type_name -> hawser.v1.Agent
-	20, // 22: hawser.v1.RollbackToRequest.request:type_name -> hawser.v1.RequestID
-	18, // 23: hawser.v1.RollbackToResponse.header:type_name -> hawser.v1.Header
-	3,  // 24: hawser.v1.RollbackToResponse.agents:type_name -> hawser.v1.AgentRollback
-	17, // 25: hawser.v1.RollbackToResponse.time:type_name -> google.protobuf.Timestamp
-	16, // 26: hawser.v1.DeleteCutRequest.name:type_name -> hawser.v1.Agent
-	18, // 27: hawser.v1.DeleteCutResponse.header:type_name -> hawser.v1.Header
-	4,  // 28: hawser.v1.Cuts.MakeCut:input_type -> hawser.v1.MakeCutRequest
-	6,  // 29: hawser.v1.Cuts.ListCuts:input_type -> hawser.v1.ListCutsRequest
-	8,  // 30: hawser.v1.Cuts.ShowCut:input_type -> hawser.v1.ShowCutRequest
-	10, // 31: hawser.v1.Cuts.PlanRollback:input_type -> hawser.v1.PlanRollbackRequest
-	12, // 32: hawser.v1.Cuts.RollbackTo:input_type -> hawser.v1.RollbackToRequest
-	14, // 33: hawser.v1.Cuts.DeleteCut:input_type -> hawser.v1.DeleteCutRequest
-	5,  // 34: hawser.v1.Cuts.MakeCut:output_type -> hawser.v1.MakeCutResponse
-	7,  // 35: hawser.v1.Cuts.ListCuts:output_type -> hawser.v1.ListCutsResponse
-	9,  // 36: hawser.v1.Cuts.ShowCut:output_type -> hawser.v1.ShowCutResponse
-	11, // 37: hawser.v1.Cuts.PlanRollback:output_type -> hawser.v1.PlanRollbackResponse
-	13, // 38: hawser.v1.Cuts.RollbackTo:output_type -> hawser.v1.RollbackToResponse
-	15, // 39: hawser.v1.Cuts.DeleteCut:output_type -> hawser.v1.DeleteCutResponse
-	34, // [34:40] is the sub-list for method output_type
-	28, // [28:34] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	16, // 21: hawser.v1.PlanRollbackResponse.newer:type_name -> hawser.v1.Agent
+	16, // 22: hawser.v1.RollbackToRequest.name:type_name -> hawser.v1.Agent
+	20, // 23: hawser.v1.RollbackToRequest.request:type_name -> hawser.v1.RequestID
+	18, // 24: hawser.v1.RollbackToResponse.header:type_name -> hawser.v1.Header
+	3,  // 25: hawser.v1.RollbackToResponse.agents:type_name -> hawser.v1.AgentRollback
+	17, // 26: hawser.v1.RollbackToResponse.time:type_name -> google.protobuf.Timestamp
+	16, // 27: hawser.v1.RollbackToResponse.newer:type_name -> hawser.v1.Agent
+	16, // 28: hawser.v1.DeleteCutRequest.name:type_name -> hawser.v1.Agent
+	18, // 29: hawser.v1.DeleteCutResponse.header:type_name -> hawser.v1.Header
+	4,  // 30: hawser.v1.Cuts.MakeCut:input_type -> hawser.v1.MakeCutRequest
+	6,  // 31: hawser.v1.Cuts.ListCuts:input_type -> hawser.v1.ListCutsRequest
+	8,  // 32: hawser.v1.Cuts.ShowCut:input_type -> hawser.v1.ShowCutRequest
+	10, // 33: hawser.v1.Cuts.PlanRollback:input_type -> hawser.v1.PlanRollbackRequest
+	12, // 34: hawser.v1.Cuts.RollbackTo:input_type -> hawser.v1.RollbackToRequest
+	14, // 35: hawser.v1.Cuts.DeleteCut:input_type -> hawser.v1.DeleteCutRequest
+	5,  // 36: hawser.v1.Cuts.MakeCut:output_type -> hawser.v1.MakeCutResponse
+	7,  // 37: hawser.v1.Cuts.ListCuts:output_type -> hawser.v1.ListCutsResponse
+	9,  // 38: hawser.v1.Cuts.ShowCut:output_type -> hawser.v1.ShowCutResponse
+	11, // 39: hawser.v1.Cuts.PlanRollback:output_type -> hawser.v1.PlanRollbackResponse
+	13, // 40: hawser.v1.Cuts.RollbackTo:output_type -> hawser.v1.RollbackToResponse
+	15, // 41: hawser.v1.Cuts.DeleteCut:output_type -> hawser.v1.DeleteCutResponse
+	36, // [36:42] is the sub-list for method output_type
+	30, // [30:36] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_cut_proto_init() }

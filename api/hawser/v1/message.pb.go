@@ -393,7 +393,11 @@ type SendRequest struct {
 	Fence uint64 `protobuf:"varint,8,opt,name=fence,proto3" json:"fence,omitempty"`
 	// If the recipient does not exist, create it with an empty first version. This requires feature
 	// level 4.
-	Create        bool `protobuf:"varint,9,opt,name=create,proto3" json:"create,omitempty"`
+	Create bool `protobuf:"varint,9,opt,name=create,proto3" json:"create,omitempty"`
+	// Send nothing, but check a question that was sent with the same fields. The error MESSAGE_GONE
+	// means that the question must be sent again, and REFUSED that it will get no answer. Nodes
+	// before 0.6.0 treat the request as a retry.
+	Check         bool `protobuf:"varint,10,opt,name=check,proto3" json:"check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -487,6 +491,13 @@ func (x *SendRequest) GetFence() uint64 {
 func (x *SendRequest) GetCreate() bool {
 	if x != nil {
 		return x.Create
+	}
+	return false
+}
+
+func (x *SendRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
 	}
 	return false
 }
@@ -974,7 +985,7 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\x13EndSessionsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05ended\x18\x02 \x01(\x04R\x05ended\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xde\x02\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xf4\x02\n" +
 	"\vSendRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -986,7 +997,9 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"generation\x12\x12\n" +
 	"\x04from\x18\a \x01(\tR\x04from\x12\x14\n" +
 	"\x05fence\x18\b \x01(\x04R\x05fence\x12\x16\n" +
-	"\x06create\x18\t \x01(\bR\x06create\x1a9\n" +
+	"\x06create\x18\t \x01(\bR\x06create\x12\x14\n" +
+	"\x05check\x18\n" +
+	" \x01(\bR\x05check\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa2\x01\n" +

@@ -920,8 +920,10 @@ type Version struct {
 	// Set if the save that created this version consumed or sent messages.
 	MovedMessages bool `protobuf:"varint,25,opt,name=moved_messages,json=movedMessages,proto3" json:"moved_messages,omitempty"`
 	// The agent's tags as of this version, sorted, and the order that was saved with them, or 0.
-	Tags          []string `protobuf:"bytes,26,rep,name=tags,proto3" json:"tags,omitempty"`
-	Order         uint64   `protobuf:"varint,27,opt,name=order,proto3" json:"order,omitempty"`
+	Tags  []string `protobuf:"bytes,26,rep,name=tags,proto3" json:"tags,omitempty"`
+	Order uint64   `protobuf:"varint,27,opt,name=order,proto3" json:"order,omitempty"`
+	// After a rollback to a cut, the version from which the agent continues as if it had stopped there.
+	Resumes       uint64 `protobuf:"varint,28,opt,name=resumes,proto3" json:"resumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1099,6 +1101,13 @@ func (x *Version) GetTags() []string {
 func (x *Version) GetOrder() uint64 {
 	if x != nil {
 		return x.Order
+	}
+	return 0
+}
+
+func (x *Version) GetResumes() uint64 {
+	if x != nil {
+		return x.Resumes
 	}
 	return 0
 }
@@ -1755,7 +1764,7 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	" \x01(\x04R\brevision\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfe\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x98\x06\n" +
 	"\aVersion\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x12\n" +
@@ -1780,7 +1789,8 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\x03txn\x18\x11 \x01(\tR\x03txn\x12%\n" +
 	"\x0emoved_messages\x18\x19 \x01(\bR\rmovedMessages\x12\x12\n" +
 	"\x04tags\x18\x1a \x03(\tR\x04tags\x12\x14\n" +
-	"\x05order\x18\x1b \x01(\x04R\x05order\x1a9\n" +
+	"\x05order\x18\x1b \x01(\x04R\x05order\x12\x18\n" +
+	"\aresumes\x18\x1c \x01(\x04R\aresumes\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x13\x10\x19\"\xc3\x02\n" +

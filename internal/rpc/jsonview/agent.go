@@ -60,6 +60,7 @@ type Version struct {
 	Revision    uint64            `json:"revision"`
 	State       string            `json:"state" enum:"live,gone,bad"`
 	Origin      *Ref              `json:"origin,omitempty" doc:"the version that a fork or rollback copied"`
+	Resumes     uint64            `json:"resumes,omitempty" doc:"after a rollback to a cut, the version from which the agent continues as if it had stopped there"`
 	DerivedFrom []Ref             `json:"derived_from,omitempty"`
 	Pinned      bool              `json:"pinned"`
 	Txn         string            `json:"txn,omitempty" doc:"the transaction that created the version"`
@@ -74,7 +75,7 @@ func OfVersion(v hawser.Version) Version {
 		Namespace: v.Agent.Namespace, Agent: v.Agent.Name, Version: v.Number, Size: v.Size, StoredSize: v.StoredSize,
 		SHA256: v.SHA256.String(), Parent: v.Parent, Epoch: v.Epoch, Instance: v.Instance, Labels: labelsOf(v.Labels),
 		ContentType: v.ContentType, Schema: v.Schema, CreatedAt: v.CreatedAt.UTC(), Revision: uint64(v.Revision), State: v.State.String(),
-		Origin: optionalRef(v.Origin), DerivedFrom: All(v.DerivedFrom, ofRef), Pinned: v.Pinned, Txn: v.Txn, Moved: v.MovedMessages,
+		Origin: optionalRef(v.Origin), Resumes: v.Resumes, DerivedFrom: All(v.DerivedFrom, ofRef), Pinned: v.Pinned, Txn: v.Txn, Moved: v.MovedMessages,
 		Tags: v.Tags, Order: v.Order,
 	}
 }

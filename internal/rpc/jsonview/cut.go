@@ -28,6 +28,8 @@ type CutAgent struct {
 	Agent   string `json:"agent"`
 	Version uint64 `json:"version"`
 	Problem string `json:"problem,omitempty" doc:"why the version can no longer be restored"`
+
+	OmitsMessages bool `json:"omits_messages,omitempty" doc:"the agent had more pending messages than the cut could keep"`
 }
 
 // CutRollback is a past rollback to a cut.
@@ -45,7 +47,7 @@ func OfCut(c hawser.Cut) Cut {
 	view := Cut{
 		Namespace: c.Name.Namespace, Cut: c.Name.Name, Label: c.Label, CreatedAt: c.CreatedAt.UTC(), Revision: uint64(c.Revision),
 		Size: c.Size, RolledBack: c.RolledBack,
-		Agents: All(c.Agents, func(a hawser.CutAgent) CutAgent { return CutAgent{a.Agent.Name, a.Number, a.Problem} }),
+		Agents: All(c.Agents, func(a hawser.CutAgent) CutAgent { return CutAgent{a.Agent.Name, a.Number, a.Problem, a.OmitsMessages} }),
 		Rollbacks: All(c.Rollbacks, func(b hawser.CutRollback) CutRollback {
 			return CutRollback{uint64(b.Revision), b.Time.UTC(), b.Instance, b.Reason, b.Size, b.LeftOut}
 		}),
@@ -66,6 +68,7 @@ type RollbackReport struct {
 	Cut       string          `json:"cut"`
 	Repeated  bool            `json:"repeated" doc:"whether an earlier attempt had already executed the rollback"`
 	Time      time.Time       `json:"time,omitzero"`
+	Newer     []string        `json:"newer,omitempty" doc:"up to 250 agents below the cut's prefix that are not in the cut, and so stay as they are"`
 }
 
 // AgentRollback is the result of a rollback for one agent.
@@ -78,6 +81,10 @@ type AgentRollback struct {
 	Txns    []string `json:"txns" doc:"the transactions that the rollback aborts"`
 	Problem string   `json:"problem,omitempty" doc:"why the agent cannot be rolled back"`
 	Epoch   uint64   `json:"epoch,omitempty"`
+
+	Returned  uint64   `json:"returned,omitempty" doc:"number of consumed messages that return to the inbox"`
+	Withdrawn uint64   `json:"withdrawn,omitempty" doc:"number of messages of the undone work that leave the inbox"`
+	Warnings  []string `json:"warnings,omitempty" doc:"the work that the rollback cannot undo"`
 }
 
 // OfRollbackReport returns the JSON form of a rollback report.
@@ -85,7 +92,11 @@ func OfRollbackReport(r hawser.RollbackReport) RollbackReport {
 	return RollbackReport{
 		Namespace: r.Cut.Namespace, Cut: r.Cut.Name, DryRun: r.DryRun, Repeated: r.Repeated, Revision: uint64(r.Revision), Time: r.Time.UTC(), Problem: r.Problem,
 		Agents: All(r.Agents, func(a hawser.AgentRollback) AgentRollback {
-			return AgentRollback{a.Agent.Name, a.Head, a.Number, a.Made, a.Owner, append([]string{}, a.Txns...), a.Problem, a.Epoch}
+			return AgentRollback{
+				Agent: a.Agent.Name, Head: a.Head, Version: a.Number, Made: a.Made, Owner: a.Owner, Txns: append([]string{}, a.Txns...),
+				Problem: a.Problem, Epoch: a.Epoch, Returned: a.Returned, Withdrawn: a.Withdrawn, Warnings: a.Warnings,
+			}
 		}),
+		Newer: All(r.Newer, func(id hawser.AgentID) string { return id.Name }),
 	}
 }

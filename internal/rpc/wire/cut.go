@@ -17,7 +17,7 @@ func CutToProto(c hawser.Cut) *hawserv1.Cut {
 		Revision: uint64(c.Revision), Size: uint32(c.Size), RolledBack: c.RolledBack,
 	}
 	for _, a := range c.Agents {
-		m.Agents = append(m.Agents, &hawserv1.CutAgent{Agent: AgentToProto(a.Agent), Number: a.Number, Problem: a.Problem})
+		m.Agents = append(m.Agents, &hawserv1.CutAgent{Agent: AgentToProto(a.Agent), Number: a.Number, Problem: a.Problem, OmitsMessages: a.OmitsMessages})
 	}
 	for _, b := range c.Rollbacks {
 		m.Rollbacks = append(m.Rollbacks, &hawserv1.CutRollback{
@@ -35,7 +35,7 @@ func CutFromProto(m *hawserv1.Cut) hawser.Cut {
 		Revision: hawser.Revision(m.GetRevision()), Size: int(m.GetSize()), RolledBack: m.GetRolledBack(),
 	}
 	for _, a := range m.GetAgents() {
-		c.Agents = append(c.Agents, hawser.CutAgent{Agent: agentFromNode(a.GetAgent()), Number: a.GetNumber(), Problem: a.GetProblem()})
+		c.Agents = append(c.Agents, hawser.CutAgent{Agent: agentFromNode(a.GetAgent()), Number: a.GetNumber(), Problem: a.GetProblem(), OmitsMessages: a.GetOmitsMessages()})
 	}
 	for _, b := range m.GetRollbacks() {
 		back := hawser.CutRollback{
@@ -52,6 +52,7 @@ func CutFromProto(m *hawserv1.Cut) hawser.Cut {
 func AgentRollbackToProto(a hawser.AgentRollback) *hawserv1.AgentRollback {
 	return &hawserv1.AgentRollback{
 		Agent: AgentToProto(a.Agent), Number: a.Number, Head: a.Head, Made: a.Made, Epoch: a.Epoch, Owner: a.Owner, Txns: a.Txns, Problem: a.Problem,
+		Returned: a.Returned, Withdrawn: a.Withdrawn, Warnings: a.Warnings,
 	}
 }
 
@@ -60,5 +61,22 @@ func AgentRollbackFromProto(m *hawserv1.AgentRollback) hawser.AgentRollback {
 	return hawser.AgentRollback{
 		Agent: agentFromNode(m.GetAgent()), Number: m.GetNumber(), Head: m.GetHead(), Made: m.GetMade(), Epoch: m.GetEpoch(),
 		Owner: m.GetOwner(), Txns: m.GetTxns(), Problem: m.GetProblem(),
+		Returned: m.GetReturned(), Withdrawn: m.GetWithdrawn(), Warnings: m.GetWarnings(),
 	}
+}
+
+// AgentsToProto returns ids as messages.
+func AgentsToProto(ids []hawser.AgentID) (list []*hawserv1.Agent) {
+	for _, id := range ids {
+		list = append(list, AgentToProto(id))
+	}
+	return list
+}
+
+// AgentsFromNode converts a list of agents in a response.
+func AgentsFromNode(list []*hawserv1.Agent) (ids []hawser.AgentID) {
+	for _, m := range list {
+		ids = append(ids, agentFromNode(m))
+	}
+	return ids
 }

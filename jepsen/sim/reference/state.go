@@ -183,6 +183,10 @@ func keyOf(item snapshot.Item) (key, error) {
 		return key{kind: kindDecision, name: item.ID.String(), number: item.BegunAt}, nil
 	case *snapshot.Cut:
 		return key{kind: "cut", name: item.Name.String()}, nil
+	case *snapshot.KeptInboxes:
+		return key{kind: "kept inboxes", agent: item.Agent}, nil
+	case *snapshot.KeptMessage:
+		return key{kind: "kept message", agent: item.Agent, name: fmt.Sprint("cut at ", item.Cut), number: item.Number}, nil
 	case *snapshot.Token:
 		return key{kind: "token", name: fmt.Sprintf("%x", item.ID)}, nil
 	case *snapshot.Rule:
