@@ -47,6 +47,9 @@ func ExportWork(ctx context.Context, c cut.Cuts, namespace, prefix string, yield
 	if err := c.Export(namespace, emit); err != nil {
 		return err
 	}
+	if err := c.Inboxes.ExportKept(s, emit); err != nil {
+		return err
+	}
 	return txnlog.Archive{Tx: c.Tx}.Export(namespace, emit)
 }
 
@@ -112,6 +115,10 @@ func (m importer) importItem(item snapshot.Item, w *history.Work) (refusal, err 
 		}
 	case *snapshot.Cut:
 		refusal, err = m.Import(item)
+	case *snapshot.KeptInboxes:
+		refusal, err = m.Inboxes.ImportKept(item)
+	case *snapshot.KeptMessage:
+		refusal, err = m.Inboxes.ImportKeptMessage(item)
 	case *snapshot.TxnLog:
 		refusal, err = txnlog.Archive{Tx: m.Tx}.ImportHeader(item)
 	case *snapshot.TxnRollback:
@@ -133,6 +140,10 @@ func newestRevision(item snapshot.Item) uint64 {
 	switch item := item.(type) {
 	case *snapshot.Message:
 		return uint64(item.Revision)
+	case *snapshot.Inbox:
+		return item.Reset
+	case *snapshot.KeptInboxes:
+		return item.Cuts[len(item.Cuts)-1].Cut
 	case *snapshot.Session:
 		return item.Revision
 	case *snapshot.Effect:

@@ -162,6 +162,8 @@ func (c *Changes) export(ctx context.Context, put increment.Put) error {
 			err = eachKey(keys, emit, cuts.Txns.ExportChanged)
 		case table.PrefixTxnLogHeader, table.PrefixTxnLog:
 			err = eachKey(keys, emit, txnlog.Archive{Tx: cuts.Tx}.ExportChanged)
+		case table.PrefixKept:
+			err = eachKey(keys, emit, cuts.Inboxes.ExportChangedKept)
 		case table.PrefixCut:
 			err = eachKey(keys, emit, cuts.ExportChanged)
 		case table.AccessKey()[0]:

@@ -5,10 +5,12 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
 	"math"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 // messageChecker counts the stored inbox and session records.
@@ -24,6 +26,9 @@ func newMessageChecker() messageChecker {
 }
 
 func (x *messageChecker) value(key, value []byte) error {
+	if key[0] == table.PrefixKept { // see checkKept
+		return nil
+	}
 	if key[0] == table.PrefixSession {
 		namespace, _, isSession := bytes.Cut(key[1:], []byte{0})
 		if isSession {
@@ -72,4 +77,32 @@ func (k *checker) checkMessages() {
 		k.equal(x.inboxes[id], true, "%s has messages: an inbox", id)
 	}
 	k.equal(x.counted, x.sessions, "sessions")
+	if !k.v.State.Importing {
+		k.checkKept()
+	}
+}
+
+// checkKept checks that only existing cuts keep messages, and only of agents that exist.
+func (k *checker) checkKept() {
+	k.t.Helper()
+	isCut := map[uint64]bool{}
+	check := func(item snapshot.Item) error {
+		switch item := item.(type) {
+		case *snapshot.Cut:
+			isCut[item.Revision] = true
+		case *snapshot.KeptInboxes:
+			k.equal(k.agents[item.Agent].Live != 0, true, "%s has kept inboxes: exists", item.Agent)
+			for _, box := range item.Cuts {
+				k.equal(isCut[box.Cut], true, "%s: the cut at %d exists", item.Agent, box.Cut)
+			}
+		case *snapshot.KeptMessage:
+			kept, err := k.v.Inboxes().Kept(item.Agent, item.Cut)
+			k.equal(kept != nil, true, "%s: kept message %d has a cut", item.Agent, item.Number)
+			return err
+		}
+		return nil
+	}
+	if err := errors.Join(k.v.Cuts().Export("", check), k.v.Inboxes().ExportKept(table.Selection{}, check)); err != nil {
+		k.t.Fatal(err)
+	}
 }

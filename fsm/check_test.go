@@ -216,7 +216,7 @@ func (k *checker) value(key, value []byte) (err error) {
 		var w claim.WaiterRecord
 		w, err = claim.ParseWaiter(key, value)
 		k.waiters[name] = append(k.waiters[name], w)
-	case key[0] == table.PrefixInbox || key[0] == table.PrefixSession:
+	case key[0] == table.PrefixInbox || key[0] == table.PrefixKept || key[0] == table.PrefixSession:
 		return k.message.value(key, value)
 	case key[0] == table.PrefixCut:
 		err = k.cut(key, value)

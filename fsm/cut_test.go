@@ -96,7 +96,7 @@ func TestMakeCut_SeesItsOwnBatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range map[int]string{3: "[{default/crew 1 } {default/crew/b 1 } {default/crew/c 1 }]", 4: "[{default/crew/b 1 } {default/crew/c 1 }]"} {
+	for i, want := range map[int]string{3: "[{default/crew 1  false} {default/crew/b 1  false} {default/crew/c 1  false}]", 4: "[{default/crew/b 1  false} {default/crew/c 1  false}]"} {
 		if res := out[1].Results[i]; res.Err != nil || fmt.Sprint(res.Cut.Agents) != want {
 			t.Errorf("%v, %v, want %s", res.Cut, res.Err, want)
 		}

@@ -5,6 +5,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -16,13 +17,15 @@ import (
 
 type sendRequest struct {
 	named
-	Session  nonce  `query:"session" doc:"the sender's session id, 32 random hex digits; a retry with the same session and sequence is delivered only once"`
-	Sequence uint64 `query:"sequence" doc:"the message's number in the session, starting at 1; wait for the response before you send the next message"`
-	Create   bool   `query:"create" doc:"create a missing recipient with an empty first version; needs feature level 4"`
-	Attempt  uint64 `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
-	Instance string `header:"Hawser-Instance" doc:"name of the sending process"`
-	Labels   labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
-	Payload  []byte `body:"bytes" doc:"up to 64 KiB"`
+	Session  nonce          `query:"session" doc:"the sender's session id, 32 random hex digits; a retry with the same session and sequence is delivered only once"`
+	Sequence uint64         `query:"sequence" doc:"the message's number in the session, starting at 1; wait for the response before you send the next message"`
+	Create   bool           `query:"create" doc:"create a missing recipient with an empty first version; needs feature level 4"`
+	Check    bool           `query:"check" doc:"send nothing, but check a question that was sent with the same request: message_gone means send it again, and refused that it will get no answer"`
+	Fence    jsonview.Fence `header:"Hawser-Fence" doc:"for a question: the fence of the agent in the label hawser.answer-to"`
+	Attempt  uint64         `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
+	Instance string         `header:"Hawser-Instance" doc:"name of the sending process"`
+	Labels   labels         `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
+	Payload  []byte         `body:"bytes" doc:"up to 64 KiB"`
 }
 
 type sentAnswer struct {
@@ -32,6 +35,9 @@ type sentAnswer struct {
 }
 
 func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error) {
+	if in.Check || in.Fence != 0 && in.Labels[hawser.LabelAnswerTo] != "" && in.Sequence == 1 {
+		return s.ask(ctx, in)
+	}
 	send, options := in.client.Send, messageOptions(in.Labels, in.Create)
 	if id := (hawser.MessageID{Session: hawser.SessionID(in.Session), Sequence: in.Sequence}); !id.Session.IsZero() {
 		if id.Sequence == 0 {
@@ -53,6 +59,29 @@ func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error)
 	}
 	m, err := send(ctx, in.Name, in.Payload, options...)
 	return &sentAnswer{m.Number, m.ID.String(), m.SentAt.UTC()}, err
+}
+
+// ask sends or checks a question under the claim of its asker.
+func (s *Server) ask(ctx context.Context, in *sendRequest) (*sentAnswer, error) {
+	id := hawser.MessageID{Session: hawser.SessionID(in.Session), Sequence: in.Sequence}
+	req := &hawserv1.SendRequest{
+		Agent: wire.AgentToProto(in.id), Session: id.Session[:], Sequence: id.Sequence, Labels: in.Labels, Payload: in.Payload,
+		From: in.Labels[hawser.LabelAnswerTo], Fence: uint64(in.Fence), Create: in.Create, Check: in.Check,
+	}
+	if in.Check {
+		_, err := callNode(ctx, s.messages.Send, req)
+		return &sentAnswer{ID: id.String()}, err
+	}
+	for isRetry := false; ; isRetry = true {
+		// A closed session is no obstacle: the send reopens it if a rollback has reopened its question.
+		if err := in.client.OpenSession(ctx, id.Session); err != nil && !errors.Is(err, hawser.ErrRequestExpired) {
+			return nil, err
+		}
+		resp, err := callNode(ctx, s.messages.Send, req)
+		if isRetry || !errors.Is(err, hawser.ErrRequestExpired) { // the closed session may have just been removed
+			return &sentAnswer{resp.GetNumber(), id.String(), resp.GetSentAt().AsTime()}, err
+		}
+	}
 }
 
 func messageOptions(labels map[string]string, create bool) []client.MessageOption {

@@ -172,6 +172,9 @@ func (e *redactor) walk(m proto.Message) {
 		e.transactions(m.GetTransactions()...)
 	case *hawserv1.PlanRollbackResponse:
 		m.Agents = strip(e, m.GetAgents(), func(a *hawserv1.AgentRollback) bool { return e.readsAgent(a.GetAgent()) })
+		m.Newer = strip(e, m.GetNewer(), e.readsAgent)
+	case *hawserv1.RollbackToResponse:
+		m.Newer = strip(e, m.GetNewer(), e.readsAgent)
 	case interface{ GetTransaction() *hawserv1.Transaction }:
 		e.transactions(m.GetTransaction())
 	case *hawserv1.ParticipateResponse:

@@ -91,7 +91,7 @@ func (s *Service) RollbackTo(ctx context.Context, r *hawserv1.RollbackToRequest)
 		}
 	}, func(h *hawserv1.Header, result fsm.Result) *hawserv1.RollbackToResponse {
 		return &hawserv1.RollbackToResponse{
-			Header: h, Agents: agentRollbacks(result.Rollback.Agents),
+			Header: h, Agents: agentRollbacks(result.Rollback.Agents), Newer: wire.AgentsToProto(result.Rollback.Newer),
 			Repeated: result.Repeated, Time: timestamppb.New(result.Rollback.Time),
 		}
 	})
@@ -129,7 +129,7 @@ func (s *Service) ShowCut(ctx context.Context, r *hawserv1.ShowCutRequest) (*haw
 func (s *Service) PlanRollback(ctx context.Context, r *hawserv1.PlanRollbackRequest) (*hawserv1.PlanRollbackResponse, error) {
 	return queryAgent(ctx, s, r.GetName(), r.GetRead(), func(q reader, name hawser.AgentID) (*hawserv1.PlanRollbackResponse, error) {
 		plan, err := q.Cuts().Plan(name)
-		return &hawserv1.PlanRollbackResponse{Header: q.header, Agents: agentRollbacks(plan.Agents), Problem: plan.Problem}, err
+		return &hawserv1.PlanRollbackResponse{Header: q.header, Agents: agentRollbacks(plan.Agents), Newer: wire.AgentsToProto(plan.Newer), Problem: plan.Problem}, err
 	})
 }
 

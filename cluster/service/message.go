@@ -95,6 +95,11 @@ func (s *Service) Send(ctx context.Context, r *hawserv1.SendRequest) (*hawserv1.
 	if err := s.setSender(c, r); err != nil {
 		return nil, err
 	}
+	if r.GetCheck() {
+		return query(ctx, s, nil, func(q reader) (*hawserv1.SendResponse, error) {
+			return &hawserv1.SendResponse{Header: q.header, Repeated: true}, q.Inboxes().CheckQuestion(c)
+		})
+	}
 	var command fsm.Command = c
 	if r.GetCreate() {
 		command = &history.SendCreating{SendMessage: *c}

@@ -34,9 +34,9 @@ func (m *MakeCut) Apply(tx *table.Tx) (table.Result, error) {
 		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "cut", m.Name.String(),
 			"a cut with this name was created at %s with different agents or a different label", table.Unix(k.created).Format("2006-01-02 15:04:05Z")))
 	case k != nil:
-		res := c.cutResult(k)
+		res, err := c.cutResult(k)
 		res.Repeated, res.Revision = true, hawser.Revision(k.revision)
-		return res, nil
+		return res, err
 	}
 	if n, err := c.cuts(m.Name.Namespace); err != nil || n >= table.MaxCuts {
 		res, _ := c.Refuse(hawser.Errorf(hawser.CodeRefused, "cut", m.Name.String(), "the namespace has reached its limit of %d cuts; delete some cuts", n))
@@ -177,8 +177,11 @@ func (c Cuts) makeCut(k *cutRecord, agents []*table.Agent) (table.Result, error)
 	if err := c.countCut(k.name.Namespace, 1); err != nil {
 		return table.Result{}, err
 	}
+	if err := c.Inboxes.Keep(agents); err != nil {
+		return table.Result{}, err
+	}
 	c.Emit(hawser.Event{Kind: hawser.EventCutMade, Name: k.name, Number: uint64(len(k.agents)), Reason: k.label})
-	return c.cutResult(k), nil
+	return c.cutResult(k)
 }
 
 // holdVersion changes the number of cuts that a version is in.
@@ -189,14 +192,24 @@ func (c Cuts) holdVersion(id hawser.AgentID, rec *table.VersionRecord, by int) {
 }
 
 // cutResult returns the result of a command about cut k, with the versions that the cut recorded.
-func (c Cuts) cutResult(k *cutRecord) table.Result {
+func (c Cuts) cutResult(k *cutRecord) (table.Result, error) {
+	cut, err := c.withAgents(k)
 	res := c.Result()
+	res.Cut = &cut
+	return res, err
+}
+
+// withAgents describes a cut with its agents, but without their problems.
+func (c Cuts) withAgents(k *cutRecord) (hawser.Cut, error) {
 	cut := k.info()
 	for i := range k.agents {
-		cut.Agents = append(cut.Agents, hawser.CutAgent{Agent: k.agent(i), Number: k.agents[i].number})
+		kept, err := c.Inboxes.Kept(k.agent(i), k.revision)
+		if err != nil {
+			return hawser.Cut{}, err
+		}
+		cut.Agents = append(cut.Agents, hawser.CutAgent{Agent: k.agent(i), Number: k.agents[i].number, OmitsMessages: kept != nil && kept.Omitted})
 	}
-	res.Cut = &cut
-	return res
+	return cut, nil
 }
 
 // Apply deletes a cut. It checks, in this order: fields, generation, and that the cut exists.
@@ -216,6 +229,9 @@ func (d *DeleteCut) Apply(tx *table.Tx) (table.Result, error) {
 	for i, of := range k.agents {
 		a, err := c.Agent(k.agent(i))
 		if err != nil {
+			return table.Result{}, err
+		}
+		if err := c.Inboxes.Release(a.ID, k.revision); err != nil {
 			return table.Result{}, err
 		}
 		floor, err := c.Reclaimable(a)

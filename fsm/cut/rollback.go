@@ -10,6 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/txn"
@@ -23,6 +24,8 @@ type cutPlan struct {
 	// the limit of one command.
 	txns        []*table.Txn
 	abortEvents int
+	// pending is the volume of the inboxes to restore.
+	pending inbox.Volume
 }
 
 // cutStep is the rollback of one agent. The step is skipped if the agent cannot be rolled back.
@@ -32,6 +35,8 @@ type cutStep struct {
 	owner   string
 	txns    []string
 	problem string
+	// inbox is nil if the inbox stays as it is.
+	inbox *inbox.Rewind
 }
 
 // planCut collects everything that a rollback to a cut affects. It changes nothing, so that an
@@ -63,7 +68,7 @@ func (c Cuts) planCut(k *cutRecord) (*cutPlan, error) {
 			return nil, err
 		}
 	}
-	return p, nil
+	return p, c.planInboxes(k, p)
 }
 
 // cutProblem returns the reason why an agent cannot be rolled back to a version, or "" if it can.
@@ -140,13 +145,13 @@ func (p *cutPlan) check(name hawser.AgentID, leaveOut bool) error {
 
 // checkSize rejects a rollback that would emit too many events for one command. Each agent emits
 // two, for its new version and the end of its claim. Each transaction emits one per participant,
-// and the rollback itself emits one.
+// and the rollback itself emits one. checkSize also applies the limits of messages.
 func (p *cutPlan) checkSize(name hawser.AgentID) error {
 	if limit := maxCommandEvents - 1 - 2*p.size(); p.abortEvents > limit {
 		return hawser.Errorf(hawser.CodeRefused, "rollback", name.String(),
 			"the cut's agents are in undecided transactions with more than %d participants, the most that one rollback can abort; abort some transactions first (hawser txn abort)", limit)
 	}
-	return nil
+	return p.checkInboxes(name)
 }
 
 // Apply rolls the agents back. It checks, in this order: fields, generation, that the cut exists,
@@ -203,6 +208,9 @@ func (q *RollbackCut) execute(c Cuts, k *cutRecord, p *cutPlan) (table.Result, e
 		}
 	}
 	report := c.report(k, p)
+	if err := c.addWarnings(k, report); err != nil {
+		return table.Result{}, err
+	}
 	back := cutRollback{
 		nonce: q.Request.Nonce, revision: c.State.Revision, time: c.State.Time, leaveOut: q.LeaveOut, instance: q.Instance, reason: q.Reason,
 		made: make([]uint64, len(p.steps)),
@@ -251,6 +259,9 @@ func (q *RollbackCut) rollBack(c Cuts, s *cutStep, why string) (number uint64, e
 		return 0, table.OrDamaged(err, "version of agent "+s.a.ID.String())
 	}
 	rec.Kind, rec.Nonce, rec.Instance = hawser.RequestRollback, q.Request.Nonce, q.Instance
+	if err := c.resume(s, rec); err != nil {
+		return 0, err
+	}
 	s.a.WriteEpoch = 0
 	res, err := c.AddVersion(s.a, rec, false)
 	if err != nil {
@@ -280,6 +291,9 @@ func (c Cuts) report(k *cutRecord, p *cutPlan) *hawser.RollbackReport {
 		r.Agents[i] = hawser.AgentRollback{
 			Agent: s.a.ID, Number: s.number, Head: s.a.Live, Epoch: s.a.Epoch, Owner: s.owner, Txns: s.txns, Problem: s.problem,
 		}
+		if s.inbox != nil {
+			r.Agents[i].Returned, r.Agents[i].Withdrawn = s.inbox.Returned(), s.inbox.Withdrawn()
+		}
 	}
 	return r
 }
@@ -308,5 +322,5 @@ func (q *RollbackCut) repeat(c Cuts, k *cutRecord, back *cutRollback) (table.Res
 		}
 	}
 	res.Rollback = r
-	return res, nil
+	return res, c.addWarnings(k, r)
 }

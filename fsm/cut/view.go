@@ -29,9 +29,12 @@ func (c Cuts) Info(name hawser.AgentID) (hawser.Cut, error) {
 	if err != nil {
 		return hawser.Cut{}, err
 	}
-	cut := k.info()
-	for i := range k.agents {
-		of := hawser.CutAgent{Agent: k.agent(i), Number: k.agents[i].number}
+	cut, err := c.withAgents(k)
+	if err != nil {
+		return hawser.Cut{}, err
+	}
+	for i := range cut.Agents {
+		of := &cut.Agents[i]
 		a, err := c.Agent(of.Agent)
 		if err == nil {
 			of.Problem, err = c.cutProblem(a, of.Number)
@@ -39,7 +42,6 @@ func (c Cuts) Info(name hawser.AgentID) (hawser.Cut, error) {
 		if err != nil {
 			return hawser.Cut{}, err
 		}
-		cut.Agents = append(cut.Agents, of)
 	}
 	return cut, nil
 }
@@ -96,5 +98,6 @@ func (c Cuts) Plan(name hawser.AgentID) (hawser.RollbackReport, error) {
 	if refusal := p.checkSize(name); refusal != nil {
 		r.Problem = refusal.Error()
 	}
-	return *r, nil
+	err = c.addWarnings(k, r)
+	return *r, err
 }

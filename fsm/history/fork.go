@@ -88,6 +88,9 @@ func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {
 	if err := c.Journals.Inherit(a, q.Source, rec.Origin.Number); err != nil {
 		return table.Result{}, err
 	}
+	if err := c.Inboxes.Inherit(a.ID, q.Source); err != nil {
+		return table.Result{}, err
+	}
 	return c.AddVersion(a, rec, false)
 }
 

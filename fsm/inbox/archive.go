@@ -96,7 +96,7 @@ func (x *exporter) close() error {
 	if x.box == nil {
 		return nil
 	}
-	return x.yield(&snapshot.Inbox{ID: x.id, Last: x.box.last})
+	return x.yield(&snapshot.Inbox{ID: x.id, Last: x.box.last, Reset: x.box.reset})
 }
 
 func exportSession(key, value []byte, yield func(snapshot.Item) error) error {
@@ -146,7 +146,7 @@ func (c Inboxes) ExportChanged(key []byte, put increment.Put) error {
 	case value == nil:
 		return put(increment.InboxKey(id), users)
 	}
-	return put(increment.InboxKey(id), users, &snapshot.Inbox{ID: id, Last: box.last})
+	return put(increment.InboxKey(id), users, &snapshot.Inbox{ID: id, Last: box.last, Reset: box.reset})
 }
 
 func (c Inboxes) exportChangedMessage(ref hawser.VersionRef, value []byte, put increment.Put) error {
@@ -189,7 +189,7 @@ func (c Inboxes) ImportInbox(item *snapshot.Inbox) (refusal, err error) {
 	if item.Last < box.last {
 		return fmt.Errorf("the inbox of %q ends with message %d and has message %d", item.ID, item.Last, box.last), nil
 	}
-	if box.last = item.Last; box.count == 0 {
+	if box.last, box.reset = item.Last, item.Reset; box.count == 0 {
 		box.first = box.last + 1
 	}
 	c.putInbox(item.ID, box)
@@ -202,10 +202,7 @@ func (c Inboxes) ImportMessage(item *snapshot.Message) (refusal, err error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &messageRecord{
-		sent: item.SentAt.UnixNano(), revision: uint64(item.Revision), from: item.From.Agent.Name, version: item.From.Number, id: item.ID,
-		instance: item.Instance, labels: item.Labels, payload: item.Payload,
-	}
+	m := recordOf(item)
 	refusal = checkMessage("import", item.Agent, m.labels, m.payload)
 	switch {
 	case refusal != nil:
@@ -224,6 +221,13 @@ func (c Inboxes) ImportMessage(item *snapshot.Message) (refusal, err error) {
 	c.Put(messageKey(item.Agent, item.Number), table.Encode(nil, m))
 	c.putInbox(item.Agent, box)
 	return nil, nil
+}
+
+func recordOf(item *snapshot.Message) *messageRecord {
+	return &messageRecord{
+		sent: item.SentAt.UnixNano(), revision: uint64(item.Revision), from: item.From.Agent.Name, version: item.From.Number, id: item.ID,
+		instance: item.Instance, labels: item.Labels, payload: item.Payload,
+	}
 }
 
 // ImportSession restores a session so that its sender can continue. The session counts as used now.

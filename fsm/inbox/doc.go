@@ -8,6 +8,10 @@
 // atomically with its new version. A save consumes messages in the same way ([Inboxes.Move]), which
 // removes them. An operator can remove a message without a save by using [DropMessage].
 //
+// From [table.Level7] on, a cut keeps a copy of its agents' pending messages (kept.go), from which a
+// rollback restores their inboxes (rewind.go). A question is delivered again if a delete or such a
+// rollback has removed both it and its answer (question.go).
+//
 // Messages of a deleted agent remain until [Inboxes.Reclaim] has removed them, a few at a time. The
 // package has no clock except the time of log entries. The leader lists expired sessions
 // ([Inboxes.ExpiredSessions]) and proposes [ExpireSessions].

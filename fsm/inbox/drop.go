@@ -47,6 +47,9 @@ func (d *DropMessage) Apply(tx *table.Tx) (table.Result, error) {
 		return c.RefuseOr(refusal, err)
 	}
 	c.Revise()
+	if err := c.markDropped(d.Agent, d.Number); err != nil {
+		return table.Result{}, err
+	}
 	if err := c.consume(d.Agent, []uint64{d.Number}, 0); err != nil {
 		return table.Result{}, err
 	}

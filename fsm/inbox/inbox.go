@@ -5,6 +5,7 @@ package inbox
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 
@@ -38,12 +39,19 @@ type inboxRecord struct {
 	// Messages with numbers up to floor were deleted with their agent. The storage of messages with
 	// numbers up to cleared has been freed. Invariant: cleared <= floor < first <= last+1.
 	floor, cleared uint64
+	// reset is the revision of the last rollback to a cut, or 0. It is stored from
+	// [table.Level7] on.
+	reset uint64
 }
 
 // Fields implements [table.Record].
 func (r *inboxRecord) Fields(f *table.Fields) {
 	f.Format()
 	f.Uint(&r.last, &r.first, &r.count, &r.bytes, &r.floor, &r.cleared)
+	if f.More(r.reset != 0) {
+		f.Uint(&r.reset)
+		f.Check(r.reset != 0)
+	}
 	f.Check(r.cleared <= r.floor && r.floor < r.first && r.first <= r.last+1 && r.count <= r.last+1-r.first)
 }
 
@@ -109,6 +117,10 @@ func (m *messageRecord) sender(namespace string) hawser.VersionRef {
 	}
 	return hawser.VersionRef{Agent: hawser.AgentID{Namespace: namespace, Name: m.from}, Number: m.version}
 }
+
+// senderName returns the name of the agent that sent the message, or "". In the questions of Python
+// and TypeScript before 0.6.0, only a label names it.
+func (m *messageRecord) senderName() string { return cmp.Or(m.from, m.labels[hawser.LabelAnswerTo]) }
 
 func inboxKey(id hawser.AgentID) []byte { return table.AgentKey(nil, table.PrefixInbox, id) }
 
@@ -206,6 +218,36 @@ func (c Inboxes) message(id hawser.AgentID, number uint64) (*messageRecord, erro
 	return m, nil
 }
 
+// numbered is a stored message with its number.
+type numbered struct {
+	*messageRecord
+	number uint64
+	// value is the encoded record.
+	value []byte
+}
+
+// scan calls yield with an agent's messages in [lower, upper), until yield returns false. Each key ends
+// with the message's number. yield must not write, and must not retain the payload or the value.
+func (c Inboxes) scan(id hawser.AgentID, lower, upper []byte, yield func(numbered) bool) error {
+	return c.Scan(lower, upper, func(key, value []byte) (bool, error) {
+		number := binary.BigEndian.Uint64(key[len(key)-8:])
+		m, err := table.Parse[messageRecord](value)
+		if err != nil {
+			return false, table.DamagedKey("message", id, number)
+		}
+		return yield(numbered{m, number, value}), nil
+	})
+}
+
+// scanPending is like scan for the messages in an agent's inbox.
+func (c Inboxes) scanPending(id hawser.AgentID, yield func(numbered) bool) error {
+	box, err := c.inbox(id)
+	if err != nil || box.count == 0 {
+		return err
+	}
+	return c.scan(id, messageKey(id, box.first), messageKey(id, box.last+1), yield)
+}
+
 // checkDelivery checks that an agent exists and that its inbox has capacity for count messages with
 // a total of size bytes. The agent need not be writable, and need not exist if create is set.
 func (c Inboxes) checkDelivery(op string, id hawser.AgentID, count, size uint64, create bool) (refusal, err error) {
@@ -241,7 +283,7 @@ func (c Inboxes) deliver(id hawser.AgentID, m *messageRecord) (number uint64, er
 	c.PutListed(messageKey(id, box.last), table.Encode(nil, m))
 	c.putInbox(id, box)
 	c.Emit(hawser.Event{Kind: hawser.EventMessageSent, Name: id, Number: box.last, Size: int64(len(m.payload)), Instance: m.instance})
-	return box.last, nil
+	return box.last, c.noteSent(id, m)
 }
 
 // checkConsume checks that the given messages, in ascending order, are in the inbox.
@@ -284,6 +326,9 @@ func (c Inboxes) consume(id hawser.AgentID, numbers []uint64, token uint64) erro
 		}
 		box.count, box.bytes = box.count-1, box.bytes-m.size()
 		c.Drop(messageKey(id, n))
+		if err := c.noteReceived(id, m); err != nil {
+			return err
+		}
 	}
 	if numbers[0] == box.first {
 		if box.first, err = c.oldest(id, box); err != nil {
@@ -321,8 +366,11 @@ func (c Inboxes) oldest(id hawser.AgentID, box inboxRecord) (uint64, error) {
 }
 
 // Empty empties the inbox of a deleted agent in constant time. [Inboxes.Reclaim] removes the
-// messages later.
+// messages later. The copies that cuts keep are removed at once.
 func (c Inboxes) Empty(id hawser.AgentID) error {
+	if err := c.releaseAll(id); err != nil {
+		return err
+	}
 	box, err := c.inbox(id)
 	if err != nil || box.count == 0 {
 		return err
@@ -330,6 +378,32 @@ func (c Inboxes) Empty(id hawser.AgentID) error {
 	box.floor, box.first, box.count, box.bytes = box.last, box.last+1, 0, 0
 	c.putInbox(id, box)
 	c.MarkGarbage(id, true)
+	return nil
+}
+
+// Inherit makes a fork's message numbers continue after those of its source, from [table.Level7] on.
+// The fork inherits the source's effects, whose ids may contain such numbers.
+func (c Inboxes) Inherit(fork, source hawser.AgentID) error {
+	if c.State.Level < table.Level7 {
+		return nil
+	}
+	box, err := c.inbox(source)
+	if err != nil {
+		return err
+	}
+	return c.StartAfter(fork, box.last)
+}
+
+// StartAfter ensures that an agent's next message gets a number above last.
+func (c Inboxes) StartAfter(id hawser.AgentID, last uint64) error {
+	box, err := c.inbox(id)
+	if err != nil || box.last >= last {
+		return err
+	}
+	if box.last = last; box.count == 0 {
+		box.first = last + 1
+	}
+	c.putInbox(id, box)
 	return nil
 }
 

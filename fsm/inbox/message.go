@@ -121,6 +121,9 @@ func (s *SendMessage) Send(tx *table.Tx, create func(instance string) (refusal, 
 		return table.Result{}, err
 	}
 	digest := s.digest()
+	if refusal, err := c.reconcile(s, session, digest); err != nil || refusal != nil {
+		return c.RefuseOr(refusal, err)
+	}
 	refuse := func(code hawser.Code, format string, args ...any) (table.Result, error) {
 		return c.Refuse(hawser.Errorf(code, "send", s.ID.Session.String(), format, args...))
 	}
@@ -159,10 +162,15 @@ func (s *SendMessage) Send(tx *table.Tx, create func(instance string) (refusal, 
 	if err != nil {
 		return table.Result{}, err
 	}
+	c.recordSent(s, session, digest, number)
+	return c.sent(s, session), nil
+}
+
+// recordSent stores that s is the last message of its session, and has the given number in its inbox.
+func (c Inboxes) recordSent(s *SendMessage, session *sessionRecord, digest hawser.Hash, number uint64) {
 	session.sequence, session.digest, session.touched = s.ID.Sequence, digest, c.State.Time
 	session.agent, session.number, session.revision, session.sent = s.Agent.Name, number, c.State.Revision, c.State.Time
 	c.putSession(s.Agent.Namespace, s.ID.Session, session)
-	return c.sent(s, session), nil
 }
 
 // sentFrom returns the version number of the sending agent, or 0 if no agent sends the message. It

@@ -34,11 +34,11 @@ const (
 	never = math.MaxInt64
 )
 
-// IsFinished reports whether a version marks its agent as finished. A rollback or a fork is never
-// finished, because the agent is meant to resume from it. A cancelled run is not finished until its
-// cleanup has ended. level is the cluster's feature level.
+// IsFinished reports whether a version marks its agent as finished. A fork or a rollback of one
+// agent is never finished, because the agent is meant to run from it. A cancelled run is not finished
+// until its cleanup has ended. level is the cluster's feature level.
 func IsFinished(v *table.VersionRecord, level uint32) bool {
-	return v.Labels["hawser.finished"] != "" && v.Origin.IsZero() && !needsCleanup(v.Labels, level)
+	return v.Labels["hawser.finished"] != "" && (v.Origin.IsZero() || v.Resumes != 0) && !needsCleanup(v.Labels, level)
 }
 
 // rules holds the queue settings that an agent's labels specify.

@@ -60,7 +60,7 @@ type Position struct {
 func isArchived(key []byte) bool {
 	switch key[0] {
 	case PrefixAgent, PrefixTombstone, PrefixChain, PrefixTrash, PrefixFloor, PrefixPolicy,
-		PrefixInbox, PrefixSession, PrefixJournal, PrefixTxn, PrefixPast, PrefixCut, PrefixTxnLogHeader, PrefixTxnLog:
+		PrefixInbox, PrefixSession, PrefixJournal, PrefixTxn, PrefixPast, PrefixCut, PrefixKept, PrefixTxnLogHeader, PrefixTxnLog:
 		return true
 	case PrefixSegment:
 		return len(key) >= ContentKeyLen

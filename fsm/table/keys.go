@@ -64,6 +64,9 @@ import (
 //	C ns 0 name              cut
 //	G ns 0 name              trash: deleted agents with this name that can be undeleted
 //	E segment position       content of a removed version, to be erased
+//	K ns 0 name              the cuts that contain an agent, and what they keep of its inbox
+//	K ns 0 name 0 revision number
+//	                         message that was pending at the cut with this revision
 //	L                        index of tags; see package tag
 //	M ns                     size of a namespace's metrics
 //	M ns 0 name              counters and anomalies of an agent's metrics
@@ -116,6 +119,7 @@ const (
 	PrefixCut       = 'C'
 	PrefixErasure   = 'E'
 	PrefixTrash     = 'G'
+	PrefixKept      = 'K'
 	PrefixTag       = 'L'
 	PrefixMetric    = 'M'
 	PrefixPast      = 'P'

@@ -52,6 +52,8 @@ type VersionRecord struct {
 	Moved []byte
 	// Tags holds the agent's tags as of this version, from [Level5] on.
 	Tags Tags
+	// Resumes is [hawser.Version.Resumes]. It is stored from [Level7] on.
+	Resumes uint64
 }
 
 // MaxCuts limits the cuts of a namespace, and therefore of a version. It is frozen at [Level1].
@@ -97,14 +99,18 @@ func (c *VersionRecord) Head(f *Fields) {
 }
 
 func (c *VersionRecord) optionalFields(f *Fields) {
-	hasOrigin, hasTags := !c.Origin.IsZero(), !c.Tags.IsEmpty()
-	if Flags(f, &hasOrigin, &hasTags); hasOrigin {
+	hasOrigin, hasTags, resumes := !c.Origin.IsZero(), !c.Tags.IsEmpty(), c.Resumes != 0
+	if Flags(f, &hasOrigin, &hasTags, &resumes); hasOrigin {
 		f.Ref(&c.Origin)
 		f.Check(!c.Origin.IsZero())
 	}
 	if hasTags {
 		c.Tags.Fields(f)
 		f.Check(!c.Tags.IsEmpty())
+	}
+	if resumes {
+		f.Uint(&c.Resumes)
+		f.Check(c.Resumes != 0)
 	}
 }
 
@@ -124,7 +130,7 @@ func (c *VersionRecord) Version(id hawser.AgentID) hawser.Version {
 		Instance: c.Instance, Labels: c.Labels, ContentType: c.ContentType, Schema: c.Schema,
 		CreatedAt: Unix(c.Created), Revision: c.Revision, State: c.State, StoredSize: int64(c.Stored),
 		Origin: c.Origin, DerivedFrom: c.Derived, Pinned: c.Pinned, Txn: c.Txn, MovedMessages: len(c.Moved) > 0,
-		Tags: c.Tags.List, Order: c.Tags.Order,
+		Tags: c.Tags.List, Order: c.Tags.Order, Resumes: c.Resumes,
 	}
 }
 

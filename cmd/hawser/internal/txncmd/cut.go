@@ -28,8 +28,8 @@ func cutCreateCommand(env *cmdutil.Env) *cli.Command {
 		Name: "create", Usage: "record the current versions of several agents", ArgsUsage: "NAME [AGENT...]",
 		Description: `The agents can keep working, because the cut records their versions at one
 revision. Each AGENT must have a version; --prefix skips agents without one. Retention
-keeps these versions until the cut is deleted. If the cut already exists with the same
-agents and label, the command prints it and changes nothing.
+keeps these versions, and the cut keeps the pending messages, until it is deleted. If the cut
+already exists with the same agents and label, the command prints it and changes nothing.
 
 Examples:
    hawser cut create before-upgrade --prefix crew --label "before v2"
@@ -105,6 +105,11 @@ func cutShowCommand(env *cmdutil.Env) *cli.Command {
 
 // PrintCut prints a cut, as JSON or as tables.
 func PrintCut(env *cmdutil.Env, c *cli.Context, cut hawser.Cut) error {
+	for _, a := range cut.Agents {
+		if a.OmitsMessages {
+			cmdutil.Notef(env.Stderr, "hawser: warning: the cut could not keep the pending messages of %q; delete older cuts, or create the cut when fewer messages are pending\n", a.Agent.Name)
+		}
+	}
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(jsonview.OfCut(cut))
 	}
@@ -134,7 +139,9 @@ func cutRollbackCommand(env *cmdutil.Env) *cli.Command {
 		Name: "rollback", Usage: "atomically roll back all agents of a cut", ArgsUsage: "NAME",
 		Description: `Each agent gets a new version with the content of its version in the cut. The agent's
 undecided transactions are aborted, its claim ends and its epoch increases, so that no earlier
-worker can write. If any agent cannot be rolled back, nothing changes. Try --dry-run first.
+worker can write. Messages that were pending at the cut return, and those that the agents have
+sent to each other since disappear. Warnings name the work that cannot be undone. If any agent
+cannot be rolled back, nothing changes. Try --dry-run first.
 
 Examples:
    hawser cut rollback before-upgrade --dry-run
@@ -188,6 +195,11 @@ func printRollback(env *cmdutil.Env, c *cli.Context, r hawser.RollbackReport) er
 	if err := t.Write(env.Stdout); err != nil {
 		return err
 	}
+	for _, line := range rollbackNotes(r) {
+		if err := env.Printf("%s\n", cmdutil.Escape(line)); err != nil {
+			return err
+		}
+	}
 	summary := fmt.Sprintf("%s of %d rolled back to %s at revision %d", cmdutil.Plural(done, "agent"), len(r.Agents), r.Cut.Name, r.Revision)
 	switch {
 	case r.DryRun && r.Problem != "":
@@ -200,6 +212,27 @@ func printRollback(env *cmdutil.Env, c *cli.Context, r hawser.RollbackReport) er
 		summary += " by an earlier attempt of this request"
 	}
 	return env.Printf("%s\n", cmdutil.Escape(summary))
+}
+
+// rollbackNotes describes the changes of inboxes, and then the work that the rollback cannot undo.
+func rollbackNotes(r hawser.RollbackReport) (lines []string) {
+	for _, a := range r.Agents {
+		if a.Returned+a.Withdrawn > 0 {
+			lines = append(lines, fmt.Sprintf("inbox of %s: %d returned, %d withdrawn", a.Agent.Name, a.Returned, a.Withdrawn))
+		}
+	}
+	for _, a := range r.Agents {
+		for _, warning := range a.Warnings {
+			lines = append(lines, fmt.Sprintf("warning: %s: %s", a.Agent.Name, warning))
+		}
+	}
+	for _, id := range r.Newer {
+		lines = append(lines, fmt.Sprintf("warning: %s: it did not exist at the cut, and stays as it is", id.Name))
+	}
+	if len(r.Newer) == hawser.MaxCutAgents {
+		lines = append(lines, "warning: more agents may have been created since the cut")
+	}
+	return lines
 }
 
 func cutDeleteCommand(env *cmdutil.Env) *cli.Command {

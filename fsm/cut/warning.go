@@ -1,0 +1,173 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cut
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/txnlog"
+	"github.com/hawserdb/hawser/txn"
+)
+
+// maxExaminedTxns limits the entries of the transaction log that one report reads.
+const maxExaminedTxns = 50_000
+
+// leftovers finds the work that a rollback cannot undo. Its warnings name no other agent, because the
+// reader may lack access to that agent.
+type leftovers struct {
+	Cuts
+	cut *cutRecord
+	// members contains the names of the agents that are rolled back.
+	members map[string]bool
+}
+
+// addWarnings adds the work that the rollback cannot undo to report r. It also works after the rollback,
+// so that a retry gets the warnings too.
+func (c Cuts) addWarnings(k *cutRecord, r *hawser.RollbackReport) (err error) {
+	l := leftovers{Cuts: c, cut: k, members: map[string]bool{}}
+	for _, a := range r.Agents {
+		if a.Problem == "" {
+			l.members[a.Agent.Name] = true
+		}
+	}
+	for i := range r.Agents {
+		a := &r.Agents[i]
+		if a.Problem != "" {
+			continue
+		}
+		for _, find := range []func(*hawser.AgentRollback) error{l.messages, l.effects, l.transactions} {
+			if err := find(a); err != nil {
+				return err
+			}
+		}
+	}
+	r.Newer, err = l.newer()
+	return err
+}
+
+func warnIf(applies bool, a *hawser.AgentRollback, warning string) {
+	if applies {
+		a.Warnings = append(a.Warnings, warning)
+	}
+}
+
+func (l leftovers) messages(a *hawser.AgentRollback) error {
+	kept, err := l.Inboxes.Kept(a.Agent, l.cut.revision)
+	if err != nil {
+		return err
+	}
+	isWhole, err := l.Inboxes.IsWhole(a.Agent, l.cut.revision)
+	if err != nil {
+		return err
+	}
+	mayHaveConsumed, err := l.Inboxes.MayHaveConsumed(a.Agent)
+	if err != nil {
+		return err
+	}
+	pending, err := l.Inboxes.Pending(a.Agent)
+	if err != nil {
+		return err
+	}
+	agent, err := l.Agent(a.Agent)
+	if err != nil {
+		return err
+	}
+	hasChanged := agent.Head > max(a.Number, a.Made) || a.Made > a.Number+1 // a save or a delete has used a number
+	warnIf(!isWhole && hasChanged && mayHaveConsumed, a, "it may have lost messages, because the cut has no copy of its inbox")
+	warnIf(l.State.Level < table.Level7 && pending.Count > 0, a, "its inbox may contain messages of the undone work, because the cluster's upgrade is not finished")
+	warnIf(kept != nil && kept.Received, a, "it has consumed later messages from outside the cut, which are not delivered again")
+	warnIf(kept != nil && kept.Sent, a, "it has sent messages to agents outside the cut, which are not recalled")
+	warnIf(hasChanged && len(l.members) < len(l.cut.agents), a, "any messages that it has exchanged with the agents that are left out are not undone")
+	return nil
+}
+
+func (l leftovers) effects(a *hawser.AgentRollback) error {
+	agent, err := l.Agent(a.Agent)
+	if err != nil {
+		return err
+	}
+	atCut := agent.AgentRecord
+	atCut.Live = a.Number
+	hasEffects, err := l.Journals.Unsaved(&atCut)
+	warnIf(hasEffects, a, "it has effects that its state at the cut lacks; they are not undone, and run again if the agent gives them other ids")
+	return err
+}
+
+func (l leftovers) transactions(a *hawser.AgentRollback) error {
+	log, err := txnlog.Open(l.Tx, a.Agent.Namespace)
+	if err != nil {
+		return err
+	}
+	var external, shared []string
+	left := maxExaminedTxns / len(l.members)
+	q := txnlog.Query{After: txnlog.PositionAt(l.cut.created), Before: txnlog.PositionAt(math.MaxInt64), Agent: a.Agent.Name}
+	err = log.Scan(q, func(t *table.TxnRecord) (bool, error) {
+		if left--; t.State != hawser.TxnCommitted || t.DecidedRev < l.cut.revision {
+			return left >= 0, nil
+		}
+		if slices.ContainsFunc(t.Participants, func(p txn.Participant) bool { return p.Agent == a.Agent && !p.Quiet }) {
+			external = append(external, t.ID.ID)
+		}
+		if slices.ContainsFunc(t.Participants, func(p txn.Participant) bool { return !l.members[p.Agent.Name] }) {
+			shared = append(shared, t.ID.ID)
+		}
+		return left >= 0, nil
+	})
+	if err != nil {
+		return err
+	}
+	warnIf(len(external) > 0, a, "its work outside Hawser, such as in a database, is not undone for "+nameTxns(external))
+	warnIf(len(shared) > 0, a, "participants that are not rolled back keep their part of "+nameTxns(shared))
+	isUnknown, err := l.mayHaveUnlogged(a, log)
+	warnIf(isUnknown || left < 0, a, "not all of its transactions could be checked; their work in a database or in agents outside the cut is not undone")
+	return err
+}
+
+// mayHaveUnlogged reports whether the log may lack commits of an agent that followed the cut.
+func (l leftovers) mayHaveUnlogged(a *hawser.AgentRollback, log txnlog.Log) (bool, error) {
+	kept, err := l.Inboxes.Kept(a.Agent, l.cut.revision)
+	if err != nil || a.Head == a.Number {
+		return false, err
+	}
+	if kept != nil { // the cluster already logged its decisions at the cut
+		isExpired := log.Since > l.cut.created && l.State.Time-l.cut.created > log.Keep
+		return isExpired || log.Evicted >= l.cut.created, nil
+	}
+	if a.Head < a.Number || a.Head-a.Number > uint64(maxExaminedTxns/len(l.members)) {
+		return true, nil
+	}
+	versions, err := l.Records(a.Agent, a.Number+1, a.Head)
+	return slices.ContainsFunc(versions, func(v *table.VersionRecord) bool { return v == nil || v.Txn != "" }), err
+}
+
+// nameTxns describes a list of transactions by its first id.
+func nameTxns(ids []string) string {
+	switch len(ids) {
+	case 0:
+		return ""
+	case 1:
+		return fmt.Sprintf("the transaction %q", ids[0])
+	}
+	return fmt.Sprintf("the transaction %q and %d more", ids[0], len(ids)-1)
+}
+
+// newer lists agents that the cut's prefix selects now, but did not select then.
+func (l leftovers) newer() (ids []hawser.AgentID, err error) {
+	if !l.cut.byPrefix {
+		return nil, nil
+	}
+	names, err := l.liveBelow(l.cut.name.Namespace, l.cut.prefix, 2*maxCutAgents)
+	for _, name := range names {
+		_, isInCut := slices.BinarySearchFunc(l.cut.agents, name, func(a cutAgent, name string) int { return strings.Compare(a.name, name) })
+		if !isInCut && len(ids) < maxCutAgents {
+			ids = append(ids, hawser.AgentID{Namespace: l.cut.name.Namespace, Name: name})
+		}
+	}
+	return ids, err
+}
