@@ -58,6 +58,7 @@ type position struct {
 	// delete, which also consumes a version number, and after a transaction.
 	seen uint64
 	// byTxns counts the versions that transactions have created since the agent's own last save.
+	// It also counts those that a rollback to a cut has undone or created.
 	byTxns uint64
 	// generation is the cluster generation to which the version numbers in the fields head and seen
 	// belong. It is 0 if the handle has observed no version.
@@ -160,7 +161,9 @@ func (a *Agent) adopt(ctx context.Context, v hawser.Version, generation hawser.G
 
 func positionAt(v hawser.Version, generation hawser.Generation) position {
 	p := position{head: v.Number, seen: v.Number, generation: generation, size: v.Size, schema: v.Schema, hasState: true}
-	if v.Txn == "" {
+	if v.Resumes != 0 {
+		p.byTxns = v.Number - v.Resumes
+	} else if v.Txn == "" {
 		return p
 	}
 	if own, err := strconv.ParseUint(v.Labels[labelLastSave], 10, 64); err == nil && own < v.Number {
@@ -315,10 +318,10 @@ func Finish() SaveOption {
 	})
 }
 
-// Finished reports whether a version was saved with [Finish]. A version created by a rollback or a
-// fork is never finished, because the agent is meant to resume from it.
+// Finished reports whether a version was saved with [Finish]. A fork or a rollback of one agent is
+// never finished, because the agent is meant to run from it. A rollback to a cut keeps the mark.
 func Finished(v hawser.Version) bool {
-	return v.Labels[labelFinished] != "" && v.Origin.IsZero()
+	return v.Labels[labelFinished] != "" && (v.Origin.IsZero() || v.Resumes != 0)
 }
 
 // Follow tracks an agent that another process owns. It yields the newest state, and yields again

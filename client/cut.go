@@ -104,6 +104,10 @@ func (c *Client) showCut(ctx context.Context, id hawser.AgentID) (cut hawser.Cut
 // transactions, ends the claim, increments the epoch if the agent was ever claimed, and appends a
 // version with the content of the one in the cut, even if the agent is already at that version.
 //
+// The agents continue as if they had stopped at the cut. Messages that were pending then return, and
+// those that the agents have sent to each other since disappear. Read the report's warnings: they name
+// the work that cannot be undone, such as messages to other agents.
+//
 // Afterward, the cluster rejects saves, votes and releases under the earlier claims, and saves
 // based on the earlier heads unless they use [Overwrite]. An instance that was waiting for an agent
 // gets it next, in the rolled-back state. Agents created after the cut are not affected.
@@ -163,7 +167,7 @@ func (c *Client) sendRollbackTo(ctx context.Context, id hawser.RequestID, repeat
 	}
 	return hawser.RollbackReport{
 		Cut: id.Agent, Repeated: resp.GetRepeated(), Revision: hawser.Revision(resp.GetHeader().GetRevision()), Time: resp.GetTime().AsTime(),
-		Agents: convert(resp.GetAgents(), wire.AgentRollbackFromProto),
+		Agents: convert(resp.GetAgents(), wire.AgentRollbackFromProto), Newer: wire.AgentsFromNode(resp.GetNewer()),
 	}, nil
 }
 
@@ -175,7 +179,7 @@ func (c *Client) planRollback(ctx context.Context, name hawser.AgentID) (hawser.
 	}
 	return hawser.RollbackReport{
 		Cut: name, DryRun: true, Revision: hawser.Revision(resp.GetHeader().GetRevision()), Time: resp.GetHeader().GetMachineTime().AsTime(),
-		Agents: convert(resp.GetAgents(), wire.AgentRollbackFromProto), Problem: resp.GetProblem(),
+		Agents: convert(resp.GetAgents(), wire.AgentRollbackFromProto), Newer: wire.AgentsFromNode(resp.GetNewer()), Problem: resp.GetProblem(),
 	}, nil
 }
 

@@ -91,7 +91,7 @@ type Drop struct {
 	Force bool
 }
 
-// DropMessage removes a message from the agent's inbox without a save. The cluster keeps no copy,
+// DropMessage removes a message from the agent's inbox without a save. Only a cut may keep a copy,
 // so read the message first with [Agent.Messages]. The call requires feature level 3.
 //
 // Errors: hawser.ErrMessageGone if the message is not in the inbox, hawser.ErrBusy while the agent

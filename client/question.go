@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -121,7 +122,9 @@ func (q *Questions) Outdated() bool { return q.base != q.claim.agent.position().
 // so that it returns an answer that arrived in time.
 //
 // The error matches hawser.ErrNotFound if no process runs the recipient and it does not exist or
-// has finished. Other errors are hawser.ErrOwnershipLost and the error of ctx.
+// has finished, and hawser.ErrRefused if an operator has dropped the question. Other errors are
+// hawser.ErrOwnershipLost and the error of ctx. A question that was deleted with its recipient is sent
+// again.
 func (q *Questions) Ask(ctx context.Context, agent string, question []byte, opts ...MessageOption) (answer hawser.Message, err error) {
 	m, err := q.message(agent, question, opts)
 	if err != nil {
@@ -166,9 +169,13 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 		err = q.claim.client().sendOnce(ctx, m, id.Session)
 	}
 	if err == nil {
-		answer, err = q.wait(ctx, m.to, id)
+		answer, err = q.wait(ctx, m, id)
 	}
-	if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+	if errors.Is(err, hawser.ErrRefused) { // end the failed question, so that it can be asked anew
+		_ = q.claim.client().closeSession(ctx, id.Session, 0) // if this fails, the next attempt ends it
+	}
+	// The recipient may have answered just before it finished, or just before the deadline.
+	if errors.Is(err, hawser.ErrNotFound) || err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		if arrived, ok := q.readAnswer(ctx, id); ok {
 			answer, err = arrived, nil
 		}
@@ -249,7 +256,7 @@ func (q *Questions) readAnswer(ctx context.Context, id hawser.MessageID) (hawser
 }
 
 // wait blocks until the answer to a sent question arrives.
-func (q *Questions) wait(ctx context.Context, to hawser.AgentID, id hawser.MessageID) (hawser.Message, error) {
+func (q *Questions) wait(ctx context.Context, question *outgoingMessage, id hawser.MessageID) (hawser.Message, error) {
 	end, err := stepping.BeginAnswerWait(ctx)
 	if err != nil {
 		return hawser.Message{}, err
@@ -261,7 +268,7 @@ func (q *Questions) wait(ctx context.Context, to hawser.AgentID, id hawser.Messa
 	defer cancel(nil)
 	watching.Go(func() {
 		for async.Sleep(ctx, recipientCheckInterval) {
-			if err := q.claim.client().checkRecipient(ctx, to); err != nil {
+			if err := q.claim.client().keepAsked(ctx, question, id); err != nil {
 				cancel(err)
 			}
 		}
@@ -357,6 +364,23 @@ type notRunningError struct{ error }
 
 func (notRunningError) Transient() bool { return true }
 func (e notRunningError) Unwrap() error { return e.error }
+
+// keepAsked sends a question again if its recipient has lost it. It returns an error if the question will
+// get no answer.
+func (c *Client) keepAsked(ctx context.Context, m *outgoingMessage, id hawser.MessageID) error {
+	if err := c.checkRecipient(ctx, m.to); err != nil {
+		return err
+	}
+	req := m.request(id, 0)
+	req.Check = true
+	switch _, err := hawserv1.NewMessagesClient(c.read("ask", m.to.String(), readOptions{})).Send(ctx, req); {
+	case errors.Is(err, hawser.ErrMessageGone):
+		return c.sendOnce(ctx, m, id.Session)
+	case errors.Is(err, hawser.ErrRefused):
+		return err
+	}
+	return nil // after any other error, the caller checks again later
+}
 
 // checkRecipient returns an error if the agent will never answer a question. That is the case if
 // the agent has no owner or waiter, and either does not exist or has finished. checkRecipient

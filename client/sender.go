@@ -123,6 +123,13 @@ func (m *outgoingMessage) digest() hawser.Hash {
 	return sha256.Sum256(b)
 }
 
+func (m *outgoingMessage) request(id hawser.MessageID, generation uint64) *hawserv1.SendRequest {
+	return &hawserv1.SendRequest{
+		Agent: wire.AgentToProto(m.to), Session: id.Session[:], Sequence: id.Sequence, Labels: m.labels, Payload: m.payload, Generation: generation,
+		From: m.from, Fence: m.fence, Create: m.create,
+	}
+}
+
 // send sends m as the next message of the session. The caller holds the sender's lock.
 func (s *Sender) send(ctx context.Context, m *outgoingMessage) (hawser.Message, error) {
 	digest := m.digest()
@@ -218,7 +225,7 @@ func (c *Client) closeSession(ctx context.Context, session hawser.SessionID, gen
 
 // sendOnce sends m as the only message of a session, and retries until m is sent or ctx ends.
 // Repeating the call, from any process, does not duplicate the message. If the session is already
-// closed, the message counts as sent.
+// closed, the cluster decides whether the message counts as sent.
 func (c *Client) sendOnce(ctx context.Context, m *outgoingMessage, session hawser.SessionID) error {
 	for attempts := 0; ; attempts++ {
 		if attempts > 0 || c.clock.now().IsZero() {
@@ -228,12 +235,11 @@ func (c *Client) sendOnce(ctx context.Context, m *outgoingMessage, session hawse
 		}
 		generation := c.generation.Load()
 		err := c.openSession(ctx, session, generation)
-		isClosed := errors.Is(err, hawser.ErrRequestExpired)
-		if err == nil {
+		if err == nil || errors.Is(err, hawser.ErrRequestExpired) {
 			_, err = c.sendMessage(ctx, m, hawser.MessageID{Session: session, Sequence: 1}, generation, false)
 		}
 		switch {
-		case err == nil, isClosed && attempts >= maxSessionOpens:
+		case err == nil:
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -248,10 +254,7 @@ func (c *Client) sendOnce(ctx context.Context, m *outgoingMessage, session hawse
 func (c *Client) sendMessage(
 	ctx context.Context, m *outgoingMessage, id hawser.MessageID, generation uint64, repeat bool,
 ) (hawser.Message, error) {
-	req := &hawserv1.SendRequest{
-		Agent: wire.AgentToProto(m.to), Session: id.Session[:], Sequence: id.Sequence, Labels: m.labels, Payload: m.payload, Generation: generation,
-		From: m.from, Fence: m.fence, Create: m.create,
-	}
+	req := m.request(id, generation)
 	cl := c.change("send", m.to.String())
 	cl.repeat, cl.bytes, cl.risk.needs, cl.throttled = repeat, len(m.payload), []hawser.AgentID{m.to}, true
 	cl.settledBy = notSent

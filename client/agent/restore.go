@@ -4,6 +4,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -157,7 +158,7 @@ func (r *runner[S]) begin(ctx context.Context) error {
 		a, err := r.client.Agent(r.cfg.Name).Show(ctx)
 		switch {
 		case err == nil, errors.Is(err, hawser.ErrNotFound):
-			r.isLater = func(v hawser.Version) bool { return v.Number > a.Head }
+			r.isLater = func(v hawser.Version) bool { return cmp.Or(v.Resumes, v.Number) > a.Head }
 		case ctx.Err() != nil || !transient.Is(err) || isReplaced(err):
 			return err
 		default:

@@ -6,7 +6,7 @@
 
 import { hex, join, sha256 } from "../base/bytes.js";
 import { HawserError, hasCode, invalid } from "../base/errors.js";
-import { finished, labelHeader } from "../base/version.js";
+import { isFinished, labelHeader } from "../base/version.js";
 import { type Encoded, encode } from "../codec/state.js";
 import { Agent, type Owned, type ReceiveOptions } from "../store/agent.js";
 import { answers, type Message } from "../store/message.js";
@@ -66,32 +66,58 @@ export class Questions {
     };
     const earlier = await find(0);
     if (earlier) return earlier;
-    await this.#checkAnswerer(to);
-    await this.#send(to, data, session);
-    const endWait = this.beginWait();
+    let endWait = () => {};
     try {
+      await this.#checkAnswerer(to);
+      await this.#send(to, data, session);
+      endWait = this.beginWait();
       for (let left = end - performance.now(); left > 0; left = end - performance.now()) {
         const answer = await find(Math.min(Math.ceil(left), pollInterval));
         if (answer) return answer;
-        if (performance.now() < end) await this.#checkAnswerer(to);
+        if (performance.now() < end) await this.#keepAsked(to, data, session);
       }
+    } catch (error) {
+      if (hasCode(error, "refused")) await this.#endSession(session); // so that the failed question can be asked anew
+      const answer = hasCode(error, "not_found") && (await find(0)); // the recipient may have answered just before it finished
+      if (answer) return answer;
+      throw error;
     } finally {
       endWait();
     }
     return find(0); // an answer may have arrived in time while this process was paused or disconnected
   }
 
-  /**
-   * Sends a question to the agent `to`. The cluster ignores the question if it was already sent in
-   * this `session`.
-   */
-  async #send(to: string, body: Encoded["data"], session: string): Promise<void> {
-    this.#sessions.add(session);
-    const headers = { "Hawser-Instance": this.#own.db.instance, ...labelHeader({ [answerTo]: this.#own.name }) };
+  /** Sends a question again if its recipient has lost it. Throws if the question will get no answer. */
+  async #keepAsked(to: string, body: Encoded["data"], session: string): Promise<void> {
+    await this.#checkAnswerer(to);
     try {
-      await this.#own.db.call("POST", `messages/${to}`, { query: { session, sequence: 1 }, headers, body, write: true });
+      await this.#send(to, body, session, { check: "true" });
+    } catch (error) {
+      if (hasCode(error, "message_gone")) await this.#send(to, body, session);
+      else if (hasCode(error, "refused")) throw error;
+      // After any other error, such as that of a node before 0.6.0, the caller checks again.
+    }
+  }
+
+  /**
+   * Sends a question to the agent `to`, or only checks it. The cluster ignores the question if it was
+   * already sent in this `session`.
+   */
+  async #send(to: string, body: Encoded["data"], session: string, mode: { check?: "true" } = {}): Promise<void> {
+    this.#sessions.add(session);
+    const headers = {
+      "Hawser-Instance": this.#own.db.instance,
+      ...this.#own.fence(),
+      ...labelHeader({ [answerTo]: this.#own.name }),
+    };
+    try {
+      await this.#own.db.call("POST", `messages/${to}`, { query: { session, sequence: 1, ...mode }, headers, body, write: true });
     } catch (error) {
       if (hasCode(error, "not_found")) throw absent(to, "the agent does not exist, and no process is running it");
+      if (hasCode(error, "fenced")) {
+        this.#own.hold.lose(error.detail);
+        this.#own.check();
+      }
       throw error;
     }
   }
@@ -102,7 +128,7 @@ export class Questions {
   async #checkAnswerer(to: string): Promise<void> {
     const { db } = this.#own;
     const newest = await new Agent(db, to).newest(); // an agent without a version may still have an owner
-    if (!newest || newest.origin || !(finished in newest.labels)) return;
+    if (!newest || !isFinished(newest)) return;
     const claim = (await db.call("GET", `claims/${to}`)).json() as { holders: unknown[]; waiters: unknown[] };
     if (claim.holders.length + claim.waiters.length === 0) throw absent(to, "the agent is done, and no process is running it");
   }
@@ -122,9 +148,12 @@ export class Questions {
     this.#seen.clear();
     const sessions = [...this.#sessions];
     this.#sessions.clear();
-    const call = { query: { namespace: undefined }, timeout: 1000 };
-    const end = (session: string) => this.#own.db.call("DELETE", `sessions/${session}`, call);
-    await Promise.allSettled(sessions.map(end)); // ignore failures, because an open session expires after a day
+    await Promise.all(sessions.map((session) => this.#endSession(session)));
+  }
+
+  async #endSession(session: string): Promise<void> {
+    // Ignore a failure, because an open session expires after a day.
+    await this.#own.db.call("DELETE", `sessions/${session}`, { timeout: 1000 }).catch(() => {});
   }
 }
 

@@ -6,7 +6,7 @@
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
 import { causes, isAbsent, isTransient, retryAfterMs } from "../base/transient.js";
-import { finished, type Version } from "../base/version.js";
+import { finished, isFinished, type Version } from "../base/version.js";
 import type { IfChanged } from "../codec/recorded.js";
 import { decode, type Encoded, encode } from "../codec/state.js";
 import { UnknownFields } from "../codec/unknown.js";
@@ -684,8 +684,8 @@ export class Runner<S> {
    * Reports whether the agent has finished since this process began to wait. With the option
    * `once`, an earlier finish also counts.
    */
-  #isFinished({ labels, origin, version }: Version, before: number): boolean {
-    return finished in labels && !origin && (this.options.once || version > before);
+  #isFinished(newest: Version, before: number): boolean {
+    return isFinished(newest) && (this.options.once || (newest.resumes ?? newest.version) > before);
   }
 
   /**

@@ -40,6 +40,8 @@ export interface Version extends VersionRef {
   state: "live" | "gone" | "bad";
   /** The version that a fork or a rollback copied. */
   origin?: VersionRef;
+  /** After a rollback to a cut, the version from which the agent continues. */
+  resumes?: number;
   /** The id of the transaction that created the version, if any. */
   txn?: string;
   /** The agent's tags as of this version, sorted. It is missing if there are none. */
@@ -126,3 +128,8 @@ export function labelFilter(labels: Record<string, string> = {}): { label: strin
  * version that was not created by a transaction.
  */
 export const lastSave = "hawser.last-save";
+
+/** Reports whether a version marks its agent as done. A fork or a plain rollback does not. */
+export function isFinished({ labels, origin, resumes }: Version): boolean {
+  return finished in labels && (!origin || Boolean(resumes));
+}

@@ -583,12 +583,13 @@ export class Owned extends Agent {
     this.hold = held;
     this.signal = held.signal;
     this.stop = held.signal;
-    this.byTxn = [this.head, Number(held.version?.txn && held.version.labels[lastSave]) || this.head];
+    const { txn, resumes, labels } = held.version ?? {};
+    this.byTxn = [this.head, Number((txn || resumes) && labels?.[lastSave]) || resumes || this.head];
   }
 
   /**
    * @internal The number of the newest version that was not created by a transaction. It stays the
-   *   same when a step is retried.
+   *   same when a step is retried, also after a rollback to a cut.
    */
   get lastSave(): number {
     return this.byTxn[0] === this.head ? this.byTxn[1] : this.head;

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { HawserError, hasCode } from "../base/errors.js";
-import { finished, type Version } from "../base/version.js";
+import { finished, isFinished, type Version } from "../base/version.js";
 import { queueLabel } from "../base/wake.js";
 import { decode, type Encoded, encode, isJson, isSame } from "../codec/state.js";
 import { Agent, type LoadOptions } from "./agent.js";
@@ -111,10 +111,11 @@ async function loadedVersion(agent: Agent): Promise<Version> {
 }
 
 /** Returns the labels of a version, except those that would gain an effect in a new save. */
-function keptLabels({ labels, origin }: Version): Record<string, string> {
+function keptLabels(version: Version): Record<string, string> {
+  const { labels, origin } = version;
   const dropped = [archiveLabel];
   // A rollback or a fork is neither finished nor running.
-  if (origin) dropped.push(finished);
+  if (!isFinished(version)) dropped.push(finished);
   if (origin && leaseLabel in labels) dropped.push(leaseLabel, queueLabel);
   return Object.fromEntries(Object.entries(labels).filter(([key]) => !dropped.includes(key)));
 }

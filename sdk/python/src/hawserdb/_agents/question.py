@@ -16,9 +16,9 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from .._base.errors import HawserError, Invalid, NotFound
+from .._base.errors import Fenced, HawserError, Invalid, NotFound
 from .._base.monotonic import now
-from .._base.version import FINISHED, header_of
+from .._base.version import header_of, is_finished
 from .._codec import state as _state
 from .._store.agent import Owned
 from .._store.message import ANSWER_TO, ANSWERS, Message
@@ -79,29 +79,54 @@ class Questions:
         answer = await find(0)
         if answer:
             return answer
-        self._check_answerer(to)
-        self._send(to, payload, session)
-        with self.waiting():
-            while (remaining := end - now()) > 0:
-                answer = await find(min(remaining, POLL_INTERVAL, own._poll))
-                if answer:
-                    return answer
-                if now() < end:
-                    self._check_answerer(to)
+        try:
+            self._check_answerer(to)
+            self._send(to, payload, session)
+            with self.waiting():
+                while (remaining := end - now()) > 0:
+                    answer = await find(min(remaining, POLL_INTERVAL, own._poll))
+                    if answer:
+                        return answer
+                    if now() < end:
+                        self._keep_asked(to, payload, session)
+        except HawserError as error:
+            if error.code == "refused":  # end the failed question, so that it can be asked anew
+                self._end_session(session)
+            # The recipient may have answered just before it finished.
+            if isinstance(error, NotFound) and (answer := await find(0)):
+                return answer
+            raise
         # An answer may have arrived in time while this process was paused or disconnected.
         return await find(0)
 
-    def _send(self, to: str, payload: bytes, session: str) -> None:
-        """Send a question. The session id deduplicates a question that was already sent."""
+    def _keep_asked(self, to: str, payload: bytes, session: str) -> None:
+        """Send a question again if its recipient has lost it. Raise if it will get no answer."""
+        self._check_answerer(to)
+        try:
+            self._send(to, payload, session, check=True)
+        except HawserError as error:
+            if error.code == "message_gone":
+                self._send(to, payload, session)
+            elif error.code == "refused":
+                raise
+            # After any other error, such as that of a node before 0.6.0, the caller checks again.
+
+    def _send(self, to: str, payload: bytes, session: str, *, check: bool = False) -> None:
+        """Send a question, or only check it. The session id deduplicates the question."""
         headers = {
             "Hawser-Instance": self._own._db.instance,
+            **self._own._fence(),
             **header_of({ANSWER_TO: self._own.name}),
         }
-        query = {"session": session, "sequence": 1}
+        query = {"session": session, "sequence": 1, **({"check": "true"} if check else {})}
         try:
             self._own._db.call(
                 "POST", "messages/" + to, query=query, headers=headers, body=payload, write=True
             )
+        except Fenced as error:
+            self._own.hold._lose(error.detail)
+            self._own.hold.check()
+            raise
         except NotFound as error:
             raise _no_recipient(
                 to, "the agent does not exist, and no process is running it"
@@ -114,7 +139,7 @@ class Questions:
             newest = db.agent(to).show().version
         except NotFound:
             return  # the agent may have an owner; otherwise sending to it fails
-        if newest and FINISHED in newest.labels and newest.origin is None:
+        if newest and is_finished(newest):
             claim = db.call("GET", "claims/" + to).json()
             if not claim["holders"] and not claim["waiters"]:
                 raise _no_recipient(to, "the agent is done, and no process is running it")
@@ -129,8 +154,11 @@ class Questions:
         self._answered.clear()
         self._seen.clear()
         while self._sessions:
-            with contextlib.suppress(HawserError):  # on failure, the session expires after a day
-                self._own._db.call("DELETE", "sessions/" + self._sessions.pop(), timeout=1)
+            self._end_session(self._sessions.pop())
+
+    def _end_session(self, session: str) -> None:
+        with contextlib.suppress(HawserError):  # on failure, the session expires after a day
+            self._own._db.call("DELETE", "sessions/" + session, timeout=1)
 
 
 def _no_recipient(agent: str, why: str) -> NotFound:

@@ -30,7 +30,7 @@ from .._base.monotonic import now
 from .._base.scrub import scrub
 from .._base.transient import is_transient as is_transient
 from .._base.transient import retry_after
-from .._base.version import FINISHED, AgentInfo, Version
+from .._base.version import FINISHED, AgentInfo, Version, is_finished
 from .._codec import state as _state
 from .._codec.schema import StateSchema
 from .._codec.unknown import UnknownFields
@@ -760,8 +760,8 @@ class Runner(Generic[S]):
 
         With ``once``, an earlier finish counts too.
         """
-        has_finished = FINISHED in newest.labels and newest.origin is None
-        return has_finished and (self._once or newest.number > self._since)
+        is_later = (newest.resumes or newest.number) > self._since
+        return is_finished(newest) and (self._once or is_later)
 
     async def _ensure_version(self, own: Owned) -> None:
         """Save the initial state as the first version, if the agent has none.

@@ -92,6 +92,8 @@ class Version:
     """The agent's tags as of this version, sorted."""
     order: int | None = None
     """The order that was saved with the tags, if any."""
+    resumes: int = 0
+    """After a rollback to a cut, the version from which the agent continues."""
 
     @classmethod
     def of(cls, found: Mapping[str, Any]) -> Version:
@@ -115,7 +117,13 @@ class Version:
             txn=found.get("txn", ""),
             tags=tuple(found.get("tags", ())),
             order=found.get("order"),
+            resumes=found.get("resumes", 0),
         )
+
+
+def is_finished(version: Version) -> bool:
+    """Report whether a version marks its agent as done. A fork or a plain rollback does not."""
+    return FINISHED in version.labels and (version.origin is None or version.resumes != 0)
 
 
 @dataclass(frozen=True)

@@ -1039,15 +1039,16 @@ class Owned(Agent):
         self.head, self._seen = hold._grant["head"], hold._seen
         self._poll = hold.ttl  # so that a wait for messages notices the loss of the claim
         newest = hold._grant.get("version") or {}
-        label = newest["labels"].get(LAST_SAVE, "") if newest.get("txn") else ""
+        resumes: int = newest.get("resumes", 0)
+        label = newest["labels"].get(LAST_SAVE, "") if resumes or newest.get("txn") else ""
         # A version number, and the value of _last_save for it.
-        self._by_txn = self.head, int(label) if label.isdecimal() else self.head
+        self._by_txn = self.head, int(label) if label.isdecimal() else resumes or self.head
 
     @property
     def _last_save(self) -> int:
         """The newest version that no transaction created.
 
-        A retried step sees the same value despite transactions.
+        A retried step sees the same value despite transactions and rollbacks to a cut.
         """
         number, last_save = self._by_txn
         return last_save if number == self.head else self.head

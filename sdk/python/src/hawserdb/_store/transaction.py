@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .._base.errors import Conflict, Invalid, NotFound
-from .._base.version import FINISHED, Version
+from .._base.version import FINISHED, Version, is_finished
 from .._base.wake import QUEUE
 from .._codec import state as _state
 from .agent import Agent, Client
@@ -136,6 +136,8 @@ def _loaded_version(agent: Agent) -> Version:
 def _kept_labels(version: Version) -> dict[str, str]:
     """Return the labels of a version, except those that would gain an effect in a new save."""
     dropped = {ARCHIVE}
-    if version.origin:  # a rollback or a fork is neither finished nor running
-        dropped |= {FINISHED, LEASE, QUEUE} if LEASE in version.labels else {FINISHED}
+    if not is_finished(version):
+        dropped.add(FINISHED)
+    if version.origin and LEASE in version.labels:  # a rollback or a fork is not running
+        dropped |= {LEASE, QUEUE}
     return {key: value for key, value in version.labels.items() if key not in dropped}
