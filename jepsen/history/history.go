@@ -94,6 +94,8 @@ const (
 	// Revision is set, they are a snapshot at that revision; otherwise they were received as they
 	// arrived.
 	Receive Kind = "receive"
+	// Handle consumes the message Value with a save, in a state that expects the message Number.
+	Handle Kind = "handle"
 	// Left reads all pending messages in the agent's inbox, after the last write of the run.
 	Left Kind = "left"
 	// Run begins Effect, runs it with Key if the cluster permits, and records its result. Value is

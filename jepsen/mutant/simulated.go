@@ -63,6 +63,24 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 			Faults: []string{"kill-client"}, Workloads: []string{"orders"},
 		},
 		{
+			Name: "cut-keeps-nothing", Defect: "a rollback to a cut returns no consumed message",
+			By:   []string{"crews continue from their cuts"},
+			File: "fsm/inbox/rewind.go", Change: []string{"return isInRange && found == k.Count", "return false && found == k.Count"},
+			Faults: []string{"kill-client"}, Workloads: []string{"crews"},
+		},
+		{
+			Name: "undone-message-delivered", Defect: "a rollback to a cut leaves the messages of the undone work",
+			By:   []string{"crews continue from their cuts"},
+			File: "fsm/inbox/rewind.go", Change: []string{"members[m.senderName()]", "false"},
+			Faults: []string{"kill-client"}, Workloads: []string{"crews"},
+		},
+		{
+			Name: "returned-question-sent-again", Defect: "a question that a rollback has returned is delivered a second time",
+			By:   []string{"crews continue from their cuts"},
+			File: "fsm/inbox/question.go", Change: []string{"err == nil && isFound {", "false && isFound {"},
+			Faults: []string{"kill-client"}, Workloads: []string{"crews"},
+		},
+		{
 			Name: "abort-unlogged", Defect: "the transaction log omits aborts",
 			By:   []string{"transaction logs match the versions"},
 			File: "fsm/twophase/txn.go", Change: []string{"return log.Add(t.TxnRecord)", "if t.State == hawser.TxnAborted {\nreturn nil\n}\nreturn log.Add(t.TxnRecord)"},

@@ -89,7 +89,7 @@ func All(r *history.Recorder, site Site) []Workload {
 		&Register{recorder: r}, &Claims{recorder: r}, &Bank{recorder: r, site: site}, &Locks{recorder: r, resource: fencedresource.Dial(toResource)},
 		&Leases{recorder: r}, &Messages{recorder: r}, &Effects{recorder: r}, &Cuts{recorder: r}, &Archives{recorder: r},
 		&Semaphores{recorder: r}, &Pools{recorder: r}, &Identities{recorder: r, site: site}, &Queues{recorder: r, site: site},
-		&Streams{recorder: r}, &Tags{recorder: r, site: site}, &Orders{recorder: r, site: site},
+		&Streams{recorder: r}, &Tags{recorder: r, site: site}, &Orders{recorder: r, site: site}, &Crews{recorder: r},
 	}
 }
 
