@@ -8,7 +8,7 @@ import pickle
 
 import pytest
 
-from hawserdb import Agent, Conflict, Hawser, Invalid, NotFound, testing
+from hawserdb import Agent, Conflict, Hawser, Invalid, NotFound, VersionGone, testing
 
 
 def test_saves_on_top_of_what_it_loaded(hawser: testing.Server, agent: Agent) -> None:
@@ -114,3 +114,12 @@ def test_works_after_a_fork(hawser: testing.Server, agent: Agent) -> None:
     instances = {hawser.agent(f"{agent.name}/{number}").load() for number in range(20)}
     assert len(instances) == 20
     assert hawser.instance not in instances
+
+
+def test_version_of_a_time(agent: Agent) -> None:
+    """A time selects its version, and never an older one if that version was removed."""
+    saved = [agent.save(step) for step in range(3)]
+    assert [each.number for each in agent.versions(at=saved[1].created_at)] == [saved[1].number]
+    agent.remove(saved[1].number)
+    with pytest.raises(VersionGone, match="nearest versions"):
+        list(agent.versions(at=saved[1].created_at))

@@ -120,3 +120,15 @@ test("a watch continues when its connection breaks", async () => {
   assert.ok(relay.requests.length > 0);
   events.close();
 });
+
+test("a version is found by its time", async () => {
+  const agent = hawser.agent("timed");
+  await agent.save(1);
+  const saved = await agent.save(2);
+  const found = await all(agent.versions({ at: new Date(saved.created_at) }));
+  assert.deepEqual(
+    found.map(({ version }) => version),
+    [saved.version],
+  );
+  await assert.rejects(all(agent.versions({ at: new Date(0) })), { code: "not_found" });
+});

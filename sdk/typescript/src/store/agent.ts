@@ -320,9 +320,13 @@ export class Agent {
     return (await this.db.call("GET", `agents/${this.name}`)).json() as AgentInfo;
   }
 
-  /** Yields the versions, newest first, up to `limit`. */
-  versions(options: { limit?: number; labels?: Record<string, string> } = {}): AsyncGenerator<Version> {
-    return this.db.pages<Version>(`versions/${this.name}`, "versions", labelFilter(options.labels), options.limit);
+  /**
+   * Yields the versions, newest first, up to `limit`. With `at`, it yields only the version that the
+   * agent had at that time, and throws `version_gone` if that version may have been removed.
+   */
+  versions(options: { limit?: number; labels?: Record<string, string>; at?: Date } = {}): AsyncGenerator<Version> {
+    const at = options.at?.toISOString().replace("Z", "999999Z"); // include the whole millisecond
+    return this.db.pages<Version>(`versions/${this.name}`, "versions", { ...labelFilter(options.labels), at }, options.limit);
   }
 
   /** @internal Returns the newest version, undefined if there is none. */

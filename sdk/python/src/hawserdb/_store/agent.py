@@ -521,21 +521,30 @@ class Agent:
         return AgentInfo.of(self._db.call("GET", "agents/" + self.name).json())
 
     def versions(
-        self, *, limit: int | None = None, label: Mapping[str, str] | None = None
+        self,
+        *,
+        limit: int | None = None,
+        label: Mapping[str, str] | None = None,
+        at: datetime.datetime | None = None,
     ) -> Iterator[Version]:
         """List the versions of the agent.
 
         Args:
             limit: The maximum number of versions.
             label: Labels that the versions must have.
+            at: List only the version that the agent had at this time of the cluster's clock.
 
         Yields:
             The versions, newest first.
+
+        Raises:
+            NotFound: The agent does not exist, or was created after ``at``.
+            VersionGone: The version of the time ``at`` may have been removed.
         """
-        return map(
-            Version.of,
-            self._db._pages("versions/" + self.name, "versions", filter_of(label), limit),
-        )
+        query = filter_of(label)
+        if at:  # include the whole microsecond, because created_at is truncated
+            query["at"] = [f"{at.astimezone(datetime.timezone.utc):%Y-%m-%dT%H:%M:%S.%f}999Z"]
+        return map(Version.of, self._db._pages("versions/" + self.name, "versions", query, limit))
 
     def delete(self, *, purge: bool = False) -> None:
         """Delete the agent with all of its versions.
