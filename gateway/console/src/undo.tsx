@@ -5,7 +5,7 @@
 
 import { useState } from "preact/hooks";
 import { Action } from "./actions";
-import { type Agent, fetchJSON, isAllowed, path, type Version } from "./api";
+import { type Agent, fetchJSON, isAllowed, Problem, path, type Version } from "./api";
 import { checkpointType } from "./checkpoint";
 import { AgentLink, Failure, Name } from "./components";
 import { capitalize, command, count, formatTime, targetArgs, zone } from "./format";
@@ -20,8 +20,10 @@ const concurrency = 4; // concurrent requests; a browser has six connections
 /** An agent that has changed since the chosen time, with its version at that time. */
 interface Step {
   agent: string;
-  /** The version at the chosen time, or undefined if the agent was created later. */
+  /** The version at the chosen time, or undefined if the agent was created later or `isGone` is set. */
   was: Version | undefined;
+  /** Whether the version of that time may have been removed. */
+  isGone?: boolean;
   later: number;
 }
 
@@ -54,7 +56,7 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
     );
     done();
     planned.reload();
-    setNewer(steps?.filter(({ was }) => !was) ?? []);
+    setNewer(steps?.filter(({ was, isGone }) => !was && !isGone) ?? []);
     if (refused.length > 0) throw new Error(refused.join("\n"));
     setStatus(
       `${capitalize(count(ready.length, "agent"))} ${ready.length === 1 ? "was" : "were"} rolled back to ${formatTime(at)}.`,
@@ -142,9 +144,9 @@ function Preview({ steps }: { steps: readonly Step[] }) {
         systems are not undone. Owners lose their claims, and the next owners continue from the new versions.
       </p>
       <ul class="plan">
-        {steps.map(({ agent, was, later }) => (
-          <li key={agent}>
-            <Name>{agent}</Name> <span class="muted">{describeStep(was, later)}</span>
+        {steps.map((step) => (
+          <li key={step.agent}>
+            <Name>{step.agent}</Name> <span class="muted">{describeStep(step)}</span>
           </li>
         ))}
       </ul>
@@ -152,7 +154,8 @@ function Preview({ steps }: { steps: readonly Step[] }) {
   );
 }
 
-function describeStep(was: Version | undefined, later: number): string {
+function describeStep({ was, isGone, later }: Step): string {
+  if (isGone) return "unchanged: its versions around that time were removed";
   if (!was) return "was created later, and remains";
   if (was.state !== "live") return `unchanged: version ${was.version} is ${was.state}`;
   return `to version ${was.version}, undoing ${later}`;
@@ -173,8 +176,13 @@ async function plan(namespace: string | undefined, prefix: string, at: number, s
   const steps: Step[] = [];
   const failed = await each(changed, async ({ agent, version }) => {
     const head = version?.version ?? 0;
-    const { found } = await versionAt(namespace, agent, head, at, signal);
-    if (found?.sha256 !== version?.sha256) steps.push({ agent, was: found, later: head - (found?.version ?? 0) });
+    try {
+      const was = await versionAt(namespace, agent, at, signal);
+      if (was.sha256 !== version?.sha256) steps.push({ agent, was, later: head - was.version });
+    } catch (error) {
+      if (!(error instanceof Problem && ["not_found", "version_gone"].includes(error.code))) throw error;
+      steps.push({ agent, was: undefined, isGone: error.code === "version_gone", later: head });
+    }
   });
   if (failed.length > 0) throw new Error(failed.join("\n"));
   // The node rolls back and deletes the subgraphs of a LangGraph thread together with the thread.

@@ -169,12 +169,15 @@ test("an undeleted agent shows its newest version, and rolls back", async () => 
 test("a crew goes back to a time", async () => {
   const { page, faults } = await openConsole(browser, hawser.url, "#/agents/team");
   const crew = ["team/a", "team/b"].map((name) => hawser.agent(name));
-  for (const agent of crew) await agent.save("good");
+  const pruned = hawser.agent("team/pruned");
+  await pruned.save("ancient");
+  for (const agent of [pruned, ...crew]) await agent.save("good");
   const { created_at } = ((await hawser.call("GET", "agents/team/b")).json() as { version: { created_at: string } }).version;
   const time = 1000 * Math.ceil(Date.parse(created_at) / 1000); // round up, because the form accepts only whole seconds
   while (Date.now() <= time) await new Promise((resolve) => setTimeout(resolve, time + 1 - Date.now()));
-  for (const agent of [...crew, hawser.agent("team/young")]) await agent.save("bad");
+  for (const agent of [...crew, pruned, hawser.agent("team/young")]) await agent.save("bad");
   await awaitUndelete(hawser);
+  await pruned.remove(2);
   await hawser.agent("team/young").delete(); // delete and undelete, which uses up a version number without creating a version
   await hawser.agent("team/young").undelete();
 
@@ -184,6 +187,7 @@ test("a crew goes back to a time", async () => {
   await dialog.getByLabel("Roll back team to this local time").fill(new Date(time - zone).toISOString().slice(0, 19));
   await dialog.getByText("hawser state rollback --force team/a 1").waitFor();
   await dialog.getByText("was created later, and remains").waitFor();
+  await dialog.getByText("its versions around that time were removed").waitFor();
   await dialog.getByRole("button", { name: "Roll back to a time" }).press("Enter");
   await page.getByText("Two agents were rolled back to").waitFor();
   await page.locator("button:focus", { hasText: "Roll back to a time" }).waitFor();

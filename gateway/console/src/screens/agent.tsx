@@ -3,7 +3,7 @@
 
 // The screen of one agent: its versions, and the differences between any two.
 
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { Actions } from "../actions";
 import { AnomalyList, useAnomalies } from "../anomalies";
 import { type Agent, type Effect, fetchJSON, type Holding, type Message, path, type Version } from "../api";
@@ -64,12 +64,14 @@ export function AgentScreen({ place }: { place: Place }) {
   };
   useEvents({ namespace, prefix: name }, (events) => events.some((event) => event.name === name) && reload(), reload);
 
+  const [timeError, setTimeError] = useState<Error>();
   useEffect(() => {
+    setTimeError(undefined);
     if (!when || head === 0) return;
     const end = new AbortController();
-    versionAt(namespace, name, head, Date.parse(when), end.signal).then(
-      (at) => go(change(place, { at: String(at.found?.version ?? at.next), when: undefined, end: undefined }), true),
-      () => {}, // on failure, keep the current address
+    versionAt(namespace, name, Date.parse(when), end.signal).then(
+      (at) => go(change(place, { at: String(at.version), when: undefined, end: undefined }), true),
+      (error: Error) => end.signal.aborted || setTimeError(error),
     );
     return () => end.abort();
   }, [when, head > 0]);
@@ -153,6 +155,7 @@ export function AgentScreen({ place }: { place: Place }) {
       <Inbox messages={inbox.data?.messages ?? []} />
       <AnomalyList found={anomalies.data} />
       <Output namespace={namespace} name={name} />
+      {timeError && <Failure error={timeError} />}
       {isComplete ? <Failure error={agent.error ?? shown.error} /> : <Pending error={agent.error ?? shown.error} />}
       {!kind && history}
       {isComplete && chosen ? (
