@@ -31,6 +31,10 @@ type Claim struct {
 // the handle away from a version that the program has restored or saved, a save without another
 // Restore logs a warning, once per agent.
 //
+// The wait lasts through outages of the cluster and pauses of this process, but the caller may lose
+// its place in the queue. Claim fails instead if the client has never reached the cluster, or if a
+// lease that was passed to [Under] has ended.
+//
 // Once an agent has been claimed, every write to it requires a claim, until [Agent.Unclaim] is
 // called.
 //

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -84,8 +85,40 @@ func (l *lease) newHold(name hawser.Resource) *hold {
 	return h
 }
 
-// acquire waits for a resource, under the lease in o or under a new lease.
+// acquire waits for a resource. If an outage or a pause of this process ends the wait, acquire
+// queues again under a new lease, unless the lease belongs to the caller.
 func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOptions) (*hold, error) {
+	for failures := 0; ; failures++ {
+		h, err := c.acquireOnce(ctx, name, o)
+		if err == nil || o.noWait || o.under != nil || ctx.Err() != nil || !c.mayQueueAgain(err) {
+			return h, err
+		}
+		if failures == 0 {
+			c.cfg.Logger.WarnContext(ctx, "a wait was interrupted, and continues when the cluster responds", "resource", name.String(), "reason", interruption(err))
+		}
+		if backOff(ctx, failures, maxWorkBackoff); ctx.Err() != nil {
+			return nil, waitEnded("acquire", name.String(), context.Cause(ctx))
+		}
+	}
+}
+
+// mayQueueAgain reports whether a wait that has failed with err can continue under a new lease. A
+// client that has never reached a cluster gives up, because its endpoints may be wrong.
+func (c *Client) mayQueueAgain(err error) bool {
+	return !c.router.isClosed() && (transient.Lost(err) || c.generation.Load() != 0 && isRetryable(err))
+}
+
+// interruption describes the error that has interrupted a wait. It avoids the words "ownership lost",
+// because a waiter owns nothing.
+func interruption(err error) string {
+	if e, ok := errors.AsType[*hawser.Error](err); ok && e.Code == hawser.CodeOwnershipLost {
+		return e.Msg
+	}
+	return err.Error()
+}
+
+// acquireOnce waits for a resource, under the lease in o or under a new lease.
+func (c *Client) acquireOnce(ctx context.Context, name hawser.Resource, o holdOptions) (*hold, error) {
 	l, err := c.leaseFor(ctx, name, o)
 	if err != nil {
 		return nil, err
@@ -105,7 +138,10 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 		defer l.await(name.Name)()
 		_ = h.report(o.reporter) // no need to call the returned stop function, because reporting ends with the claim
 	}
-	if err := h.wait(waiting, o); err != nil {
+	if err = h.wait(waiting, o); err == nil && !o.noWait && !h.live() { // the grant has arrived after the lease's deadline
+		err = h.Err()
+	}
+	if err != nil {
 		if h.ctx.Err() != nil && ctx.Err() == nil {
 			err = context.Cause(h.ctx) //nolint:contextcheck // h.ctx derives from the lease and not from ctx, and its cause is the reason that the wait ended
 		}
@@ -328,7 +364,7 @@ const lockLogDelay = 5 * time.Second
 // Lock blocks until this process holds the named lock, or ctx ends. Lock names follow the same
 // rules as agent names, but are unrelated to agents. Locks are not reentrant: a caller that already
 // holds the lock waits for itself. If ctx has no deadline, the wait is logged to [Config.Logger]
-// after 5 s.
+// after 5 s. The wait lasts through outages, as in [Agent.Claim].
 //
 // A lock protects only systems that check its fence. A process that was paused for longer than the
 // TTL resumes without knowing that it has lost the lock.
