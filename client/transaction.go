@@ -127,7 +127,7 @@ func (x *initiator) prepareRetry(ctx context.Context, t Txn, err error) (bool, e
 		isInTime := late.Before(x.deadline) || late.Before(x.info.DeadlineAt) // an attempt that this call has joined has its own deadline
 		return isInTime && async.Sleep(ctx, firstBackoff/2+rand.N(firstBackoff)), err
 	case hawser.ReasonOf(err) == hawser.ReasonTxnIDInUse && t.Deadline.IsZero():
-		if !x.awaitID(ctx, t.Timeout) {
+		if err := x.awaitID(ctx, t.Timeout, err); err != nil {
 			return false, err
 		}
 	case !x.maybeBegun && ctx.Err() == nil && !x.deadlineFixed && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)):
@@ -139,17 +139,24 @@ func (x *initiator) prepareRetry(ctx context.Context, t Txn, err error) (bool, e
 	return err == nil, err
 }
 
-// awaitID pauses while an aborted attempt occupies the id. It returns false if ctx has ended, or if a
+// awaitID pauses while an aborted attempt occupies the id. It returns inUse if ctx has ended, or if a
 // participant has not acknowledged the abort within timeout after the attempt's deadline.
-func (x *initiator) awaitID(ctx context.Context, timeout time.Duration) bool {
+func (x *initiator) awaitID(ctx context.Context, timeout time.Duration, inUse error) error {
 	const minPause, maxPause = 200 * time.Millisecond, 2 * time.Second
 	before, err := x.client.Txn(ctx, x.id.ID)
+	if errors.Is(err, hawser.ErrNotFound) { // the attempt was removed in the meantime
+		async.Sleep(ctx, minPause) // if ctx ends, the next request fails
+		return nil
+	}
 	if err != nil {
-		return false
+		return err
 	}
 	left := before.DeadlineAt.Sub(x.client.clock.now())
 	isStuck := !before.Done && -left > cmp.Or(timeout, hawser.DefaultTxnTimeout)
-	return !isStuck && async.Sleep(ctx, min(max(left, minPause), maxPause))
+	if isStuck || !async.Sleep(ctx, min(max(left, minPause), maxPause)) {
+		return inUse
+	}
+	return nil
 }
 
 // committed returns the result of a call whose transaction has committed.
