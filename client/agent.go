@@ -192,6 +192,9 @@ func (a *Agent) newRequestID(kind hawser.RequestKind, o *writeOptions) hawser.Re
 		// and 0 as the highest number seen.
 		id.Generation, id.Seen = latest, 0
 	}
+	if o.highest != nil {
+		id.Generation, id.Seen = o.highest.generation, o.highest.number
+	}
 	id.Generation, id.Seen = a.includeAbsence(id.Generation, id.Seen)
 	switch o.condition {
 	case conditionHandle:

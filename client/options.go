@@ -78,6 +78,14 @@ type writeOptions struct {
 	fence     uint64
 	force     bool
 	purge     bool
+	// highest is the agent's highest version number, if the write has read it.
+	highest *versionNumber
+}
+
+// versionNumber is the number of a version, and the cluster generation in which it is valid.
+type versionNumber struct {
+	generation hawser.Generation
+	number     uint64
 }
 
 type saveOptions struct {
@@ -179,7 +187,9 @@ func ExpectVersion(number uint64) WriteOption {
 	return writeOption(func(o *writeOptions) { o.condition, o.expect = conditionVersion, number })
 }
 
-// Overwrite makes the write unconditional: it succeeds whatever the current head is.
+// Overwrite makes the write unconditional: it succeeds whatever the current head is. Unless it is
+// made under a claim, the write first reads the head's number, so that it can be retried through a
+// failover.
 func Overwrite() WriteOption {
 	return writeOption(func(o *writeOptions) { o.condition = conditionNone })
 }

@@ -311,9 +311,9 @@ const (
 )
 
 // ReadBase makes a save first read the preceding version, unless the client has that version
-// cached. The save then sends and stores only a delta. For a small state, the save reads only the
-// version number, which makes it safe to retry. Use ReadBase in a client that has not restored the
-// agent, such as a command that saves one state and exits.
+// cached. The save then sends and stores only a delta. A small state is always sent in full. Use
+// ReadBase in a client that has not restored the agent, such as a command that saves one state and
+// exits.
 func ReadBase() SaveOption {
 	return saveOption(func(o *saveOptions) { o.readBase = true })
 }
@@ -333,21 +333,14 @@ func (a *Agent) base(o *writeOptions) (number uint64, known bool) {
 }
 
 // fetchBase implements [ReadBase] by caching the version that precedes a save. If the fetch fails,
-// the save sends the full state. For a small state, fetchBase reads only the highest version
-// number, and only if the handle does not know it. The caller holds the handle's lock.
+// the save sends the full state. The caller holds the handle's lock.
 func (a *Agent) fetchBase(ctx context.Context, o *saveOptions, size int) {
 	number, known := a.base(&o.writeOptions)
-	if !o.readBase || known && (size < minDeltaSize || number <= a.Copied()) {
+	if !o.readBase || size < minDeltaSize || known && number <= a.Copied() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, baseTimeout)
 	defer cancel()
-	if size < minDeltaSize {
-		if o.id == nil {
-			_ = a.refreshSeen(ctx) // best effort; without the agent's highest version number, the cluster may not recognize a retry if the agent has many versions
-		}
-		return
-	}
 	read := readOptions{version: number, stale: known, noMessages: true, isForCache: true}
 	cp, generation, err := a.restore(ctx, read)
 	if read.stale && errors.Is(err, hawser.ErrNotFound) { // the node that served the stale read may not have applied that version yet
@@ -355,6 +348,6 @@ func (a *Agent) fetchBase(ctx context.Context, o *saveOptions, size int) {
 		_, _, err = a.restore(ctx, read)
 	}
 	if err == nil && !known {
-		a.recordSeen(cp.Version.Number, generation)
+		o.highest = &versionNumber{generation, cp.Version.Number}
 	}
 }

@@ -244,6 +244,9 @@ func (j *jointSave) prepare(req *hawserv1.SaveAllRequest) (size int, err error) 
 // send sends the saves, with retries.
 func (j *jointSave) send(ctx context.Context) ([]hawser.Version, error) {
 	for _, p := range j.parts {
+		if err := p.agent.readHighest(ctx, hawser.RequestSave, &p.o.writeOptions); err != nil {
+			return nil, err
+		}
 		if p.id = p.agent.newRequestID(hawser.RequestSave, &p.o.writeOptions); p.o.id != nil {
 			p.id = *p.o.id
 		}

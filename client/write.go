@@ -27,6 +27,9 @@ func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOpti
 		return hawser.Version{}, err
 	}
 	for renewals := 0; ; renewals++ {
+		if err := a.readHighest(ctx, kind, o); err != nil {
+			return hawser.Version{}, err
+		}
 		id, repeat := a.newRequestID(kind, o), false
 		if o.id != nil {
 			id, repeat = *o.id, !o.first
@@ -45,6 +48,25 @@ func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOpti
 	}
 }
 
+// readHighest reads the agent's highest version number for a write whose condition does not imply
+// that number. The cluster recognizes a retry only within hawser.IdempotencyWindow versions of the
+// number in the request id.
+func (a *Agent) readHighest(ctx context.Context, kind hawser.RequestKind, o *writeOptions) error {
+	isOwner := o.fence != 0 && a.position().generation != 0 // no other process has written since the claim
+	isBlind := o.condition == conditionNone && !isOwner || kind == hawser.RequestFork
+	if !isBlind || o.id != nil || o.highest != nil {
+		return nil
+	}
+	found, generation, err := a.client.show(ctx, a.id)
+	switch {
+	case err == nil:
+		o.highest = &versionNumber{generation, found.Head}
+	case isRetryable(err):
+		return &hawser.Error{Code: hawser.CodeOf(err), Op: kind.String(), Key: a.id.String(), Msg: "nothing was sent", Err: err}
+	}
+	return nil // the agent is new, or the write reports the permanent error itself
+}
+
 // shouldReissue reports whether to resend a write that failed with err. The resent write gets a new
 // request id. If the caller supplied the id, only the id's Seen field (the highest known version
 // number) is updated. shouldReissue also refreshes the information from which the id is built.
@@ -55,6 +77,7 @@ func (a *Agent) shouldReissue(ctx context.Context, kind hawser.RequestKind, o *w
 	if o.id != nil {
 		return a.shouldReissueGiven(ctx, o, err)
 	}
+	o.highest = nil
 	if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok && o.condition == conditionHandle && a.position().pending != nil {
 		// The conflict may come from this handle's own earlier write, whose outcome was unknown and
 		// which may have been executed since the last check.
