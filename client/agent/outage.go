@@ -34,7 +34,11 @@ func IsTransient(err error) bool { return transient.Outage(err) || transient.Par
 // isOutage reports whether err is an outage. After an outage, this process keeps the agent and
 // retries the step.
 func (r *runner[S]) isOutage(err error) bool {
-	return err != nil && !transient.Lost(err) && (r.awaitedEffect(err) != nil || r.cfg.IsTransient(err))
+	if err == nil || isLost(err) {
+		return false
+	}
+	_, isStep := errors.AsType[*StepError](err)
+	return r.awaitedEffect(err) != nil || r.cfg.IsTransient(err) || isStep && r.served == nil && transient.Is(err)
 }
 
 // runWithRetries runs the agent under claim. Whenever an external outage ends a step, the agent

@@ -182,7 +182,7 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 	t.tracker.endStep(err == nil || done)
 	if err != nil && !done {
 		defer turn.resetStream(owned) // runs after recover, which may complete a save that commits the chunks
-		err = &StepError{Agent: t.cfg.Name, Err: err}
+		err = t.stepFailure(working, err)
 		if t.isOutage(err) && ctx.Err() == nil && owned.Err() == nil {
 			unsaved := t.recover(owned)
 			if unlock = unsaved == nil; !unlock {

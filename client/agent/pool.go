@@ -101,11 +101,6 @@ func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 	return nil
 }
 
-// isPermanent reports whether a retry cannot resolve err.
-func isPermanent(err error) bool {
-	return !transient.Lost(err) && !transient.Is(err)
-}
-
 // poolRunner holds the state of one call to RunPool.
 type poolRunner[S any] struct {
 	Pool[S]

@@ -194,7 +194,7 @@ func (c *Config[S]) withDefaults() error {
 // Run returns nil when a step returns [Done], either in this process or in another one while this
 // process waits. It also returns nil when ctx has ended and all completed steps are saved.
 // Otherwise it frees the agent for another instance and returns:
-//   - a *StepError for any other error of a step
+//   - a *StepError for any other error of a step, also for a conflict or a fence of another agent
 //   - a *SchemaError or a *QuarantinedError
 //   - an error that matches hawser.ErrCorrupt if the agent has versions but none is valid
 //   - the permanent error of a save, such as hawser.ErrTooLarge
@@ -250,11 +250,6 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 		}
 		async.Sleep(ctx, pause) // if ctx ends, the next call to own notices
 	}
-}
-
-// isClaimOver reports whether the claim can no longer be used after err.
-func isClaimOver(claim *client.Claim, err error) bool {
-	return claim.Err() != nil || errors.Is(err, hawser.ErrFenced) || errors.Is(err, errReclaim)
 }
 
 type runner[S any] struct {
