@@ -94,7 +94,8 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 		ctx: owned, quit: cancel, state: found.state, unknown: found.unknown,
 		saving: make(chan struct{}, 1), pending: pendingSave{since: time.Now()},
 	}
-	if found.version == 0 { // encode the initial state now: the step may modify it, and Config.New may not return the same state again
+	if found.isNew { // encode the initial state now: the step may modify it, and Config.New may not return the same state again
+		t.kept.version = found.version
 		t.kept.state, _ = t.encode(found.state, nil) // if encoding fails, savedState reports the error later
 	}
 	defer t.closeStream()

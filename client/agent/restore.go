@@ -21,6 +21,8 @@ type restored[S any] struct {
 
 	version uint64
 	effects []hawser.Effect
+	// isNew is true if the state comes from Config.New.
+	isNew bool
 	// finished is true if the agent has no steps left to run.
 	finished bool
 }
@@ -31,16 +33,16 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 	head, err := r.head(ctx, claim)
 	if errors.Is(err, hawser.ErrNotFound) {
 		r.emit(Event{Kind: Restored})
-		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}}, nil
+		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, isNew: true}, nil
 	}
 	bad := err
 	if err == nil && r.isFinished(head.Version) {
 		r.emit(Event{Kind: Finished, Version: head.Version.Number})
 		return restored[S]{finished: true}, nil
 	}
-	if err == nil && r.served != nil && isPlaceholder(head.Version) {
+	if err == nil && r.isPlaceholder(head.Version) {
 		r.emit(Event{Kind: Restored, Version: head.Version.Number})
-		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, version: head.Version.Number, effects: head.Effects}, nil
+		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, version: head.Version.Number, effects: head.Effects, isNew: true}, nil
 	}
 	if err == nil {
 		state, err := decode(r.cfg, head.Version.Number, head.Version.Schema, head.State)
@@ -73,8 +75,9 @@ func (r *runner[S]) head(ctx context.Context, claim *client.Claim) (client.Check
 
 // isPlaceholder reports whether v holds no state, like the first version of an agent that a message
 // has created.
-func isPlaceholder(v hawser.Version) bool {
-	return v.Size == 0 && v.ContentType == "" && v.Schema == ""
+func (r *runner[S]) isPlaceholder(v hawser.Version) bool {
+	mayBeEncoded := v.Epoch != 0 && r.cfg.Codec.ContentType() == "" && r.cfg.Schema == "" // a codec may encode a state as no bytes
+	return v.Size == 0 && v.ContentType == "" && v.Schema == "" && !mayBeEncoded
 }
 
 // isDamaged reports whether err is specific to one version, so that an older version may still be
@@ -97,6 +100,9 @@ func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error
 		if newest == 0 {
 			newest = v.Number
 			r.reportBad(ctx, v.Number, bad)
+			continue
+		}
+		if r.isPlaceholder(v) {
 			continue
 		}
 		cp, err := a.Restore(ctx, client.AtVersion(v.Number))
