@@ -4,6 +4,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"math"
@@ -139,6 +140,8 @@ type Reporter struct {
 	mu     sync.Mutex
 	report hawser.HealthReport
 	fresh  bool
+	// stall describes a participant's callback that blocks the agent, or is empty.
+	stall string
 }
 
 // Set queues a report, which is sent once, within about a second. It replaces any unsent report.
@@ -184,7 +187,18 @@ func (r *Reporter) take() hawser.HealthReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.fresh = false
-	return r.report
+	report := r.report
+	report.Problem = cmp.Or(report.Problem, r.stall)
+	return report
+}
+
+// setStall sets the problem of all reports that have none of their own.
+func (r *Reporter) setStall(problem string) {
+	problem = truncate(config.RedactError(problem), hawser.MaxProblem)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.fresh = r.fresh || problem != "" || r.stall != ""
+	r.stall = problem
 }
 
 // Reports makes the client send the health reports of r while it waits for or holds the claim. A

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/client/internal/stepping"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -20,7 +22,7 @@ import (
 // them one at a time. This process or the agent's next owner may call a callback again for the same
 // transaction, so each callback must be idempotent for a transaction id. If a callback's error
 // causes a retry, the client logs it to Config.Logger as a warning, because the retries block the
-// agent's next transaction.
+// agent's next transaction. The owner of a claim is also unhealthy while Commit or Rollback fails.
 type Participant struct {
 	// Prepare does the reversible part of the agent's work, and returns the state that the agent
 	// gets if the transaction commits. A nil state means no change. Return [VoteNo] to vote no.
@@ -88,6 +90,11 @@ func VoteNo(reason string) error { return &voteNoError{reason} }
 // Between a yes vote and the decision, other writes to the agent fail with *hawser.TxnLockedError.
 func (c *Claim) Participate(ctx context.Context, p Participant) error {
 	return c.Do(ctx, func(ctx context.Context) error {
+		if !stepping.AppliesCommits(ctx, c.agent.id) { // package agent watches the callbacks itself
+			var callbacks watchdog.Callbacks
+			p = p.watched(&callbacks)
+			defer c.reportStalls(ctx, &callbacks)()
+		}
 		err := c.agent.participate(ctx, p, c.grant.GetToken())
 		if lost := c.Err(); lost != nil {
 			return lost

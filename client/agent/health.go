@@ -32,8 +32,8 @@ type Status struct {
 	// current step, excluding waits for messages, or 0 between steps.
 	Steps uint64        `json:"steps"`
 	Step  time.Duration `json:"step,omitempty"`
-	// Problem describes a failing save, a step that hangs or exceeds Config.StepLimit, or a failing
-	// check of Config.Health. It is empty if there is no problem.
+	// Problem describes a failing save, a step that hangs or exceeds Config.StepLimit, a callback
+	// that blocks the agent, or a failing check of Config.Health. It is empty if there is no problem.
 	Problem string `json:"problem,omitempty"`
 	// Ready is true if the agent is waiting or active, the store accepts its saves, no step hangs,
 	// and all checks have passed.
@@ -42,10 +42,10 @@ type Status struct {
 	// empty if there is none. The agent resumes when the outage ends. An outage does not count as a
 	// problem of this process.
 	WaitsFor string `json:"waits_for,omitempty"`
-	// refused is true if Problem reports that the store rejects saves. Moving the agent to another
-	// process would not help.
+	// refused is true if Problem reports that the store rejects saves, or that a callback waits for
+	// another system. Moving the agent to another process would not help.
 	refused bool
-	// hangs is true if a step shows no progress.
+	// hangs is true if a step or a callback shows no progress.
 	hangs bool
 	// Checks holds the results of the checks of Config.Health.
 	Checks []health.CheckReport `json:"checks,omitempty"`
@@ -56,6 +56,7 @@ type statusTracker struct {
 	limit      time.Duration
 	byProgress bool            // if true, limit bounds the time without progress instead of the whole step
 	monitor    *health.Monitor // may be nil
+	callbacks  watchdog.Callbacks
 
 	mu        sync.Mutex
 	status    Status
@@ -286,14 +287,21 @@ func (v *statusTracker) baseStatus() Status {
 		}
 		s.Step = until.Sub(v.began)
 	}
-	switch {
+	switch stall := v.callbacks.Stall(v.limit); {
 	case v.problem != "":
 		s.Problem, s.refused = v.problem, v.refused
+	case stall.Problem != "":
+		s.Problem, s.refused, s.hangs = stall.Problem, isExternal(stall), true
 	default:
 		s.Problem = v.overdueLocked()
 		s.hangs = v.byProgress && s.Problem != ""
 	}
 	return s
+}
+
+// isExternal reports whether a callback is only slow, or fails because of an outage.
+func isExternal(s watchdog.Stall) bool {
+	return s.Problem != "" && !s.Hangs && (s.Err == nil || IsTransient(s.Err))
 }
 
 // Running returns the status of each agent that this process runs, sorted by name.

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/unknown"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
 )
 
 // Participant defines how the agent takes part in transactions. Transactions run between steps, and
@@ -29,13 +30,15 @@ type Participant[S any] struct {
 	// change. It receives a copy of the state, which it may modify. Return [client.VoteNo] to vote
 	// no. After any other error, Prepare is retried until the deadline.
 	Prepare func(ctx context.Context, state *S, req client.TxnRequest) (next *S, err error)
-	// Commit and Rollback are called with the decision. Either may be nil.
+	// Commit and Rollback are called with the decision. Either may be nil. After an error they are
+	// retried. Until they succeed, no step runs, and the agent is unhealthy.
 	Commit   func(ctx context.Context, id hawser.TxnID, version uint64) error
 	Rollback func(ctx context.Context, id hawser.TxnID) error
 }
 
 // participate takes part in transactions until the ownership ends.
 func (t *ownership[S]) participate(ctx context.Context) error {
+	defer t.tracker.callbacks.Reset()
 	ctx = stepping.WithCommitsApplied(ctx, t.claim.Agent().ID())
 	return t.claim.Participate(ctx, client.Participant{
 		Prepare: t.prepare, Commit: t.commit, Rollback: t.rollback,
@@ -140,6 +143,7 @@ func (t *ownership[S]) keep(version uint64, state []byte) {
 
 // change returns the result of applying a transaction to a state. The result is zero for no change.
 func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRequest) (next staged[S], err error) {
+	defer t.tracker.callbacks.Begin(watchdog.InTxn("Prepare", req.ID.ID))()
 	before, err := decodeState[S](t.cfg.Codec, bytes.Clone(data)) // a codec may keep the bytes
 	if err != nil {
 		return next, err
@@ -160,6 +164,7 @@ func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRe
 func (t *ownership[S]) changeUnsaved(ctx context.Context, data []byte, req client.TxnRequest) (staged[S], error) {
 	state, err := t.change(ctx, data, req)
 	if rollback := t.cfg.Participant.Rollback; rollback != nil && errors.Is(err, client.VoteNo("")) {
+		defer t.tracker.callbacks.Begin(watchdog.InTxn("Rollback", req.ID.ID))()
 		if err := rollback(ctx, req.ID); err != nil {
 			return staged[S]{}, err
 		}
@@ -218,7 +223,8 @@ func (t *ownership[S]) commit(ctx context.Context, id hawser.TxnID, version uint
 		t.state, t.unknown = t.staged.state, t.staged.unknown
 	}
 	if commit := t.cfg.Participant.Commit; commit != nil {
-		if err := commit(ctx, id, version); err != nil {
+		err := t.tracker.callbacks.Attempt(watchdog.InTxn("Commit", id.ID), func() error { return commit(ctx, id, version) })
+		if err != nil {
 			return err
 		}
 	}
@@ -229,7 +235,8 @@ func (t *ownership[S]) commit(ctx context.Context, id hawser.TxnID, version uint
 
 func (t *ownership[S]) rollback(ctx context.Context, id hawser.TxnID) error {
 	if rollback := t.cfg.Participant.Rollback; rollback != nil {
-		if err := rollback(ctx, id); err != nil {
+		err := t.tracker.callbacks.Attempt(watchdog.InTxn("Rollback", id.ID), func() error { return rollback(ctx, id) })
+		if err != nil {
 			return err
 		}
 	}

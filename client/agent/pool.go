@@ -248,10 +248,24 @@ func (f *poolRunner[S]) supervise(ctx context.Context, m *pooledAgent) {
 		if f.OnError != nil {
 			f.OnError(name, err)
 		}
-		if !wait(ctx, m.claim, time.After(failureDelay(err, failures))) {
+		if !awaitRetry(ctx, m.claim, err, failureDelay(err, failures)) {
 			return
 		}
 	}
+}
+
+// awaitRetry reports err as the agent's problem for the duration of delay. It returns false if ctx or
+// the claim has ended.
+func awaitRetry(ctx context.Context, claim *client.Claim, err error, delay time.Duration) bool {
+	var reporter client.Reporter
+	defer claim.Report(&reporter)()
+	for ; delay > 0; delay -= reportInterval {
+		reporter.Set(hawser.HealthReport{Problem: err.Error()})
+		if !wait(ctx, claim, time.After(min(delay, reportInterval))) {
+			return false
+		}
+	}
+	return true
 }
 
 // failureDelay returns the time until the next attempt of an agent that has failed with err, after

@@ -77,6 +77,9 @@ func (v *statusTracker) report() (hawser.HealthReport, []health.CheckReport) {
 		WaitsFor: v.waitsForLocked(),
 		Yield:    v.detector != nil && !v.refused, // do not offer the agent to another process if the store rejects saves, because the store would reject that process too
 	}
+	if stall := v.callbacks.Stall(v.limit); r.Problem == "" {
+		r.Problem, r.Yield = stall.Problem, r.Yield && !isExternal(stall)
+	}
 	if v.byProgress { // the leader sees only when steps begin and end, so this process must detect a lack of progress itself
 		r.Limit = 0
 		r.Problem = cmp.Or(r.Problem, v.overdueLocked())

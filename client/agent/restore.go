@@ -45,7 +45,7 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, version: head.Version.Number, effects: head.Effects, isNew: true}, nil
 	}
 	if err == nil {
-		state, err := decode(r.cfg, head.Version.Number, head.Version.Schema, head.State)
+		state, err := r.decode(head)
 		if err == nil {
 			r.emit(Event{Kind: Restored, Version: head.Version.Number})
 			return restored[S]{decoded: state, version: head.Version.Number, effects: head.Effects}, nil
@@ -71,6 +71,12 @@ func (r *runner[S]) head(ctx context.Context, claim *client.Claim) (client.Check
 		return *r.served.Checkpoint, nil
 	}
 	return claim.Restore(ctx, client.WithoutMessages())
+}
+
+// decode returns the state of a version. The agent is unhealthy if that takes too long.
+func (r *runner[S]) decode(cp client.Checkpoint) (decoded[S], error) {
+	defer r.tracker.callbacks.Begin(fmt.Sprintf("the migration or check of version %d", cp.Version.Number))()
+	return decode(r.cfg, cp.Version.Number, cp.Version.Schema, cp.State)
 }
 
 // isPlaceholder reports whether v holds no state, like the first version of an agent that a message
@@ -107,7 +113,7 @@ func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error
 		}
 		cp, err := a.Restore(ctx, client.AtVersion(v.Number))
 		if err == nil {
-			_, err = decode(r.cfg, v.Number, cp.Version.Schema, cp.State)
+			_, err = r.decode(cp)
 		}
 		if err == nil {
 			return r.rollBack(ctx, claim, v.Number, newest)
@@ -148,7 +154,7 @@ func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, new
 	if err != nil {
 		return restored[S]{}, err
 	}
-	state, err := decode(r.cfg, cp.Version.Number, cp.Version.Schema, cp.State)
+	state, err := r.decode(cp)
 	if err != nil {
 		return restored[S]{}, err
 	}
