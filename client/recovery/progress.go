@@ -6,6 +6,7 @@ package recovery
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +27,8 @@ const (
 	// the health of an instance with an older report as unknown. Only the instance's lease then
 	// shows whether the instance is alive.
 	maxReportAge = 10 * time.Second
+	// released is the reason for the end of a claim that its owner has released.
+	released = "released"
 )
 
 // progressMonitor polls the store to learn whether the process that runs an agent makes progress.
@@ -50,6 +53,11 @@ type progressMonitor struct {
 	idle      time.Duration
 	// hang is the process's own report of a suspected hang, or "".
 	hang string
+	// claimEnd is the reason for which the process's last claim has ended, or "" if it has not.
+	claimEnd string
+	// absent is how long the process has neither owned nor awaited the agent, since absentSince.
+	absentSince time.Time
+	absent      time.Duration
 	// up identifies the newest run of the replica's process that started successfully.
 	up incarnation
 }
@@ -68,10 +76,11 @@ type observation struct {
 	problem                 string
 }
 
-// start polls in a goroutine until ctx ends or stop is called.
-func (p *progressMonitor) start(ctx context.Context) (stop func()) {
+// start polls and watches the store until ctx ends or stop is called.
+func (p *progressMonitor) start(ctx context.Context, c *client.Client) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var task sync.WaitGroup
+	task.Go(func() { p.watchClaims(ctx, c) })
 	task.Go(func() {
 		for ctx.Err() == nil {
 			p.poll(ctx)
@@ -82,6 +91,42 @@ func (p *progressMonitor) start(ctx context.Context) (stop func()) {
 		cancel()
 		task.Wait()
 	}
+}
+
+// watchClaims records how the process's claims end, until ctx ends.
+func (p *progressMonitor) watchClaims(ctx context.Context, c *client.Client) {
+	for ; ctx.Err() == nil; async.Sleep(ctx, progressPollInterval) {
+		for batch, err := range c.Watch(ctx, client.Name(p.agent.ID().Name), client.Kinds(hawser.EventClaimGranted, hawser.EventClaimEnded)) {
+			if err != nil {
+				break
+			}
+			for i := range batch.Events {
+				p.recordClaim(&batch.Events[i])
+			}
+		}
+	}
+}
+
+func (p *progressMonitor) recordClaim(e *hawser.Event) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case !belongsTo(e.Instance, p.incarnation.instance):
+	case e.Kind == hawser.EventClaimEnded:
+		p.claimEnd, p.seen = e.Reason, p.seen || e.Reason != released
+	default:
+		p.claimEnd = ""
+	}
+}
+
+// frozenLocked describes a process that has lost its claim or its place in the queue, and does not ask
+// for the agent again. Such a process cannot report its own hang. Otherwise the result is "".
+func (p *progressMonitor) frozenLocked() string {
+	wantsAgent := p.claimEnd != released && (p.claimEnd != "" || p.reported)
+	if !wantsAgent || p.over || p.absent < watchdog.Quiet {
+		return ""
+	}
+	return fmt.Sprintf("it has lost the agent, has not asked for it again for %v, and %s", p.absent.Round(time.Second), watchdog.SeemsToHang)
 }
 
 // poll queries the store once and records the result.
@@ -165,7 +210,10 @@ func (p *progressMonitor) record(of incarnation, s observation, now time.Time) {
 	if s.reports {
 		p.steps, p.reported = s.steps, true
 	}
-	p.idle = now.Sub(p.idleSince)
+	if !isLost || !p.seen || p.absentSince.IsZero() {
+		p.absentSince = now
+	}
+	p.idle, p.absent = now.Sub(p.idleSince), now.Sub(p.absentSince)
 }
 
 // complete adds to e the information that the monitor has read from the store about the supervised
@@ -175,7 +223,7 @@ func (p *progressMonitor) complete(e *Evidence) {
 	defer p.mu.Unlock()
 	if of := incarnationOf(*e); of != p.incarnation {
 		p.incarnation, p.seen, p.reported, p.well, p.over, p.steps, p.idleSince, p.idle = of, false, false, false, false, 0, time.Now(), 0
-		p.hang = ""
+		p.hang, p.claimEnd, p.absentSince, p.absent = "", "", time.Time{}, 0
 	}
 	if p.isReplica && p.seen {
 		p.up, e.Ready, e.FailedStarts = p.incarnation, true, 0
@@ -186,7 +234,7 @@ func (p *progressMonitor) complete(e *Evidence) {
 		return
 	}
 	if e.Instance != "" && e.Exit == nil {
-		e.Idle, e.Hang, e.Well = max(e.Idle, p.idle), cmp.Or(e.Hang, p.hang), e.Well || p.well
+		e.Idle, e.Hang, e.Well = max(e.Idle, p.idle), cmp.Or(e.Hang, p.hang, p.frozenLocked()), e.Well || p.well
 	}
 }
 

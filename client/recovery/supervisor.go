@@ -91,7 +91,7 @@ func Supervise(ctx context.Context, cfg Config) error {
 	if f, ok := cfg.Subject.(Follower); ok {
 		defer f.Follow(ctx)()
 	}
-	defer s.progress.start(ctx)()
+	defer s.progress.start(ctx, cfg.Client)()
 	for ctx.Err() == nil {
 		kind, evidence, done, err := s.observe(ctx)
 		switch {
