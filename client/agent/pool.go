@@ -74,6 +74,9 @@ const (
 // the member notices within half a minute. No member runs it again while the pool has members. A
 // member that starts in an empty pool does run it again, unless Config.Once is set.
 //
+// After a [SchemaError], a member releases the agent and leaves it alone for a minute. A member that
+// can read the agent runs it in addition to its share.
+//
 // Each member needs a distinct instance name (client.Config.Instance).
 func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 	if p.New == nil || p.Prefix == "" || p.Max < 0 {
@@ -129,7 +132,8 @@ func (f *poolRunner[S]) serve(ctx context.Context) error {
 		return err
 	}
 	w := &poolMonitor[S]{
-		poolRunner: f, lease: lease, running: map[string]*pooledAgent{}, changed: make(chan struct{}, 1), pause: minRebalanceInterval, lastCleanup: time.Now(),
+		poolRunner: f, lease: lease, running: map[string]*pooledAgent{}, refused: map[string]*refusal{},
+		changed: make(chan struct{}, 1), pause: minRebalanceInterval, lastCleanup: time.Now(),
 	}
 	err = w.run(ctx)
 	if lease.Err() == nil {
@@ -210,6 +214,8 @@ type pooledAgent struct {
 	// stopped is true once the agent was asked to stop. Only the goroutine of poolMonitor.run
 	// accesses the field.
 	stopped bool
+	// isUnreadable is true if the agent was left to another build. It is valid once done is closed.
+	isUnreadable bool
 	// idle is closed when the agent finishes. done is closed when the agent's claim is released.
 	idle, done chan struct{}
 }
@@ -223,8 +229,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// supervise runs a claimed agent and restarts it after each failure, until ctx ends or the claim is
-// lost. It then releases the claim.
+// supervise runs a claimed agent and restarts it after each failure, until ctx ends, the claim is
+// lost, or the agent is left to another build. It then releases the claim.
 func (f *poolRunner[S]) supervise(ctx context.Context, m *pooledAgent) {
 	defer close(m.done)
 	defer releaseClaim(ctx, m.claim)
@@ -248,7 +254,8 @@ func (f *poolRunner[S]) supervise(ctx context.Context, m *pooledAgent) {
 		if f.OnError != nil {
 			f.OnError(name, err)
 		}
-		if !awaitRetry(ctx, m.claim, err, failureDelay(err, failures)) {
+		m.isUnreadable = isUnreadable(name, err)
+		if m.isUnreadable || !awaitRetry(ctx, m.claim, err, failureDelay(err, failures)) {
 			return
 		}
 	}

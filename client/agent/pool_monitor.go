@@ -27,6 +27,9 @@ type poolMonitor[S any] struct {
 	changed chan struct{}
 	tasks   sync.WaitGroup
 	running map[string]*pooledAgent
+	// refused holds the agents that this member could not read, and marked those of all members.
+	refused map[string]*refusal
+	marked  map[string]bool
 	// agents is the total number of agents in the pool.
 	agents int
 	// pause is the time until the next rebalance, and lastCleanup is the time of the last cleanup.
@@ -113,16 +116,34 @@ func (w *poolMonitor[S]) listen(ctx context.Context) {
 // share.
 func (w *poolMonitor[S]) rebalance(ctx context.Context) error {
 	for name, m := range w.running {
-		if isClosed(m.done) {
-			delete(w.running, name)
+		if !isClosed(m.done) {
+			continue
+		}
+		if delete(w.running, name); m.isUnreadable {
+			w.refuse(name)
 		}
 	}
 	members, err := w.members(ctx)
 	if err != nil {
 		return err
 	}
+	if err := w.updateMarks(ctx); err != nil {
+		return err
+	}
+	if err := w.claimMarked(ctx); err != nil {
+		return err
+	}
+	if err := w.claimShare(ctx, members); err != nil {
+		return err
+	}
+	w.shrink(w.share(members))
+	return nil
+}
+
+// claimShare claims free agents until this member has its share, or no agent is free.
+func (w *poolMonitor[S]) claimShare(ctx context.Context, members []poolMember) error {
 	for {
-		free := w.share(members) - len(w.running)
+		free := w.missing(members)
 		claims, agents, err := w.lease.ClaimAny(ctx, w.Prefix, max(free, 0))
 		if err != nil {
 			return err
@@ -130,27 +151,50 @@ func (w *poolMonitor[S]) rebalance(ctx context.Context) error {
 		more := agents > w.agents
 		w.agents = agents
 		for _, claim := range claims {
+			if w.isRefused(claim.Agent().ID().Name) {
+				defer releaseClaim(ctx, claim) // not earlier, or the next call would return the same agent
+				continue
+			}
 			w.start(ctx, claim)
 		}
-		if w.share(members) <= len(w.running) || len(claims) == 0 && !more {
+		if w.missing(members) <= 0 || len(claims) == 0 && !more {
 			w.setPause(len(claims) > 0 && free > 0, members)
-			break
+			return nil
 		}
 	}
-	w.shrink(w.share(members))
-	return nil
 }
 
-// share returns the number of agents that this member should run.
+// missing returns the number of agents that this member must claim to reach its share.
+func (w *poolMonitor[S]) missing(members []poolMember) int {
+	n := w.share(members)
+	for name := range w.running {
+		if !w.marked[name] {
+			n--
+		}
+	}
+	return min(n, w.capacity())
+}
+
+// capacity returns the number of further agents that Max and the lease allow. A refusal can occupy
+// the lease with a mark and a claim.
+func (w *poolMonitor[S]) capacity() int {
+	limit := maxShare - 2*len(w.refused)
+	if w.Max > 0 && !w.soft {
+		limit = min(limit, w.Max)
+	}
+	return limit - len(w.running)
+}
+
+// share returns the number of unmarked agents that this member should run.
 func (w *poolMonitor[S]) share(members []poolMember) int {
-	return shares(w.agents, members)[w.client.Instance()]
+	return shares(max(w.agents-len(w.marked), 0), members)[w.client.Instance()]
 }
 
 // setPause sets the time until the next rebalance. The pause is short while this member is below
 // its share, and doubles each time that no agent is free.
 func (w *poolMonitor[S]) setPause(found bool, members []poolMember) {
 	switch {
-	case len(w.running) >= w.share(members):
+	case w.missing(members) <= 0:
 		w.pause = rebalanceInterval
 	case found:
 		w.pause = minRebalanceInterval
@@ -175,19 +219,19 @@ func (w *poolMonitor[S]) start(ctx context.Context, claim *client.Claim) {
 	})
 }
 
-// shrink stops agents until this member runs no more than the given number of them.
+// shrink stops unmarked agents until this member runs no more than the given number of them.
 func (w *poolMonitor[S]) shrink(part int) {
 	left := 0
-	for _, m := range w.running {
-		if !m.stopped {
+	for name, m := range w.running {
+		if !m.stopped && !w.marked[name] {
 			left++
 		}
 	}
-	for _, m := range w.running {
+	for name, m := range w.running {
 		if left <= part {
 			return
 		}
-		if !m.stopped {
+		if !m.stopped && !w.marked[name] {
 			m.halt()
 			left--
 		}
