@@ -8,10 +8,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/client/internal/unknown"
 )
 
 // Codec encodes and decodes an agent's state. It must be safe for concurrent use.
+//
+// Config.Logger gets one warning for each field that a restore would not return, such as an unexported
+// field. The tag `json:"-"` marks a field that is meant to be lost.
 type Codec interface {
 	Encode(state any) ([]byte, error)
 	// Decode decodes data into the value that state points to.
@@ -97,7 +101,7 @@ type decoded[S any] struct {
 
 // decode migrates, decodes and checks the content of a version. Its error is a badStateError or a
 // *SchemaError.
-func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (d decoded[S], err error) {
+func decode[S any](cfg *Config[S], losses *roundtrip.Checker, version uint64, schema string, data []byte) (d decoded[S], err error) {
 	steps, ok := migrationPath(cfg.Migrations, schema, cfg.Schema)
 	if !ok {
 		return d, &SchemaError{Agent: cfg.Name, Version: version, Schema: schema, Want: cfg.Schema}
@@ -114,6 +118,7 @@ func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (
 	if d, err = decodeState[S](cfg.Codec, data); err != nil {
 		return d, foreign("it is intact, but this build cannot decode it", err)
 	}
+	losses.Restored(cfg.Logger, cfg.bothForms(d.state, data))
 	if cfg.Check != nil {
 		err = cfg.Check(d.state)
 	}
@@ -124,6 +129,15 @@ func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (
 		return d, foreign("it has fields that this build does not know, and the check rejected the state", err)
 	}
 	return d, badStateError{fmt.Errorf("check: %w", err)}
+}
+
+// bothForms pairs a state with its encoding.
+func (c *Config[S]) bothForms(state *S, data []byte) roundtrip.State {
+	s := roundtrip.State{Agent: c.Name, Value: state, Data: data}
+	if c.Codec != JSON {
+		s.Decode = c.Codec.Decode
+	}
+	return s
 }
 
 func decodeState[S any](codec Codec, data []byte) (d decoded[S], err error) {

@@ -246,6 +246,7 @@ func (t *ownership[S]) encode(state *S, fields *unknown.Fields) ([]byte, error) 
 	if t.cfg.Codec != JSON { // another codec may return bytes that alias the state
 		data = slices.Clone(data)
 	}
+	t.losses.Saved(t.cfg.Logger, t.cfg.bothForms(state, data))
 	if data, err = fields.Add(data, state); err != nil {
 		return nil, &SchemaError{Agent: t.cfg.Name, Version: t.claim.Agent().Head(), Schema: t.cfg.Schema, Want: t.cfg.Schema, Err: err}
 	}

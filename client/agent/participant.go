@@ -124,7 +124,7 @@ func (t *ownership[S]) savedState(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := decode(t.cfg, head, cp.Version.Schema, cp.State)
+	d, err := decode(t.cfg, t.losses, head, cp.Version.Schema, cp.State)
 	if err != nil {
 		return nil, err
 	}

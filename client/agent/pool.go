@@ -17,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/internal/async"
@@ -109,6 +110,7 @@ type poolRunner[S any] struct {
 	Pool[S]
 
 	client *client.Client
+	losses roundtrip.Checker
 	// starting is a semaphore that limits how many agents start concurrently.
 	starting chan struct{}
 	// began is the earliest known time at which the pool had members, in Unix nanoseconds of the
@@ -317,5 +319,5 @@ func (f *poolRunner[S]) runOne(ctx context.Context, name string, claim *client.C
 			onEvent(e)
 		}
 	}
-	return run(ctx, &runner[S]{cfg: &cfg, client: f.client, step: step, claim: claim, isLater: f.isLater})
+	return run(ctx, &runner[S]{cfg: &cfg, client: f.client, step: step, losses: &f.losses, claim: claim, isLater: f.isLater})
 }

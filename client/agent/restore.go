@@ -76,7 +76,7 @@ func (r *runner[S]) head(ctx context.Context, claim *client.Claim) (client.Check
 // decode returns the state of a version. The agent is unhealthy if that takes too long.
 func (r *runner[S]) decode(cp client.Checkpoint) (decoded[S], error) {
 	defer r.tracker.callbacks.Begin(fmt.Sprintf("the migration or check of version %d", cp.Version.Number))()
-	return decode(r.cfg, cp.Version.Number, cp.Version.Schema, cp.State)
+	return decode(r.cfg, r.losses, cp.Version.Number, cp.Version.Schema, cp.State)
 }
 
 // isPlaceholder reports whether v holds no state, like the first version of an agent that a message

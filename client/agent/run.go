@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/anomaly"
 	"github.com/hawserdb/hawser/client/health"
+	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/config"
@@ -200,7 +201,7 @@ func (c *Config[S]) withDefaults() error {
 //   - the permanent error of a save, such as hawser.ErrTooLarge
 //   - hawser.ErrWrongCluster if a cluster on this machine was replaced
 func Run[S any](ctx context.Context, c *client.Client, cfg Config[S], step Step[S]) error {
-	return run(ctx, &runner[S]{cfg: &cfg, client: c, step: step})
+	return run(ctx, &runner[S]{cfg: &cfg, client: c, step: step, losses: new(roundtrip.Checker)})
 }
 
 // run implements Run. If r.claim is set, run uses that claim until it is lost, and does not release
@@ -256,6 +257,8 @@ type runner[S any] struct {
 	cfg    *Config[S]
 	client *client.Client
 	step   Step[S]
+	// losses is shared by all agents of a pool or a service.
+	losses *roundtrip.Checker
 	// claim is the claim that the caller supplied. If nil, the runner acquires its own.
 	claim *client.Claim
 	// served describes why [Serve] has claimed the agent: its unread messages and its wake time. It

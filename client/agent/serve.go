@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/config"
 )
@@ -66,6 +67,7 @@ func Serve[S any](ctx context.Context, c *client.Client, s Service[S], step Step
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	slots := newSlots(s.Concurrency)
+	var losses roundtrip.Checker
 	for {
 		free := slots.awaitFree(ctx)
 		if free == 0 {
@@ -80,7 +82,7 @@ func Serve[S any](ctx context.Context, c *client.Client, s Service[S], step Step
 			release := slots.take(a)
 			agents.Go(func() {
 				defer release()
-				s.activate(ctx, c, a, step)
+				s.activate(ctx, c, a, step, &losses)
 			})
 		}
 	}
@@ -125,7 +127,7 @@ func (s *Service[S]) claim(ctx context.Context, c *client.Client, n int) ([]clie
 }
 
 // activate runs the steps of a due agent, and releases the agent.
-func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activation, step Step[S]) {
+func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activation, step Step[S], losses *roundtrip.Checker) {
 	due, cfg := a.DueClaim, s.Config
 	if due.Reason == hawser.DueExpired && due.Failures > 1 { // the agent's claims have expired repeatedly, so its step may be crashing processes; postpone it, so that other agents run first
 		releaseFor(ctx, due.Claim, failureDelay(nil, due.Failures-2))
@@ -136,7 +138,7 @@ func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activati
 	// goroutine that detects the hang, or this goroutine when the run returns.
 	var once sync.Once
 	end := func(err error) { once.Do(func() { s.end(ctx, a, err) }) }
-	end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step, end), claim: due.Claim, served: a}))
+	end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step, end), losses: losses, claim: due.Claim, served: a}))
 }
 
 // end releases an agent whose steps ended with err. It first postpones an agent that would otherwise be

@@ -1,0 +1,133 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package roundtrip warns of the parts of a state that a restore would not return.
+//
+// Three checks complement each other. A scan of the type finds unexported fields before they have a
+// value. A walk of each saved value checks the contents of its interfaces. Now and then a saved value
+// is decoded and compared, which finds the losses of any codec.
+package roundtrip
+
+import (
+	"bytes"
+	"encoding/json"
+	"log/slog"
+	"math/bits"
+	"reflect"
+	"sync"
+
+	"github.com/hawserdb/hawser/internal/config"
+)
+
+const (
+	// maxWarnings limits the warnings of one Checker.
+	maxWarnings = 100
+	// maxCompared is the size of the largest state that is decoded for a comparison.
+	maxCompared = 4 << 20
+	// maxDepth limits the nesting that is checked. A field that the codec ignores may contain a cycle.
+	maxDepth = 64
+)
+
+const (
+	unexported = "the field is unexported; export it, or tag it `json:\"-\"` if it is meant to be lost"
+	rounded    = "an integer in an interface is restored as a float64, which changes this value; use a typed field or a string"
+	dropped    = "the value is missing after it was encoded and decoded; check the field's name, tag and methods, or tag it `json:\"-\"` if it is meant to be lost"
+	invalid    = "the string is not valid UTF-8; use []byte"
+)
+
+// Checker logs each loss once. The zero value is ready to use, and is safe for concurrent use.
+type Checker struct {
+	mu     sync.Mutex
+	saves  map[reflect.Type]uint64
+	warned map[place]bool
+}
+
+// place is a field of a type of state.
+type place struct {
+	state reflect.Type
+	field string
+}
+
+// State is an agent's state in both forms.
+type State struct {
+	Agent string
+	Value any
+	Data  []byte
+	// Decode is the decoder of Data, or nil for encoding/json.
+	Decode func(data []byte, state any) error
+}
+
+// Saved checks a state that has just been encoded.
+func (c *Checker) Saved(log *slog.Logger, s State) {
+	value := reflect.ValueOf(s.Value)
+	if !value.IsValid() {
+		return
+	}
+	w := c.newWalker(log, s)
+	if s.Decode == nil {
+		w.inspect(value, false)
+	}
+	if value = reflect.Indirect(value); !value.IsValid() || len(s.Data) > maxCompared || !c.isDue(value.Type()) {
+		return
+	}
+	decode, restored := s.Decode, reflect.New(value.Type())
+	if decode == nil {
+		decode = json.Unmarshal
+	}
+	if err := decode(bytes.Clone(s.Data), restored.Interface()); err != nil {
+		w.report("the saved state cannot be decoded: " + config.RedactError(err.Error()))
+		return
+	}
+	w.compared = map[uintptr]bool{}
+	w.compare(value, restored.Elem())
+}
+
+// Restored checks whether decoding has changed an integer. s.Value must be a pointer.
+func (c *Checker) Restored(log *slog.Logger, s State) {
+	t := reflect.TypeOf(s.Value).Elem()
+	if s.Decode != nil || !shapeOf(t).hasInterface || !hasInexactInteger(s.Data) {
+		return
+	}
+	exact, decoder := reflect.New(t), json.NewDecoder(bytes.NewReader(s.Data))
+	decoder.UseNumber()
+	if decoder.Decode(exact.Interface()) == nil {
+		c.newWalker(log, s).walk(exact, false)
+	}
+}
+
+// isDue counts a save, and reports whether it is the 1st, 2nd, 4th, 8th and so on of its type.
+func (c *Checker) isDue(t reflect.Type) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.saves == nil {
+		c.saves = map[reflect.Type]uint64{}
+	}
+	c.saves[t]++
+	return bits.OnesCount64(c.saves[t]) == 1
+}
+
+// isNew records a loss, and reports whether to log it.
+func (c *Checker) isNew(p place) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.warned[p] || len(c.warned) == maxWarnings {
+		return false
+	}
+	if c.warned == nil {
+		c.warned = map[place]bool{}
+	}
+	c.warned[p] = true
+	return true
+}
+
+func (c *Checker) newWalker(log *slog.Logger, s State) *walker {
+	t := reflect.TypeOf(s.Value)
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return &walker{isJSON: s.Decode == nil, onLoss: func(at path, reason string) {
+		if c.isNew(place{t, at.fields()}) {
+			log.Warn("a restore does not return a part of the state", "agent", s.Agent, "type", t.String(), "field", at.String(), "reason", reason)
+		}
+	}}
+}

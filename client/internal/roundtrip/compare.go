@@ -1,0 +1,71 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package roundtrip
+
+import (
+	"reflect"
+	"unicode/utf8"
+)
+
+// compare reports the values in saved that restored lacks. It accepts most other differences, because
+// a type's own methods may normalize a value.
+func (w *walker) compare(saved, restored reflect.Value) {
+	switch kind := saved.Kind(); {
+	case saved.IsZero() || kind == reflect.Interface:
+	case kind == reflect.Pointer:
+		w.comparePointers(saved, restored)
+	case kind == reflect.Struct:
+		w.compareFields(saved, restored)
+	case kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map:
+		w.compareItems(saved, restored)
+	case restored.IsZero():
+		w.report(dropped)
+	case kind == reflect.String && saved.String() != restored.String() && !utf8.ValidString(saved.String()):
+		w.report(invalid)
+	}
+}
+
+func (w *walker) comparePointers(saved, restored reflect.Value) {
+	switch {
+	case w.compared[saved.Pointer()]: // a type's own methods may restore a cycle
+	case !restored.IsNil():
+		w.compared[saved.Pointer()] = true
+		w.compare(saved.Elem(), restored.Elem())
+	case !saved.Elem().IsZero():
+		w.report(dropped)
+	}
+}
+
+func (w *walker) compareFields(saved, restored reflect.Value) {
+	t := saved.Type()
+	for i := range t.NumField() {
+		f, before, after := t.Field(i), saved.Field(i), restored.Field(i)
+		w.below(segment{name: f.Name}, func() {
+			switch {
+			case isExempt(t, f):
+			case isEncoded(f):
+				w.compare(before, after)
+			case !w.isJSON && !shapeOf(t).encodesItself && !before.IsZero() && after.IsZero():
+				w.report(unexported)
+			}
+		})
+	}
+}
+
+func (w *walker) compareItems(saved, restored reflect.Value) {
+	switch {
+	case saved.Len() > 0 && restored.Len() == 0:
+		w.report(dropped)
+	case saved.Kind() == reflect.Map:
+		for key, item := range saved.Seq2() {
+			if other := restored.MapIndex(key); other.IsValid() {
+				w.below(keyOf(key), func() { w.compare(item, other) })
+			}
+		}
+	case saved.Len() == restored.Len() && saved.Type().Elem().Kind() != reflect.Uint8:
+		for i := range saved.Len() {
+			w.compare(saved.Index(i), restored.Index(i))
+		}
+	}
+}

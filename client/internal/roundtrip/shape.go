@@ -1,0 +1,92 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package roundtrip
+
+import (
+	"encoding"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// shape describes how encoding/json treats a type.
+type shape struct {
+	// lost lists the unexported fields in the type, at any depth.
+	lost []path
+	// hasInterface is set if an encoded value can contain an interface.
+	hasInterface bool
+	// encodesItself is set if the type has a method for its encoding.
+	encodesItself bool
+	// fields lists the encoded fields of a struct.
+	fields []reflect.StructField
+}
+
+// shapes caches the results of shapeOf.
+var shapes sync.Map
+
+func shapeOf(t reflect.Type) *shape {
+	cached, _ := shapes.Load(t)
+	if s, ok := cached.(*shape); ok {
+		return s
+	}
+	s := &shape{encodesItself: encodesItself(t)}
+	s.scan(t, nil, map[reflect.Type]bool{})
+	shapes.Store(t, s)
+	return s
+}
+
+func (s *shape) scan(t reflect.Type, at path, seen map[reflect.Type]bool) {
+	if seen[t] {
+		return
+	}
+	seen[t] = true
+	switch kind := t.Kind(); {
+	case kind == reflect.Interface:
+		s.hasInterface = true
+	case encodesItself(t):
+	case kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map:
+		s.scan(t.Elem(), at, seen)
+	case kind == reflect.Struct:
+		for f := range t.Fields() {
+			switch below := append(slices.Clip(at), segment{name: f.Name}); {
+			case isExempt(t, f):
+			case !isEncoded(f):
+				s.lost = append(s.lost, below)
+			default:
+				if len(at) == 0 {
+					s.fields = append(s.fields, f)
+				}
+				s.scan(f.Type, below, seen)
+			}
+		}
+	}
+}
+
+func encodesItself(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	return p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+// isEncoded reports whether encoding/json can read a field.
+func isEncoded(f reflect.StructField) bool {
+	return f.IsExported() || f.Anonymous && indirect(f.Type).Kind() == reflect.Struct
+}
+
+// isExempt reports whether a field of the struct t is meant to be lost, or holds no data, like a mutex
+// or the internals of a protobuf message.
+func isExempt(t reflect.Type, f reflect.StructField) bool {
+	of := indirect(f.Type)
+	isLock := of.PkgPath() == "sync" && of != reflect.TypeFor[sync.Map]()
+	isProto := !f.IsExported() && strings.HasPrefix(t.Field(0).Type.PkgPath(), "google.golang.org/protobuf/internal/")
+	return f.Tag.Get("json") == "-" || f.Name == "_" || f.Type.Size() == 0 || isLock || isProto
+}
+
+func indirect(t reflect.Type) reflect.Type {
+	if t.Kind() == reflect.Pointer {
+		return t.Elem()
+	}
+	return t
+}

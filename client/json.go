@@ -1,0 +1,70 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/roundtrip"
+)
+
+// jsonContentType is recorded with versions saved by [SaveJSON].
+const jsonContentType = "application/json"
+
+// SaveJSON encodes value as JSON and saves it like [Agent.Save]. The content type is
+// application/json unless an option overrides it. The error matches hawser.ErrInvalid if value
+// cannot be encoded.
+//
+// The client logs one warning for each field that a restore would not return, such as an unexported
+// field, or a large integer in an interface. The tag `json:"-"` marks a field that is meant to be lost.
+func SaveJSON[T any](ctx context.Context, a *Agent, value T, opts ...SaveOption) (hawser.Version, error) {
+	return a.saveJSON(ctx, a.Save, value, opts)
+}
+
+// SaveJSON is like the function [SaveJSON], but saves under the claim.
+func (c *Claim) SaveJSON(ctx context.Context, value any, opts ...SaveOption) (hawser.Version, error) {
+	return c.agent.saveJSON(ctx, c.Save, value, opts)
+}
+
+func (a *Agent) saveJSON(
+	ctx context.Context, save func(context.Context, []byte, ...SaveOption) (hawser.Version, error), value any, opts []SaveOption,
+) (hawser.Version, error) {
+	state, err := json.Marshal(value)
+	if err != nil {
+		return hawser.Version{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Key: a.id.String(), Msg: "cannot encode the value as JSON", Err: err}
+	}
+	a.client.losses.Saved(a.client.cfg.Logger, roundtrip.State{Agent: a.id.String(), Value: value, Data: state})
+	return save(ctx, state, append([]SaveOption{ContentType(jsonContentType)}, opts...)...)
+}
+
+// RestoreJSON restores a state like [Agent.Restore] and decodes it as JSON. If the state cannot be
+// decoded into T, the error matches hawser.ErrInvalid, and the handle's position still moves. To
+// also get the version, messages or open effects, call [Agent.Restore] and then
+// [Checkpoint.DecodeJSON].
+func RestoreJSON[T any](ctx context.Context, a *Agent, opts ...RestoreOption) (T, error) {
+	var value, none T
+	cp, err := a.Restore(ctx, opts...)
+	if err != nil {
+		return none, err
+	}
+	if err := cp.DecodeJSON(&value); err != nil {
+		return none, err
+	}
+	a.client.losses.Restored(a.client.cfg.Logger, roundtrip.State{Agent: a.id.String(), Value: &value, Data: cp.State})
+	return value, nil
+}
+
+// DecodeJSON decodes the state as JSON into value, which must be a pointer. The error matches
+// hawser.ErrInvalid if decoding fails.
+func (c Checkpoint) DecodeJSON(value any) error {
+	if err := json.Unmarshal(c.State, value); err != nil {
+		return &hawser.Error{
+			Code: hawser.CodeInvalid, Op: "restore", Key: c.Version.Agent.String(),
+			Msg: "cannot decode the state as JSON into the given type; use Restore to get the raw bytes", Err: err,
+		}
+	}
+	return nil
+}
