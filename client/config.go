@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/deflog"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/config/contexts"
 	"github.com/hawserdb/hawser/internal/config/fileurl"
@@ -133,7 +134,7 @@ func (cfg Config) withDefaults() Config {
 	}
 	cfg.MaxCachedBytes = cmp.Or(cfg.MaxCachedBytes, DefaultCachedBytes)
 	if cfg.Logger == nil {
-		cfg.Logger = slog.New(defaultHandler{})
+		cfg.Logger = deflog.New("hawser: ")
 	}
 	return cfg
 }

@@ -4,8 +4,6 @@
 package client
 
 import (
-	"context"
-	"log/slog"
 	"sync"
 
 	"github.com/hawserdb/hawser"
@@ -69,24 +67,4 @@ func (a *Agent) warnOfSave(before position, o *saveOptions) {
 	if before.hasState && before.schema != "" && !o.hasSchema {
 		a.warnOnce(schemaDroppedBySave, before.head)
 	}
-}
-
-// defaultHandler passes warnings and errors to the logger that is slog.Default() at that time.
-type defaultHandler struct{}
-
-func (defaultHandler) Enabled(ctx context.Context, level slog.Level) bool {
-	return level >= slog.LevelWarn && slog.Default().Enabled(ctx, level)
-}
-
-func (defaultHandler) Handle(ctx context.Context, r slog.Record) error {
-	r.Message = "hawser: " + r.Message
-	return slog.Default().Handler().Handle(ctx, r)
-}
-
-func (defaultHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return slog.Default().Handler().WithAttrs(attrs)
-}
-
-func (defaultHandler) WithGroup(name string) slog.Handler {
-	return slog.Default().Handler().WithGroup(name)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/anomaly"
 	"github.com/hawserdb/hawser/client/health"
+	"github.com/hawserdb/hawser/client/internal/deflog"
 	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/async"
@@ -143,7 +144,7 @@ type Config[S any] struct {
 
 	// OnEvent is called for each event, one at a time. It must not block.
 	OnEvent func(Event)
-	// Logger receives a log entry for each [Event]. If nil, slog.Default() is used.
+	// Logger receives a log entry for each [Event]. If nil, warnings and errors go to slog.Default().
 	Logger *slog.Logger
 }
 
@@ -162,7 +163,7 @@ func (c *Config[S]) withDefaults() error {
 		c.Codec = JSON
 	}
 	if c.Logger == nil {
-		c.Logger = slog.Default()
+		c.Logger = deflog.New("")
 	}
 	if c.IsTransient == nil {
 		c.IsTransient = IsTransient
