@@ -308,7 +308,7 @@ func TestDependencies(t *testing.T) {
 		t.Fatal(err)
 	}
 	allowed := []string{
-		"", "/api/hawser/v1", "/client", "/client/internal/diff",
+		"", "/api/hawser/v1", "/client", "/client/internal/deflog", "/client/internal/diff", "/client/internal/payload", "/client/internal/roundtrip",
 		"/client/internal/harmless", "/client/internal/stepping", "/client/internal/transient", "/client/internal/watchdog",
 		"/internal/async", "/internal/flowcontrol/retryafter",
 		"/internal/auth", "/internal/codec/delta", "/internal/codec/record", "/internal/codec/zframe",
