@@ -338,7 +338,7 @@ func TestParts_LeaveNoGoroutines(t *testing.T) {
 			if i%2 == 0 {
 				_, _ = reader.Restore(ctx)
 			} else {
-				_, _ = a.Save(ctx, noise(600<<10, 2), client.Overwrite())
+				_, _ = a.Save(ctx, noise(600<<10, 2), client.ExpectVersion(1))
 			}
 			cancel()
 			synctest.Wait() // wait until the call's goroutines have exited

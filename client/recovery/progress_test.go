@@ -6,6 +6,8 @@ package recovery
 import (
 	"testing"
 	"time"
+
+	"github.com/hawserdb/hawser"
 )
 
 // Claim: an agent is idle only if the store shows that it is. It is not idle if it waits for a
@@ -89,6 +91,44 @@ func TestProgressMonitor_Hang(t *testing.T) {
 		p.complete(&e)
 		if got, _ := Classify(e, Limits{IdleAfter: c.idleAfter}); got != c.want {
 			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+// Claim: a process is stuck if it has lost its claim or its place in the queue, and does not ask for the
+// agent again. A process that has released the agent is not stuck.
+func TestProgressMonitor_Frozen(t *testing.T) {
+	waits, absent := observation{answered: true, holds: true, reports: true, waits: true}, observation{answered: true}
+	for name, c := range map[string]struct {
+		before   observation
+		claimEnd string
+		after    observation
+		seconds  int
+		want     Failure
+	}{
+		"a frozen owner":         {absent, "expired", absent, 21, Stuck},
+		"a frozen standby":       {waits, "", absent, 21, Stuck},
+		"a short pause":          {waits, "expired", absent, 19, None},
+		"it waits again":         {waits, "expired", waits, 60, None},
+		"it released the agent":  {waits, "released", absent, 60, None},
+		"it is starting":         {absent, "", observation{answered: true, unclaimed: true}, 60, None},
+		"the agent has finished": {waits, "expired", observation{answered: true, over: true}, 60, None},
+		"the store is down":      {waits, "expired", observation{}, 60, None},
+	} {
+		p, e, now := &progressMonitor{}, Evidence{Instance: "a", Well: true}, time.Now()
+		p.complete(&e)
+		p.record(p.incarnation, c.before, now)
+		if c.claimEnd != "" {
+			p.recordClaim(&hawser.Event{Kind: hawser.EventClaimEnded, Instance: "a", Reason: c.claimEnd})
+		}
+		p.recordClaim(&hawser.Event{Kind: hawser.EventClaimGranted, Instance: "b"})
+		for range c.seconds {
+			now = now.Add(time.Second)
+			p.record(p.incarnation, c.after, now)
+		}
+		p.complete(&e)
+		if got, _ := Classify(e, Limits{}); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -1,9 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package model contains only the model tests of agent.Run and Participate. The first runs randomly
-// generated groups of agents on real nodes, and kills and freezes their processes. To run it for
-// longer and with other agents:
+// Package model contains only the model tests of the Go client:
+//   - TestRun_Model runs generated groups of agents on real nodes, and kills and freezes their
+//     processes.
+//   - TestParticipate_Model mixes an owner's saves with transactions.
+//   - TestPrograms_Model runs generated programs with mistakes and outages under Run, RunPool and
+//     Serve, in virtual time.
 //
-//	TEST_SEED=7 go test ./client/internal/model -v -timeout 0 -model.time 1h
+// To run them for longer and with other programs:
+//
+//	TEST_SEED=7 go test ./client/internal/model -v -timeout 0 -model.time 1h -model.programs 1000
 package model

@@ -35,7 +35,8 @@ const (
 	invalid    = "the string is not valid UTF-8; use []byte"
 )
 
-// Checker logs each loss once. The zero value is ready to use, and is safe for concurrent use.
+// Checker logs each loss once. The zero value is ready to use, and is safe for concurrent use. A nil
+// Checker checks nothing.
 type Checker struct {
 	mu     sync.Mutex
 	saves  map[reflect.Type]uint64
@@ -60,7 +61,7 @@ type State struct {
 // Saved checks a state that has just been encoded.
 func (c *Checker) Saved(log *slog.Logger, s State) {
 	value := reflect.ValueOf(s.Value)
-	if !value.IsValid() {
+	if c == nil || !value.IsValid() {
 		return
 	}
 	w := c.newWalker(log, s)
@@ -85,7 +86,7 @@ func (c *Checker) Saved(log *slog.Logger, s State) {
 // Restored checks whether decoding has changed an integer. s.Value must be a pointer.
 func (c *Checker) Restored(log *slog.Logger, s State) {
 	t := reflect.TypeOf(s.Value).Elem()
-	if s.Decode != nil || !shapeOf(t).hasInterface || !hasInexactInteger(s.Data) {
+	if c == nil || s.Decode != nil || !shapeOf(t).hasInterface || !hasInexactInteger(s.Data) {
 		return
 	}
 	exact, decoder := reflect.New(t), json.NewDecoder(bytes.NewReader(s.Data))
