@@ -29,6 +29,7 @@ from hawserdb import (
     EffectFailed,
     EffectSkipped,
     EffectUnknown,
+    Fenced,
     Hawser,
     HawserError,
     Invalid,
@@ -493,3 +494,24 @@ def test_ends_when_its_cluster_is_replaced(
 
         with pytest.raises(HawserError, match="the cluster was replaced"):
             db.run(agent.name, step, start=0)
+
+
+def test_a_fenced_effect_waits_for_the_claim(hawser: testing.Server) -> None:
+    leases = []
+
+    def step(turn: Turn[int]) -> None:
+        leases.append(turn.agent.hold.lease)
+        if len(leases) == 1:
+            end_lease(hawser, leases[0])
+        turn.state = turn.effect("pay", lambda: len(leases))
+        raise Done
+
+    assert hawser.run("fenced-effect", step, start=0) == 2
+
+
+def test_the_fence_of_another_agent_ends_the_run(hawser: testing.Server) -> None:
+    def step(turn: Turn[int]) -> None:
+        turn.effect("publish", hawser.agent("fenced-other").save, 1)
+
+    with hawser.agent("fenced-other").claim(), pytest.raises(Fenced):
+        hawser.run("fenced-by-other", step, start=0)

@@ -176,3 +176,17 @@ test("what may pass is found below the errors of libraries", () => {
     assert.ok(isTransient(error));
   for (const error of [new Error("a bug"), { status: 400 }, undefined, "text"]) assert.ok(!isTransient(error));
 });
+
+test("a fenced effect waits for the claim", async () => {
+  let tries = 0;
+  const state = await hawser.run(
+    "fenced-effect",
+    async (turn) => {
+      if (++tries === 1) await endLease(hawser, await leaseOf(hawser, "fenced-effect"));
+      turn.state.paid = await turn.effect("pay", () => tries);
+      return done;
+    },
+    { start: { paid: 0 } },
+  );
+  assert.deepEqual(state, { paid: 2 });
+});

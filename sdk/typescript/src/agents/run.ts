@@ -524,6 +524,7 @@ export class Runner<S> {
       } catch (error) {
         turn.voter = undefined;
         this.#check(own); // throw if the claim was lost, which may be what caused the error
+        if (hasCode(error, "fenced") && !(await isConfirmed(own))) throw new OwnershipMoved(error.detail);
         turn.hasFailed = true;
         own.hold.progress(); // clear the progress deadline, because stepLimit does not apply to the pause before the retry
         await turn.output.reset();
@@ -809,4 +810,10 @@ export class Runner<S> {
     if (this.options.log) this.#log(message);
     else console.warn(`hawserdb: agent ${this.#agent.name}: ${message}`);
   };
+}
+
+/** Asks the cluster whether a claim is valid. A write can be fenced before the next renewal reports the end of the claim. */
+async function isConfirmed({ db, hold, name }: Owned): Promise<boolean> {
+  const { holders } = (await db.call("GET", `claims/${name}`)).json() as { holders: { fence: string; ending: boolean }[] };
+  return holders.some(({ fence, ending }) => fence === hold.fence && !ending);
 }

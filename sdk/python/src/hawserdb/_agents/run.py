@@ -85,6 +85,15 @@ def _is_blank(version: Version) -> bool:
     return not version.size and not version.content_type
 
 
+def _is_confirmed(hold: Hold) -> bool:
+    """Ask the cluster whether a claim is valid.
+
+    A write can be fenced before the next renewal reports the end of the claim.
+    """
+    holders = hold._db.call("GET", hold._path).json()["holders"]
+    return any(one["fence"] == hold.fence and not one["ending"] for one in holders)
+
+
 def _foreign(own: Owned, version: Version, problem: str) -> HawserError:
     """Return the error for a version that this build must leave unchanged."""
     detail = (
@@ -589,6 +598,8 @@ class Runner(Generic[S]):
                     done = await self._run_step(turn)
             except Exception as error:
                 self._check(own)  # the loss of the claim may have caused the error
+                if isinstance(error, Fenced) and not _is_confirmed(own.hold):
+                    raise _Moved(error.detail) from error
                 turn._has_failed = True
                 turn._stream.reset()
                 own.hold.progress(None)  # step_limit does not apply to the pause
