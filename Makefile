@@ -57,7 +57,7 @@ STAMP = $(shell commit=$$(git describe --always --dirty --abbrev=8 --exclude='*'
 build: ## build bin/hawser
 	@bash .ci/build -ldflags '$(STAMP)' -o bin/
 
-demo: build ## build, kill a leader and an agent's owner, and verify every version (STATES=dir for real states)
+demo: build ## build, kill a leader, an owner and a coordinator, and inspect a snapshot (STATES=dir for real states)
 	bin/hawser demo $(if $(STATES),--states '$(STATES)')
 
 .PHONY: chat-ai-sdk
@@ -195,7 +195,7 @@ workflows-next: # run the Workflow SDK in a Next.js build, through a kill and a 
 	PART=workflow-next bash .ci/frameworks '$(PYTHON_DIR)'
 
 client-model: # play generated programs against the Go client for DURATION (10m)
-	$(GO) test -count=1 -v -timeout 0 ./client/internal/model -model.time $(or $(DURATION),10m)
+	$(GO) test -count=1 -v -timeout 0 ./client/internal/model -model.programs 150 -model.time $(or $(DURATION),10m)
 
 # The test of the git URL installs the last commit. The variables apply the lock to the environments that the tests create.
 install-test: # install the packages outside the checkout, and run the README's agent through a kill -9

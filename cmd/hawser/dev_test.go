@@ -345,7 +345,10 @@ func TestDemo_Runs(t *testing.T) {
 	if got.code != cmdutil.ExitOK {
 		t.Fatalf("%+v", got)
 	}
-	for _, want := range []string{"kill -9 of the leader", "longest time between two acknowledged saves", "restored all 10 versions through the cluster", "through the restarted"} {
+	for _, want := range []string{
+		"kill -9 of the leader", "longest time between two acknowledged saves", "restored all 10 versions through the cluster", "through the restarted",
+		"committed without its coordinator", "stopped all 3 nodes", "COMMITTED",
+	} {
 		if !strings.Contains(got.stdout, want) {
 			t.Errorf("output lacks %q:\n%s", want, got.stdout)
 		}

@@ -37,9 +37,10 @@ func DemoCommand(env *cmdutil.Env) *cli.Command {
 		Description: `Starts three nodes and saves the history of an agent step by step. Halfway
 through, the demo kills the leader (kill -9) and keeps saving. It restores every version
 and checks its SHA-256. Then it restarts the killed node and reads every version through
-that node. Finally it kills the process that owns the agent, and another process takes
-over. The history is synthetic, or the files 0001.json, 0002.json, ... of a directory.
-Fails if a single byte differs.
+that node. It kills the process that owns the agent, and another process takes over. It
+kills the coordinator of a transfer, which still commits. Finally it stops all nodes, and
+inspects a snapshot offline. The history is synthetic, or the files 0001.json,
+0002.json, ... of a directory. Fails if a single byte differs.
 
 Examples:
    hawser demo
@@ -48,8 +49,12 @@ Examples:
 			&cli.StringFlag{Name: "states", Usage: "save the states in `DIR` instead of a synthetic history"},
 			&cli.IntFlag{Name: "steps", Usage: "save at most `N` versions", DefaultText: "all files, or 60 synthetic versions"},
 			&cli.Uint64Flag{Name: "seed", Value: 1, Usage: "generate the synthetic history from `SEED`"},
+			&cli.StringFlag{Name: flagCoordinate, Hidden: true, Usage: "only begin the demo's transfer at `ADDRESSES`"},
 		},
 		Action: func(c *cli.Context) error {
+			if c.IsSet(flagCoordinate) {
+				return coordinate(c.Context, strings.Split(c.String(flagCoordinate), ","))
+			}
 			states, err := demoHistory(c.String("states"), c.Int("steps"), c.Uint64("seed"))
 			if err != nil {
 				return err
@@ -82,13 +87,17 @@ func runDemo(ctx context.Context, out io.Writer, dir string, states [][]byte) er
 	if err != nil {
 		return errors.Join(err, local.KillAll())
 	}
-	d := &demo{local: local, out: out, conn: conn, agent: conn.Agent("demo/researcher"), states: states}
-	return errors.Join(d.run(ctx), conn.Close(), StopLocalCluster(ctx, local))
+	d := &demo{local: local, dir: dir, out: out, conn: conn, agent: conn.Agent("demo/researcher"), states: states}
+	if err := errors.Join(d.run(ctx), conn.Close(), StopLocalCluster(ctx, local)); err != nil {
+		return err
+	}
+	return d.inspectOffline(ctx)
 }
 
 // demo holds the state of one run, in which the leader is killed while an agent saves.
 type demo struct {
 	local  *localcluster.Cluster
+	dir    string
 	out    io.Writer
 	conn   *client.Client
 	agent  *client.Agent
@@ -118,7 +127,13 @@ func (d *demo) run(ctx context.Context) error {
 	if err := d.restart(ctx); err != nil {
 		return err
 	}
-	return d.takeOver(ctx)
+	if err := d.takeOver(ctx); err != nil {
+		return err
+	}
+	if err := d.transfer(ctx); err != nil {
+		return err
+	}
+	return d.saveSnapshot(ctx)
 }
 
 // save saves the next states, up to but excluding the index until. It returns the longest wait for
