@@ -22,8 +22,8 @@ func wallet(agent *client.Agent) client.Participant {
 		if err != nil {
 			return nil, err // Prepare is retried
 		}
-		var change int
-		if err := json.Unmarshal(req.Payload, &change); err != nil {
+		change, err := client.DecodeJSON[int](req.Payload)
+		if err != nil {
 			return nil, client.VoteNo(err.Error())
 		}
 		if balance+change < 0 {
@@ -58,9 +58,7 @@ func ExampleClient_Transact() {
 	}
 
 	transfer := func(amount int) error {
-		t, err := c.Transact(ctx, client.Txn{Participants: []client.TxnTask{
-			{Agent: "alice", Payload: fmt.Append(nil, -amount)}, {Agent: "bob", Payload: fmt.Append(nil, amount)},
-		}})
+		t, err := client.TransactJSON(ctx, c, client.Txn{}, map[string]int{"alice": -amount, "bob": amount})
 		fmt.Println(amount, t.State)
 		return err
 	}

@@ -52,6 +52,9 @@ type Batch struct {
 // breaks, it resumes on another node. The cluster retains events for one hour, up to a million
 // events.
 //
+// The watch starts when the loop starts, and not when Watch returns. Its first batch is empty, and
+// every change after that batch is reported.
+//
 // Watch stops when ctx ends or an error occurs:
 //   - hawser.ErrOverloaded if the caller is too slow. Resume from the last cursor.
 //   - hawser.ErrCompacted if the cursor is too old. Read the state, then start a new watch.

@@ -31,16 +31,14 @@ func ExampleTurn_Ask() {
 		if err != nil {
 			return err
 		}
-		t.State.Facts = append(t.State.Facts, string(question.Payload))
-		t.Answer(question, []byte("a rope for large ships"))
-		return nil
+		return t.AnswerJSON(question, "a rope for large ships")
 	})
 	err = agent.Run(ctx, c, agent.Config[notes]{Name: "writer"}, func(ctx context.Context, t *agent.Turn[notes]) error {
-		answer, err := t.Ask(ctx, "researcher", []byte("What is a hawser?"))
+		answer, err := client.AskJSON[string](ctx, t, "researcher", "What is a hawser?")
 		if err != nil {
 			return err
 		}
-		t.State.Facts = append(t.State.Facts, string(answer.Payload))
+		t.State.Facts = append(t.State.Facts, answer)
 		return agent.Done
 	})
 	cp, _ := c.Agent("writer").Restore(ctx)

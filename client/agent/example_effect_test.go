@@ -28,15 +28,15 @@ func ExampleTurn_Effect() {
 	defer func() { _ = c.Close() }()
 
 	calls := 0
-	charge := func(context.Context, string) ([]byte, error) {
+	charge := func(context.Context, string) (string, error) {
 		if calls++; calls == 1 {
-			return nil, fmt.Errorf("charge: %w", syscall.ECONNREFUSED)
+			return "", fmt.Errorf("charge: %w", syscall.ECONNREFUSED)
 		}
-		return []byte("receipt 1"), nil
+		return "receipt 1", nil
 	}
 	cfg := agent.Config[string]{Name: "buyer", Logger: slog.New(slog.DiscardHandler)}
 	err = agent.Run(context.Background(), c, cfg, func(ctx context.Context, t *agent.Turn[string]) error {
-		receipt, err := t.Effect(ctx, "pay order-1", hawser.OnUnknownAsk, charge)
+		receipt, err := client.EffectJSON(ctx, t, "pay order-1", hawser.OnUnknownAsk, charge)
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			_, again := t.Claim().Agent().ResolveEffect(ctx, "pay order-1", client.Resolution{
 				State: hawser.EffectRetry, Force: true, Reason: "connection refused: nothing was sent",
@@ -46,7 +46,7 @@ func ExampleTurn_Effect() {
 		if err != nil {
 			return err
 		}
-		*t.State = string(receipt)
+		*t.State = receipt
 		fmt.Println(*t.State, "after", calls, "calls")
 		return agent.Done
 	})

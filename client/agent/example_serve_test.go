@@ -24,7 +24,7 @@ func ExampleServe() {
 	defer func() { _ = c.Close() }()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	if _, err := c.Sender().Send(ctx, "chat/ada", []byte("hello"), client.CreateRecipient()); err != nil {
+	if _, err := client.SendJSON(ctx, c, "chat/ada", "hello", client.CreateRecipient()); err != nil {
 		panic(err)
 	}
 
@@ -39,8 +39,12 @@ func ExampleServe() {
 		if err != nil {
 			return err
 		}
-		fmt.Printf("%s received %s\n", m.Agent.Name, m.Payload)
-		t.State.Lines = append(t.State.Lines, string(m.Payload))
+		line, err := client.DecodeJSON[string](m.Payload)
+		if err != nil {
+			return err
+		}
+		fmt.Println(m.Agent.Name, "received", line)
+		t.State.Lines = append(t.State.Lines, line)
 		t.SleepFor(100 * time.Millisecond)
 		return nil
 	})

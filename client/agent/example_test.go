@@ -27,9 +27,9 @@ func ExampleRun() {
 	defer stop()
 	type state struct{ Pages []string }
 	ctx, crash := context.WithCancel(context.Background())
-	fetch := func(_ context.Context, key string) ([]byte, error) {
+	fetch := func(_ context.Context, key string) (string, error) {
 		fmt.Println("fetch")
-		return []byte("a page"), nil
+		return "a page", nil
 	}
 	run := func(ctx context.Context, crashes bool) error {
 		c, err := client.Dial(client.Config{Endpoints: []string{endpoint}})
@@ -43,7 +43,7 @@ func ExampleRun() {
 			if n == 3 {
 				return agent.Done
 			}
-			page, err := t.Effect(ctx, fmt.Sprint("page-", n), hawser.OnUnknownRetry, fetch)
+			page, err := client.EffectJSON(ctx, t, fmt.Sprint("page-", n), hawser.OnUnknownRetry, fetch)
 			if err != nil {
 				return err
 			}
@@ -51,7 +51,7 @@ func ExampleRun() {
 				crash()
 				return ctx.Err()
 			}
-			t.State.Pages = append(t.State.Pages, string(page))
+			t.State.Pages = append(t.State.Pages, page)
 			return nil
 		})
 	}

@@ -6,7 +6,6 @@ package agent_test
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"sync"
 
 	"github.com/hawserdb/hawser/client"
@@ -31,7 +30,7 @@ func ExampleParticipant() {
 	for _, name := range []string{"alice", "bob"} {
 		cfg := agent.Config[wallet]{Name: name, Failover: true}
 		cfg.Participant.Prepare = func(_ context.Context, w *wallet, req client.TxnRequest) (*wallet, error) {
-			amount, err := strconv.Atoi(string(req.Payload))
+			amount, err := client.DecodeJSON[int](req.Payload)
 			if w.Credits += amount; w.Credits < 0 {
 				return nil, client.VoteNo("no funds")
 			}
@@ -42,10 +41,8 @@ func ExampleParticipant() {
 		}
 		agents.Go(func() { _ = agent.Run(ctx, c, cfg, work) })
 	}
-	for _, amount := range []string{"30", "90"} {
-		_, err := c.Transact(ctx, client.Txn{ID: "pay-" + amount, Participants: []client.TxnTask{
-			{Agent: "alice", Payload: []byte("-" + amount)}, {Agent: "bob", Payload: []byte(amount)},
-		}})
+	for _, amount := range []int{30, 90} {
+		_, err := client.TransactJSON(ctx, c, client.Txn{ID: fmt.Sprint("pay-", amount)}, map[string]int{"alice": -amount, "bob": amount})
 		fmt.Println(err)
 	}
 	// Output:

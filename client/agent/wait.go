@@ -15,10 +15,10 @@ import (
 // long. When Wait returns, t.State includes their changes:
 //
 //	err := t.Wait(ctx, func(ctx context.Context) (err error) {
-//		answer, err = t.Effect(ctx, id, hawser.OnUnknownRetry, ask)
+//		answer, err = client.EffectJSON(ctx, t, id, hawser.OnUnknownRetry, ask)
 //		return err
 //	})
-//	t.State.Answers = append(t.State.Answers, string(answer))
+//	t.State.Answers = append(t.State.Answers, answer)
 //
 // Wait does not save the step's changes. A transaction changes both the saved state and t.State
 // (see [Participant]). If the step fails later, it runs again with the same messages, from a state

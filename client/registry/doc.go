@@ -7,8 +7,12 @@
 //	go registry.Register(ctx, c, registry.Registration{Service: "search", Address: addr, Load: busy})
 //
 //	d, err := registry.Open(ctx, c, "search")
+//	if err != nil {
+//		return err
+//	}
 //	defer d.Close()
-//	answer, err := registry.Do(ctx, d, policy, registry.Anyone, ask)
+//	const idempotent = true
+//	answer, err := registry.Do(ctx, d, policy, registry.Anyone, idempotent, ask)
 //
 // # How it works
 //

@@ -13,7 +13,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -46,14 +45,6 @@ type finding struct {
 	Answer   string `json:"answer,omitempty"`
 }
 
-func (f finding) encode() []byte {
-	data, err := json.Marshal(f)
-	if err != nil {
-		panic(err) // encoding a number and two strings cannot fail
-	}
-	return data
-}
-
 // plan is the state of the planner: how many questions it has asked.
 type plan struct{ Asked int }
 
@@ -63,9 +54,8 @@ func ask(_ context.Context, t *agent.Turn[plan]) error {
 		return agent.Done
 	}
 	n := t.State.Asked
-	t.Send(worker(n%workers+1), finding{Number: n, Question: fmt.Sprintf("What is known about part %d?", n)}.encode())
 	t.State.Asked++
-	return nil
+	return t.SendJSON(worker(n%workers+1), finding{Number: n, Question: fmt.Sprintf("What is known about part %d?", n)})
 }
 
 // desk is the state of a worker: how many questions it has answered.
@@ -79,21 +69,18 @@ func study(model func(ctx context.Context, key, question string) (string, error)
 		if err != nil {
 			return err
 		}
-		var f finding
-		if err := json.Unmarshal(m.Payload, &f); err != nil {
+		f, err := client.DecodeJSON[finding](m.Payload)
+		if err != nil {
 			return err
 		}
-		answer, err := t.Effect(ctx, fmt.Sprint("question-", f.Number), hawser.OnUnknownRetry, func(ctx context.Context, key string) ([]byte, error) {
-			answer, err := model(ctx, key, f.Question)
-			return []byte(answer), err
+		f.Answer, err = client.EffectJSON(ctx, t, fmt.Sprint("question-", f.Number), hawser.OnUnknownRetry, func(ctx context.Context, key string) (string, error) {
+			return model(ctx, key, f.Question)
 		})
 		if err != nil {
 			return err
 		}
-		f.Answer = string(answer)
-		t.Send(writer, f.encode())
 		t.State.Answered++
-		return nil
+		return t.SendJSON(writer, f)
 	}
 }
 
@@ -117,8 +104,8 @@ func write(ctx context.Context, t *agent.Turn[report]) error {
 	if err != nil {
 		return err
 	}
-	var f finding
-	if err := json.Unmarshal(m.Payload, &f); err != nil {
+	f, err := client.DecodeJSON[finding](m.Payload)
+	if err != nil {
 		return err
 	}
 	t.State.Findings = append(t.State.Findings, f)
@@ -183,12 +170,8 @@ func superviseAll(ctx context.Context, c *client.Client, program string) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	cp, err := c.Agent(writer).Restore(context.WithoutCancel(ctx))
+	r, err := client.RestoreJSON[report](context.WithoutCancel(ctx), c.Agent(writer))
 	if err != nil {
-		return err
-	}
-	var r report
-	if err := json.Unmarshal(cp.State, &r); err != nil {
 		return err
 	}
 	fmt.Print(r.text())

@@ -73,28 +73,28 @@ func openBank() (address string, done func(), err error) {
 
 // bankAt returns a client for the bank at address. If a call gets no response, the caller cannot
 // know whether the bank has charged the order.
-func bankAt(address string) func(ctx context.Context, key string, o order) ([]byte, error) {
+func bankAt(address string) func(ctx context.Context, key string, o order) (string, error) {
 	policy, err := call.New(call.Config{})
 	if err != nil {
 		panic(err) // the defaults are valid
 	}
 	c := &http.Client{Transport: policy.Transport(nil)}
-	return func(ctx context.Context, key string, o order) ([]byte, error) {
+	return func(ctx context.Context, key string, o order) (string, error) {
 		query := url.Values{"order": {o.ID}, "amount": {strconv.Itoa(o.Price)}}
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, address+"?"+query.Encode(), http.NoBody)
 		if err != nil {
-			return nil, err
+			return "", err
 		}
 		req.Header.Set("Idempotency-Key", key)
 		resp, err := c.Do(req)
 		if err != nil {
-			return nil, err
+			return "", err
 		}
 		defer func() { _ = resp.Body.Close() }()
 		receipt, err := io.ReadAll(io.LimitReader(resp.Body, maxReceipt))
 		if err == nil && resp.StatusCode != http.StatusOK {
 			err = fmt.Errorf("the bank returned %s: %.200s", resp.Status, receipt)
 		}
-		return receipt, err
+		return string(receipt), err
 	}
 }

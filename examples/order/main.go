@@ -13,7 +13,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -78,14 +77,6 @@ type outcome struct {
 	Refused string `json:"refused,omitempty"`
 }
 
-func encode(v any) []byte {
-	data, err := json.Marshal(v)
-	if err != nil {
-		panic(err) // encoding numbers, times and strings cannot fail
-	}
-	return data
-}
-
 // customer places orders and records their outcomes.
 type customer struct {
 	Placed   int       `json:"placed"`
@@ -96,8 +87,7 @@ func buy(ctx context.Context, t *agent.Turn[customer]) error {
 	switch {
 	case t.State.Placed < orders:
 		t.State.Placed++
-		t.Send(clerkName, encode(nth(t.State.Placed)))
-		return nil
+		return t.SendJSON(clerkName, nth(t.State.Placed))
 	case len(t.State.Outcomes) == orders:
 		return agent.Done
 	}
@@ -105,8 +95,8 @@ func buy(ctx context.Context, t *agent.Turn[customer]) error {
 	if err != nil {
 		return err
 	}
-	var o outcome
-	if err := json.Unmarshal(m.Payload, &o); err != nil {
+	o, err := client.DecodeJSON[outcome](m.Payload)
+	if err != nil {
 		return err
 	}
 	t.State.Outcomes = append(t.State.Outcomes, o)
@@ -137,7 +127,7 @@ func take(c *client.Client) agent.Step[clerk] {
 				return err
 			}
 			var next attempt
-			if err := json.Unmarshal(m.Payload, &next.Order); err != nil {
+			if next.Order, err = client.DecodeJSON[order](m.Payload); err != nil {
 				return err
 			}
 			now, err := c.Now(ctx)
@@ -150,12 +140,11 @@ func take(c *client.Client) agent.Step[clerk] {
 		if err != nil {
 			return err
 		}
-		if refused == "" {
-			t.Send(paymentName, nil) // wake the payment agent
-		} else {
-			t.Send(customerName, encode(outcome{Order: o, Refused: refused}))
-		}
 		t.State.Current = nil
+		if refused != "" {
+			return t.SendJSON(customerName, outcome{Order: o, Refused: refused})
+		}
+		t.Send(paymentName, nil) // wake the payment agent
 		return nil
 	}
 }
@@ -164,10 +153,7 @@ func take(c *client.Client) agent.Step[clerk] {
 // refused, and "" if it was accepted.
 func decide(ctx context.Context, c *client.Client, a attempt) (refused string, err error) {
 	txn := client.Txn{ID: a.Order.ID, Once: true, Deadline: a.Deadline}
-	for _, name := range []string{bookName, stockName, paymentName} {
-		txn.Participants = append(txn.Participants, client.TxnTask{Agent: name, Payload: encode(a.Order)})
-	}
-	info, err := c.Transact(ctx, txn)
+	info, err := client.TransactJSON(ctx, c, txn, map[string]order{bookName: a.Order, stockName: a.Order, paymentName: a.Order})
 	if aborted, ok := errors.AsType[*hawser.TxnAbortedError](err); ok {
 		return aborted.Txn.Reason, nil
 	}
@@ -191,7 +177,7 @@ func decide(ctx context.Context, c *client.Client, a attempt) (refused string, e
 
 // asked returns the order in a transaction's request.
 func asked(req client.TxnRequest) (o order, err error) {
-	if err = json.Unmarshal(req.Payload, &o); err != nil || o.Count < 1 {
+	if o, err = client.DecodeJSON[order](req.Payload); err != nil || o.Count < 1 {
 		err = client.VoteNo("invalid order")
 	}
 	return o, err
@@ -254,23 +240,22 @@ func (p *payment) prepare(req client.TxnRequest) error {
 
 // charge charges the committed orders, and no others. The bank call is an effect with the order's
 // id, so a crash in between does not charge the order twice.
-func charge(bank func(ctx context.Context, key string, o order) ([]byte, error)) agent.Step[payment] {
+func charge(bank func(ctx context.Context, key string, o order) (string, error)) agent.Step[payment] {
 	return func(ctx context.Context, t *agent.Turn[payment]) error {
 		if len(t.State.Due) == 0 {
 			_, err := t.Message(ctx) // transactions can run during this wait
 			return err
 		}
 		o := t.State.Due[0]
-		receipt, err := t.Effect(ctx, "charge "+o.ID, hawser.OnUnknownRetry, func(ctx context.Context, key string) ([]byte, error) {
+		receipt, err := client.EffectJSON(ctx, t, "charge "+o.ID, hawser.OnUnknownRetry, func(ctx context.Context, key string) (string, error) {
 			return bank(ctx, key, o)
 		})
 		if err != nil {
 			return err
 		}
-		paid := outcome{Order: o, Receipt: string(receipt)}
+		paid := outcome{Order: o, Receipt: receipt}
 		t.State.Due, t.State.Paid = t.State.Due[1:], append(t.State.Paid, paid)
-		t.Send(customerName, encode(paid))
-		return nil
+		return t.SendJSON(customerName, paid)
 	}
 }
 
@@ -310,11 +295,11 @@ var shop = []string{customerName, clerkName, bookName, stockName, paymentName}
 // open creates any missing agents, because messages and transactions need existing agents.
 func open(ctx context.Context, c *client.Client) error {
 	for _, name := range shop {
-		state := []byte("{}")
+		var state any = struct{}{}
 		if name == stockName {
-			state = encode(initialStock)
+			state = initialStock
 		}
-		_, err := c.Agent(name).Save(ctx, state, client.ExpectVersion(0))
+		_, err := client.SaveJSON(ctx, c.Agent(name), state, client.ExpectVersion(0))
 		if err != nil && !errors.Is(err, hawser.ErrConflict) && !errors.Is(err, hawser.ErrFenced) {
 			return err
 		}

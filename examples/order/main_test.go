@@ -177,8 +177,8 @@ func TestOrder_TooLate(t *testing.T) {
 	if refused, err := decide(t.Context(), c, late); err != nil || refused != "timed out" {
 		t.Errorf("refused: %q, %v", refused, err)
 	}
-	taken := encode(book{Orders: map[string]order{late.Order.ID: late.Order}})
-	if _, err := c.Agent(bookName).Save(t.Context(), taken, client.Overwrite()); err != nil {
+	taken := book{Orders: map[string]order{late.Order.ID: late.Order}}
+	if _, err := client.SaveJSON(t.Context(), c.Agent(bookName), taken, client.Overwrite()); err != nil {
 		t.Fatal(err)
 	}
 	if refused, err := decide(t.Context(), c, late); err != nil || refused != "" {

@@ -92,13 +92,12 @@ func attend(ctx context.Context, c *client.Client, pool *pgxpool.Pool, claim *cl
 
 // work changes the account, and returns the wallet's next state.
 func work(ctx context.Context, agent *client.Agent, tx pgx.Tx, req client.TxnRequest) ([]byte, error) {
-	var x transfer
-	if err := json.Unmarshal(req.Payload, &x); err != nil {
+	x, err := client.DecodeJSON[transfer](req.Payload)
+	if err != nil {
 		return nil, client.VoteNo(err.Error())
 	}
 	var w wallet
 	if req.Head > 0 {
-		var err error
 		if w, err = client.RestoreJSON[wallet](ctx, agent, client.AtVersion(req.Head)); err != nil {
 			return nil, err
 		}

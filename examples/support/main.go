@@ -14,7 +14,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -51,14 +50,6 @@ type exchange struct {
 	By string `json:"by,omitempty"`
 }
 
-func (e exchange) encode() []byte {
-	data, err := json.Marshal(e)
-	if err != nil {
-		panic(err) // encoding a number and strings cannot fail
-	}
-	return data
-}
-
 // conversations is the state of the desk: the newest exchanges of each customer.
 type conversations struct {
 	By       map[string][]exchange `json:"by"`
@@ -90,19 +81,20 @@ func answer(c *client.Client) agent.Step[conversations] {
 		}
 		// Model calls are expensive. The effect records the result, so a process that repeats this
 		// step after a crash does not call the model again.
-		text, err := t.Effect(ctx, fmt.Sprint("message-", m.Number), hawser.OnUnknownRetry, func(ctx context.Context, _ string) ([]byte, error) {
+		e.Answer, err = client.EffectJSON(ctx, t, fmt.Sprint("message-", m.Number), hawser.OnUnknownRetry, func(ctx context.Context, _ string) (string, error) {
 			return model(ctx, said, e)
 		})
 		if err != nil {
 			return err
 		}
-		e.Answer = string(text)
 		said = append(said, e)
 		if t.State.By == nil {
 			t.State.By = map[string][]exchange{}
 		}
 		t.State.By[e.Customer] = said[max(0, len(said)-remembered):]
-		t.Send(customers+e.Customer, e.encode())
+		if err := t.SendJSON(customers+e.Customer, e); err != nil {
+			return err
+		}
 		if t.State.Answered++; t.State.Answered%forgetEvery == 0 {
 			_, err = t.Claim().ForgetEffects(ctx, t.Version())
 		}
@@ -112,7 +104,7 @@ func answer(c *client.Client) agent.Step[conversations] {
 
 // read parses and validates a question from an untrusted sender.
 func read(c *client.Client, m hawser.Message) (e exchange, err error) {
-	if err = json.Unmarshal(m.Payload, &e); err == nil {
+	if e, err = client.DecodeJSON[exchange](m.Payload); err == nil {
 		_, err = hawser.NewAgentID(c.Namespace(), customers+e.Customer)
 	}
 	return e, err
@@ -120,16 +112,16 @@ func read(c *client.Client, m hawser.Message) (e exchange, err error) {
 
 // model simulates a model. After a delay it returns an answer derived from the question and the
 // earlier exchanges.
-func model(ctx context.Context, said []exchange, e exchange) ([]byte, error) {
+func model(ctx context.Context, said []exchange, e exchange) (string, error) {
 	select {
 	case <-time.After(10 * time.Millisecond):
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return "", context.Cause(ctx)
 	}
 	if len(said) == 0 {
-		return fmt.Appendf(nil, "Welcome, %s. About %q: we are looking into it.", e.Customer, e.Question), nil
+		return fmt.Sprintf("Welcome, %s. About %q: we are looking into it.", e.Customer, e.Question), nil
 	}
-	return fmt.Appendf(nil, "About %q: the same applies as for %q, which you asked before.", e.Question, said[len(said)-1].Question), nil
+	return fmt.Sprintf("About %q: the same applies as for %q, which you asked before.", e.Question, said[len(said)-1].Question), nil
 }
 
 // serve answers questions, or waits as the passive process, until ctx ends.
@@ -163,14 +155,14 @@ func ask(ctx context.Context, c *client.Client, customer, question string) (e ex
 			return e, err
 		}
 	}
-	if _, err := c.Send(ctx, desk, exchange{Customer: customer, Question: question}.encode()); err != nil {
+	if _, err := client.SendJSON(ctx, c, desk, exchange{Customer: customer, Question: question}); err != nil {
 		return e, err
 	}
 	for m, err := range me.Inbox(ctx) {
 		if err != nil {
 			return e, err
 		}
-		if err := json.Unmarshal(m.Payload, &e); err != nil {
+		if e, err = client.DecodeJSON[exchange](m.Payload); err != nil {
 			return e, err
 		}
 		// Consume the answer.

@@ -162,7 +162,7 @@ func question(n int) string { return fmt.Sprintf("question %d", n) }
 func (d *desks) send(ctx context.Context, customer string) {
 	sender := d.c.Sender()
 	for n := 1; n <= questions; n++ {
-		if _, err := sender.Send(ctx, desk, exchange{Customer: customer, Question: question(n)}.encode()); err != nil {
+		if _, err := client.SendJSON(ctx, sender, desk, exchange{Customer: customer, Question: question(n)}); err != nil {
 			d.t.Errorf("%s: %v", customer, err)
 			return
 		}
@@ -191,7 +191,7 @@ func (d *desks) receive(ctx context.Context, customer string) {
 			return
 		}
 		d.answered <- arrival{time.Now(), got.By}
-		want.Answer, want.By = string(text), got.By
+		want.Answer, want.By = text, got.By
 		if got != want || m.Number != uint64(want.Number) {
 			d.t.Errorf("message %d of %s is %+v, want %+v", m.Number, customer, got, want)
 		}

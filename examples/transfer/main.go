@@ -81,11 +81,7 @@ func serveOne(ctx context.Context, account *client.Agent) error {
 	}
 	defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // otherwise the next owner waits for the TTL
 	if own.Head() == nil {
-		state, err := json.Marshal(100)
-		if err != nil {
-			return err
-		}
-		if _, err := own.Save(ctx, state); err != nil {
+		if _, err := own.SaveJSON(ctx, 100); err != nil {
 			return err
 		}
 	}
@@ -97,7 +93,7 @@ func serveOne(ctx context.Context, account *client.Agent) error {
 			if err != nil {
 				return nil, err // Prepare is retried until the deadline
 			}
-			change, err := strconv.Atoi(string(req.Payload))
+			change, err := client.DecodeJSON[int](req.Payload)
 			if err != nil {
 				return nil, client.VoteNo("invalid amount")
 			}
@@ -120,9 +116,10 @@ func serveOne(ctx context.Context, account *client.Agent) error {
 
 // move starts a transfer and waits for its outcome.
 func move(ctx context.Context, c *client.Client, id, from, to string, amount int) error {
-	t, err := c.Transact(ctx, client.Txn{ID: id, Once: true, Participants: []client.TxnTask{
-		{Agent: from, Payload: fmt.Append(nil, -amount)}, {Agent: to, Payload: fmt.Append(nil, amount)},
-	}})
+	if from == to {
+		return errors.New("the two accounts must differ")
+	}
+	t, err := client.TransactJSON(ctx, c, client.Txn{ID: id, Once: true}, map[string]int{from: -amount, to: amount})
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/hawserdb/hawser/client"
@@ -30,9 +29,7 @@ func main() {
 		return
 	}
 	for id, moved, amount := rand.Text(), 0, 1; ; time.Sleep(100 * time.Millisecond) {
-		_, err := c.Transact(ctx, client.Txn{ID: id, Once: true, Participants: []client.TxnTask{
-			{Agent: "short/alice", Payload: fmt.Append(nil, -amount)}, {Agent: "short/bob", Payload: fmt.Append(nil, amount)},
-		}})
+		_, err := client.TransactJSON(ctx, c, client.Txn{ID: id, Once: true}, map[string]int{"short/alice": -amount, "short/bob": amount})
 		if err != nil {
 			log.Print(err) // repeat the id: it commits at most once while it is in the transaction log
 			continue
@@ -43,7 +40,7 @@ func main() {
 }
 
 func vote(_ context.Context, balance *int, req client.TxnRequest) (*int, error) {
-	change, err := strconv.Atoi(string(req.Payload))
+	change, err := client.DecodeJSON[int](req.Payload)
 	if *balance += change; err != nil || *balance < 0 {
 		return nil, client.VoteNo("no funds")
 	}
