@@ -198,7 +198,7 @@ client-model: # play generated programs against the Go client for DURATION (10m)
 	$(GO) test -count=1 -v -timeout 0 ./client/internal/model -model.programs 150 -model.time $(or $(DURATION),10m)
 
 # The test of the git URL installs the last commit. The variables apply the lock to the environments that the tests create.
-install-test: # install the packages outside the checkout, and run the README's agent through a kill -9
+install-test: # install the packages outside the checkout, and run the quickstart's agent through a kill -9
 	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
 	lock=$$("$$tools/bin/python" -m pip config get global.constraint); export PIP_CONSTRAINT=$$lock PIP_BUILD_CONSTRAINT=$$lock; \
 	cd sdk/python; PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=src "$$tools/bin/python" -m pytest -p no:cacheprovider --durations 5 \

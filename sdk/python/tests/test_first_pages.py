@@ -3,7 +3,7 @@
 
 """Runs the programs of the first pages, and checks what the pages promise.
 
-These are the Python and Go programs of the quickstart and the guides, and the README's Go sample.
+These are the Python and Go programs of the quickstart and the guides, and the README's program.
 
 sdk/typescript/test/docs.test.ts does the same for the TypeScript programs.
 """
@@ -46,8 +46,10 @@ GUIDES = [
 ]
 GUIDES += ["serve", "streams", "tags"]
 HAWSER = "github.com/hawserdb/hawser"
-GO_IMPORTS = ["context", "encoding/json", "errors", "fmt", "strconv", "time", HAWSER]
-GO_IMPORTS += [f"{HAWSER}/client", f"{HAWSER}/client/agent", f"{HAWSER}/client/call"]
+GO_IMPORTS = ["context", "errors", "fmt", "os", "time", HAWSER, f"{HAWSER}/client"]
+GO_IMPORTS += [
+    f"{HAWSER}/client/{name}" for name in ("agent", "call", "health", "recovery", "registry")
+]
 GO_MAIN = """
 func main() {
 	config, err := client.ConfigFromEnv()
@@ -98,16 +100,24 @@ def environment(cluster: testing.Server, namespace: str) -> dict[str, str]:
 
 
 class Reader:
-    """Runs the quickstart's program for the named agent, in a separate namespace and directory."""
+    """Runs a page's program for the named agent, in a separate namespace and directory."""
 
     def __init__(
-        self, cluster: testing.Server, folder: pathlib.Path, name: str, language: str
+        self,
+        cluster: testing.Server,
+        folder: pathlib.Path,
+        name: str,
+        language: str,
+        page: str = QUICKSTART,
     ) -> None:
-        [program] = [block for block in blocks(QUICKSTART, language) if f'"{name}"' in block]
+        [program] = [block for block in blocks(page, language) if f'"{name}"' in block]
         self.name = name
         namespace = f"{name}-{language}"
         self.db = Hawser(cluster.url, namespace=namespace, timeout=120)
         self.environment = environment(cluster, namespace)
+        endpoints = self.environment["HAWSER_ENDPOINTS"].replace(",", '", "')
+        settings = f'Endpoints: []string{{"{endpoints}"}}, Namespace: "{namespace}"'
+        program = re.sub(r"Endpoints: .*?}", settings + ", RequestTimeout: time.Minute", program)
         self.folder = folder / namespace
         self.folder.mkdir()
         self.command = (
@@ -117,12 +127,16 @@ class Reader:
         )
 
     @contextlib.contextmanager
-    def terminal(self, name: str) -> Iterator[subprocess.Popen[bytes]]:
+    def terminal(self, name: str, *args: str) -> Iterator[subprocess.Popen[bytes]]:
         """Run the program until the block ends."""
         with (
             (self.folder / name).open("w") as log,
             subprocess.Popen(
-                self.command, cwd=self.folder, env=self.environment, stdout=log, stderr=log
+                [*self.command, *args],
+                cwd=self.folder,
+                env=self.environment,
+                stdout=log,
+                stderr=log,
             ) as process,
         ):
             try:
@@ -205,6 +219,31 @@ def test_the_programs_survive_their_kills(tmp_path: pathlib.Path) -> None:
             list(pool.map(lambda reader: readers[reader](reader), readers))
 
 
+def test_the_readme_shows_a_takeover_and_a_transfer(tmp_path: pathlib.Path) -> None:
+    [session] = blocks("README.md", "console")
+    pay, save, show = (shlex.split(line, comments=True) for line in re.findall(r"\$ (.*)", session))
+
+    def run(*command: str) -> str:
+        return subprocess.check_output(command, cwd=tmp_path, env=reader.environment, text=True)
+
+    with testing.server(3) as cluster:
+        reader = Reader(cluster, tmp_path, "alice", "go", "README.md")
+        binary = reader.environment["HAWSER_BINARY"]
+        status = [binary, "cluster", "status", "-o", "json"]
+        until(lambda: json.loads(run(*status))["feature_level"] >= 7)
+        with reader.db, reader.terminal("bob", "bob"), reader.terminal("active", "alice") as active:
+            until(lambda: all("Steps:2 " in reader.output(name) for name in ("active", "bob")))
+            with reader.terminal("passive", "alice"):
+                active.kill()
+                for _ in range(2):
+                    run(*reader.command, *pay[3:])
+                until(lambda: "Credits:70}" in reader.output("passive"))
+            assert "Steps:1 " not in reader.output("passive")
+            assert reader.db.agent("bob").load()["Credits"] == 130
+        run(binary, *save[1:])
+    assert "txn       order-17\nstate     COMMITTED" in run(binary, *show[1:])
+
+
 def check_output(hawser: testing.Server, page: str, command: list[str], namespace: str) -> None:
     """Check that the command prints the text blocks of the page."""
     done = subprocess.run(
@@ -231,9 +270,9 @@ def test_the_go_samples_print_what_the_guides_show(
     hawser: testing.Server, tmp_path: pathlib.Path
 ) -> None:
     """Each sample is the body of a function. The namespace selects the guide whose samples run."""
-    pages = {"readme": "README.md"} | {guide: f"docs/{guide}.md" for guide in GUIDES}
+    pages = {guide: f"docs/{guide}.md" for guide in [*GUIDES, "go", "restarts"]}
     guides = {guide: samples for guide, page in pages.items() if (samples := blocks(page, "go"))}
-    assert "readme" in guides
+    assert {"go", "health", "history", "registry", "restarts"} <= guides.keys()
     assert len(guides) > 6
     lines = ["package main", *(f'import "{path}"' for path in GO_IMPORTS), GO_MAIN]
     lines.append("var samples = map[string][]func(context.Context, *client.Client) error{")

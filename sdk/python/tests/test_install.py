@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Installs the packages outside the checkout, and runs the agents of the READMEs.
+"""Installs the packages outside the checkout, and runs the agents of the first pages.
 
 `make install-test` runs this file.
 """
@@ -109,13 +109,13 @@ def assert_survives_kill(project, interpreter, file, source):
 
 
 def assert_python_works(project, python):
-    [agent] = blocks("README.md", "python")
+    agent = blocks("docs/quickstart.md", "python")[0]
     assert_survives_kill(project, python, "agent.py", agent)
     saved = run(
         python.with_name("hawser"),
         "state",
         "restore",
-        "researcher",
+        "counter",
         "--endpoints",
         "file:agents.hawser",
         cwd=project,
@@ -156,7 +156,7 @@ def test_python_from_a_git_url(project, python):
 
 def test_python_from_wheels(project, python, tmp_path):
     # make wheel builds the folders that the README passes to pip.
-    assert "pip install ./sdk/python ./sdk/python/server\n" in blocks("README.md", "sh")
+    assert "`pip install ./sdk/python ./sdk/python/server`" in (CHECKOUT / "README.md").read_text()
     run("make", "-C", CHECKOUT, "wheel", f"PYTHON={sys.executable}", f"DIST={tmp_path}")
     wheels = sorted(tmp_path.glob("*.whl"))
     assert [wheel.name.split("-")[:2] for wheel in wheels] == [
