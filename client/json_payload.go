@@ -78,7 +78,7 @@ type effectRunner interface {
 // EffectJSON is like [Agent.Effect], and records the result as JSON. of is an *Agent, a *Claim or an
 // *agent.Turn. The first call also returns the decoded record, so every repetition gets the same value.
 //
-// An effect that was resolved without a result returns the zero value. If T is string, a record that is
+// An effect that was resolved without a result returns the zero value. If T is string or any, a record that is
 // not JSON is returned as text. If the result cannot be encoded or decoded, EffectJSON returns an
 // error, but the effect is done and does not run again.
 func EffectJSON[T any](
@@ -106,7 +106,10 @@ func EffectJSON[T any](
 }
 
 // decodeResult decodes the recorded result of an effect.
-func decodeResult[T any](data []byte) (T, error) {
+func decodeResult[T any](data []byte) (none T, err error) {
+	if string(data) == hawser.EffectResultNotKept { // a cluster at a low feature level returns the mark as the result
+		return none, hawser.ErrEffectResultGone
+	}
 	if text, ok := any(string(data)).(T); ok && !json.Valid(data) {
 		return text, nil
 	}
