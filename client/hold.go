@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -90,7 +91,7 @@ func (l *lease) newHold(name hawser.Resource) *hold {
 func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOptions) (*hold, error) {
 	for failures := 0; ; failures++ {
 		h, err := c.acquireOnce(ctx, name, o)
-		if err == nil || o.noWait || o.under != nil || ctx.Err() != nil || !c.mayQueueAgain(err) {
+		if err == nil || o.noWait || o.under != nil || !flowcontrol.MayRequeue(ctx) || !c.mayQueueAgain(err) {
 			return h, err
 		}
 		if failures == 0 {

@@ -243,10 +243,11 @@ func TestTraces_LeadToTheEngine(t *testing.T) {
 	}
 	const save = "hawser.v1.State/Save"
 	var traces []string
+	a := c.Agent("a")
 	for _, state := range []string{"1", "2"} {
 		recorded.Reset()
 		ctx, turn := provider.Tracer("test").Start(t.Context(), "a turn of an agent")
-		if _, err := c.Agent("a").Save(ctx, []byte(state), client.Overwrite()); err != nil {
+		if _, err := a.Save(ctx, []byte(state)); err != nil {
 			t.Fatal(err)
 		}
 		turn.End()

@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/subprocess"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
 const (
@@ -233,7 +234,7 @@ func acquireWithRetry(
 	env *cmdutil.Env, c *cli.Context, conn *client.Client, acquire func(context.Context, *client.Client) (cmdutil.Hold, string, error),
 ) (cmdutil.Hold, string, error) {
 	for {
-		h, name, err := acquire(c.Context, conn)
+		h, name, err := acquire(flowcontrol.WithoutRequeue(c.Context), conn)
 		if err == nil || restartPolicy(c) == restartNever || !isRetryable(err) {
 			return h, name, err
 		}
