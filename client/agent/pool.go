@@ -153,7 +153,7 @@ func (f *poolRunner[S]) release(ctx context.Context, lease *client.Lease) {
 
 // lockPrefix returns the name prefix of the locks that processes hold to show that they are members
 // of the pool.
-func (f *poolRunner[S]) lockPrefix() string { return "pool/" + f.Prefix }
+func (f *poolRunner[S]) lockPrefix() string { return "pool/" + strings.TrimSuffix(f.Prefix, "/") }
 
 // isLater reports whether v was saved after the pool's first member started.
 func (f *poolRunner[S]) isLater(v hawser.Version) bool {

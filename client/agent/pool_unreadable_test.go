@@ -42,7 +42,7 @@ func TestRunPool_MixedBuilds(t *testing.T) {
 				return err
 			}
 			member, pool := dial(t, cluster), agent.Pool[tally]{
-				Prefix: "crew", Logger: slog.New(slog.DiscardHandler), OnError: func(string, error) { failures.Add(1) },
+				Prefix: "crew/", Logger: slog.New(slog.DiscardHandler), OnError: func(string, error) { failures.Add(1) },
 				New: func(string) (agent.Config[tally], agent.Step[tally]) { return cfg, step },
 			}
 			var running sync.WaitGroup
