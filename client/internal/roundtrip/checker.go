@@ -11,6 +11,7 @@ package roundtrip
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"math/bits"
 	"reflect"
@@ -58,6 +59,19 @@ type State struct {
 	Decode func(data []byte, state any) error
 }
 
+// decodeInto decodes a copy of the data. A decoder's panic must not fail the save that is being checked.
+func (s State) decodeInto(state any) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v", p)
+		}
+	}()
+	if s.Decode == nil {
+		return json.Unmarshal(s.Data, state)
+	}
+	return s.Decode(bytes.Clone(s.Data), state)
+}
+
 // Saved checks a state that has just been encoded.
 func (c *Checker) Saved(log *slog.Logger, s State) {
 	value := reflect.ValueOf(s.Value)
@@ -71,11 +85,8 @@ func (c *Checker) Saved(log *slog.Logger, s State) {
 	if value = reflect.Indirect(value); !value.IsValid() || len(s.Data) > maxCompared || !c.isDue(value.Type()) {
 		return
 	}
-	decode, restored := s.Decode, reflect.New(value.Type())
-	if decode == nil {
-		decode = json.Unmarshal
-	}
-	if err := decode(bytes.Clone(s.Data), restored.Interface()); err != nil {
+	restored := reflect.New(value.Type())
+	if err := s.decodeInto(restored.Interface()); err != nil {
 		w.report("the saved state cannot be decoded: " + config.RedactError(err.Error()))
 		return
 	}

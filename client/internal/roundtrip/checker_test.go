@@ -82,6 +82,7 @@ func TestChecker_Saved(t *testing.T) {
 		{struct{ A, B, C any }{left{-large}, big.NewInt(large), json.Number("9007199254740993")}, "state.A.ID state.B state.C"},
 		{twins{left{1}, right{}}, "state.left.ID"},
 		{stamped{time.Now(), "hidden by the promoted method"}, "state.Note"},
+		{struct{ *time.Time }{new(time.Now())}, "state"},
 		{struct{ Text string }{"\xff"}, "state.Text"},
 		{struct{ Err error }{errors.New("x")}, "state.Err.s state"},
 	} {

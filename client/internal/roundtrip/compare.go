@@ -12,14 +12,14 @@ import (
 // a type's own methods may normalize a value.
 func (w *walker) compare(saved, restored reflect.Value) {
 	switch kind := saved.Kind(); {
-	case saved.IsZero() || kind == reflect.Interface:
+	case kind == reflect.Interface:
 	case kind == reflect.Pointer:
 		w.comparePointers(saved, restored)
 	case kind == reflect.Struct:
 		w.compareFields(saved, restored)
 	case kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map:
 		w.compareItems(saved, restored)
-	case restored.IsZero():
+	case restored.IsZero() && !saved.IsZero():
 		w.report(dropped)
 	case kind == reflect.String && saved.String() != restored.String() && !utf8.ValidString(saved.String()):
 		w.report(invalid)
@@ -28,7 +28,7 @@ func (w *walker) compare(saved, restored reflect.Value) {
 
 func (w *walker) comparePointers(saved, restored reflect.Value) {
 	switch {
-	case w.compared[saved.Pointer()]: // a type's own methods may restore a cycle
+	case saved.IsNil() || w.compared[saved.Pointer()]: // a type's own methods may restore a cycle
 	case !restored.IsNil():
 		w.compared[saved.Pointer()] = true
 		w.compare(saved.Elem(), restored.Elem())
@@ -39,6 +39,9 @@ func (w *walker) comparePointers(saved, restored reflect.Value) {
 
 func (w *walker) compareFields(saved, restored reflect.Value) {
 	t := saved.Type()
+	if (shapeOf(t).encodesItself || !w.isJSON) && hasLock(t) {
+		return // the encoder may have taken that lock, because other goroutines change the fields
+	}
 	for i := range t.NumField() {
 		f, before, after := t.Field(i), saved.Field(i), restored.Field(i)
 		w.below(segment{name: f.Name}, func() {

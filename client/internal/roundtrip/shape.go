@@ -78,11 +78,16 @@ func isEncoded(f reflect.StructField) bool {
 // isExempt reports whether a field of the struct t is meant to be lost, or holds no data, like a mutex
 // or the internals of a protobuf message.
 func isExempt(t reflect.Type, f reflect.StructField) bool {
-	of := indirect(f.Type)
-	isLock := of.PkgPath() == "sync" && of != reflect.TypeFor[sync.Map]()
 	isProto := !f.IsExported() && strings.HasPrefix(t.Field(0).Type.PkgPath(), "google.golang.org/protobuf/internal/")
-	return f.Tag.Get("json") == "-" || f.Name == "_" || f.Type.Size() == 0 || isLock || isProto
+	return f.Tag.Get("json") == "-" || f.Name == "_" || f.Type.Size() == 0 || isLock(f) || isProto
 }
+
+func isLock(f reflect.StructField) bool {
+	t := indirect(f.Type)
+	return t.PkgPath() == "sync" && t != reflect.TypeFor[sync.Map]()
+}
+
+func hasLock(t reflect.Type) bool { return slices.ContainsFunc(reflect.VisibleFields(t), isLock) }
 
 func indirect(t reflect.Type) reflect.Type {
 	if t.Kind() == reflect.Pointer {
