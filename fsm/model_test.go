@@ -184,8 +184,16 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 	case *history.Delete:
 		a := m.agent(c.Agent)
 		code, number, repeated = m.answered(c.Agent, hawser.RequestDelete, c.Request, m.fence(c.Agent, c.Fence, c.Fence == 0), &c.Request.Seen, nil)
-		if code == hawser.CodeNotFound && c.Purge && c.Fence == 0 { // the agent was already deleted
+		isMissing := code == hawser.CodeNotFound && c.Fence == 0
+		endsClaim := isMissing && c.Request.Seen == 0 && m.level >= table.Level7 && m.resource(claimOf(c.Agent)).live() != nil
+		if endsClaim {
+			m.force(c.Agent, true)
+			m.revision++
+		}
+		if isMissing && c.Purge { // the agent was already deleted
 			code, number, repeated, a.trash = hawser.CodeOK, a.head(), false, nil
+		} else if endsClaim {
+			code, number, repeated = hawser.CodeOK, a.head(), false
 		} else if !repeated {
 			if !c.Keep || len(a.trash) > 0 && a.trash[0].level < table.Level3 {
 				a.trash = nil

@@ -90,11 +90,10 @@ func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 	if a.Live == 0 && (d.Request.Attempt == 0 || !isExpired(&a.AgentRecord, d.Request)) {
 		// The agent does not exist. Report that, unless this is a retry of a delete that succeeded.
 		if rec, err := c.findAttempt(a, d.Request); err != nil || rec == nil {
-			if err == nil && d.Purge && d.Fence == 0 {
-				return c.purgeDeleted(a)
+			if err != nil {
+				return table.Result{}, err
 			}
-			res, _ := c.Refuse(table.NotFound("delete", d.Agent, "there is no such agent"))
-			return res, err
+			return d.applyToMissing(c, a)
 		}
 	}
 	if res, done, err := c.deduplicate(a, hawser.RequestDelete, d.Request, &d.Request.Seen, nil); done {
@@ -124,6 +123,31 @@ func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 		err = c.recordPurge(d.Agent)
 	}
 	return res, err
+}
+
+// applyToMissing deletes an agent that has no version. From [table.Level7] on, a delete that expects no
+// version ends the agent's claim and its stream, so that the owner cannot save a first version afterwards.
+func (d *Delete) applyToMissing(c Histories, a *table.Agent) (table.Result, error) {
+	owner, err := c.Owner(a)
+	if err != nil {
+		return table.Result{}, err
+	}
+	endsClaim := owner != nil && d.Fence == 0 && d.Request.Seen == 0 && c.State.Level >= table.Level7
+	if endsClaim {
+		c.Revise()
+		if err := c.Revoke(a, claim.ReasonDeleted); err != nil {
+			return table.Result{}, err
+		}
+	}
+	switch {
+	case d.Purge && d.Fence == 0:
+		return c.purgeDeleted(a)
+	case !endsClaim:
+		return c.Refuse(table.NotFound("delete", d.Agent, "there is no such agent"))
+	}
+	res := c.Result()
+	res.Number = a.Head
+	return res, stream.Erase(c.Tx, a)
 }
 
 // deleteAgent deletes an agent. reason is empty if a user requested the delete.
