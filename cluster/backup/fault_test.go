@@ -4,13 +4,16 @@
 package backup_test
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/backup"
 	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
@@ -67,4 +70,34 @@ func TestSchedule_PurgeIsIncomplete(t *testing.T) {
 			}
 		})
 	}
+}
+
+// undeletable is a location whose files cannot be removed while its field stuck is set.
+type undeletable struct{ *memLocation }
+
+func (u undeletable) Remove(ctx context.Context, f backupstore.File) error {
+	var isStuck bool
+	if u.set(func() { isStuck = u.stuck }); isStuck {
+		return fs.ErrPermission
+	}
+	return u.memLocation.Remove(ctx, f)
+}
+
+// Claim: a node reports a failing expiry although its backups succeed, until the expiry works again.
+func TestSchedule_ExpiryFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := stocked(0)
+		s.stuck = true
+		n := start(s, 0, 0, func(cfg *backup.Config) { cfg.To = undeletable{s} })
+		defer n.Close()
+		time.Sleep(15 * time.Hour)
+		if status := n.Status(); status.Written == 0 || !strings.Contains(status.Unexpired, "permission denied") {
+			t.Errorf("during the fault: %+v", status)
+		}
+		s.set(func() { s.stuck = false })
+		time.Sleep(7 * time.Hour)
+		if status := n.Status(); status.Unexpired != "" {
+			t.Errorf("after the fault: %+v", status)
+		}
+	})
 }

@@ -74,7 +74,14 @@ func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) er
 		return nil
 	}
 	_, err := s.pruneArchives(ctx, l, before, 0)
-	return errors.Join(err, s.pruneIncrements(ctx, l, before))
+	err = errors.Join(err, s.pruneIncrements(ctx, l, before))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Unexpired = ""
+	if err != nil && ctx.Err() == nil && !backupstore.IsStale(err) {
+		s.status.Unexpired = fmt.Sprintf("it cannot remove the expired backups in %s: %v", s.cfg.To, err)
+	}
+	return err
 }
 
 // freeSpace removes expired backups after a failed write, and reports whether it has removed an archive.

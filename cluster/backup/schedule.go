@@ -94,6 +94,8 @@ type Status struct {
 	// is empty if nothing is wrong.
 	Purged   time.Time
 	Unpurged string
+	// Unexpired explains why the last removal of expired backups has failed, or is empty.
+	Unexpired string
 }
 
 // Schedule writes archives when they are due. Create one with [Start]. Its own times come from the

@@ -134,6 +134,13 @@ var conditions = []rule{
 		More:    "reference/backup.md#one-key",
 	}, false, backupKey},
 	{condition.Kind{
+		Name:    "backup-expiry",
+		Help:    "A node has failed to remove the backups that are older than --backup-keep. It retries once per backup interval.",
+		Follows: "The location fills up, and keeps deleted data for longer than intended.",
+		Do:      "hawser backup list --backup-to PLACE   # allow the nodes to delete files there",
+		More:    "reference/backup.md#when-deleted-data-is-gone",
+	}, false, expiryFails},
+	{condition.Kind{
 		Name:    "purge-behind",
 		Help:    "Archives still contain agents that were purged.",
 		Follows: "A restore from one of these archives brings the agents back.",

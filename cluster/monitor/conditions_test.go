@@ -50,6 +50,7 @@ var triggers = map[string]struct {
 	"disk-slow":         {func(s *monitor.Snapshot) { s.Disk.Slowest = time.Second }, "n1", "takes up to 1s for an entry"},
 	"data-damaged":      {func(s *monitor.Snapshot) { s.Scrub = scrub.Stats{Repaired: 1} }, "n1", "1 contents were repaired"},
 	"log-long":          {func(s *monitor.Snapshot) { s.LogBytes = 3 << 30 }, "n1", "its log has 3072 MiB"},
+	"backup-expiry":     {func(s *monitor.Snapshot) { s.Unexpired = "it cannot remove" }, "n1", "cannot remove"},
 	"purge-behind":      {func(s *monitor.Snapshot) { s.Unpurged = "1 archives still have agents" }, "n1", "1 archives"},
 	"backup-ahead":      {func(s *monitor.Snapshot) { s.BackupAhead = "1 archive has a date in the future" }, "n1", "in the future"},
 	"backup-forked":     {func(s *monitor.Snapshot) { s.BackupForked = "the history has forked" }, "n1", "has forked"},

@@ -75,6 +75,8 @@ type Snapshot struct {
 	BackupWrongKey string
 	// Unpurged explains why archives still contain purged agents.
 	Unpurged string
+	// Unexpired explains why expired backups are not removed.
+	Unexpired string
 
 	// ClientsFull is true if the client port has reached its limit of MaxClients connections.
 	ClientsFull bool

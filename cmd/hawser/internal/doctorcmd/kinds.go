@@ -107,6 +107,12 @@ var ProblemKinds = []condition.Kind{
 		More:    "reference/durable.md#recurring-runs",
 	},
 	{
+		Name: "quota-full", Help: "A namespace has reached its limit of agents or versions, or 95 % of its limit of bytes. The check needs the role operate for the whole cluster.",
+		Follows: "Saves that would exceed the limit are refused. Reads and deletions still work.",
+		Do:      "hawser limits show\nhawser agent list --all-namespaces --sort size --limit 10   # delete data, or raise the limit",
+		More:    "scale.md#divide-tenants-by-namespace",
+	},
+	{
 		Name: "txn-log-full", Help: "The transaction log of a namespace has reached its size limit.",
 		Follows: "The log drops its oldest entries early, so lookups do not find them. Commits that must not be repeated stay; if they fill the log, new transactions that commit at most once are refused.",
 		Do:      "hawser txn log show\nhawser txn log set --max-size SIZE   # or shorten the time with --keep",

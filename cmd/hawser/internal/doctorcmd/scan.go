@@ -125,6 +125,9 @@ func (s *agentScan) begin(ctx context.Context) (namespaces []string, err error) 
 		}
 		namespaces = append(namespaces, namespace)
 	}
+	if err := s.checkQuotas(ctx, conn); err != nil {
+		s.skip(severityWarning, "quotas", err)
+	}
 	if err := s.checkTokens(ctx, conn); err != nil {
 		s.skip(severityWarning, "tokens", err)
 	}
