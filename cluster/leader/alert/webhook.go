@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -79,11 +80,11 @@ func (s *Sender) Run(ctx context.Context, t leader.Term) {
 
 // send posts the next signals, if there are any, and marks them as sent.
 func (s *Sender) send(ctx context.Context, t leader.Term) error {
-	generation, signals, err := unsent(t)
+	m, signals, err := unsent(t)
 	if err != nil || len(signals) == 0 {
 		return err
 	}
-	if err := post(ctx, s.File, messageOf(generation, signals)); err != nil {
+	if err := post(ctx, s.File, m); err != nil {
 		return err
 	}
 	set := &alert.Set{}
@@ -97,16 +98,19 @@ func (s *Sender) send(ctx context.Context, t leader.Term) error {
 	}
 }
 
-func unsent(t leader.Term) (generation uint64, signals []alert.Signal, err error) {
+// unsent returns the next signals, and the message that announces them.
+func unsent(t leader.Term) (m message, signals []alert.Signal, err error) {
 	v, err := t.View()
 	if err != nil {
-		return 0, nil, err
+		return m, nil, err
 	}
 	counts, err := alert.Count(v.Tx())
 	if err == nil && counts.Unsent > 0 && !v.State.Importing {
 		signals, err = alert.Unsent(v.Tx(), maxSignals)
 	}
-	return v.State.Generation, signals, errors.Join(err, v.Close())
+	m = messageOf(v.State.Generation, signals)
+	m.Cluster = hex.EncodeToString(v.State.Cluster[:])
+	return m, signals, errors.Join(err, v.Close())
 }
 
 // postTimeout bounds one request.

@@ -33,6 +33,8 @@ type message struct {
 	// Text is the summary that a chat displays.
 	Text    string `json:"text"`
 	Signals []item `json:"signals"`
+	// Cluster is the ID of the sender. A restored copy posts the same signals with another ID.
+	Cluster string `json:"cluster"`
 }
 
 type item struct {
