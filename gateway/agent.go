@@ -14,6 +14,7 @@ import (
 	runner "github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 // space holds the namespace parameter. The request types of routes that take a namespace embed it.
@@ -231,6 +232,11 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 	if _, isOne := in.Match.one(); in.Key != nil && !isOne {
 		return nil, invalid("Idempotency-Key", "a delete with a key needs If-Match with one version: otherwise a retry could delete an agent that was created in between")
 	}
+	if layout.Parent(in.Name) == layout.Threads { // the server cannot resume a deletion after the record is gone
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), threadDeleteTimeout)
+		defer cancel()
+	}
 	var rest remaining
 	if in.Purge {
 		rest = remainingAfter(ctx, in.client, in.named.id.Name)
@@ -247,11 +253,6 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 		return thread.DeleteForAdapter(ctx, in.client, in.Name, cond, in.Purge, func() error { return a.Delete(ctx, deletes...) })
 	})
 	return &removeAnswer{seenBy(a), rest}, err
-}
-
-func (s *Server) undelete(ctx context.Context, in *named) (*jsonview.Version, error) {
-	v, err := thread.Undelete(ctx, in.client, in.agent())
-	return new(jsonview.OfVersion(v)), err
 }
 
 func invalid(what, why string) error {

@@ -119,7 +119,7 @@ var routes = []route{
 	on("GET", "/v1/locks", "Holdings", http.StatusOK, "List locks that have holders or waiters", (*Server).lockList, hawser.CodeWrongGeneration),
 
 	on("POST", "/v1/effects/{name...}", "BeginEffect", http.StatusOK, "Begin an effect, or get its recorded outcome", (*Server).beginEffect,
-		hawser.CodeEffectResultGone, hawser.CodeFenced, hawser.CodeRequestMismatch, hawser.CodeRefused, hawser.CodeOutcomeUnknown, hawser.CodeTooLarge, hawser.CodeStorageFull),
+		hawser.CodeEffectResultGone, hawser.CodeNotFound, hawser.CodeFenced, hawser.CodeRequestMismatch, hawser.CodeRefused, hawser.CodeOutcomeUnknown, hawser.CodeTooLarge, hawser.CodeStorageFull),
 	on("PUT", "/v1/effects/{name...}", "FinishEffect", http.StatusOK, "Record the outcome of an effect", (*Server).finishEffect,
 		hawser.CodeNotFound, hawser.CodeFenced, hawser.CodeRequestMismatch, hawser.CodeRefused, hawser.CodeOutcomeUnknown, hawser.CodeTooLarge, hawser.CodeStorageFull),
 

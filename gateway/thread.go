@@ -5,12 +5,17 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/erasure"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 	"github.com/hawserdb/hawser/internal/thread"
 )
 
@@ -25,12 +30,37 @@ type threadAgent struct {
 }
 
 func (s *Server) showThread(ctx context.Context, in *named) (*threadAnswer, error) {
+	if _, err := in.agent().Show(ctx); errors.Is(err, hawser.ErrPermissionDenied) { // Members would find no conversation
+		return nil, err
+	}
 	members, err := thread.Members(ctx, in.client, in.id.Name)
 	out := &threadAnswer{Agents: []threadAgent{}}
 	for _, m := range members {
 		out.Agents = append(out.Agents, threadAgent{m.Name, m.Live == nil, m.IsRolledBackWith(in.id.Name)})
 	}
 	return out, err
+}
+
+// threadDeleteTimeout limits the deletion of the LangGraph server's thread, which continues if the caller disconnects.
+const threadDeleteTimeout = time.Minute
+
+type undeleteRequest struct {
+	named
+	Force bool `query:"force" doc:"undelete a thread of the LangGraph server even if a new thread has its id"`
+}
+
+// newestVersion can be embedded without hiding its own field Version.
+type newestVersion = jsonview.Version
+
+type undeleteAnswer struct {
+	newestVersion
+	Missing []string `json:"missing,omitempty" doc:"up to 1,000 agents that the conversation still lacks"`
+}
+
+func (s *Server) undelete(ctx context.Context, in *undeleteRequest) (*undeleteAnswer, error) {
+	u, err := thread.Undelete(ctx, in.client, in.agent(), in.Force)
+	missing := slices.Concat(u.Lost, u.Deleted)
+	return &undeleteAnswer{jsonview.OfVersion(u.Head), missing[:min(len(missing), maxRemaining)]}, err
 }
 
 type eraseAnswer struct {

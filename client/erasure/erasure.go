@@ -50,6 +50,9 @@ func Erase(ctx context.Context, c *client.Client, name string) (Report, error) {
 	if len(remains.SharedPrefixes) > 0 {
 		r.Warnings = append(r.Warnings, fmt.Sprintf(thread.SharedWarning, strings.Join(remains.SharedPrefixes, ", ")))
 	}
+	if len(remains.Forks) > 0 {
+		r.Warnings = append(r.Warnings, fmt.Sprintf(thread.ForksWarning, strings.Join(remains.Forks, ", ")))
+	}
 	if len(r.Remaining) == 0 {
 		return r, nil
 	}

@@ -11,10 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
@@ -72,7 +75,7 @@ func TestRemains_WorkflowRun(t *testing.T) {
 	}
 	o.types(cmdutil.ExitConflict, "", "agent delete --purge --yes --prefix app/runs", "app/hooks/r10-open")
 	o.startRun("r2")
-	o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --prefix app", "only in backups")
+	o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --prefix app")
 }
 
 // Claim: a purge names the parts that Claude and Mastra store below a custom prefix, and Mastra's shared agents.
@@ -103,8 +106,9 @@ func TestRemains_OtherAdapters(t *testing.T) {
 func TestRemains_InBackups(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	o, dir, file := operator{t, startAtMaxLevel(t)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
+	o, dir, file := operator{t, startWithBackups(t)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
 	graph := " --content-type " + layout.CheckpointType
+	o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --prefix none", "only in backups", "one namespace of one cluster")
 	o.types(cmdutil.ExitOK, "{}", "state save chats/rootless/sub"+graph)
 	o.types(cmdutil.ExitOK, "", "backup now --backup-to "+dir)
 	o.types(cmdutil.ExitOK, "", "snapshot save "+file)
@@ -177,4 +181,13 @@ func TestRemains_WorkflowRunInBackups(t *testing.T) {
 	o.types(cmdutil.ExitConflict, "", "snapshot purge "+dir+" app/runs/r1", rest, "release 0.4.0")
 	o.types(cmdutil.ExitConflict, "", "snapshot purge "+file+" app/runs/r1", rest)
 	o.types(cmdutil.ExitOK, "", "snapshot purge "+file+" "+strings.Join(live, " "))
+}
+
+// startWithBackups starts a node that writes backups to a location that the test does not read.
+func startWithBackups(t *testing.T) *hawsertest.Cluster {
+	t.Helper()
+	backup := cluster.Backup{To: backupstore.Directory(t.TempDir()), Every: time.Hour}
+	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Backup = backup }))
+	simtest.AwaitLevel(t, c.Client())
+	return c
 }

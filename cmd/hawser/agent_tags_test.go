@@ -77,7 +77,7 @@ func TestAgents_EraseSkipsNamesReusedInTheTrash(t *testing.T) {
 	saveAndDelete("thread", "bob")
 	for range 2 {
 		got := o.run(slowYes(func() { saveAndDelete("late", "bob") }), strings.Fields("agent delete --purge --force --tag anna")...)
-		if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "skipped 3 agents") || !strings.Contains(got.stderr, "only in backups") {
+		if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "skipped 3 agents") {
 			t.Errorf("erased: %+v", got)
 		}
 	}

@@ -118,7 +118,7 @@ func TestThreads_RestoreAndRollback(t *testing.T) {
 	info, err := o.Client().Agent("langgraph/" + id + "/sub").Show(t.Context())
 	cmdtest.NoError(t, err)
 	saved := info.Version.CreatedAt.UTC().Format(time.RFC3339Nano)
-	for _, line := range []string{"snapshot restore " + file + " --prefix server", "snapshot restore " + file + " --agent " + record, "state rollback " + record + " 1"} {
+	for _, line := range []string{"snapshot restore " + file + " --prefix server", "snapshot restore " + file + " --version 1 --agent " + record, "state rollback " + record + " 1"} {
 		o.types(cmdutil.ExitOK, "later", "state save "+record+" --tag status:idle")
 		o.types(cmdutil.ExitOK, "", line, "only a part of a thread", "langgraph/"+id)
 		o.types(cmdutil.ExitOK, "", "agent list --tag status:interrupted", record)

@@ -35,7 +35,7 @@ func TestErasure_LeavesNoMarker(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
 	r := rand.New(rand.NewPCG(testutil.Seed(t), 0))
-	o, dir := operator{t, startAtMaxLevel(t)}, t.TempDir()
+	o, dir := operator{t, startWithBackups(t)}, t.TempDir()
 	erased, kept := generateConversations(r)
 	all := slices.Concat(erased, kept)
 	o.storeWithBackups(all, dir)

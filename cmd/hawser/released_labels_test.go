@@ -17,7 +17,7 @@ var releasedLabels = map[string][]string{
 	"agent_health":              {"agentcmd.AnomaliesCommand", "agentcmd.HealthCommand"},
 	"agent_many":                {"agentcmd.printBatch"},
 	"agent_show":                {"agentcmd.ShowCommand"},
-	"agent_undelete":            {"agentcmd.UndeleteCommand"},
+	"agent_undelete":            {"agentcmd.undeleteAgent"},
 	"audit":                     {"authcmd.printAudit", "authcmd.printAuditSettings"},
 	"backup_drill":              {"snapshotcmd.backupDrillCommand"},
 	"backup_list":               {"snapshotcmd.backupListCommand"},

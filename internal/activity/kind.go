@@ -5,6 +5,7 @@ package activity
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/hawserdb/hawser"
@@ -38,6 +39,12 @@ const (
 // IsRun reports whether the kind is a kind of run.
 func (k Kind) IsRun() bool { return k == Durable || k == WorkflowSDK || k == MastraRun || k == A2A }
 
+// kindLabel is the label by which an adapter declares the root of a conversation below any prefix. Its
+// value is one of declaredKinds.
+const kindLabel = "conversation.kind"
+
+var declaredKinds = []Kind{OpenAI, Mastra, Eino}
+
 // sessions describes the adapters that store each conversation or run in one agent. An agent belongs to
 // an adapter if it has the adapter's label, or else the default name pattern and the content type.
 var sessions = []struct {
@@ -63,6 +70,9 @@ func identify(a hawser.Agent) (kind Kind, root string) {
 	name, v := a.ID.Name, a.Version
 	if v == nil {
 		return "", ""
+	}
+	if declared := Kind(v.Labels[kindLabel]); slices.Contains(declaredKinds, declared) {
+		return declared, name
 	}
 	if v.ContentType == layout.CheckpointType {
 		return LangGraph, name
@@ -95,6 +105,16 @@ func identify(a hawser.Agent) (kind Kind, root string) {
 		}
 	}
 	return "", ""
+}
+
+// ConversationOf returns the root of the conversation or the A2A task that an agent with this newest
+// version belongs to, or "". A LangGraph checkpoint is its own root.
+func ConversationOf(v hawser.Version) string {
+	kind, root := identify(hawser.Agent{ID: v.Agent, Version: &v})
+	if kind.IsRun() && kind != A2A {
+		return ""
+	}
+	return root
 }
 
 func hasLabel(v *hawser.Version, name string) bool {

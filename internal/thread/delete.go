@@ -185,7 +185,7 @@ func (d deletion) removePart(ctx context.Context, name string) error {
 }
 
 // endClaims stops a run of the server that owns an agent without a version, as before the thread's first
-// checkpoint. No listing shows such an agent or its stream, and a delete does not end its claim.
+// checkpoint. No listing shows such an agent or its stream.
 func (d deletion) endClaims(ctx context.Context) error {
 	if d.thread.Kind != layout.Server {
 		return nil
@@ -200,18 +200,21 @@ func (d deletion) endClaims(ctx context.Context) error {
 
 func (d deletion) endClaim(ctx context.Context, name string) error {
 	a := d.c.Agent(name)
-	if info, err := show(ctx, a); err != nil || info.Version != nil {
-		return err
-	}
-	holding, err := a.Owner(ctx)
-	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
-		return err
-	}
 	isCaller := name == d.name && d.cond.Fence != 0
-	if isCaller || !slices.ContainsFunc(holding.Holders, func(h hawser.Holder) bool { return !h.Ending }) {
-		return nil
+	if isClaimed, err := isOnlyClaimed(ctx, a); err != nil || !isClaimed || isCaller {
+		return err
 	}
-	err = a.Unclaim(ctx, "the thread was deleted")
+	switch err := a.Delete(ctx, client.ExpectVersion(0)); {
+	case errors.Is(err, hawser.ErrConflict): // the owner has just saved its first version
+		return d.removePart(ctx, name)
+	case !errors.Is(err, hawser.ErrNotFound):
+		return err
+	}
+	// Below feature level 7, only the role operate can end the claim.
+	if isClaimed, err := isOnlyClaimed(ctx, a); err != nil || !isClaimed {
+		return err
+	}
+	err := a.Unclaim(ctx, "the thread was deleted")
 	if err != nil && !errors.Is(err, hawser.ErrNotFound) && !errors.Is(err, hawser.ErrFenced) {
 		return err
 	}
@@ -219,4 +222,16 @@ func (d deletion) endClaim(ctx context.Context, name string) error {
 		return nil
 	}
 	return d.removePart(ctx, name)
+}
+
+// isOnlyClaimed reports whether an agent has an owner but no version.
+func isOnlyClaimed(ctx context.Context, a *client.Agent) (bool, error) {
+	if info, err := show(ctx, a); err != nil || info.Version != nil {
+		return false, err
+	}
+	holding, err := a.Owner(ctx)
+	if errors.Is(err, hawser.ErrNotFound) {
+		return false, nil
+	}
+	return slices.ContainsFunc(holding.Holders, func(h hawser.Holder) bool { return !h.Ending }), err
 }

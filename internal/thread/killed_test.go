@@ -81,7 +81,7 @@ func (t chat) killAndRepeat(selection string, steps int) bool {
 		name = th.Checkpoints()
 	case "orphans":
 		for i := range 24 { // more than a purge removes at once
-			_, err := t.c.Agent(fmt.Sprintf("%s/%d-%d", layout.Crons, steps, i)).Save(t.Context(), []byte("{}"), client.Tags(th.CronTag()))
+			_, err := t.c.Agent(fmt.Sprintf("%s/%d-%d", layout.Crons, steps, i)).Save(t.Context(), []byte("{}"), client.Tags(th.Tag()))
 			t.must(err)
 		}
 		t.must(t.c.Agent(name).Delete(t.Context(), client.Purge()))

@@ -34,6 +34,14 @@ func Names(members []Member) []string {
 	return names
 }
 
+// memberNamed returns the member with a name, or the zero value.
+func memberNamed(members []Member, name string) Member {
+	if i := slices.IndexFunc(members, func(m Member) bool { return m.Name == name }); i >= 0 {
+		return members[i]
+	}
+	return Member{}
+}
+
 // Live returns the members that have a version.
 func Live(members []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Live == nil })
@@ -178,7 +186,7 @@ func membersOf(ctx context.Context, c *client.Client, t layout.Thread, s scope) 
 	if t.Kind != layout.Server {
 		return members, nil
 	}
-	crons, err := listBelow(ctx, c, layout.Crons, s, client.HasTags(t.CronTag()))
+	crons, err := listBelow(ctx, c, layout.Crons, s, client.HasTags(t.Tag()))
 	if hawser.ReasonOf(err) == hawser.ReasonFeatureLevel { // the server needs tags, so it has no crons
 		return members, nil
 	}

@@ -16,6 +16,8 @@ const (
 	// SharedWarning takes the result of [SharedPrefixes].
 	SharedWarning = "conversations share data, such as the user: state of ADK and the indexes and working memory of Mastra; " +
 		"these prefixes are not erased: %s"
+	// ForksWarning takes the result of [Forks].
+	ForksWarning = "these forks of the thread still contain its conversation: %s; purge them by name"
 	// OtherClustersWarning takes a backup location and the ids of clusters.
 	OtherClustersWarning = "%s also has backups of a former or other cluster (%s), which this cluster neither rewrites nor expires; " +
 		`remove them, or purge the agents from them with "hawser snapshot purge"`
@@ -42,6 +44,8 @@ type Remains struct {
 	RestOfRuns []string `json:"rest_of_runs,omitempty"`
 	// SharedPrefixes names the prefixes of the agents that the purged conversations shared with other conversations.
 	SharedPrefixes []string `json:"shared_prefixes,omitempty"`
+	// Forks names the forks of the server's thread that a purge by name leaves.
+	Forks []string `json:"forks,omitempty"`
 	// Unchecked has one sentence for each kind of data that the erasure cannot find.
 	Unchecked []string `json:"unchecked,omitempty"`
 }
@@ -53,9 +57,12 @@ func RemainsOf(ctx context.Context, c *client.Client, name string) (r Remains, _
 		return r, err
 	}
 	r.RestOfThreads = Names(rest)
+	if r.Forks, err = Forks(ctx, c, name); err != nil {
+		return r, err
+	}
 	if isUnchecked, err := mayHaveArchivedParts(ctx, c, name); err != nil {
 		return r, err
-	} else if isUnchecked {
+	} else if isUnchecked && MayHaveBackups(ctx, c) {
 		r.Unchecked = append(r.Unchecked, uncheckedBackups)
 	}
 	err = r.Search(ctx, c, []string{name})
@@ -72,7 +79,7 @@ func (r *Remains) Search(ctx context.Context, c *client.Client, names []string) 
 	if !isComplete {
 		r.Unchecked = append(r.Unchecked, uncheckedPushConfigs)
 	}
-	runs, err := filter(ctx, names, func(ctx context.Context, name string) (bool, error) { return isWorkflowRun(ctx, c, name) })
+	runs, err := filter(ctx, names, func(ctx context.Context, name string) (bool, error) { return mayBeOldRun(ctx, c, name) })
 	if err != nil {
 		return err
 	}
@@ -95,6 +102,12 @@ func NeedsSearch(ctx context.Context, c *client.Client, name string) (bool, erro
 	v, err := newestVersion(ctx, c, name)
 	_, mayBeRun := worldOf(name)
 	return mayBeRun && IsRunVersion(v) || v.Labels[layout.A2ATaskLabel] != "", err
+}
+
+// MayHaveBackups reports whether the nodes write backups, or cannot answer that question.
+func MayHaveBackups(ctx context.Context, c *client.Client) bool {
+	location, err := c.Cluster().BackupLocation(ctx)
+	return err != nil || location.Address != ""
 }
 
 // mayHaveArchivedParts reports whether backups may keep parts of a conversation after its purge. The nodes

@@ -45,6 +45,21 @@ func RestOf(ctx context.Context, c *client.Client, name string) ([]Member, error
 	return slices.Concat(graphs, transcripts, companions), err
 }
 
+// LeftByDelete returns the live agents of a conversation that [Delete] of one name will leave without purge.
+func LeftByDelete(ctx context.Context, c *client.Client, name string) ([]Member, error) {
+	info, err := show(ctx, c.Agent(name))
+	if err != nil || info.Version == nil {
+		return nil, err
+	}
+	var rest []Member
+	if _, isKnown := layout.Of(name); isKnown || isThread(info) {
+		rest, err = RestOf(ctx, c, name)
+	} else {
+		rest, err = neighborsOf(ctx, c, *info.Version)
+	}
+	return Live(rest), err
+}
+
 // graphsOfMissing returns the rest of the LangGraph thread whose root or subgraph an earlier purge may have
 // removed, so that a repeated purge fails too. It returns nil if an agent has the name.
 func graphsOfMissing(ctx context.Context, c *client.Client, name string) ([]Member, error) {

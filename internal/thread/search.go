@@ -22,6 +22,8 @@ import (
 // Search finds the server's threads, crons and assistants whose metadata corresponds to tags of the
 // form key=value. A query by tags misses many of them: the server hashes a value that is long or not
 // ASCII, and has no tag for a number, for a temporary thread, or for the values beyond a limit.
+// A record whose metadata lacks a key is selected by the tags that it has inherited, which the server
+// lists in the field "attribution".
 //
 // A Search remembers the records that it has read, so a repeated search reads only changed records.
 type Search struct {
@@ -44,24 +46,26 @@ type verdict int
 
 // The verdict for several tags is the greatest of their verdicts.
 const (
-	isMatch   verdict = iota
-	isUnowned         // the metadata lacks the key
-	isOther           // the metadata has another value
-	isUnread          // the node has not returned the deleted record
+	isMatch     verdict = iota
+	isContested         // the metadata has another value, but the record has inherited the tag
+	isUnowned           // the metadata lacks the key
+	isOther             // the metadata has another value
+	isUnread            // the node has not returned the deleted record
 )
 
 // Findings is the result of a [Search].
 type Findings struct {
 	// Matches have all tags or values, which may be items of a list. Live is nil if only the deleted agent matches.
 	Matches []Member
-	// Unattributed names the crons and assistants whose metadata lacks a key.
-	Unattributed []string
 	// Unread names the deleted records that the node or the caller's role does not allow to read.
 	Unread []string
+
+	records map[string]checkedRecord // by name
 }
 
 // Find searches the records at or below prefix that the caller may list, optionally with the deleted records.
 func (s *Search) Find(ctx context.Context, prefix string, includeDeleted bool) (f Findings, _ error) {
+	f.records = map[string]checkedRecord{}
 	for _, kind := range []string{layout.Threads, layout.Crons, layout.Assistants} {
 		records, err := listServer(ctx, s.Client, kind, scope(includeDeleted))
 		if err != nil {
@@ -72,18 +76,17 @@ func (s *Search) Find(ctx context.Context, prefix string, includeDeleted bool) (
 			return f, err
 		}
 		for _, record := range checked {
-			switch {
-			case record.verdict == isMatch:
+			f.records[record.Name] = record
+			switch record.verdict {
+			case isMatch:
 				f.Matches = append(f.Matches, record.Member)
-			case record.verdict == isUnread:
+			case isUnread:
 				f.Unread = append(f.Unread, record.Name)
-			case record.verdict == isUnowned && kind != layout.Threads:
-				f.Unattributed = append(f.Unattributed, record.Name)
+			case isContested, isUnowned, isOther:
 			}
 		}
 	}
 	slices.SortFunc(f.Matches, byName)
-	slices.Sort(f.Unattributed)
 	slices.Sort(f.Unread)
 	return f, nil
 }
@@ -100,15 +103,16 @@ func (s *Search) checkBoth(ctx context.Context, m Member) ([]checkedRecord, erro
 	if err == nil && v != isMatch && m.Live != nil && m.Deleted != nil {
 		var deleted verdict
 		if deleted, err = s.check(ctx, Member{Name: m.Name, Deleted: m.Deleted}); deleted == isMatch {
-			v, m.Live = isMatch, nil
+			m.Live = nil
 		}
+		v = min(v, deleted)
 	}
 	return []checkedRecord{{m, v}}, err
 }
 
 // Matches reports whether a live agent has all tags, or is a record of the server with their values.
 func (s *Search) Matches(ctx context.Context, a hawser.Agent) (bool, error) {
-	if !slices.ContainsFunc(s.Tags, func(tag string) bool { return !slices.Contains(a.Version.Tags, tag) }) {
+	if s.hasAll(a.Version.Tags) {
 		return true, nil
 	}
 	kind := layout.Parent(a.ID.Name)
@@ -124,7 +128,7 @@ func (s *Search) check(ctx context.Context, m Member) (verdict, error) {
 	key := recordVersion{name: m.Name}
 	if m.Live == nil {
 		key.deletedAt = m.Deleted.DeletedAt
-	} else if key.number = m.Live.Version.Number; s.hasOtherValue(m.Live.Version.Tags) {
+	} else if key.number = m.Live.Version.Number; s.hasOtherValue(m.Live.Version.Tags) && !mayInherit(m.Live.Version.Tags) {
 		return isOther, nil
 	}
 	if known, ok := s.verdicts.Load(key); ok {
@@ -172,26 +176,56 @@ func (s *Search) checkUnread(ctx context.Context, name string) (verdict, error) 
 	return isUnread, err
 }
 
+// mayInherit reports whether a record with these tags may have the field "attribution". The tags of a
+// partial record have no space for the mark.
+func mayInherit(tags []string) bool {
+	return slices.Contains(tags, "inherits") || slices.Contains(tags, "partial")
+}
+
+// hasAll reports whether tags contains all tags of the search.
+func (s *Search) hasAll(tags []string) bool {
+	return !slices.ContainsFunc(s.Tags, func(tag string) bool { return !slices.Contains(tags, tag) })
+}
+
 // hasOtherValue reports whether a record's tags show another value for one of the keys.
 func (s *Search) hasOtherValue(tags []string) bool {
-	return slices.ContainsFunc(s.Tags, func(tag string) bool {
-		key, _, ok := strings.Cut(tag, "=")
-		return ok && !slices.Contains(tags, tag) && slices.ContainsFunc(tags, func(other string) bool {
-			value, hasKey := strings.CutPrefix(other, key+"=")
-			return hasKey && !strings.Contains(value, "=") // the tag a=b=c may have the key a=b
-		})
+	return slices.ContainsFunc(s.Tags, func(tag string) bool { return contradicts(tags, tag) })
+}
+
+// contradicts reports whether tags has only other values for the key of tag.
+func contradicts(tags []string, tag string) bool {
+	key, _, ok := strings.Cut(tag, "=")
+	return ok && !slices.Contains(tags, tag) && slices.ContainsFunc(tags, func(other string) bool {
+		value, hasKey := strings.CutPrefix(other, key+"=")
+		return hasKey && !strings.Contains(value, "=") // the tag a=b=c may have the key a=b
 	})
 }
 
 func (s *Search) verdictOn(record client.Checkpoint) (v verdict) {
-	var fields struct{ Metadata map[string]json.RawMessage }
+	var fields struct {
+		Metadata    map[string]json.RawMessage
+		Attribution []string
+	}
 	_ = json.Unmarshal(record.State, &fields) // a state that is not a record has no metadata
 	for _, tag := range s.Tags {
 		if !slices.Contains(record.Version.Tags, tag) {
-			v = max(v, verdictOnValue(fields.Metadata, tag))
+			v = max(v, withInherited(verdictOnValue(fields.Metadata, tag), fields.Attribution, tag))
 		}
 	}
 	return v
+}
+
+// withInherited combines the verdict on a record's own metadata with the tags that the record has inherited.
+func withInherited(own verdict, inherited []string, tag string) verdict {
+	switch isInherited := slices.Contains(inherited, tag); {
+	case own == isUnowned && isInherited:
+		return isMatch
+	case own == isUnowned && contradicts(inherited, tag):
+		return isOther
+	case own == isOther && isInherited:
+		return isContested
+	}
+	return own
 }
 
 func verdictOnValue(metadata map[string]json.RawMessage, tag string) verdict {

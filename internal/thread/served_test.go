@@ -36,7 +36,7 @@ func (t chat) serve(n int) (layout.Thread, []string) {
 		if thread.IsBelow(name, layout.Checkpoints) {
 			options = append(options, client.ContentType(thread.ContentType))
 		} else if name == cron {
-			options = append(options, client.Tags(th.CronTag()))
+			options = append(options, client.Tags(th.Tag()))
 		}
 		_, err := t.c.Agent(name).Save(t.Context(), []byte("{}"), options...)
 		t.must(err)
@@ -92,7 +92,7 @@ func TestServed_RandomOperations(t *testing.T) {
 					}
 				}
 				wantLive(th, timers)
-				_, err := thread.Undelete(t.Context(), t.c, t.c.Agent(either()))
+				_, err := thread.Undelete(t.Context(), t.c, t.c.Agent(either()), false)
 				t.must(err)
 				wantLive(th, names)
 			}

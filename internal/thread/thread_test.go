@@ -144,7 +144,7 @@ func TestUndelete_OnlySubgraphs(t *testing.T) {
 		t.must(err)
 		t.must(notes.Delete(t.Context()))
 		t.delete()
-		_, err = thread.Undelete(t.Context(), t.c, t.c.Agent("t"))
+		_, err = thread.Undelete(t.Context(), t.c, t.c.Agent("t"), false)
 		t.must(err)
 		t.want("t/sub", "second")
 		t.want("t/notes", "")

@@ -26,6 +26,8 @@ const (
 	// workflowLabel marks a run.
 	workflowLabel = "workflow"
 	finishedLabel = "hawser.finished"
+	// lineageLabel is on each version of a run that release 0.6.0 or later has saved.
+	lineageLabel = "parent"
 )
 
 // hookTag marks the hooks that also have the tag of their run. Release 0.4.0 wrote no tags.
@@ -53,13 +55,26 @@ const (
 	streamLists runPart = "streams"
 )
 
-// isWorkflowRun reports whether a live or deleted agent is a run of the Workflow SDK.
-func isWorkflowRun(ctx context.Context, c *client.Client, name string) (bool, error) {
+// mayBeOldRun reports whether a live or deleted agent is a run of the Workflow SDK that release 0.4.0 may
+// have served. Only the whole history of a live run can show the opposite.
+func mayBeOldRun(ctx context.Context, c *client.Client, name string) (bool, error) {
 	if _, ok := worldOf(name); !ok {
 		return false, nil
 	}
-	v, err := newestVersion(ctx, c, name)
-	return IsRunVersion(v), err
+	if v, err := newestVersion(ctx, c, name); err != nil || !IsRunVersion(v) {
+		return false, err
+	}
+	var oldest hawser.Version
+	for v, err := range c.Agent(name).Versions(ctx, client.Limit(0)) {
+		if isHidden(err) {
+			return true, nil
+		}
+		if err != nil || IsRunVersion(v) && v.Labels[lineageLabel] == "" {
+			return true, err
+		}
+		oldest = v
+	}
+	return oldest.Number == 0 || oldest.Parent != 0, nil
 }
 
 // IsRunVersion reports whether a version has the label of the Workflow SDK's runs.

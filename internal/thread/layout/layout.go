@@ -11,7 +11,7 @@
 //	Mastra   mastra/threads/ID         mastra/observations/thread:ID
 //
 // Two rules need more than a name, and package thread applies them. The crons with the tag
-// [Thread.CronTag] belong to a thread of the server. A LangGraph thread without the server can have any
+// [Thread.Tag] belong to a thread of the server. A LangGraph thread without the server can have any
 // prefix: its root is an agent with the content type [CheckpointType], and its parts are the agents
 // of that type for which [IsSubgraph] is true.
 package layout
@@ -46,6 +46,7 @@ const (
 
 const (
 	index              = "server/index"
+	threadTag          = "thread:"
 	claudePrefix       = "claude/"
 	claudeSubagents    = "subagents"
 	mastraThreads      = "mastra/threads/"
@@ -141,8 +142,20 @@ func (t Thread) Work() string { return Work + "/" + t.ID }
 // Timer returns the name of the timer for the time to live of the server's thread.
 func (t Thread) Timer() string { return Timers + "/threads/" + t.ID }
 
-// CronTag returns the tag of the crons that run on the server's thread.
-func (t Thread) CronTag() string { return "thread:" + t.ID }
+// Tag returns the tag that the server sets on a thread's crons and checkpoints. A fork inherits it.
+func (t Thread) Tag() string { return threadTag + t.ID }
+
+// OfTags returns the server's thread whose [Thread.Tag] is among tags.
+func OfTags(tags []string) (Thread, bool) {
+	for _, tag := range tags {
+		if id, ok := strings.CutPrefix(tag, threadTag); ok {
+			if t, ok := Of(Threads + "/" + id); ok {
+				return t, true
+			}
+		}
+	}
+	return Thread{}, false
+}
 
 // CronTimer returns the name of a cron's timer.
 func CronTimer(cron string) string { return Timers + strings.TrimPrefix(cron, ServerPrefix) }

@@ -28,14 +28,14 @@ func prefixFlags(selectors, force string) []cli.Flag {
 		&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "instead of AGENT, select all agents whose names start with the whole segments of `PREFIX`"},
 		&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "with " + selectors + ": list the selected agents without changing them"},
 		&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "with " + selectors + ": skip the confirmation prompt"},
-		&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "with " + selectors + ": " + force},
+		&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: force},
 	}
 }
 
-// checkPrefixFlags validates the flags from prefixFlags. singleAgentFlags names the flags that
-// cannot be combined with --prefix.
-func checkPrefixFlags(c *cli.Context, singleAgentFlags ...string) error {
-	other, needs := []string{cmdutil.FlagDryRun, cmdutil.FlagYes, cmdutil.FlagForce}, "--"+cmdutil.FlagPrefix
+// checkPrefixFlags validates the flags from prefixFlags. batchFlags names further flags that need
+// --prefix, and singleAgentFlags names the flags that cannot be combined with it.
+func checkPrefixFlags(c *cli.Context, batchFlags []string, singleAgentFlags ...string) error {
+	other, needs := append([]string{cmdutil.FlagDryRun, cmdutil.FlagYes}, batchFlags...), "--"+cmdutil.FlagPrefix
 	switch {
 	case !isBatch(c) && c.NArg() == 0:
 		return cmdutil.UsageErrorf("AGENT is missing")

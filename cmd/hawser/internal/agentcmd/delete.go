@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -25,7 +24,7 @@ const flagPurge = "purge"
 const purgeLevel = 2
 
 // archivedAgentsNotice describes agents that only backups contain. No node can list those agents.
-const archivedAgentsNotice = "--prefix does not find agents that exist only in backups, such as agents that expired or were deleted over 7 days ago; purge those by name"
+const archivedAgentsNotice = "the command does not find agents that exist only in backups, such as agents that expired or were deleted over 7 days ago; purge those by name"
 
 // DeleteCommand returns the "hawser agent delete" command.
 func DeleteCommand(env *cmdutil.Env) *cli.Command {
@@ -51,9 +50,10 @@ To resume after an interruption, repeat the command.
 
 --tag selects agents in the same way, alone or within --prefix. With --purge it also finds
 deleted agents. It always skips a name that an agent without the tag uses. A tag KEY=VALUE
-also selects the LangGraph server's threads, crons and assistants with that metadata. A
-purge by tag names the data that it cannot attribute to a person, and exits with code 4 if
-that includes a thread of the server. --orphans selects such threads.
+also selects the LangGraph server's threads, crons and assistants with that metadata, and
+the threads that they have created. A purge by tag includes the forks of those threads. It
+names the conversations that it cannot attribute to a person, and exits with code 4 if a
+thread of the server has lost its record. --orphans selects such threads.
 
 Examples:
    hawser agent delete researcher-7
@@ -66,13 +66,13 @@ Examples:
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the delete that printed this request `ID`, with the same arguments"},
 			cmdutil.TagFlag("instead of AGENT, select the agents that have `TAG`"),
 			&cli.BoolFlag{Name: flagOrphans, Usage: "with --purge, instead of AGENT: select the LangGraph server's threads whose record no longer exists"},
-		}, prefixFlags("--prefix or --tag", "also delete agents that have an owner or were saved after being listed")...),
+		}, prefixFlags("--prefix or --tag", "with --prefix or --tag: also delete agents that have an owner or were saved after being listed")...),
 		Action: func(c *cli.Context) error {
 			hasSelection := c.NArg() > 0 || c.IsSet(cmdutil.FlagPrefix) || c.IsSet(cmdutil.FlagTag)
 			if c.Bool(flagOrphans) && (hasSelection || !c.Bool(flagPurge)) {
 				return cmdutil.UsageErrorf("--%s needs --%s, and excludes AGENT, --%s and --%s", flagOrphans, flagPurge, cmdutil.FlagPrefix, cmdutil.FlagTag)
 			}
-			if err := checkPrefixFlags(c, cmdutil.FlagExpectVersion, cmdutil.FlagRequestID); err != nil {
+			if err := checkPrefixFlags(c, []string{cmdutil.FlagForce}, cmdutil.FlagExpectVersion, cmdutil.FlagRequestID); err != nil {
 				return err
 			}
 			switch {
@@ -85,10 +85,24 @@ Examples:
 				if c.Bool(flagPurge) {
 					return purgeAgent(ctx, env, c, conn)
 				}
-				return deleteAgent(ctx, env, c, conn, &leftovers{})
+				return trashAgent(ctx, env, c, conn)
 			})
 		},
 	}
+}
+
+// trashAgent deletes AGENT, and names the agents of its conversation that stay.
+func trashAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client) error {
+	rest, err := thread.LeftByDelete(ctx, conn, conn.Agent(c.Args().First()).ID().Name)
+	if err != nil && !errors.Is(err, hawser.ErrPermissionDenied) {
+		return err
+	}
+	left := leftovers{Remains: thread.Remains{RestOfThreads: thread.Names(rest)}}
+	if err := deleteAgent(ctx, env, c, conn, &left); err != nil {
+		return err
+	}
+	left.print(env)
+	return nil
 }
 
 // purgeAgent purges AGENT, and reports what still contains its data.
@@ -104,7 +118,7 @@ func purgeAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cli
 		return err
 	}
 	if errors.Is(unknown, hawser.ErrNotFound) {
-		cmdutil.Notef(env.Stderr, "hawser: %s was not found in the cluster; if the name is correct, only archives can still contain the agent\n", cmdutil.Escape(agent.ID().String()))
+		cmdutil.Notef(env.Stderr, "hawser: %s was not found in the cluster; if the name is correct, only archives or another cluster can still contain the agent\n", cmdutil.Escape(agent.ID().String()))
 	}
 	printArchiveNotice(ctx, env, conn)
 	warnAboutAgentsBelow(ctx, env, conn, agent.ID().Name)
@@ -194,7 +208,6 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 		return deleteItem(ctx, conn.Agent(item.Agent), item.head, c.Bool(cmdutil.FlagForce), options)
 	}
 	if c.Bool(flagPurge) {
-		cmdutil.Notef(env.Stderr, "hawser: %s\n", archivedAgentsNotice)
 		b.left.RestOfThreads = thread.Names(rest)
 		return executePurge(env, c, conn, call, b)
 	}
@@ -207,7 +220,16 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 // if a conversation may remain.
 func executePurge(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller, b batch) error {
 	b.isErasure = true
-	_ = call(func(ctx context.Context) error { b.left.checkBackups(ctx, conn); return nil })
+	_ = call(func(ctx context.Context) error {
+		b.left.checkBackups(ctx, conn)
+		if thread.MayHaveBackups(ctx, conn) {
+			cmdutil.Notef(env.Stderr, "hawser: %s\n", archivedAgentsNotice)
+		}
+		return nil
+	})
+	if len(b.items) == 0 && !c.Bool(flagOrphans) {
+		cmdutil.Notef(env.Stderr, "hawser: nothing is selected at %s; an erasure covers only one namespace of one cluster\n", cmdutil.Escape(strings.Join(cmdutil.Endpoints(c), ",")))
+	}
 	purgedPrefix := c.String(cmdutil.FlagPrefix)
 	if c.IsSet(cmdutil.FlagTag) {
 		purgedPrefix = ""
@@ -269,7 +291,7 @@ func printArchiveNotice(ctx context.Context, env *cmdutil.Env, conn *client.Clie
 func archiveNotice(status client.Status) string {
 	switch {
 	case status.BackupEvery == 0:
-		return "existing archives still contain the agent; use \"hawser snapshot purge\" to remove it"
+		return "the cluster writes no backups; if you have saved archives, they still contain the agent; use \"hawser snapshot purge\" to remove it"
 	case status.FeatureLevel < purgeLevel && status.BackupKeep == 0:
 		return "existing archives contain the agent until you remove them, because the cluster keeps all archives"
 	case status.FeatureLevel < purgeLevel:
@@ -294,126 +316,4 @@ func deleteOptions(c *cli.Context) ([]client.DeleteOption, *uint64, error) {
 		return []client.DeleteOption{client.WithRequestID(id)}, &id.Seen, err
 	}
 	return nil, nil, nil
-}
-
-// UndeleteCommand returns the "hawser agent undelete" command.
-func UndeleteCommand(env *cmdutil.Env) *cli.Command {
-	return &cli.Command{
-		Name: "undelete", Usage: "restore a deleted agent", ArgsUsage: "[AGENT]",
-		Description: `Restores an agent that was deleted in the last 7 days, with all its versions,
-pins and effects. Its pending messages and its owner's claim are not restored. A thread is
-restored with all agents that were deleted with it, such as its subgraphs and runs.
-Retention spares the restored versions for 7 days.
-
-If a program has created a new agent with that name, the deleted versions are inserted before
-the new versions, and the head does not change. The command prints how to continue from
-the last version before the delete, under this name or another.
-
-With --prefix, the command lists the agents to restore with their deletion times, and asks
-for confirmation. Unless you add --force, it skips names that a new agent uses. It reports
-the skipped agents and exits with code 4, or with 1 if you lack the role for any of them.
-To resume after an interruption, repeat the command.
-
-Examples:
-   hawser agent undelete researcher-7
-   hawser agent undelete --prefix crew --dry-run`,
-		Flags: prefixFlags("--prefix", "also undelete agents whose names are in use by new agents"),
-		Action: func(c *cli.Context) error {
-			if err := checkPrefixFlags(c); err != nil {
-				return err
-			}
-			if c.IsSet(cmdutil.FlagPrefix) {
-				return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return undeleteBatch(env, c, conn, call) })
-			}
-			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
-				agent := conn.Agent(c.Args().First())
-				v, err := thread.Undelete(ctx, conn, agent)
-				if err != nil {
-					return err
-				}
-				if rest, err := thread.RestOf(ctx, conn, v.Agent.Name); err == nil { // the warning is optional
-					left := leftovers{Remains: thread.Remains{RestOfThreads: deletedNames(rest)}}
-					left.print(env)
-				}
-				before, err := lastBeforeDeletes(ctx, conn.Agent(v.Agent.Name))
-				if err != nil { // only warn: the undelete has succeeded, and listing a long history can time out
-					cmdutil.Notef(env.Stderr, "hawser: not all versions were searched for earlier deletes: %s\n", cmdutil.Escape(err.Error()))
-				}
-				lines := []string{fmt.Sprintf("%s exists; its newest version is %d\n", cmdutil.Escape(v.Agent.String()), v.Number)}
-				for _, number := range before {
-					lines = append(lines, continueAdvice(c, v.Agent.Name, number))
-				}
-				return env.Result(c, struct {
-					cmdutil.VersionView
-					BeforeDeletes []uint64 `json:"before_deletes"`
-				}{cmdutil.NewVersionView(v), before}, "%s", strings.Join(lines, ""))
-			})
-		},
-	}
-}
-
-// undeleteBatch undeletes the deleted agents below --prefix.
-func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
-	b := batch{verb: "undelete", done: "undeleted", warning: "Their pending messages are not restored."}
-	for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix)) {
-		if err != nil {
-			return cmdutil.Explain(err, cmdutil.Endpoints(c))
-		}
-		item := deletedItem(d)
-		if d.Recreated && !c.Bool(cmdutil.FlagForce) {
-			item.LeftOut = "the name is in use by a new agent; --" + cmdutil.FlagForce + " inserts the deleted versions before the new versions"
-		}
-		b.items = append(b.items, item)
-	}
-	rest, err := restOfPrefix(c, conn, b)
-	if err != nil {
-		return err
-	}
-	b.left.RestOfThreads = deletedNames(rest)
-	b.change = func(ctx context.Context, item batchItem) error {
-		_, err := conn.Agent(item.Agent).Undelete(ctx)
-		return err
-	}
-	changed, err := executeBatch(env, c, call, b)
-	if changed > 0 {
-		thread.Wake(c.Context, conn, b.names()...)
-	}
-	return err
-}
-
-// MaxDeletesShown is the maximum number of an agent's earlier deletes that the undelete command
-// reports.
-const MaxDeletesShown = 8
-
-// lastBeforeDeletes returns, for each time that the agent was deleted and recreated, the last
-// version number before the delete, newest first. It recognizes a recreation by a version that has
-// no parent. On error, it also returns the numbers found so far.
-func lastBeforeDeletes(ctx context.Context, agent *client.Agent) ([]uint64, error) {
-	numbers, wasFirst := []uint64{}, false
-	for v, err := range agent.Versions(ctx, client.Limit(0)) {
-		if err != nil {
-			return numbers, err
-		}
-		if wasFirst {
-			numbers = append(numbers, v.Number)
-		}
-		if len(numbers) == MaxDeletesShown {
-			break
-		}
-		wasFirst = v.Parent == 0
-	}
-	return numbers, nil
-}
-
-// continueAdvice explains how to continue from the last version before a delete.
-func continueAdvice(c *cli.Context, name string, number uint64) string {
-	var flags []string
-	if c.IsSet(cmdutil.FlagNamespace) {
-		flags = []string{"--" + cmdutil.FlagNamespace, c.String(cmdutil.FlagNamespace)}
-	}
-	text := strconv.FormatUint(number, 10)
-	rollback := hawser.Suggest("hawser state rollback", []string{name, text}, append(flags, "--"+cmdutil.FlagForce)...)
-	fork := hawser.Suggest("hawser agent fork", []string{name + "@" + text, name + "-" + text}, flags...)
-	return fmt.Sprintf("the agent was deleted after version %d and then recreated; to continue from that version:\n   %s\nor under another name:\n   %s\n",
-		number, rollback, fork)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/activity"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/thread"
 	"github.com/hawserdb/hawser/internal/thread/layout"
@@ -26,9 +27,8 @@ const (
 	errDeletedAfterListing skipError = "deleted after being listed; repeat the command"
 )
 
-// unreachedNotice accompanies every purge by tag, because an empty result does not prove an erasure.
-const unreachedNotice = "--tag does not find agents that you may not read, or that exist only in backups, " +
-	"such as agents that expired or were deleted over 7 days ago; purge those by name"
+// unreadableNotice accompanies a purge by tag if the caller may read only a part of the selected prefix.
+const unreadableNotice = "--tag does not find agents that you may not read"
 
 // tagDeletion deletes the agents that --tag selects.
 type tagDeletion struct {
@@ -36,6 +36,8 @@ type tagDeletion struct {
 	conn    *client.Client
 	options []client.DeleteOption
 	search  *thread.Search
+	// listed has the sorted names of the batch.
+	listed []string
 }
 
 // deleteTagged executes a batch that lists the agents with the tags. It adds the server's records with
@@ -49,6 +51,7 @@ func deleteTagged(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cm
 	if b.items, err = d.addRecords(b.items); err != nil {
 		return cmdutil.Explain(err, cmdutil.Endpoints(c))
 	}
+	d.listed = slices.Sorted(slices.Values(b.names()))
 	b.warning = "Threads include all their agents, such as subgraphs, runs and events. " + b.warning
 	b.change = func(ctx context.Context, item batchItem) error {
 		for { // ends with ctx
@@ -58,7 +61,13 @@ func deleteTagged(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cm
 		}
 	}
 	if c.Bool(flagPurge) {
-		cmdutil.Notef(env.Stderr, "hawser: %s\n", unreachedNotice)
+		// The retention policies of a prefix need the role read for all its agents.
+		if _, err := conn.Retention(c.Context, c.String(cmdutil.FlagPrefix)); err != nil {
+			cmdutil.Notef(env.Stderr, "hawser: %s\n", unreadableNotice)
+		}
+		if err := d.announceForks(&b); err != nil {
+			return cmdutil.Explain(err, cmdutil.Endpoints(c))
+		}
 		b.review = d.review
 		err = executePurge(env, c, conn, call, b)
 	} else {
@@ -105,7 +114,14 @@ func (d tagDeletion) review(left *leftovers) error {
 	if err != nil {
 		return fmt.Errorf("check for remaining agents: %w", err)
 	}
-	left.Unread, left.Unattributed = found.Unread, append(found.Unattributed, store...)
+	unattributed, isComplete, err := d.search.Unattributed(d.c.Context, d.c.String(cmdutil.FlagPrefix), found, activity.ConversationOf)
+	if err != nil {
+		return fmt.Errorf("check for remaining agents: %w", err)
+	}
+	if !isComplete {
+		left.Unchecked = append(left.Unchecked, thread.UncheckedTrash)
+	}
+	left.Unread, left.Unattributed = found.Unread, append(unattributed, store...)
 	slices.SortStableFunc(left.Unattributed, func(a, b string) int { return d.countValues(b) - d.countValues(a) })
 	if thread.IsBelow(layout.Threads, d.c.String(cmdutil.FlagPrefix)) {
 		if left.Orphans, err = thread.Orphans(d.c.Context, d.conn); err != nil {
@@ -150,6 +166,11 @@ func (d tagDeletion) delete(ctx context.Context, item batchItem) error {
 		deleteThread = thread.DeleteWhole
 		if head == 0 { // a new thread of another person may have the id of a deleted part
 			if _, _, err := d.taggedHead(ctx, d.conn.Agent(t.Root())); err != nil && !errors.Is(err, hawser.ErrPermissionDenied) {
+				return err
+			}
+		}
+		if d.c.Bool(flagPurge) { // the forks are first, because only the thread links them to the person
+			if err := d.purgeForks(ctx, item.Agent); err != nil {
 				return err
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hawserdb/hawser"
@@ -25,6 +26,8 @@ type leftovers struct {
 	Unread []string `json:"unread,omitempty"`
 	// Unattributed names the agents that may contain data of the person, although they lack the tags.
 	Unattributed []string `json:"unattributed,omitempty"`
+	// PurgedForks names the forks that a purge by tag removes with their threads.
+	PurgedForks []string `json:"purged_forks,omitempty"`
 	// OtherClusters names the clusters whose backups in BackupLocation the purge does not rewrite.
 	BackupLocation string   `json:"backup_location,omitempty"`
 	OtherClusters  []string `json:"other_clusters,omitempty"`
@@ -67,20 +70,25 @@ func (l *leftovers) checkSelection(ctx context.Context, conn *client.Client, nam
 	return nil
 }
 
+// warnAbout prints a warning whose format takes a list of names, unless the list is empty.
+func warnAbout(env *cmdutil.Env, names []string, format string) {
+	if len(names) > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: "+format+"\n", cmdutil.Escape(thread.List(names)))
+	}
+}
+
 // print writes a warning for each kind of leftover.
 func (l *leftovers) print(env *cmdutil.Env) {
-	warn := func(names []string, format string) {
-		if len(names) > 0 {
-			cmdutil.Notef(env.Stderr, "hawser: "+format+"\n", cmdutil.Escape(thread.List(names)))
-		}
-	}
-	warn(l.RestOfThreads, "the command reaches only a part of a thread, which also has these agents: %s; to change a whole thread, name its root as AGENT, or else each of these agents")
-	warn(l.RestOfRuns, "these agents still contain child runs, hooks, messages or streams of the purged runs: %s; purge them by name (-o json lists all)")
-	warn(l.SharedPrefixes, thread.SharedWarning)
-	warn(l.Orphans, "these threads of the LangGraph server have lost their record, but still have their conversation, which may be this person's: %s; "+
+	warnAbout(env, l.RestOfThreads, "the command reaches only a part of a thread, which also has these agents: %s; to change a whole thread, name its root as AGENT, or else each of these agents")
+	warnAbout(env, l.RestOfRuns, "these agents still contain child runs, hooks, messages or streams of the purged runs: %s; purge them by name (-o json lists all)")
+	warnAbout(env, l.SharedPrefixes, thread.SharedWarning)
+	warnAbout(env, l.Orphans, "these threads of the LangGraph server have lost their record, but still have their conversation, which may be this person's: %s; "+
 		`purge them with "hawser agent delete --orphans --purge"`)
-	warn(l.Unread, "these deleted records of the LangGraph server may be this person's, but reading them needs the role write and nodes of 0.5.0 or later: %s")
-	warn(l.Unattributed, "these store items, crons and assistants cannot be attributed to a person, and are not erased: %s; check them (-o json lists all)")
+	warnAbout(env, l.Unread, "these deleted records of the LangGraph server may be this person's, but reading them needs the role write and nodes of 0.5.0 or later: %s")
+	warnAbout(env, l.Forks, thread.ForksWarning)
+	warnAbout(env, l.PurgedForks, "the purge includes these forks of the threads: %s")
+	warnAbout(env, l.Unattributed, "these conversations, store items, crons and assistants cannot be attributed to a person, and are not erased ("+
+		strconv.Itoa(len(l.Unattributed))+" in total): %s; check them (-o json lists all)")
 	for _, sentence := range l.Unchecked {
 		cmdutil.Notef(env.Stderr, "hawser: %s\n", sentence)
 	}

@@ -258,5 +258,8 @@ func restoredAgents(c *cli.Context, isPartial bool) (increment.Selection, error)
 	if c.String(cmdutil.FlagAgent) != "" && strings.HasSuffix(prefix, "%20") { // for a LangGraph thread whose name ends in a space, the subgraphs have a different prefix, so select all agents
 		prefix = ""
 	}
+	if mayHaveDistantParts(strings.TrimSuffix(prefix, "/")) {
+		prefix = ""
+	}
 	return increment.Selection{Namespace: c.String(cmdutil.FlagNamespace), Prefix: prefix}, err
 }

@@ -102,7 +102,7 @@ func (s *purgeSet) inThread(t layout.Thread, name string) bool {
 	case thread.IsBelow(name, layout.Checkpoints):
 		return t.Contains(name) && s.mayHaveType(name, layout.CheckpointType)
 	}
-	return t.Contains(name) || slices.Contains(s.of(name).tags, t.CronTag())
+	return t.Contains(name) || slices.Contains(s.of(name).tags, t.Tag())
 }
 
 // missing returns a name that has selected no agent, or "".

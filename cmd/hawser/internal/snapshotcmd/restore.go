@@ -36,6 +36,10 @@ agent whose head already has the same state gets no new version. A
 concurrent save causes a conflict (exit code 4). If a process owns one of the agents,
 nothing is restored: stop the process, or add --force.
 
+If --agent names a conversation, the command includes its other agents, such as the
+checkpoints, crons and runs of a thread. With --version or --as it includes only subgraphs.
+It names the agents that it leaves out, and those that the cluster has purged.
+
 With --prefix, --as replaces the prefix in each name. If that would change existing
 agents, the command lists them and asks for confirmation. To resume after an
 interruption, repeat the command.
@@ -107,6 +111,13 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 	o, err := r.open(c.Args().First())
 	if err != nil {
 		return err
+	}
+	if o.file.IsIncrement() && agents.Prefix != "" && isArchivedTask(c, o.Archive) { // its push configurations can have any prefix
+		o.close()
+		r.agents.Prefix = ""
+		if o, err = r.open(c.Args().First()); err != nil {
+			return err
+		}
 	}
 	defer o.close()
 	warnIfEmpty(env, o.Archive)

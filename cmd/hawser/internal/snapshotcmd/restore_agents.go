@@ -70,7 +70,7 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 			cmdutil.Notef(env.Stderr, "hawser: the archive was created earlier, at %s, and does not contain later saves\n", cmdutil.FormatTime(made))
 		}
 	}
-	entries, subgraphsAt, err := withSubgraphs(env, c, a, entries, at)
+	entries, subgraphsAt, err := withConversation(env, c, a, conn, entries, at)
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
@@ -112,6 +112,8 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 	if err := checkRestorable(c, conn, changed); err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
+	warnAboutErased(env, c, a, conn, entries)
+	warnAboutReused(env, c, a, conn, selected)
 	if err := confirmRenamed(env, c, changed); err != nil {
 		return err
 	}
@@ -369,7 +371,7 @@ func restoreLabels(env *cmdutil.Env, a *snapshot.Archive, from hawser.VersionRef
 	for _, key := range append(ours, others...) {
 		switch {
 		case key == labelArchive: // drop the label from an earlier restore, because this restore sets its own
-		case isRunLabel(v, key):
+		case thread.IsRunLabel(v.Version, key):
 		case key == labelFinished && !client.Finished(v.Version): // a rollback or fork has only copied the label
 		case len(options) == hawser.MaxLabels-1:
 			cmdutil.Notef(env.Stderr, "hawser: %s: too many labels; dropped %q to add %s\n", cmdutil.Escape(from.String()), cmdutil.Escape(key), labelArchive)

@@ -4,7 +4,6 @@
 package snapshotcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -80,51 +79,4 @@ func retryIfServed(c *cli.Context, conn *client.Client, to target, restore func(
 			return one, err
 		}
 	}
-}
-
-// finishThreads notifies the LangGraph server of its restored threads, and warns if the restore has
-// covered only a part of a thread.
-func finishThreads(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client, done []RestoredView) {
-	var names []string
-	isDone := map[string]bool{}
-	for _, one := range done {
-		names, isDone[one.Agent] = append(names, one.Agent), true
-	}
-	if len(names) == 0 {
-		return
-	}
-	if !c.Bool(cmdutil.FlagDryRun) {
-		thread.Wake(c.Context, conn, names...)
-	}
-	agent, prefix := c.String(cmdutil.FlagAgent), cmp.Or(c.String(flagAs), c.String(cmdutil.FlagPrefix))
-	isCovered := func(name string) bool {
-		if agent != "" {
-			return isDone[name] || layout.IsSubgraph(cmp.Or(c.String(flagAs), agent), name)
-		}
-		return thread.IsBelow(name, prefix)
-	}
-	members, _ := thread.Rest(c.Context, conn, names, isCovered) // the warning is optional
-	rest := thread.Names(thread.Live(members))
-	for _, name := range names {
-		rest = append(rest, archivedRoots(a, c.String(cmdutil.FlagNamespace), name)...)
-	}
-	slices.Sort(rest)
-	if rest = slices.DeleteFunc(slices.Compact(rest), isCovered); len(rest) > 0 {
-		cmdutil.Notef(env.Stderr, "hawser: warning: the restore covers only a part of a thread, which also has these agents: %s; restore them to the same time\n", cmdutil.Escape(thread.List(rest)))
-	}
-}
-
-// archivedRoots returns the record and the checkpoints of the thread that name belongs to, if the archive
-// has them. The cluster may have lost them.
-func archivedRoots(a *snapshot.Archive, namespace, name string) []string {
-	return slices.DeleteFunc(layout.RootsOf(name), func(root string) bool {
-		e, err := a.Agent(hawser.AgentID{Namespace: namespace, Name: root})
-		return err != nil || e.Live == 0
-	})
-}
-
-// isRunLabel reports whether a label of v describes a run that was in progress when v was saved. A
-// restore omits such labels, because they would make a worker resume the run.
-func isRunLabel(v *snapshot.Version, key string) bool {
-	return v.Labels[hawser.LabelLease] != "" && (key == hawser.LabelLease || key == hawser.LabelQueue || key == hawser.LabelTopic)
 }

@@ -1,0 +1,204 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/thread"
+)
+
+const asGraph = " --content-type " + thread.ContentType
+
+// mustRun runs commands that must succeed.
+func (o operator) mustRun(lines ...string) {
+	o.t.Helper()
+	for _, line := range lines {
+		o.types(cmdutil.ExitOK, "{}", line)
+	}
+}
+
+// wantLive checks the number of the live agents of the server's thread.
+func (o operator) wantLive(id string, want int) {
+	o.t.Helper()
+	members, err := thread.Members(o.t.Context(), o.Client(), "server/threads/"+id)
+	cmdtest.NoError(o.t, err)
+	if live := thread.Names(thread.Live(members)); len(live) != want {
+		o.t.Fatalf("thread %s has the live agents %q, want %d", id, live, want)
+	}
+}
+
+// Claim: an erasure by tag purges the threads and forks that have inherited the tag. It names exactly the
+// conversations that it cannot attribute, live or deleted, and keeps those of other people.
+func TestConversations_InheritedAttribution(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	anna := o.serveThread(1, `{}, "attribution": ["owner=anna"]`, "--tag inherits")
+	bob := o.serveThread(2, `{}, "attribution": ["owner=bob"]`, "--tag inherits")
+	contested := o.serveThread(3, `{"owner": "bob"}, "attribution": ["owner=anna"]`, "--tag inherits --tag owner=bob")
+	old, tagged := o.serveThread(4, "{}", ""), o.serveThread(5, "{}", "")
+	adopted := o.serveThread(6, `{"owner": "support"}`, "")
+	o.mustRun(
+		"agent fork langgraph/"+anna+" old/fork", "agent fork old/fork old/deleted", "agent delete old/deleted",
+		"state save langgraph/"+anna+asGraph+" --tag thread:"+anna,
+		"state save langgraph/"+adopted+asGraph+" --tag thread:"+anna,
+		"state save langgraph/"+bob+asGraph+" --tag thread:"+bob,
+		"state save langgraph/"+tagged+asGraph+" --tag owner=bob",
+		"agent fork langgraph/"+anna+" tickets/1", "agent fork tickets/1 tickets/2", "agent delete tickets/2",
+		"agent fork langgraph/"+bob+" tickets/3", "state save notes --tag thread:"+anna,
+	)
+	want := []string{"langgraph/" + adopted, "old/deleted", "old/fork", "server/threads/" + contested, "server/threads/" + old}
+	for _, flag := range []string{"--dry-run", "--yes"} {
+		got := o.types(cmdutil.ExitOK, "", "agent delete --purge -o json --tag owner=anna "+flag, "(5 in total)", "forks of the threads: tickets/1, tickets/2\n")
+		if report := decode[struct{ Unattributed []string }](t, got.stdout); !slices.Equal(report.Unattributed, want) {
+			t.Errorf("with %s, the unattributed agents are %q, want %q", flag, report.Unattributed, want)
+		}
+		if strings.Contains(got.stderr, "only in backups") || strings.Contains(got.stderr, "may not read") {
+			t.Errorf("a warning does not apply: %s", got.stderr)
+		}
+	}
+	o.wantThread(anna, 0)
+	for _, name := range []string{"tickets/1", "tickets/1/sub", "tickets/2", "tickets/2/sub"} {
+		o.types(cmdutil.ExitNotFound, "", "agent undelete "+name)
+	}
+	for _, id := range []string{bob, contested, old, tagged, adopted} {
+		o.wantLive(id, 5)
+	}
+
+	o.types(cmdutil.ExitOK, "", "agent delete --purge server/threads/"+bob, "still contain its conversation: tickets/3;")
+	o.serveThread(2, `{"owner": "carol"}`, "")
+	o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --tag owner=bob", "tickets/3")
+	o.mustRun("agent delete --purge --yes --tag owner=carol", "state restore tickets/3", "state restore notes")
+}
+
+// Claim: no undelete adds a deleted conversation to a new thread with the same id, unless it is forced.
+func TestConversations_UndeleteOfAReusedID(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	id := o.serveThread(1, "{}", "")
+	record, graph := "server/threads/"+id, "langgraph/"+id
+	o.types(cmdutil.ExitOK, "old notes", "state save "+graph+asGraph)
+	o.mustRun("state save server/crons/c --tag thread:"+id, "agent delete "+record, "state save "+record)
+	for _, name := range []string{record, graph, graph + "/sub", "server/runs/" + id + "/1", "server/crons/c"} {
+		o.types(cmdutil.ExitFailure, "", "agent undelete "+name, "hawser agent undelete "+graph+" --as langgraph/NEW_ID")
+		o.types(cmdutil.ExitConflict, "", "agent undelete --yes --prefix "+name)
+	}
+	for range 2 {
+		o.mustRun("agent undelete "+graph+" --as langgraph/copy", "state restore langgraph/copy/sub")
+	}
+	o.types(cmdutil.ExitOK, "", "state restore langgraph/copy", "old notes")
+	o.wantLive(id, 1)
+	if got := o.types(cmdutil.ExitOK, "", "agent undelete --force "+record); got.stderr != "" || strings.Contains(got.stdout, "rollback") {
+		t.Errorf("a complete undelete prints %+v", got)
+	}
+	o.wantLive(id, 6)
+
+	o.mustRun("agent delete "+record, "state save "+record, "state save "+graph+asGraph)
+	o.types(cmdutil.ExitOK, "", "agent undelete --force "+record, "hawser agent fork "+graph+"@2 ")
+
+	twice := o.serveThread(2, "{}", "")
+	record = "server/threads/" + twice
+	o.mustRun("agent delete "+record, "state save "+record, "agent delete "+record)
+	o.types(cmdutil.ExitOK, "", "agent undelete langgraph/"+twice, "still deleted")
+	o.types(cmdutil.ExitFailure, "", "agent undelete langgraph/"+twice, "a new thread has the id")
+	o.wantLive(twice, 1)
+}
+
+// Claim: if two deleted threads had one id, only a forced undelete joins their histories.
+func TestConversations_UndeleteOfTwoThreads(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	id := o.serveThread(1, "{}", "")
+	o.mustRun("agent delete server/threads/" + id)
+	now, err := o.Client().Agent("clock").Save(t.Context(), nil)
+	cmdtest.NoError(t, err)
+	o.serveThread(1, `{}, "created_at": "`+now.CreatedAt.Format(time.RFC3339Nano)+`"`, "")
+	o.mustRun("agent delete server/threads/" + id)
+	for range 2 {
+		o.types(cmdutil.ExitFailure, "", "agent undelete server/threads/"+id, "an earlier thread had the same id")
+		o.wantLive(id, 0)
+	}
+	o.mustRun("agent undelete --force server/threads/" + id)
+	o.wantLive(id, 5)
+}
+
+// Claim: an undelete names the agents that the thread still lacks.
+func TestConversations_UndeleteNamesMissingAgents(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	id := o.serveThread(1, "{}", "")
+	want := []string{"langgraph/" + id, "server/runs/" + id + "/1"}
+	o.mustRun("agent delete "+want[1], "state save server/threads/"+id, "agent delete server/threads/"+id)
+	cmdtest.NoError(t, o.Client().Agent(want[0]).Delete(t.Context(), client.Purge()))
+	got := o.types(cmdutil.ExitOK, "", "agent undelete -o json server/threads/"+id, "no longer in the trash", "still deleted")
+	if report := decode[struct{ Missing []string }](t, got.stdout); !slices.Equal(report.Missing, want) {
+		t.Errorf("the missing agents are %q, want %q", report.Missing, want)
+	}
+}
+
+// Claim: a restore by either name of a thread covers the thread, from an archive and from an increment. It warns
+// only about an erased thread, a reused id or a part, and keeps the outcome of a run.
+func TestConversations_Restore(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o, dir, file := operator{t, startAtMaxLevel(t)}, t.TempDir(), filepath.Join(t.TempDir(), "a.hawser")
+	o.mustRun("state save other", "backup now --backup-to "+dir)
+	id := o.serveThread(1, "{}", "")
+	record, finished := "server/threads/"+id, "server/runs/"+id+"/1"
+	o.mustRun("state save server/crons/c --tag thread:"+id, "backup now --incremental --backup-to "+dir, "snapshot save "+file)
+	o.types(cmdutil.ExitOK, "finished", "state save "+finished)
+	if got := o.types(cmdutil.ExitOK, "", "snapshot restore "+file+" --agent "+record); strings.Contains(got.stderr, "warning") {
+		t.Errorf("the restore of a live thread warns: %s", got.stderr)
+	}
+	o.types(cmdutil.ExitOK, "", "state restore "+finished, "finished")
+	o.types(cmdutil.ExitOK, `{"created_at": "2026-01-01T00:00:00+00:00"}`, "state save "+record)
+	o.types(cmdutil.ExitOK, "", "snapshot restore --dry-run "+file+" --agent "+record, "other threads that have the same ids")
+	for _, from := range []string{file, dir} {
+		for _, name := range []string{record, "langgraph/" + id} {
+			o.mustRun("agent delete --purge " + record)
+			line := "snapshot restore " + from + " --agent " + name
+			o.types(cmdutil.ExitOK, "", line+" --version 1 --dry-run", "only a part", "server/crons/c", finished)
+			if got := o.types(cmdutil.ExitOK, "", line, "agents that were purged"); strings.Contains(got.stderr, "only a part") {
+				t.Errorf("%s warns: %s", line, got.stderr)
+			}
+			o.wantLive(id, 6)
+		}
+	}
+}
+
+// Claim: the doctor reports a full namespace, in which threads can be deleted and purged, also during their first run.
+func TestConversations_FullNamespace(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	deleted, purged := o.serveThread(1, "{}", ""), o.serveThread(2, "{}", "--tag owner=anna")
+	cmdtest.NoError(t, o.Client().Agent("langgraph/"+deleted).Delete(t.Context()))
+	_, err := o.Client().Agent("langgraph/" + deleted).Claim(t.Context())
+	cmdtest.NoError(t, err)
+	isReported := func() bool {
+		return strings.Contains(o.run(strings.NewReader(""), "doctor", "--timeout", "1m").stdout, "quota-full")
+	}
+	o.mustRun("limits set --versions 2")
+	if !isReported() {
+		t.Error("the doctor does not report the quota")
+	}
+	o.mustRun("agent delete server/threads/"+deleted, "agent delete --purge --yes --tag owner=anna")
+	o.wantLive(deleted, 0)
+	o.wantThread(purged, 0)
+	if isReported() {
+		t.Error("the doctor reports the quota of an empty namespace")
+	}
+}

@@ -1,0 +1,189 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agentcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/thread/layout"
+)
+
+const flagAs = "as"
+
+// UndeleteCommand returns the "hawser agent undelete" command.
+func UndeleteCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "undelete", Usage: "restore a deleted agent", ArgsUsage: "[AGENT]",
+		Description: `Restores an agent that was deleted in the last 7 days, with all its versions,
+pins and effects. Its pending messages and its owner's claim are not restored. A thread is
+restored with all agents that were deleted with it, such as its subgraphs and runs. The
+command then names the agents that the thread still lacks. Retention spares the restored
+versions for 7 days.
+
+If a program has created a new agent with that name, the deleted versions are inserted before
+the new versions, and the head does not change. The command prints how to continue from
+the last version before the delete, under this name or another.
+
+If a new thread of the LangGraph server has the id of the deleted thread, the command fails,
+because the new thread's user would see the old conversation. --force accepts that.
+--as langgraph/NEW_ID instead copies the last state of the conversation into an empty thread.
+
+With --prefix, the command lists the agents to restore with their deletion times, and asks
+for confirmation. Unless you add --force, it skips names that a new agent uses. It reports
+the skipped agents and exits with code 4, or with 1 if you lack the role for any of them.
+To resume after an interruption, repeat the command.
+
+Examples:
+   hawser agent undelete researcher-7
+   hawser agent undelete --prefix crew --dry-run`,
+		Flags: append(prefixFlags("--prefix", "also undelete threads whose ids are in use, and with --prefix all agents whose names are in use"),
+			&cli.StringFlag{Name: flagAs, Usage: "copy a deleted thread of the LangGraph server to the checkpoints `NAME`, and leave the thread deleted"}),
+		Action: func(c *cli.Context) error {
+			if err := checkPrefixFlags(c, nil, flagAs); err != nil {
+				return err
+			}
+			if c.IsSet(cmdutil.FlagPrefix) {
+				return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return undeleteBatch(env, c, conn, call) })
+			}
+			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error { return undeleteAgent(ctx, env, c, conn) })
+		},
+	}
+}
+
+// undeleteAgent undeletes AGENT with its conversation, and names the agents that are still missing.
+func undeleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client) (err error) {
+	var u thread.Undeletion
+	if c.IsSet(flagAs) {
+		u.Head, err = thread.CopyDeleted(ctx, conn, c.Args().First(), c.String(flagAs))
+	} else {
+		u, err = thread.Undelete(ctx, conn, conn.Agent(c.Args().First()), c.Bool(cmdutil.FlagForce))
+	}
+	if err != nil {
+		return err
+	}
+	warnAbout(env, u.Deleted, "these agents of the conversation are still deleted: %s; if you need them, undelete them by name")
+	warnAbout(env, u.Lost, "these agents of the conversation are no longer in the trash: %s; restore the thread from an archive")
+	search := func(name string) []uint64 {
+		before, err := lastBeforeDeletes(ctx, conn.Agent(name))
+		if err != nil && !errors.Is(err, hawser.ErrNotFound) { // only warn: the undelete has succeeded, and listing a long history can time out
+			cmdutil.Notef(env.Stderr, "hawser: not all versions were searched for earlier deletes: %s\n", cmdutil.Escape(err.Error()))
+		}
+		return before
+	}
+	name := u.Head.Agent.Name
+	before := search(name)
+	lines := []string{fmt.Sprintf("%s exists; its newest version is %d\n", cmdutil.Escape(u.Head.Agent.String()), u.Head.Number)}
+	if t, _ := layout.Of(name); u.IsServed {
+		for _, number := range search(t.Checkpoints()) {
+			lines = append(lines, copyAdvice(c, t, number))
+		}
+	} else {
+		for _, number := range before {
+			lines = append(lines, continueAdvice(c, name, number))
+		}
+	}
+	return env.Result(c, struct {
+		cmdutil.VersionView
+		BeforeDeletes []uint64 `json:"before_deletes"`
+		Missing       []string `json:"missing,omitempty"`
+	}{cmdutil.NewVersionView(u.Head), before, slices.Concat(u.Lost, u.Deleted)}, "%s", strings.Join(lines, ""))
+}
+
+// undeleteBatch undeletes the deleted agents below --prefix.
+func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
+	b := batch{verb: "undelete", done: "undeleted", warning: "Their pending messages are not restored."}
+	for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix)) {
+		if err != nil {
+			return cmdutil.Explain(err, cmdutil.Endpoints(c))
+		}
+		item := deletedItem(d)
+		if d.Recreated && !c.Bool(cmdutil.FlagForce) {
+			item.LeftOut = "the name is in use by a new agent; --" + cmdutil.FlagForce + " inserts the deleted versions before the new versions"
+		}
+		if !c.Bool(cmdutil.FlagForce) {
+			err := call(func(ctx context.Context) error { return thread.CheckNotReused(ctx, conn, d.ID.Name) })
+			if errors.Is(err, hawser.ErrRefused) {
+				item.LeftOut = err.Error()
+			} else if err != nil {
+				return err
+			}
+		}
+		b.items = append(b.items, item)
+	}
+	rest, err := restOfPrefix(c, conn, b)
+	if err != nil {
+		return err
+	}
+	b.left.RestOfThreads = deletedNames(rest)
+	b.change = func(ctx context.Context, item batchItem) error {
+		_, err := conn.Agent(item.Agent).Undelete(ctx)
+		return err
+	}
+	changed, err := executeBatch(env, c, call, b)
+	if changed > 0 {
+		thread.Wake(c.Context, conn, b.names()...)
+	}
+	return err
+}
+
+// MaxDeletesShown is the maximum number of an agent's earlier deletes that the undelete command
+// reports.
+const MaxDeletesShown = 8
+
+// lastBeforeDeletes returns, for each time that the agent was deleted and recreated, the last
+// version number before the delete, newest first. It recognizes a recreation by a version that has
+// no parent. On error, it also returns the numbers found so far.
+func lastBeforeDeletes(ctx context.Context, agent *client.Agent) ([]uint64, error) {
+	numbers, wasFirst := []uint64{}, false
+	for v, err := range agent.Versions(ctx, client.Limit(0)) {
+		if err != nil {
+			return numbers, err
+		}
+		if wasFirst {
+			numbers = append(numbers, v.Number)
+		}
+		if len(numbers) == MaxDeletesShown {
+			break
+		}
+		wasFirst = v.Parent == 0
+	}
+	return numbers, nil
+}
+
+// continueAdvice explains how to continue from the last version before a delete.
+func continueAdvice(c *cli.Context, name string, number uint64) string {
+	flags := namespaceFlags(c)
+	text := strconv.FormatUint(number, 10)
+	rollback := hawser.Suggest("hawser state rollback", []string{name, text}, append(flags, "--"+cmdutil.FlagForce)...)
+	fork := hawser.Suggest("hawser agent fork", []string{name + "@" + text, name + "-" + text}, flags...)
+	return fmt.Sprintf("the agent was deleted after version %d and then recreated; to continue from that version:\n   %s\nor under another name:\n   %s\n",
+		number, rollback, fork)
+}
+
+// copyAdvice explains how to read an earlier conversation of the server's thread. number is the last
+// version of that conversation's checkpoints.
+func copyAdvice(c *cli.Context, t layout.Thread, number uint64) string {
+	source := fmt.Sprintf("%s@%d", t.Checkpoints(), number)
+	fork := hawser.Suggest("hawser agent fork", []string{source, layout.Checkpoints + "/NEW_ID"}, namespaceFlags(c)...)
+	return fmt.Sprintf("the thread continues its newest conversation; to get an earlier one, create an empty thread and run:\n   %s\n", fork)
+}
+
+// namespaceFlags returns the flags that select the same namespace in a suggested command.
+func namespaceFlags(c *cli.Context) []string {
+	if !c.IsSet(cmdutil.FlagNamespace) {
+		return nil
+	}
+	return []string{"--" + cmdutil.FlagNamespace, c.String(cmdutil.FlagNamespace)}
+}
