@@ -68,7 +68,7 @@ func (s Store) Set(ctx context.Context, id string, checkpoint []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err := agent.Save(ctx, checkpoint, client.Overwrite()); err != nil {
+	if _, err := agent.Save(ctx, checkpoint, client.Overwrite(), client.Label("conversation.kind", "eino")); err != nil {
 		return fmt.Errorf("save checkpoint %q: %w", id, err)
 	}
 	return nil

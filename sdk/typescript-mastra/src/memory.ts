@@ -31,7 +31,7 @@ export class HawserMemory extends Observations {
 
   constructor(hawser: Hawser, prefix: string) {
     super(hawser, prefix);
-    this.#threads = new Documents(hawser, `${prefix}/threads`);
+    this.#threads = new Documents(hawser, `${prefix}/threads`, () => ({ "conversation.kind": "mastra" }));
     this.#resources = new Documents(hawser, `${prefix}/resources`);
     this.#byMessage = new Index(hawser, `${prefix}/index/messages`);
     this.#byResource = new Index(hawser, `${prefix}/index/resources`);

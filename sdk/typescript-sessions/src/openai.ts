@@ -26,6 +26,9 @@ import { Lines, nameOf } from "hawserdb/records";
 const operationLabel = "openai.operation";
 const changeLabel = "openai.change";
 
+/** Returns the label by which nodes recognize a session below any prefix. */
+const labels = () => ({ "conversation.kind": "openai" });
+
 /** Options for `HawserSession`. */
 export interface HawserSessionOptions {
   /** The client. Default: a client of `$HAWSER_URL`, or of the node on this machine. */
@@ -64,7 +67,7 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
   /** Appends items to the history atomically. */
   async addItems(items: AgentInputItem[]): Promise<void> {
     const added = items.map(encode);
-    if (added.length > 0) await this.#lines.change((lines) => [...lines, ...added]);
+    if (added.length > 0) await this.#lines.change((lines) => [...lines, ...added], labels);
   }
 
   /** Removes and returns the newest item, or returns `undefined` if there is none. */
@@ -73,7 +76,7 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
     await this.#lines.change((lines) => {
       popped = lines.at(-1);
       return popped === undefined ? undefined : lines.slice(0, -1);
-    });
+    }, labels);
     return popped === undefined ? undefined : decode(popped);
   }
 
@@ -85,13 +88,13 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
   /** Replaces the history with a compacted one. Earlier versions are kept. */
   async replaceHistoryWithCompaction(items: AgentInputItem[]): Promise<void> {
     const kept = items.map(encode);
-    await this.#lines.change(() => kept);
+    await this.#lines.change(() => kept, labels);
   }
 
   /** Changes items of the history. */
   async applyHistoryMutations({ mutations }: SessionHistoryRewriteArgs): Promise<void> {
     if (mutations.length === 0) return;
-    await this.#lines.change((lines) => applySessionHistoryMutations(lines.map(decode), mutations).map(encode));
+    await this.#lines.change((lines) => applySessionHistoryMutations(lines.map(decode), mutations).map(encode), labels);
   }
 
   /**
@@ -119,7 +122,7 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
         }
         return [...lines.slice(0, begin), ...replacement];
       },
-      () => ({ ...operation, [changeLabel]: change }),
+      () => ({ ...labels(), ...operation, [changeLabel]: change }),
     );
   }
 }

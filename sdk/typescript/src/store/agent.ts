@@ -419,10 +419,15 @@ export class Agent {
 
   /**
    * Restores an agent that was deleted in the last 7 days, and returns its newest version. Load the
-   * agent before you save.
+   * agent before you save. A conversation is restored with its other agents, and a warning names those
+   * that it still lacks. A thread of the LangGraph server whose id is in use again needs `force`.
    */
-  async undelete(): Promise<Version> {
-    return (await this.db.call("POST", `undelete/${this.name}`, { write: true })).json() as Version;
+  async undelete({ force = false }: { force?: boolean } = {}): Promise<Version> {
+    const query = { force: force ? "true" : undefined };
+    const answer = await this.db.call("POST", `undelete/${this.name}`, { query, write: true });
+    const { missing, ...version } = answer.json() as Version & { missing?: string[] };
+    if (missing) console.warn(`hawserdb: the conversation ${this.name} still lacks ${missing.join(", ")}`);
+    return version;
   }
 
   /** Revokes the owner's claim, and allows any process to write until the next claim. */

@@ -599,8 +599,14 @@ class Agent:
         self._known.record(0)
         return list(answer.json()["warnings"])
 
-    def undelete(self) -> Version:
+    def undelete(self, *, force: bool = False) -> Version:
         """Restore an agent that was deleted within the last 7 days. Load it before you save.
+
+        A conversation is restored with its other agents. A warning names those that it still lacks.
+
+        Args:
+            force: Restore a thread of the LangGraph server even if a new thread has its id. The
+                user of that thread can then read the old conversation.
 
         Returns:
             The newest version of the agent.
@@ -608,7 +614,11 @@ class Agent:
         Raises:
             NotFound: There is no deleted agent to restore.
         """
-        return Version.of(self._db.call("POST", "undelete/" + self.name, write=True).json())
+        query = {"force": "true"} if force else None
+        answer = self._db.call("POST", "undelete/" + self.name, query=query, write=True).json()
+        if missing := answer.get("missing"):
+            log.warning("the conversation %s still lacks %s", self.name, ", ".join(missing))
+        return Version.of(answer)
 
     def unclaim(self, reason: str) -> None:
         """Take the agent from its owner, and allow anyone to write until the next claim.

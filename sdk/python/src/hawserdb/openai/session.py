@@ -82,7 +82,7 @@ class HawserSession(SessionABC):
                 is_replaced = lines == seen
                 return new if is_replaced else None
 
-            await compat.await_mutation(_call(self._lines.change, replace))
+            await compat.await_mutation(_call(self._lines.change, replace, _labels))
             return is_replaced
 
         return compat.Snapshot(
@@ -93,7 +93,9 @@ class HawserSession(SessionABC):
         """Append items to the history atomically."""
         new = [line_of(item) for item in items]
         if new:
-            await compat.await_mutation(_call(self._lines.change, lambda lines: lines + new))
+            await compat.await_mutation(
+                _call(self._lines.change, lambda lines: lines + new, _labels)
+            )
 
     async def pop_item(self) -> TResponseInputItem | None:
         """Remove and return the newest item, or return None if the history is empty."""
@@ -103,7 +105,7 @@ class HawserSession(SessionABC):
             popped[:] = lines[-1:]
             return lines[:-1] if lines else None
 
-        await compat.await_mutation(_call(self._lines.change, pop))
+        await compat.await_mutation(_call(self._lines.change, pop, _labels))
         return json.loads(popped[0]) if popped else None
 
     async def clear_session(self) -> None:
@@ -112,3 +114,8 @@ class HawserSession(SessionABC):
 
 
 compat.add_session_hooks(HawserSession, HawserSession._snapshot_for_compaction)
+
+
+def _labels() -> dict[str, str]:
+    """Return the label by which nodes recognize a session below any prefix."""
+    return {"conversation.kind": "openai"}
