@@ -23,7 +23,8 @@ func AfterMessage(number uint64) InboxOption {
 // Inbox yields the agent's unconsumed messages, oldest first, and then new messages as they arrive.
 // If the connection breaks, it resumes on another node. Each call yields a message once; other
 // calls yield it again until a save consumes it. A yielded message may already have been consumed
-// elsewhere, in which case a save that consumes it fails.
+// elsewhere, in which case a save that consumes it fails. After a rollback to a cut, delivery starts
+// again at the oldest message.
 //
 // The agent need not exist. Inbox stops when ctx ends or an error occurs.
 func (a *Agent) Inbox(ctx context.Context, opts ...InboxOption) iter.Seq2[hawser.Message, error] {
@@ -35,17 +36,21 @@ func (a *Agent) Inbox(ctx context.Context, opts ...InboxOption) iter.Seq2[hawser
 		opt(req)
 	}
 	return func(yield func(hawser.Message, error) bool) {
-		var generation uint64
-		for a.inbox(ctx, req, &generation, yield) {
+		var epoch inboxEpoch
+		for a.inbox(ctx, req, &epoch, yield) {
 			sleepJitter(ctx)
 		}
 	}
 }
 
-// inbox yields messages and advances req.After. It reports whether the cluster was restored, in
-// which case message numbers may have changed and delivery must start over.
+// inboxEpoch identifies a period in which no message enters an inbox below its highest number. A restore
+// of the cluster or a rollback to a cut ends the period.
+type inboxEpoch struct{ generation, rolledBack uint64 }
+
+// inbox yields messages and advances req.After. It reports whether the epoch has ended, so that delivery
+// must start over.
 func (a *Agent) inbox(
-	ctx context.Context, req *hawserv1.InboxRequest, generation *uint64, yield func(hawser.Message, error) bool,
+	ctx context.Context, req *hawserv1.InboxRequest, epoch *inboxEpoch, yield func(hawser.Message, error) bool,
 ) (restored bool) {
 	cl := a.client.readAnywhere("inbox", a.id.String())
 	for m, err := range resume(ctx, cl, hawserv1.NewMessagesClient(cl).Inbox, req) {
@@ -53,8 +58,9 @@ func (a *Agent) inbox(
 			yield(hawser.Message{}, err)
 			return false
 		}
-		if before := *generation; before != m.GetHeader().GetGeneration() {
-			if *generation = m.GetHeader().GetGeneration(); before != 0 {
+		now := inboxEpoch{m.GetHeader().GetGeneration(), m.GetRolledBack()}
+		if before := *epoch; before.generation != now.generation || before.rolledBack < now.rolledBack {
+			if *epoch = now; before.generation != 0 {
 				req.After = 0
 				return true
 			}

@@ -89,6 +89,41 @@ func TestCutMessages_Warnings(t *testing.T) {
 	}
 }
 
+// Claim: the report names the work that would happen twice although no journal or sender records it.
+func TestCutMessages_Repeats(t *testing.T) {
+	c := newCrewMachine(t, fsm.MaxLevel, "a")
+	run := newSave(agentID("runs/1"), "open", "open")
+	run.Labels = map[string]string{"run": "open"}
+	c.must(run)
+	c.save("a", nil, messagesTo("a", 1)...)
+	k := c.cut("k", "a", "runs/1")
+	c.save("runs/1", nil)
+	c.must(&inbox.DropMessage{Agent: agentID("a"), Number: 1})
+	err := c.ask(&inbox.SendMessage{Agent: agentID("a"), ID: hawser.MessageID{Session: hawser.SessionID{1}, Sequence: 1}})
+	got := c.must(c.rollback(k)).Rollback.Agents
+	if err != nil || !hasWarning(got[0], "has dropped") || !hasWarning(got[0], "name no sender") || !hasWarning(got[1], "steps run again") {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+// Claim: an asker that waits for days never delivers a consumed question again.
+func TestQuestion_LongWait(t *testing.T) {
+	c := newCrewMachine(t, fsm.MaxLevel, "a", "b")
+	q := c.question("a", "b")
+	err := c.ask(q)
+	c.save("b", []uint64{1})
+	for range 72 {
+		c.now += 3600e9
+		c.must(&inbox.ExpireSessions{Sessions: []inbox.SessionRef{{Namespace: "default", Session: q.ID.Session}}})
+		if c.check(q) == hawser.CodeMessageGone {
+			err = errors.Join(err, c.ask(q))
+		}
+	}
+	if err != nil || c.traces(q) != 0 {
+		t.Errorf("%d copies, %v", c.traces(q), err)
+	}
+}
+
 // Claim: an agent that a rollback had reopened before the cut does not become finished.
 func TestCutMessages_FinishedMark(t *testing.T) {
 	c := newCrewMachine(t, fsm.MaxLevel)

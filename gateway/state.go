@@ -140,6 +140,7 @@ type stateAnswer struct {
 	Tags     agentTags `header:"Hawser-Tag"`
 	Order    uint64    `header:"Hawser-Order"`
 	Schema   string    `header:"Hawser-Schema"`
+	Resumes  uint64    `header:"Hawser-Resumes" doc:"after a rollback to a cut, the version from which the agent continues"`
 	Instance string    `header:"Hawser-Instance"`
 	Created  string    `header:"Hawser-Created"`
 	Revision uint64    `header:"Hawser-Revision" doc:"the revision that the response reflects, for Hawser-Consistency in later reads; sent only with a state"`
@@ -159,7 +160,7 @@ func (s *Server) answerState(a *client.Agent, v hawser.Version, in *restoreReque
 	}
 	out := &stateAnswer{
 		ETag: etag(v.Number), Digest: digest(v.SHA256), Labels: v.Labels, Schema: v.Schema, Instance: v.Instance,
-		Created: v.CreatedAt.UTC().Format(time.RFC3339Nano), Tags: v.Tags, Order: v.Order, found: v,
+		Created: v.CreatedAt.UTC().Format(time.RFC3339Nano), Tags: v.Tags, Order: v.Order, Resumes: v.Resumes, found: v,
 		Seen: seenBy(a), unchanged: !in.NoneMatch.noneMatches(v.Number),
 	}
 	if keepsRange(in.IfRange, v.Number) {

@@ -27,6 +27,8 @@ type KeptInbox struct {
 	// Received is set once the agent has consumed a later message from outside the cut. Sent is set
 	// once it has sent a message to an agent outside the cut.
 	Received, Sent bool
+	// Dropped is set once an operator has dropped one of the kept messages from the inbox.
+	Dropped bool
 }
 
 // KeptMessage is a copy of a message that was pending at a cut.
@@ -44,7 +46,7 @@ func (k *KeptInboxes) fields(f *fields) {
 	for i := range codec.Items(&f.Fields, 4, &k.Cuts) {
 		box := &k.Cuts[i]
 		f.counters(&box.Cut, &box.Count, &box.Bytes)
-		f.flags(&box.Omitted, &box.Received, &box.Sent)
+		f.flags(&box.Omitted, &box.Received, &box.Sent, &box.Dropped)
 		f.check(i == 0 || box.Cut > k.Cuts[i-1].Cut, "its cuts are not in order")
 	}
 	f.check(len(k.Cuts) > 0, "it has no cut")

@@ -180,7 +180,7 @@ func (s *Service) Inbox(r *hawserv1.InboxRequest, stream grpc.ServerStreamingSer
 		return err
 	}
 	defer sub.Close()
-	after, begun := r.GetAfter(), false
+	after, begun, rolledBack := r.GetAfter(), false, uint64(0)
 	changes := notifier{sub: sub, pollInterval: streamPollInterval}
 	for {
 		info := view.Info()
@@ -189,11 +189,11 @@ func (s *Service) Inbox(r *hawserv1.InboxRequest, stream grpc.ServerStreamingSer
 		if err != nil {
 			return err
 		}
-		if n := len(resp.GetMessages()); n > 0 || !begun {
+		if n := len(resp.GetMessages()); n > 0 || !begun || resp.GetRolledBack() != rolledBack {
 			if err := stream.Send(resp); err != nil {
 				return wire.FromStatus(err)
 			}
-			if begun = true; n > 0 {
+			if begun, rolledBack = true, resp.GetRolledBack(); n > 0 {
 				after = resp.GetMessages()[n-1].GetNumber()
 			}
 		}
@@ -213,7 +213,7 @@ func (b *Backend) inbox(view *fsm.View, agent hawser.AgentID, after uint64) (res
 	if err != nil {
 		return nil, false, err
 	}
-	resp = &hawserv1.InboxResponse{Header: b.headerOf(view), Messages: messagesToProto(in.Messages)}
+	resp = &hawserv1.InboxResponse{Header: b.headerOf(view), Messages: messagesToProto(in.Messages), RolledBack: in.RolledBack}
 	return resp, in.More, nil
 }
 

@@ -62,13 +62,23 @@ func (p *cutPlan) checkInboxes(name hawser.AgentID) error {
 	return nil
 }
 
-// resume lets an agent continue as if it had stopped at the cut. It restores the inbox, and marks copied,
-// the agent's new version. Clients derive the finished mark and the ids of questions from that version.
+// restoreInboxes carries out the planned changes of inboxes. If the command has no room for more events,
+// readers find the returned messages at their next poll.
+func (c Cuts) restoreInboxes(p *cutPlan) {
+	mayEmit := 1+3*p.size()+p.abortEvents <= maxCommandEvents
+	for _, s := range p.steps {
+		if s.inbox != nil {
+			c.Inboxes.Rewind(s.inbox, mayEmit)
+		}
+	}
+}
+
+// resume lets an agent continue as if it had stopped at the cut. It marks copied, the agent's new
+// version. Clients derive the finished mark and the ids of questions from that version.
 func (c Cuts) resume(s *cutStep, copied *table.VersionRecord) error {
 	if c.State.Level < table.Level7 {
 		return nil
 	}
-	c.Inboxes.Rewind(s.inbox)
 	origin, err := c.Record(s.a.ID, s.number)
 	if err != nil || origin == nil {
 		return table.DamagedOr(err, "record", s.a.ID, s.number)

@@ -226,6 +226,7 @@ func (q *RollbackCut) execute(c Cuts, k *cutRecord, p *cutPlan) (table.Result, e
 		}
 		back.made[i], report.Agents[i].Made, report.Agents[i].Epoch = number, number, s.a.Epoch
 	}
+	c.restoreInboxes(p)
 	k.rolledBack++
 	k.rollbacks = append(k.rollbacks, back)
 	k.rollbacks = k.rollbacks[max(0, len(k.rollbacks)-maxCutRollbacks):]

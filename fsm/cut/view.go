@@ -97,6 +97,7 @@ func (c Cuts) Plan(name hawser.AgentID) (hawser.RollbackReport, error) {
 	}
 	if refusal := p.checkSize(name); refusal != nil {
 		r.Problem = refusal.Error()
+		return *r, nil
 	}
 	err = c.addWarnings(k, r)
 	return *r, err

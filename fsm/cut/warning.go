@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/txnlog"
 	"github.com/hawserdb/hawser/txn"
@@ -41,7 +42,7 @@ func (c Cuts) addWarnings(k *cutRecord, r *hawser.RollbackReport) (err error) {
 		if a.Problem != "" {
 			continue
 		}
-		for _, find := range []func(*hawser.AgentRollback) error{l.messages, l.effects, l.transactions} {
+		for _, find := range []func(*hawser.AgentRollback) error{l.messages, l.repeats, l.effects, l.runs, l.transactions} {
 			if err := find(a); err != nil {
 				return err
 			}
@@ -84,6 +85,31 @@ func (l leftovers) messages(a *hawser.AgentRollback) error {
 	warnIf(kept != nil && kept.Received, a, "it has consumed later messages from outside the cut, which are not delivered again")
 	warnIf(kept != nil && kept.Sent, a, "it has sent messages to agents outside the cut, which are not recalled")
 	warnIf(hasChanged && len(l.members) < len(l.cut.agents), a, "any messages that it has exchanged with the agents that are left out are not undone")
+	return nil
+}
+
+// repeats warns of messages that the agent may get twice.
+func (l leftovers) repeats(a *hawser.AgentRollback) error {
+	kept, err := l.Inboxes.Kept(a.Agent, l.cut.revision)
+	if err != nil || l.State.Level < table.Level7 {
+		return err
+	}
+	warnIf(kept != nil && kept.Dropped, a, "messages that an operator has dropped since the cut return")
+	hasUnattributed, err := l.Inboxes.HasUnattributed(a.Agent, l.cut.revision)
+	warnIf(hasUnattributed, a, "later messages that name no sender stay in its inbox; if an agent of the cut has sent them without a save, it may send them again")
+	return err
+}
+
+// runs warns of durable runs and graphs, which record their steps in the state instead of the journal.
+func (l leftovers) runs(a *hawser.AgentRollback) error {
+	atCut, err := l.Record(a.Agent, a.Number)
+	if err != nil || atCut == nil { // the agent may have been deleted before a retry
+		return err
+	}
+	isRun := queue.IsUnder(a.Agent.Name, queue.Runs) && atCut.Labels["run"] != ""
+	warnIf(isRun && a.Head != a.Number, a, "it is a durable run, whose later steps run again, even those that must run only once; later answers and a cancellation are undone")
+	_, wasRunning := atCut.RunLease()
+	warnIf(wasRunning || atCut.Labels[hawser.LabelCrashed] != "", a, "its graph was running or had crashed at the cut, and does not resume by itself")
 	return nil
 }
 

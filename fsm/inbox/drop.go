@@ -4,6 +4,7 @@
 package inbox
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/hawserdb/hawser"
@@ -47,7 +48,7 @@ func (d *DropMessage) Apply(tx *table.Tx) (table.Result, error) {
 		return c.RefuseOr(refusal, err)
 	}
 	c.Revise()
-	if err := c.markDropped(d.Agent, d.Number); err != nil {
+	if err := errors.Join(c.failQuestion(d.Agent, d.Number), c.noteDropped(d.Agent, d.Number)); err != nil {
 		return table.Result{}, err
 	}
 	if err := c.consume(d.Agent, []uint64{d.Number}, 0); err != nil {

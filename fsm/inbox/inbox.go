@@ -391,20 +391,8 @@ func (c Inboxes) Inherit(fork, source hawser.AgentID) error {
 	if err != nil {
 		return err
 	}
-	return c.StartAfter(fork, box.last)
-}
-
-// StartAfter ensures that an agent's next message gets a number above last.
-func (c Inboxes) StartAfter(id hawser.AgentID, last uint64) error {
-	box, err := c.inbox(id)
-	if err != nil || box.last >= last {
-		return err
-	}
-	if box.last = last; box.count == 0 {
-		box.first = last + 1
-	}
-	c.putInbox(id, box)
-	return nil
+	_, err = c.SkipNumbers(fork, box.last)
+	return err
 }
 
 // Reclaim removes at most limit messages of an inbox that was emptied, and reports whether none are

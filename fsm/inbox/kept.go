@@ -36,6 +36,8 @@ type Kept struct {
 	// Received is set once the agent has consumed a later message from outside the cut. Sent is set
 	// once it has sent a message to an agent outside the cut.
 	Received, Sent bool
+	// Dropped is set once an operator has dropped one of the kept messages from the inbox.
+	Dropped bool
 }
 
 // keptRecord lists the cuts that contain an agent, oldest first.
@@ -47,7 +49,7 @@ func (r *keptRecord) Fields(f *table.Fields) {
 	for i := range table.Items(f, 4, &r.cuts) {
 		k := &r.cuts[i]
 		f.Uint(&k.Cut, &k.Count, &k.Bytes)
-		table.Flags(f, &k.Omitted, &k.Received, &k.Sent)
+		table.Flags(f, &k.Omitted, &k.Received, &k.Sent, &k.Dropped)
 	}
 	f.Check(len(r.cuts) > 0)
 }
@@ -191,6 +193,23 @@ func (c Inboxes) dropEach(lower, upper []byte) error {
 		c.Drop(key)
 	}
 	return err
+}
+
+// noteDropped sets [Kept].Dropped in each cut that keeps a message.
+func (c Inboxes) noteDropped(id hawser.AgentID, number uint64) error {
+	r, err := c.kept(id)
+	if err != nil || len(r.cuts) == 0 {
+		return err
+	}
+	for i, k := range r.cuts {
+		value, err := c.Get(keptMessageKey(id, k.Cut, number))
+		if err != nil {
+			return err
+		}
+		r.cuts[i].Dropped = k.Dropped || value != nil
+	}
+	c.putKept(id, r)
+	return nil
 }
 
 // noteSent sets [Kept].Sent for the sender of a new message.

@@ -84,6 +84,13 @@ func (c Inboxes) findQuestion(s *SendMessage) (number uint64, isFound bool, err 
 	return 0, isFound, err
 }
 
+// needsRenewal reports whether the session of a waiting question has used up half of its time. Without
+// the session, a question that its recipient has consumed would count as missing.
+func (c Inboxes) needsRenewal(session *sessionRecord) bool {
+	isWaiting := session != nil && session.sequence == 1 && !session.ended
+	return c.State.Level >= table.Level7 && isWaiting && c.State.Time-session.touched > sessionTime/2
+}
+
 // reconcile corrects the session of a question that is about to be sent, so that the usual rules of
 // sessions deliver the question exactly if it is missing.
 func (c Inboxes) reconcile(s *SendMessage, session *sessionRecord, digest hawser.Hash) (refusal, err error) {
@@ -100,6 +107,10 @@ func (c Inboxes) reconcile(s *SendMessage, session *sessionRecord, digest hawser
 	case !isInDoubt && session.isDropped():
 		return droppedError(s), nil
 	case !isInDoubt:
+		if c.needsRenewal(session) {
+			session.touched = c.State.Time
+			c.putSession(s.Agent.Namespace, s.ID.Session, session)
+		}
 		return nil, nil
 	}
 	if _, refusal, err := c.sentFrom(s); err != nil || refusal != nil {
@@ -131,6 +142,8 @@ func (c Inboxes) CheckQuestion(s *SendMessage) error {
 		return err
 	case !isInDoubt && session.isDropped():
 		return droppedError(s)
+	case c.needsRenewal(session):
+		return hawser.Errorf(hawser.CodeMessageGone, "ask", s.Agent.String(), "the question's session is about to expire; send the question again to renew it")
 	case !isInDoubt:
 		return nil
 	}
@@ -147,9 +160,9 @@ func droppedError(s *SendMessage) error {
 	return hawser.Errorf(hawser.CodeRefused, "ask", s.Agent.String(), "an operator has dropped the question or its answer; the audit log has the reason")
 }
 
-// markDropped makes a question fail whose message or answer an operator is dropping. It ignores other
+// failQuestion makes a question fail whose message or answer an operator is dropping. It ignores other
 // messages.
-func (c Inboxes) markDropped(id hawser.AgentID, number uint64) error {
+func (c Inboxes) failQuestion(id hawser.AgentID, number uint64) error {
 	m, err := c.message(id, number)
 	if err != nil || m == nil || c.State.Level < table.Level7 {
 		return err

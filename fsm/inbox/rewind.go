@@ -65,6 +65,15 @@ func (c Inboxes) MayHaveConsumed(id hawser.AgentID) (bool, error) {
 	return box.last > box.count, err
 }
 
+// HasUnattributed reports whether an inbox has a message from after a cut that names no sending agent.
+func (c Inboxes) HasUnattributed(id hawser.AgentID, cut uint64) (isFound bool, err error) {
+	err = c.scanPending(id, func(m numbered) bool {
+		isFound = m.revision > cut && m.senderName() == ""
+		return !isFound
+	})
+	return isFound, err
+}
+
 // PlanRewind plans the return of an inbox to the cut with the given revision, and changes nothing.
 // members contains the names of the agents that are rolled back. If the cut is not whole
 // ([Inboxes.IsWhole]), the plan only withdraws their later messages.
@@ -110,8 +119,12 @@ func (c Inboxes) PlanRewind(id hawser.AgentID, cut uint64, members map[string]bo
 	return r, err
 }
 
-// Rewind carries out a plan of the current command, which must have advanced the revision.
-func (c Inboxes) Rewind(r *Rewind) {
+// Rewind carries out a plan of the current command, which must have advanced the revision. If
+// mayEmit is set, one event wakes the readers of an inbox to which messages return.
+func (c Inboxes) Rewind(r *Rewind, mayEmit bool) {
+	if mayEmit && len(r.returned) > 0 {
+		c.Emit(hawser.Event{Kind: hawser.EventMessageSent, Name: r.id, Number: r.returned[0].number, Reason: "returned by a rollback"})
+	}
 	for _, number := range r.withdrawn {
 		c.Drop(messageKey(r.id, number))
 	}

@@ -19,6 +19,8 @@ type Page struct {
 	More bool
 	// Count and Bytes are the totals of the whole inbox.
 	Count, Bytes uint64
+	// RolledBack is the revision of the agent's last rollback to a cut, or 0.
+	RolledBack uint64
 }
 
 // List returns the messages of an agent whose numbers are greater than after. It returns at most
@@ -35,7 +37,7 @@ func (c Inboxes) List(id hawser.AgentID, after uint64, limit, size int) (Page, e
 	if err != nil {
 		return Page{}, err
 	}
-	in := Page{Count: box.count, Bytes: box.bytes}
+	in := Page{Count: box.count, Bytes: box.bytes, RolledBack: box.reset}
 	if box.count == 0 || after >= box.last {
 		return in, nil
 	}

@@ -638,7 +638,10 @@ type InboxResponse struct {
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The next messages of the inbox. The list is empty in the first response if the inbox is empty,
 	// and in the responses that the node sends periodically.
-	Messages      []*Message `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
+	Messages []*Message `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
+	// The revision of the agent's last rollback to a cut, or 0. When it rises, messages with lower
+	// numbers may have returned, so read the inbox again from its start.
+	RolledBack    uint64 `protobuf:"varint,3,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -685,6 +688,13 @@ func (x *InboxResponse) GetMessages() []*Message {
 		return x.Messages
 	}
 	return nil
+}
+
+func (x *InboxResponse) GetRolledBack() uint64 {
+	if x != nil {
+		return x.RolledBack
+	}
+	return 0
 }
 
 type ListMessagesRequest struct {
@@ -1011,10 +1021,12 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\fInboxRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12*\n" +
-	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"j\n" +
+	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\x8b\x01\n" +
 	"\rInboxResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12.\n" +
-	"\bmessages\x18\x02 \x03(\v2\x12.hawser.v1.MessageR\bmessages\"\x9e\x01\n" +
+	"\bmessages\x18\x02 \x03(\v2\x12.hawser.v1.MessageR\bmessages\x12\x1f\n" +
+	"\vrolled_back\x18\x03 \x01(\x04R\n" +
+	"rolledBack\"\x9e\x01\n" +
 	"\x13ListMessagesRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +

@@ -124,3 +124,16 @@ test("an answer to nobody leaves the others", { timeout: 60_000 }, async () => {
   await hawser.run("both", step, { start: {} });
   assert.equal((await answer).json(), "from somebody");
 });
+
+test("a load after a rollback to a cut finds the returned messages", async () => {
+  const agent = hawser.agent("returned");
+  await agent.save(0);
+  const numbers = [await agent.send("first"), await agent.send("second")];
+  await hawser.call("PUT", "cuts/returned", { body: JSON.stringify({ agents: [agent.name] }) });
+  await agent.save(1, { consume: [await agent.receive()] });
+  await hawser.call("POST", "rollback-to/returned");
+  for (const number of numbers) {
+    assert.equal(await agent.load(), 0);
+    assert.equal((await agent.receive({ timeout: 0 }))?.number, number);
+  }
+});

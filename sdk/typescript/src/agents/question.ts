@@ -107,7 +107,7 @@ export class Questions {
     this.#sessions.add(session);
     const headers = {
       "Hawser-Instance": this.#own.db.instance,
-      ...this.#own.fence(),
+      "Asker-Fence": this.#own.hold.fence,
       ...labelHeader({ [answerTo]: this.#own.name }),
     };
     try {

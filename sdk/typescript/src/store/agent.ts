@@ -310,6 +310,8 @@ export class Agent {
     const number = Number(answer.headers.get("ETag")?.replace(/^W\/|"/g, "")); // a proxy may make the ETag weak
     if (digestHeader(await sha256(answer.body)) !== answer.headers.get("Repr-Digest")) throw corrupt(number, this.name);
     const schema = answer.headers.get("Hawser-Schema") ?? "";
+    // A rollback to a cut may have returned messages.
+    if (isNewest && number !== this.#head && answer.headers.get("Hawser-Resumes")) this.#taken = 0;
     if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), answer.body, schema);
     else if (number === this.#head) this.known.record(number, schema);
     return { data: answer.body, type: answer.headers.get("Content-Type") ?? "" };

@@ -115,7 +115,7 @@ class Questions:
         """Send a question, or only check it. The session id deduplicates the question."""
         headers = {
             "Hawser-Instance": self._own._db.instance,
-            **self._own._fence(),
+            "Asker-Fence": self._own._fence()["Hawser-Fence"],  # older nodes reject Hawser-Fence
             **header_of({ANSWER_TO: self._own.name}),
         }
         query = {"session": session, "sequence": 1, **({"check": "true"} if check else {})}

@@ -504,6 +504,8 @@ class Agent:
         state = read(answer.body, answer._fields.get("content-type", ""))
         schema = answer._fields.get("hawser-schema", "")
         if not query:
+            if number != self.head and "hawser-resumes" in answer._fields:
+                self._taken = 0  # a rollback to a cut may have returned messages
             self._at(number, answer._fields.get("hawser-seen"), answer.body, schema)
         elif number == self.head:
             self._known.record(number, schema)
