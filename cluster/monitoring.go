@@ -42,6 +42,9 @@ func (n *Node) snapshot() *monitor.Snapshot {
 	if n.certificate != nil {
 		s.Certificate = n.certificate.lifetime()
 	}
+	if pool := n.pool.Load(); pool != nil {
+		s.GossipSilence = pool.Silence()
+	}
 	if s.Leader == "" {
 		s.Missed, s.Join = n.missingVoters()
 		s.Rejoining = n.discovery.isRejoining()
@@ -87,7 +90,7 @@ func (n *Node) followers() []monitor.Member {
 		g := gossiped[server.ID]
 		others = append(others, monitor.Member{
 			Server: server, Responsive: known && time.Since(last.Contact) < maxResponseAge, Last: last, Liveness: n.liveness(server.ID),
-			Unanswered: time.Since(g.LastAnswer), Version: g.Meta.Version, VersionKnown: g.Liveness == gossip.Alive && g.MetaKnown,
+			Version: g.Meta.Version, VersionKnown: g.Liveness == gossip.Alive && g.MetaKnown,
 		})
 	}
 	return others

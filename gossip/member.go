@@ -57,8 +57,6 @@ type Member struct {
 	// 1 for a new, dead or departed member and for this node itself. If this node is short of CPU,
 	// it probes less often and the value drops for all members.
 	Answered float64
-	// LastAnswer is when the member last answered a probe directly, over UDP. It is zero if it never has.
-	LastAnswer time.Time
 }
 
 // probeWindow is the number of probes that Answered covers. minProbes is the minimum for a
@@ -159,8 +157,7 @@ func (t *table) answered(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r := t.members[id]; r != nil {
-		r.LastAnswer = time.Now()
-		r.answers[r.next] = r.LastAnswer
+		r.answers[r.next] = time.Now()
 		r.next = (r.next + 1) % probeWindow
 	}
 }

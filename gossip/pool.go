@@ -17,11 +17,12 @@ import (
 
 // Pool is a node's membership in its cluster's gossip. It is safe for concurrent use.
 type Pool struct {
-	list     *memberlist.Memberlist
-	keys     *keys
-	delegate *delegate
-	seeds    *seeder
-	cfg      *Config
+	list      *memberlist.Memberlist
+	keys      *keys
+	delegate  *delegate
+	seeds     *seeder
+	transport *transport
+	cfg       *Config
 	// bound is the address of the sockets, and address is the advertised address.
 	bound, address netip.AddrPort
 
@@ -92,7 +93,7 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 		_ = t.Shutdown()
 		return nil, fmt.Errorf("gossip at %s: %w", bound, err)
 	}
-	p := &Pool{list: list, keys: keys, delegate: d, cfg: cfg, bound: bound, address: advertise, updates: make(chan struct{}, 1), sem: make(chan struct{}, 1)}
+	p := &Pool{list: list, transport: t, keys: keys, delegate: d, cfg: cfg, bound: bound, address: advertise, updates: make(chan struct{}, 1), sem: make(chan struct{}, 1)}
 	p.seeds = &seeder{list: list, table: d.table, seeds: cfg.Seeds, every: cfg.RejoinEvery, log: cfg.Logger, own: []string{bound.String(), advertise.String()}}
 	return p, nil
 }
@@ -112,6 +113,9 @@ func (p *Pool) Address() string { return p.address.String() }
 // Members returns all members, including this node, sorted by ID. Up to 64 of the most recently
 // dead or departed members are included for an hour.
 func (p *Pool) Members() []Member { return p.delegate.table.list() }
+
+// Silence returns the time for which this node has received no gossip packet.
+func (p *Pool) Silence() time.Duration { return time.Since(*p.transport.heard.Load()) }
 
 // Update replaces this node's metadata without blocking. If updates come in quick succession, only
 // the last may be sent. Strings that exceed their limits are omitted.

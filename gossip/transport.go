@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -33,6 +34,8 @@ type transport struct {
 	// done is closed by Shutdown.
 	done    chan struct{}
 	running sync.WaitGroup
+	// heard is the time of the last received packet, or of the start.
+	heard atomic.Pointer[time.Time]
 
 	mu     sync.Mutex
 	closed bool
@@ -64,6 +67,7 @@ func newTransport(s sockets, keys *keys, cfg *Config, log *log.Logger) *transpor
 		sockets: s, keys: keys, log: log, dial: cfg.Dial, delivers: cfg.Delivers,
 		received: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}), open: map[*stream]struct{}{},
 	}
+	t.heard.Store(new(time.Now()))
 	buffer := make([]byte, 64<<10)
 	t.running.Go(func() { t.repeat(func() error { return t.receive(buffer) }) })
 	t.running.Go(func() { t.repeat(t.accept) })
@@ -118,6 +122,7 @@ func (t *transport) receive(buffer []byte) error {
 	if err != nil || n == 0 {
 		return err
 	}
+	t.heard.Store(new(time.Now()))
 	select {
 	case t.received <- &memberlist.Packet{Buf: bytes.Clone(buffer[:n]), From: from, Timestamp: time.Now()}:
 	case <-t.done:

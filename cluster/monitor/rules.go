@@ -201,14 +201,14 @@ func memberBehind(s *Snapshot) []condition.Finding {
 	})
 }
 
-// maxUnanswered is the time within which a reachable member answers a gossip probe. With a blocked
-// port, outgoing TCP connections can keep the member alive in gossip, or revive it repeatedly.
-const maxUnanswered = 3 * time.Second
+// maxGossipSilence is the time within which a leader with members receives a gossip packet. If its
+// own port is blocked, its outgoing TCP connections still keep the members alive in gossip.
+const maxGossipSilence = 3 * time.Second
 
 func gossipBlocked(s *Snapshot) []condition.Finding {
 	return s.eachMember(func(m Member) string {
 		isListed := m.Liveness == policy.Alive || m.Liveness == policy.Suspect
-		if !m.Responsive || isListed && m.Unanswered < maxUnanswered {
+		if !m.Responsive || isListed && s.GossipSilence < maxGossipSilence {
 			return ""
 		}
 		return "answers the leader, but gossip does not reach it, so that failures are noticed late: open its gossip port, and the leader's, for UDP and TCP"

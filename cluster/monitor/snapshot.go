@@ -81,6 +81,8 @@ type Snapshot struct {
 	// ClientsFull is true if the client port has reached its limit of MaxClients connections.
 	ClientsFull bool
 	MaxClients  int
+	// GossipSilence is the time for which the node has received no gossip packet.
+	GossipSilence time.Duration
 }
 
 // Member is the leader's view of another member.
@@ -90,8 +92,6 @@ type Member struct {
 	Responsive bool
 	Last       membership.Follower
 	Liveness   policy.Liveness
-	// Unanswered is the time since the member last answered a gossip probe directly.
-	Unanswered time.Duration
 	// Version is the version of the member's program. VersionKnown is true if gossip has reported it.
 	Version      string
 	VersionKnown bool
