@@ -22,7 +22,7 @@ const (
 // NumberRange is the inclusive range of version numbers [From, To].
 type NumberRange struct{ From, To uint64 }
 
-// Prune removes the versions in Ranges, except the head, pinned versions and versions in a cut. The
+// Prune removes the versions in Ranges, except the head, and pinned, spared or cut versions. The
 // ranges must be ascending and cover at most 512 numbers.
 type Prune struct {
 	Agent  hawser.AgentID
@@ -68,6 +68,7 @@ func (p *Prune) Apply(tx *table.Tx) (table.Result, error) {
 	before := a.Versions
 	var gone []uint64
 	for _, r := range p.Ranges {
+		r.From = max(r.From, a.Spared(c.State.Time)+1)
 		if r.To = min(r.To, a.Head); r.From <= r.To {
 			if gone, err = c.prune(a, r.From, r.To, gone); err != nil {
 				return table.Result{}, err
@@ -109,7 +110,7 @@ func (c Histories) prune(a *table.Agent, from, to uint64, gone []uint64) ([]uint
 	for i, rec := range recs {
 		number := from + uint64(i)
 		exists := rec != nil && number > a.Floor && rec.State != hawser.VersionGone
-		if exists && rec.Holds() == 0 && number != a.Live && number > a.Spared(c.State.Time) {
+		if exists && rec.Holds() == 0 && number != a.Live {
 			a.Versions--
 			a.Stored -= rec.Stored
 			if number+dedupWindow > a.Head {
