@@ -181,6 +181,7 @@ func TestImport_MatchesExport(t *testing.T) {
 		}
 		for _, a := range g.model.agents {
 			a.trash = nil      // archives do not contain the trash, so nothing can be undeleted
+			a.spared = 0       // the pause of retention replaces the protection after an undelete
 			if a.head() == 0 { // the agent was claimed but never saved
 				a.epoch = 0
 			}
