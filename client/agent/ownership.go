@@ -109,6 +109,9 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 		defer stepping.Enter(claim.Agent().ID(), t.awaitOwn)()
 	}
 	if err = t.steps(ctx, owned); err != nil {
+		if errors.Is(context.Cause(owned), ErrStopping) && !t.hasUnsaved() {
+			return nil
+		}
 		if owned.Err() != nil {
 			return errors.Join(context.Cause(owned), err)
 		}
@@ -227,6 +230,13 @@ func (t *ownership[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
 		f.opts = append(f.opts, client.Finish())
 	}
 	return turn.urgent || f.steps >= t.cfg.Every || time.Since(f.since) >= t.cfg.Interval, nil
+}
+
+// hasUnsaved reports whether a completed step is not saved yet.
+func (t *ownership[S]) hasUnsaved() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.pending.steps > 0
 }
 
 // carried returns the number and size of the messages that are queued for the next save.

@@ -6,6 +6,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/hawserdb/hawser"
 )
@@ -57,7 +58,7 @@ func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
 	wait()
 	t.tracker.pause("a transaction")
 	defer t.tracker.resume()
-	if err := t.lock.acquire(t.ctx, nil, stepHolder); err != nil { // use t.ctx, because the step continues after the caller's context ends
+	if err := t.relock(); err != nil {
 		return err
 	}
 	t.stepWaiting = false
@@ -67,6 +68,17 @@ func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
 		turn.State = t.state
 	}
 	return nil
+}
+
+// relock returns the state lock to a step. It ignores the caller's context, because the step continues
+// after that context ends. If a transaction keeps the lock long after Run was stopped, relock ends the
+// ownership, and the next owner completes the transaction.
+func (t *ownership[S]) relock() error {
+	if err := t.lock.acquire(t.ctx, t.stopping, stepHolder); !errors.Is(err, ErrStopping) {
+		return err
+	}
+	defer time.AfterFunc(max(t.cfg.Grace, releaseTimeout), func() { t.quit(ErrStopping) }).Stop()
+	return t.lock.acquire(t.ctx, nil, stepHolder)
 }
 
 // awaitOwn waits for a transaction that the step goroutine started and in which this agent itself

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -45,7 +46,11 @@ func (p *program[S]) saveJSON() {
 	value, proc := p.generate(p.rng), p.dial()
 	a := proc.client.Agent(p.newName())
 	p.check(client.SaveJSON(p.t.Context(), a, value))
-	restored, err := client.RestoreJSON[S](p.t.Context(), p.outside.Agent(a.ID().Name))
+	reader := p.dial()
+	if reflect.TypeFor[S]().Kind() == reflect.Interface { // the value is typed, so only its reader can know that it changes
+		reader = proc
+	}
+	restored, err := client.RestoreJSON[S](p.t.Context(), reader.client.Agent(a.ID().Name))
 	p.check(restored, err)
 	p.checkRestored(proc, "SaveJSON", value, restored)
 }
@@ -116,6 +121,7 @@ func (p *program[S]) blockCallback() {
 	}
 	repaired, repair := context.WithCancel(p.t.Context())
 	defer repair()
+	defer p.callback.Store(nil)
 	reason, hangs := "the ledger is locked", p.rng.IntN(3) == 0
 	p.callback.Store(new(func(context.Context) error {
 		if hangs {
@@ -132,9 +138,27 @@ func (p *program[S]) blockCallback() {
 	if p.awaitUnhealthy(name, txn.ID); !hangs {
 		p.awaitUnhealthy(name, reason)
 	}
+	if !hangs && name == member && decision == nil {
+		p.checkStop()
+	}
 	p.callback.Store(nil)
 	repair()
 	p.awaitOwner("the end of the problem", name, func(h hawser.InstanceHealth) bool { return h.Report.Problem == "" })
+}
+
+// checkStop checks that the process stops without an error when it is asked to, and starts another one.
+func (p *program[S]) checkStop() {
+	var stopped atomic.Bool
+	proc := p.process
+	go func() {
+		proc.stop()
+		stopped.Store(true)
+	}()
+	p.await("a blocked agent to stop", stopped.Load)
+	if _, failures := proc.reported(); len(failures) > 0 {
+		p.t.Fatalf("the stop has failed: %v", failures)
+	}
+	p.process = p.start()
 }
 
 // startParticipant starts an agent that uses Claim.Participate, and returns its name.
