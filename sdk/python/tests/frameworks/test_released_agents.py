@@ -5,13 +5,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import gzip
 import json
+import types
 
 import pytest
 from agent_recording.replay import JOURNALS, SOURCE, Program
 from journals.replay import Json
+from langchain_core import tools
 from released import RECORDINGS
 
 from hawserdb import testing
@@ -38,6 +41,21 @@ def test_an_open_approval_takes_its_answer(
     answered = [cut["actions"] for cut in journal["cuts"]]
     for count in (1, 2):
         program_of(commit).continue_cut(hawser.url, name, journal, answered.index(count) - 1)
+
+
+def test_a_tool_can_be_built_if_another_thread_resets_the_warning_filters(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Two threads build the agents of langchain-threads, and may undo each other's filters."""
+
+    def look(customer: str) -> None:
+        """Find an order."""
+
+    undone = types.SimpleNamespace(
+        catch_warnings=contextlib.nullcontext, simplefilter=lambda *_, **__: None
+    )
+    monkeypatch.setattr("langchain_core.tools.base.warnings", undone)
+    assert [*tools.tool(look).args] == ["customer"]
 
 
 @pytest.mark.full

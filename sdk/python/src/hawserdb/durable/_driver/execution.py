@@ -385,8 +385,6 @@ class Execution:
         """Return a person's answer to the engine's question, or raise Stopped to wait for it."""
         is_open = not (self.journal.is_copy or is_answered(self.journal, ask.question))
         if ask.is_divergence and is_open:
-            if self.ending.is_stopped:  # the stop has ended the other branches before their records
-                self.stop()
             warn_of_divergence(self.id, ask.question)
         refusal = Invalid(ask.refusal) if ask.refusal else None
         return self.decide(ask.kind, ask.question, ask.choices, refusal, missing=ask.missing)
