@@ -147,14 +147,14 @@ def test_the_branches_on_the_loop_of_an_application_get_their_own_results(db):
     async def new_key():
         return next(numbers)
 
-    async def bill(delay):
-        for _ in range(delay):
+    async def bill(order):
+        for _ in range(9 * (order == ("a" if seen else "b"))):
             await asyncio.sleep(0)
         return await new_key()
 
     @durable.workflow
     async def billing(run):
-        seen.append(await asyncio.gather(*map(bill, (9, 0) if seen else (0, 9))))
+        seen.append(await asyncio.gather(*map(bill, "ab")))
         if len(seen) == 1:
             raise ValueError("once")
 
@@ -174,18 +174,12 @@ def test_each_branch_gets_its_own_message_answer_and_child(program, operation):
 @durable.workflow
 def child(run):
     pass
-async def branch(run, delay):
-    for _ in range(delay):
+async def branch(run, name):
+    for _ in range(5 * (name == ('a' if SEEN else 'b'))):
         await asyncio.sleep(0)
     return {operation}
 """
-    lines = (
-        (
-            "SEEN.append(await asyncio.gather(*(branch(run, delay) for delay in ((5, "
-            "0) if SEEN else (0, 5)))))"
-        ),
-        WAIT,
-    )
+    lines = "SEEN.append(await asyncio.gather(branch(run, 'a'), branch(run, 'b')))", WAIT
     program.deploy(*lines, "return SEEN", top=top)
     for value in ("first", "second"):
         if questions := [*durable.status("a").questions]:

@@ -4,6 +4,7 @@
 """A replay of unchanged code that has left its record does nothing new, and asks a person."""
 
 import itertools
+import queue
 import re
 import sys
 
@@ -11,6 +12,7 @@ import pytest
 from test_durable_rules import calls, program
 
 from hawserdb import durable
+from hawserdb.durable._asyncio.queues import OriginalSimpleQueue
 from hawserdb.testing import plugin
 
 __all__ = ["kit", "program"]
@@ -21,7 +23,7 @@ LEFT = "the replay has left its record"
 NEXT = "await run.ask('Next?')"
 PAY = "await run.step('pay', note, 'pay')"
 TOP = """
-import threading
+import contextvars, queue, threading
 from concurrent import futures
 from test_durable_divergence import world
 fetch = durable.step(note)
@@ -107,6 +109,18 @@ def test_a_replay_does_not_pass_an_answer(program, call, rest):
     assert "it has not come to 'Allow?'" in program.answer("no")
     assert (LEFT in program.go(), calls) == (True, [])
     assert program.answer("continue") in (None, "approved")
+
+
+@pytest.mark.parametrize("rest", [PAY, "return 'approved'"])
+def test_a_replay_does_not_skip_a_step_that_contains_an_answer(program, rest):
+    deploy(program, "if first and await run.step('a', run.ask, 'Allow?') == 'no': return", rest)
+    assert (LEFT in program.answer("no"), calls) == (True, [])
+    assert program.answer("continue") in (None, "approved")
+
+
+def test_a_step_with_once_counts_even_if_the_replay_rejoins(program):
+    deploy(program, "first and await run.step('a', note, 'a', once=True)", NEXT, PAY)
+    assert (LEFT in program.answer("yes"), calls) == (True, ["a"])
 
 
 def test_an_answer_counts_even_if_the_replay_rejoins(program):
@@ -209,7 +223,8 @@ def test_a_record_of_older_code_counts_once_the_new_code_has_reached_it(program)
         "asyncio.as_completed([asyncio.to_thread(load, n) for n in 'ab'])",
     ],
 )
-def test_as_completed_keeps_its_order_if_a_thread_is_late_after_its_step(program, collect):
+@pytest.mark.parametrize("order", ["ab", "ba"])
+def test_as_completed_keeps_its_order_if_a_thread_is_late_after_its_step(program, collect, order):
     lines = (
         "turn, pages = threading.Event(), []",
         "def load(name):",
@@ -220,7 +235,9 @@ def test_as_completed_keeps_its_order_if_a_thread_is_late_after_its_step(program
         f"    for page in {collect}:",
         "        pages.append(page if isinstance(page, str) else await page), turn.set()",
     )
-    deploy(program, *lines, "await run.step('sum', len, pages)", NEXT, "return pages")
+    rest = "await run.step('sum', len, pages)", NEXT, "return pages"
+    deploy(program, *lines, *rest)
+    deploy(program, *(line.replace("in 'ab'", f"in {order!r}") for line in lines), *rest)
     assert program.answer("yes") == ["a", "b"]
 
 
@@ -302,6 +319,55 @@ def test_renamed_branches_get_different_outcomes_only_if_a_person_allows_it(prog
     assert "each other's results" in deploy(program, *lines("issue"))
     assert program.answer("continue", question="Branches") == program.go() == "Next?"
     assert calls[0] == calls[1] == calls[2]
+
+
+@pytest.mark.parametrize(
+    ("operation", "branches"),
+    [
+        ("step('key', random.random)", "in_pool(draw, items)"),
+        ("step('key', random.random)", "await asyncio.gather(*map(on_thread, items))"),
+        ("ask('Allow?')", "await asyncio.gather(*map(in_task, items))"),
+    ],
+)
+def test_reordered_branches_get_other_outcomes_only_if_a_person_allows_it(
+    program, operation, branches
+):
+    def lines(names):
+        return (
+            f"items = [dict(name=name) for name in {names!r}]",
+            f"def draw(item=None): return run.sync.{operation}",
+            "async def on_thread(item): return await asyncio.to_thread(draw)",
+            "async def in_task(item): return draw()",
+            f"note({branches})",
+            NEXT,
+        )
+
+    if deploy(program, *lines("ab")) != "Next?":
+        durable.answer("a", "no", question="Allow? #2")
+        program.answer("yes")
+    assert "each other's results" in deploy(program, *lines("ba"))
+    assert program.answer("continue", question="Branches") == program.go() == "Next?"
+    assert calls[0] == calls[1] == calls[2]
+
+
+def test_a_branch_may_have_an_argument_that_differs_in_each_replay(program):
+    draw = "lambda _: run.sync.step('key', random.random)"
+    deploy(program, f"note(in_pool({draw}, [random.random() for _ in 'ab']))", NEXT)
+    assert (program.answer("yes"), calls[0]) == (None, calls[1])
+
+
+@pytest.mark.parametrize("get", ["get", "get_nowait"])
+def test_threads_that_share_a_simple_queue_ask_about_equal_calls(program, get):
+    lines = (
+        "orders = queue.SimpleQueue[str]()",
+        "[*map(orders.put, 'ab')]",
+        "@durable.step",
+        "def ticket(): return random.random()",
+        f"in_pool(lambda _: (orders.{get}(), ticket()), range(2))",
+    )
+    deploy(program, *lines, NEXT)
+    assert "each other's results" in program.answer("yes")
+    assert isinstance(OriginalSimpleQueue(), queue.SimpleQueue)
 
 
 def test_the_fixture_fails_a_test_whose_replay_leaves_its_record(kit):

@@ -66,6 +66,24 @@ def test_agents_in_renamed_branches_repeat_nothing(db, clerk, is_equal):
     assert (len(paid), outputs) == (4, outputs[:1] * 3)
 
 
+@every_clerk
+def test_reordered_agents_with_equal_prompts_ask_once(db, clerk):
+    paid, names = [], ["ann", "ben"]
+
+    @durable.workflow(name="shop")
+    async def shop(run):
+        converse = clerk.make(run, paid.append)
+        await asyncio.gather(*(converse(name, "Pay") for name in names))
+        await run.sleep(86400)
+
+    advance(db, shop, "run")
+    names.reverse()
+    assert "each other's results" in str(advance(db, shop, "run"))
+    durable.answer("run", "continue")
+    assert advance(db, shop, "run").state == "sleeping"
+    assert (advance(db, shop, "run", days=2), len(paid)) == (None, 4)
+
+
 @pytest.mark.parametrize("amounts", [(1, 2), (1, 1)])
 def test_calls_of_one_response_with_one_id_have_their_own_approvals(db, amounts):
     """Only LangChain accepts such a response."""

@@ -17,7 +17,7 @@ Modules:
     scope                       the operations of one call of a workflow or of a step
     agenda                      orders messages and timers
     matcher, identities         the replay rules of format 4 (docs/reference/replay.md)
-    expected, revision          detect that unchanged code has left its record
+    expected, revision, waiters detect that unchanged code has left its record
     calls, keys, waits, agents  find the record of a call, a key, a wait and an agent's step
     branches, labels, exchanges distinguish parallel tasks and threads
     order, completions          the recorded order of outcomes, and of futures

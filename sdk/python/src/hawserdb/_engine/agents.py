@@ -16,7 +16,7 @@ import itertools
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from .journal import add_fields
+from .journal import add_fields, drop_fields
 from .labels import ANY, MAIN, UNNUMBERED, Branch
 from .operation import AgentCall, AgentStep, Operation
 from .records import AgentPlace, Records, is_keyless_call
@@ -35,6 +35,7 @@ class _Call:
     questions: list[str] = field(default_factory=list)  # the short names of its approvals
     uses: collections.Counter[str] = field(default_factory=collections.Counter)  # by step name
     is_free: bool = True
+    is_disowned: bool = False
     first_step: AgentStep | None = None  # in this execution
 
     @property
@@ -209,11 +210,15 @@ class Agents:
     def rivals(self, step: AgentStep, op: Operation) -> list[int]:
         """Return the numbers of the calls that a first step may have mixed up with its own."""
         call = self._bound[step.call]
-        is_own = call.label == self._branch_of(step.call).label != UNNUMBERED
         is_new = call.number not in self._recorded
-        if is_own or is_new or call.label == ANY or self.has_begun(step):
+        if is_new or call.label == ANY or self.has_begun(step):
             return []
         equal = self._by_request.get(_request_of(step, op), [])
+        if call.label == self._branch_of(step.call).label != UNNUMBERED:
+            own = self._records.get(call.keys.get(step.name, ""), {})
+            firsts = (self._records[each.keys[step.name]] for each in equal)
+            if call.is_disowned or not step.call.branch.is_displaced(own, firsts):
+                return []
         writers = {each.branch for each in equal}
         takers = self._requested.get(_request_of(step, op), ())
         return [each.number for each in equal] if len(writers) > 1 or len(takers) > 1 else []
@@ -225,6 +230,9 @@ class Agents:
                 del self._free[call.name, call.label][call]
                 self._free[call.name, ANY][call] = None
             self._relabel(call, ANY)
+            call.is_disowned = True
+            for key in call.keys.values():
+                drop_fields(self._scope.journal, key, "input")
 
     def settle(self, step: AgentStep) -> str:
         """Give a step's call the label of its present branch, and return the call's label."""

@@ -18,7 +18,7 @@ class Completions:
     def __init__(self, locations: Iterable[Location] = ()) -> None:
         self.ranks: dict[str, int] = {}
         self.is_shifted = False
-        """Whether a record has gone to another branch, so that names identify no future."""
+        """Whether a record has gone to another branch, so that positions identify no future."""
         for location in locations:
             self.ranks.update(location.get("collected", ()))
             self.is_shifted |= "shifted" in location
@@ -28,7 +28,7 @@ class Completions:
 
     def note(self, name: str) -> None:
         """Record that the future with a name is yielded next, unless it has a rank."""
-        if not (self.is_shifted or name in self.ranks):
+        if name not in self.ranks:
             self.ranks[name] = self._unstored[name] = self._next_rank
             self._next_rank += 1
 

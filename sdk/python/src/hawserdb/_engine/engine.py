@@ -18,6 +18,7 @@ from .program import Program
 from .records import Records, is_running
 from .revision import Revision
 from .scope import Scope, Shared, StepState
+from .waiters import note_waiter
 
 
 class Engine:
@@ -108,6 +109,8 @@ def _apply_to_scope(scope: Scope, event: Event) -> Command | None:
         case events.Asked():
             scope.shared.asked[event.question] = event
             scope.on_question(event)
+        case events.Waited():
+            note_waiter(scope.journal, event)
         case events.Idle():
             scope.count_quiet()
             if not scope.has_unmatched():

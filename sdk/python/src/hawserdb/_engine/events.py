@@ -75,9 +75,18 @@ class Excused(Event):
 
 
 @dataclass(slots=True)
-class Returned(Event):
-    """The workflow's function has returned. The engine may respond with the command Ask."""
+class Waited(Event):
+    """An open question has stopped a branch that was waiting for the asking branch."""
 
+    asked: Asked
+    waiter: Branch
+
+
+@dataclass(slots=True)
+class Returned(Event):
+    """A scope's function has returned. For a workflow, the engine may respond with an Ask."""
+
+    abandoned: frozenset[str] = frozenset()  # as in Branch
     is_allowed: bool = False  # a person has answered that command's question
 
 

@@ -3,15 +3,15 @@
 
 """Detects that branches may get each other's outcomes of equal operations.
 
-That can happen if a replay cannot distinguish the branches, or if a deploy has changed their
-labels. This is the third invariant of docs/reference/replay.md.
+That can happen if a replay cannot distinguish the branches, or if their labels or their order
+have changed. This is the third invariant of docs/reference/replay.md.
 """
 
 from __future__ import annotations
 
 import collections
 import functools
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 
 from .calls import identity_of_call
 from .labels import ANY, UNNUMBERED, label_of
@@ -74,15 +74,17 @@ class Exchanges:
                 groups[identity_of_call(record)[:-1]].records[key] = record
         return groups
 
+    def _equals_of(self, key: str) -> Iterator[StepRecord]:
+        """Yield the records of a record's group. Most replays never need the groups."""
+        yield from self._groups[_identity_of(key, self._records[key])].records.values()
+
     def ambiguous(self, key: str, op: Operation) -> list[str]:
         """Note that ``op`` takes a record, and return the records that it may be mixed up with."""
         record = self._records.get(key)
-        if (
-            not record
-            or "agent" in record
-            or op.kind is Kind.SLEEP
-            or op.branch.has_written(record)
-        ):
+        if not record or "agent" in record or op.kind is Kind.SLEEP:
+            return []
+        equals = self._equals_of(key)
+        if op.branch.has_written(record) and not op.branch.is_displaced(record, equals):
             return []
         if key in self.allowed or record.get("branch") == ANY:
             return []
@@ -92,7 +94,7 @@ class Exchanges:
         group = self._groups[identity]
         group.takers.add(op.branch.name)
         writers = group.writers
-        if op.branch.label == label_of(record):  # numbered branches keep their own records
+        if op.branch.label == label_of(record) == UNNUMBERED:  # other branches keep their records
             writers = {name for name in writers if name.startswith(UNNUMBERED)}
         has_several_branches = len(writers) > 1 or len(group.takers) > 1
         return [*group.records] if has_several_branches and group.has_different_outcomes else []

@@ -11,16 +11,26 @@ from __future__ import annotations
 
 import collections
 import functools
+import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from . import kinds
 from .commands import Ask
-from .journal import MAX_SHOWN, JournalView, add_fields, name_of_question, short_digest
+from .journal import MAX_SHOWN, JournalView, add_fields, is_answered, name_of_question, short_digest
 from .labels import ANY, MAIN, UNNUMBERED, Branch, label_of
 from .operation import Operation
 from .program import TaskView
-from .records import AgentPlace, Location, Records
+from .records import (
+    AgentPlace,
+    Location,
+    Records,
+    has_child,
+    has_message,
+    is_once,
+    is_optional,
+    was_cancelled,
+)
 from .revision import NO_REVISION
 from .scope import Scope, Shared, StepState
 from .state import AskedEntry, has_answer
@@ -32,11 +42,18 @@ class Missed(NamedTuple):
     name: str  # the record's key, or the question's text
     location: Location
     is_answer: bool = False
+    contains_answer: bool = False  # the record is a step that has asked a person
+    may_be_cached: bool = False  # a branch may skip the record on its way to a later one
+    waiters: Sequence[str] = ()  # as in AskedEntry
+
+    @property
+    def lineage(self) -> tuple[str, ...]:
+        """The labels of the branch that wrote the record, and of its ancestors."""
+        return self.location.get("branch", MAIN), *self.location.get("within", ())
 
     def keeper(self, caller: Branch) -> str:
         """Return the label of the branch that can still reach the record."""
-        lineage = self.location.get("branch", MAIN), *self.location.get("within", ())
-        return next((label for label in lineage if label in caller.running), MAIN)
+        return next((label for label in self.lineage if label in caller.running), MAIN)
 
 
 class Expected:
@@ -51,13 +68,43 @@ class Expected:
         self._newcomers: set[StepState] = set()  # the new operations that have not started
         # For each label, the number of those operations in that branch and its descendants.
         self._astray: collections.Counter[str] = collections.Counter()
-        self._steps: dict[str, Missed] = {}  # in the recorded order
+        self._steps = self._expected_steps(keys)  # in the recorded order
+        # The expected records of each branch and its descendants, including the reached ones.
+        self._by_branch: dict[str, dict[str, Missed]] = collections.defaultdict(dict)
+        for name, missed in (self._answers | self._steps).items():
+            for label in filter(None, missed.lineage):
+                self._by_branch[label][name] = missed
+
+    def _expected_steps(self, keys: Iterable[str]) -> dict[str, Missed]:
+        scope = self._scope
         is_retry = (scope.journal.step(scope.outer) or {}).get("failures") if scope.outer else 0
-        if is_retry or scope.journal.needs_cleanup:
-            return
-        for key in sorted(keys, key=self._positions.__getitem__):
-            if scope.shared.revision.has_reached(records[key]):
-                self._steps[key] = Missed(key, records[key])
+        if is_retry or scope.journal.needs_cleanup or not self._records:
+            return {}
+        askers = self._steps_with_answers()
+        steps = {}
+        for key in sorted({*keys, *askers}, key=self._positions.__getitem__):
+            record = self._records[key]
+            is_unique = key in askers or is_once(record) or has_child(record) or has_message(record)
+            if scope.shared.revision.has_reached(record):
+                steps[key] = Missed(
+                    key, record, contains_answer=key in askers, may_be_cached=not is_unique
+                )
+        return steps
+
+    def _steps_with_answers(self) -> set[str]:
+        """Return the keys of the steps inside of which a person has answered a question."""
+        scope = self._scope
+        found = set()
+        for asker, texts in scope.shared.recorded_questions.items():
+            key = asker
+            while key in scope.records and key not in self._records:
+                key = scope.records[key].get("in", "")
+            record = self._records.get(key)
+            if not record or was_cancelled(record) or is_optional(record):
+                continue
+            if any(is_answered(scope.journal, text) for text in texts.values()):
+                found.add(key)
+        return found
 
     @functools.cached_property
     def _keys_by_digest(self) -> dict[str, str]:
@@ -78,6 +125,13 @@ class Expected:
         self._steps.pop(name, None)
         self._answers.pop(name, None)
 
+    def is_late(self, name: str, caller: Branch) -> bool:
+        """Report whether a branch has stopped waiting for the answer that ``caller`` reaches."""
+        waiters = self._answers[name].waiters if name in self._answers else ()
+        return any(label in caller.ended for label in waiters) or any(
+            step.op.branch.name in waiters for step in self._newcomers
+        )
+
     def note_new(self, step: StepState) -> None:
         """Record that the workflow has reached an operation without a record."""
         if self:
@@ -96,13 +150,24 @@ class Expected:
 
     def before(self, step: StepState, tasks: TaskView | None) -> Iterator[Missed]:
         """Yield the records that the replay must reach before a new operation may start."""
-        for missed in self:
-            if not (_is_in_same_agent(missed, step) or self._may_overtake(step.op, missed, tasks)):
+        abandoned = self._records_of(step.op.branch.abandoned)
+        yield from abandoned.values()
+        for name, missed in itertools.chain(self._answers.items(), self._steps.items()):
+            if name in abandoned or _is_in_same_agent(missed, step):
+                continue
+            if not self._may_overtake(step.op, missed, tasks):
                 yield missed
+
+    def _records_of(self, abandoned: Iterable[str]) -> dict[str, Missed]:
+        """Return the expected records of the pool calls whose results a timeout has discarded."""
+        found: dict[str, Missed] = {}
+        for label in sorted(abandoned):
+            found |= self._by_branch.get(label, {})
+        return found
 
     def _may_overtake(self, op: Operation, missed: Missed, tasks: TaskView | None) -> bool:
         """Report whether a record's branch may be delayed, for example by a semaphore."""
-        if not tasks:
+        if not tasks or op.branch.name in missed.waiters:
             return False
         if label_of(missed.location) in (UNNUMBERED, ANY):
             return bool(op.blocks) or (op.is_side and tasks.has_lock_waiters)
@@ -117,16 +182,24 @@ class Expected:
         is_own_descendant = op.branch.name in (*missed.location.get("within", ()), MAIN)
         return not (tasks.is_blocked or is_own_descendant)
 
-    def before_return(self) -> list[Missed]:
+    def before_return(self, abandoned: Iterable[str]) -> list[Missed]:
         """Return the records that the replay must reach before the workflow may succeed.
 
         A workflow may return while its background tasks have yet to replay their steps.
         """
-        return [each for each in self if each.is_answer or label_of(each.location) == MAIN]
+        missed = self._answers | self._steps | self._records_of(abandoned)
+        return [
+            each
+            for each in missed.values()
+            if each.is_answer or each.contains_answer or label_of(each.location) == MAIN
+        ]
 
     def rejoin_at_record(self, key: str, caller: Branch) -> None:
         """Stop expecting the steps that a branch has skipped on its way to a record."""
-        if not (self._steps and key in self._records):
+        if key not in self._records:
+            return
+        self._rejoin_after_timeouts(caller)
+        if not self._steps:
             return
         record = self._records[key]
         self._rejoin(record.get("branch", MAIN), key, caller)
@@ -135,8 +208,18 @@ class Expected:
 
     def rejoin_at_question(self, entry: AskedEntry, caller: Branch) -> None:
         """Stop expecting the steps that a branch has skipped on its way to a recorded question."""
+        self._rejoin_after_timeouts(caller)
         if self._steps:
             self._rejoin_after(entry, entry.get("branch", MAIN), caller)
+
+    def _rejoin_after_timeouts(self, caller: Branch) -> None:
+        for name, missed in self._records_of(caller.abandoned).items():
+            if missed.may_be_cached:
+                self._allow_timeout(name, missed)
+
+    def _allow_timeout(self, name: str, missed: Missed) -> None:
+        for label in missed.lineage:
+            self._by_branch[label].pop(name, None)
 
     def _rejoin_after(self, location: Location, follower: str, caller: Branch) -> None:
         if anchor := self._keys_by_digest.get(location.get("anchor", "")):
@@ -150,7 +233,8 @@ class Expected:
         for key, missed in self._steps.items():
             if self._positions[key] > self._positions[last_key]:
                 break
-            if label in (missed.location.get("branch"), missed.keeper(caller)):
+            is_in_branch = label in (missed.location.get("branch"), missed.keeper(caller))
+            if is_in_branch and missed.may_be_cached:
                 skipped.append(key)
         for key in skipped:
             del self._steps[key]
@@ -164,6 +248,7 @@ class Expected:
         for each in missed:
             name = name_of_question(each.name) if each.is_answer else each.name
             self.discard(name)
+            self._allow_timeout(name, each)
             waive(self._scope.journal, name)
 
 
@@ -195,7 +280,7 @@ def missed_answers(shared: Shared, outer: str) -> dict[str, Missed]:
         entry = journal.about["asked"][name]
         is_missed = text not in shared.asked and has_answer(journal.questions.get(text, {}))
         if is_missed and shared.revision.has_reached(entry) and not journal.needs_cleanup:
-            found[name] = Missed(text, entry, is_answer=True)
+            found[name] = Missed(text, entry, is_answer=True, waiters=entry.get("waiters", ()))
     return found
 
 

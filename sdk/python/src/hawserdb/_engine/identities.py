@@ -127,6 +127,9 @@ class Identities:
             base, op.previous, op.branch, is_side=op.is_side, is_wait=op.is_wait
         )
         set_follows(base, op.branch.follows)
+        owner = op.agent.call.branch if op.agent else op.branch
+        if owner.input:
+            base["input"] = owner.input
         if self._is_replay:
             self.calls.note_reached(op)
         if op.is_wait:

@@ -10,7 +10,7 @@ position in the input of ``gather``. Records and questions store the label in th
 from __future__ import annotations
 
 import collections
-from collections.abc import Container, Hashable
+from collections.abc import Container, Hashable, Iterable
 from typing import NamedTuple
 
 from .records import Location, is_on_side_branch
@@ -32,6 +32,9 @@ class Branch(NamedTuple):
     ended: Container[str] = ()  # the labels of those tasks and threads that have ended
     within: tuple[str, ...] = ()  # as in Location.within
     follows: str = ""  # the key of the scope's last outcome when this task or thread was started
+    input: str = ""  # as in Location.input
+    # The labels of the pool calls without whose results this branch continues after a timeout.
+    abandoned: frozenset[str] = frozenset()
 
     @property
     def label(self) -> str:
@@ -46,6 +49,15 @@ class Branch(NamedTuple):
     def has_written(self, location: Location) -> bool:
         """Report whether it is certain that this task or thread has written a record."""
         return self.label == label_of(location) != UNNUMBERED
+
+    def is_displaced(self, location: Location, equals: Iterable[Location]) -> bool:
+        """Report whether this branch's input belongs to one of ``equals``, and not to a record.
+
+        The record is then another item's, even if it has the label of this branch.
+        """
+        if not self.input or location.get("input", self.input) == self.input:
+            return False
+        return any(each.get("input") == self.input for each in equals)
 
     def must_relabel(self, location: Location) -> bool:
         """Report whether a record that this task or thread uses must be updated with its label."""

@@ -24,6 +24,7 @@ from .journal import (
     KEEP_OR_AGAIN,
     MAX_SHOWN,
     add_fields,
+    drop_fields,
     in_doubt,
     is_answered,
     name_of_question,
@@ -54,6 +55,7 @@ from .records import (
 )
 from .scope import Scope, Shared, StepState, ask_to_continue, ask_to_keep
 from .state import AskedEntry
+from .waiters import has_same_asker
 
 
 class Awaited(NamedTuple):
@@ -151,30 +153,43 @@ class Matcher(Scope):
             if asked.agent:
                 entry["agent"] = self.place_of_approval(asked.agent)
                 self._expected.supersede(entry["agent"])
+            elif asked.branch.input:
+                entry["input"] = asked.branch.input
             if self.outer:
                 entry["step"] = self.outer
             if not self._expected.is_missed_by(asked.branch):
                 set_follows(entry, self.last_ended)
             self.journal.note_asked(name, {**entry, **self._stamp(entry, asked.modules)})
         else:
-            self._expected.discard(name)
-            self._expected.rejoin_at_question(recorded, asked.branch)
-            self.completions.note_taker(recorded, asked.branch, asked.agent)
-            fields = self._stamp(recorded, asked.modules)
-            if asked.branch.must_relabel(recorded):
-                fields["branch"] = asked.branch.name
-            if not fields.items() <= recorded.items():
-                self.journal.note_asked(name, {**recorded, **fields})
+            self._replay_question(name, recorded, asked)
         self.reach(name, lead, is_handler=asked.is_handler)
         branches.advance(asked.previous, name, self.journal.about["asked"][name], is_anchor=True)
         self._advance()
+
+    def _replay_question(self, name: str, recorded: AskedEntry, asked: Asked) -> None:
+        is_same = self.shared.revision.has_reached(recorded) and has_same_asker(recorded, asked)
+        if not (is_same and self._expected.is_late(name, asked.branch)):
+            self._expected.discard(name)
+        self._expected.rejoin_at_question(recorded, asked.branch)
+        self.completions.note_taker(recorded, asked.branch, asked.agent)
+        fields: AskedEntry = {**recorded, **self._stamp(recorded, asked.modules)}
+        if asked.branch.must_relabel(recorded):
+            fields["branch"] = asked.branch.name
+        if "waiters" in recorded and not is_same:
+            fields["waiters"] = []
+        if fields != recorded:
+            self.journal.note_asked(name, fields)
 
     def _stamp(self, location: Location, modules: Collection[str]) -> Location:
         """Return the fields that record the code and the futures that have led to a location."""
         return self.shared.revision.stamp(location, modules) | self.completions.stamp(location)
 
     def on_return(self, returned: Returned) -> Ask | None:
-        missed = self._expected.before_return()
+        missed = self._expected.before_return(returned.abandoned)
+        if self.outer:  # the outer step asks, once its outcome is saved
+            answers = [each.name for each in missed if each.is_answer or each.contains_answer]
+            self.shared.skipped[self.outer] = answers
+            return None
         if missed and not returned.is_allowed:
             names = [each.name for each in missed]
             return divergence_question(self.journal, "the end of the workflow", names)
@@ -539,6 +554,7 @@ class Matcher(Scope):
             self._exchanges.allowed.update(keys)
         yield ask_to_continue(question)
         for key in keys:
+            drop_fields(self.journal, key, "input")
             label = label_of(self.journal.step(key) or {})
             if key == step.key or not (
                 label in step.op.branch.running or label in step.op.branch.ended

@@ -64,7 +64,9 @@ class Repeats:
         Return an empty string if the answers are all equal, or if a person has allowed it.
         """
         entry = self._entries.get(self._next_number(branch))
-        if entry is None or branch.has_written(entry) or entry.get("branch") == ANY:
+        if entry is None or entry.get("branch") == ANY:
+            return ""
+        if branch.has_written(entry) and not branch.is_displaced(entry, self._entries.values()):
             return ""
         self._takers.add(branch.name)
         writers = [each.get("branch", MAIN) for each in self._entries.values()]
@@ -78,12 +80,12 @@ class Repeats:
             return question
         self._journal.forget(question)
         for number, each in self._entries.items():
-            if label_of(each) == UNNUMBERED or (
-                number in self._free and label_of(each) not in branch.running
-            ):
-                self._journal.note_asked(
-                    name_of_question(self._stored_text(number)), {"branch": ANY}
-                )
+            name = name_of_question(self._stored_text(number))
+            has_no_owner = number in self._free and label_of(each) not in branch.running
+            if has_no_owner or label_of(each) == UNNUMBERED:
+                self._journal.note_asked(name, {"branch": ANY})
+            if "input" in each:
+                self._journal.note_asked(name, {"input": ""})
         self._entries.clear()
         return ""
 

@@ -57,11 +57,12 @@ class Location(TypedDict, total=False):
     # A digest of the key of the last outcome before a question, or before the start of the branch
     # of an operation. It is absent if it equals the anchor.
     follows: str
+    input: str  # a digest of the arguments with which that branch and its ancestors were started
     agent: AgentPlace
     revision: int  # the last revision of the code that has reached this position; absent for 0
     sources: Sources  # the files that have first called an operation here
     collected: dict[str, int]  # the ranks of the futures that as_completed has yielded up to here
-    shifted: bool  # the scope's ranks are invalid, because a record has gone to another branch
+    shifted: bool  # ranks by position are invalid, because a record has gone to another branch
 
 
 class ErrorRecord(TypedDict, total=False):
@@ -187,7 +188,7 @@ Field = Literal[
     "attached", "cancelled", "unseen", "after", "at", "timers", "optional", "bypassed", "lent",
     "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children",
     "equal_request", "within", "follows", "revision", "sources", "collected", "skipped", "agent",
-    "shifted",
+    "shifted", "input",
 ]  # fmt: skip
 
 Records = Mapping[str, StepRecord]

@@ -51,6 +51,8 @@ class Shared:
     cancelled: set[str] = field(default_factory=set)
     # The questions that the workflow has reached, by their texts.
     asked: dict[str, Asked] = field(default_factory=dict)
+    # For each step whose function has just returned, the answers that the function has missed.
+    skipped: dict[str, list[str]] = field(default_factory=dict)
     # The paused steps that Scope.wake has woken. The engine resumes them after the current event.
     woken: collections.deque[StepState] = field(default_factory=collections.deque)
     count: int = 0  # the number of operations that the workflow has reached

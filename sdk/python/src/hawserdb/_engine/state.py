@@ -39,6 +39,7 @@ class AskedEntry(Location, total=False):
     until: float  # the deadline of a withdrawn question, in case the workflow asks it again
     call: str  # the digest of a tool call, if the question asks for the approval of that call
     repeats: int  # how often the run had used that tool call's key before the question
+    waiters: list[str]  # the labels of the other branches that have waited for the answer
 
 
 class StoredTrace(TypedDict, total=False):

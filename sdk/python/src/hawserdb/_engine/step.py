@@ -410,11 +410,18 @@ def ended(step: StepState, outcome: StepRecord, began: StepRecord | None = None)
         record["failures"] = began["failures"]
     if step.op.once and has_failed(outcome):
         record["once"] = True
-    if began and has_result(outcome) and (missed := missed_answers(step.scope.shared, step.key)):
-        record["skipped"] = [each.name for each in missed.values()]
+    if began and has_result(outcome) and (skipped := _skipped_answers(step)):
+        record["skipped"] = skipped
     if began and has_lost_result(outcome):
         return began | record
     return record
+
+
+def _skipped_answers(step: StepState) -> list[str]:
+    """Return the answers that a step's function has missed. It may have opened no scope."""
+    shared = step.scope.shared
+    unreached = [each.name for each in missed_answers(shared, step.key).values()]
+    return shared.skipped.pop(step.key, None) or unreached
 
 
 def _after(step: StepState) -> StepRecord:

@@ -19,7 +19,7 @@ from .._base.errors import Invalid
 from .._client.aio import _throttle
 from .._codec.values import printable
 from .._engine import kinds
-from .._engine.events import Asked
+from .._engine.events import Asked, Waited
 from .._engine.journal import is_answered, name_of_question
 from .._engine.labels import UNNUMBERED
 from .._engine.operation import AgentStep, Deadline, Kind
@@ -289,6 +289,10 @@ class Run:
             return execution.ask(
                 kinds.PROGRAM, question, choices, deadline=deadline, default=default
             )
+        except Stopped as stop:
+            stops = execution.labels_of_caller().stops
+            stops[stop] = lambda waiter: execution.replay.feed(scope, Waited(asked, waiter))
+            raise
         finally:
             if execution.journal.streams_questions and question in execution.journal.questions:
                 offered = [

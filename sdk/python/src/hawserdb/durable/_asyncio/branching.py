@@ -19,13 +19,15 @@ import queue
 import sys
 import threading
 import types
-from collections.abc import Awaitable, Callable, Iterable, Iterator, KeysView, Set
+from collections.abc import Awaitable, Callable, Iterable, Iterator, KeysView, Sequence, Set
 from typing import Any, NamedTuple, Protocol
 
 from ..._engine.labels import MAIN
 from .._concurrency.tasks import branch_of_caller
 from .._driver.branch_labels import BranchLabels, task_or_thread
 from .._driver.execution import Attempt, Execution, inside, setting
+from .._driver.inputs import arguments_of
+from . import queues, timeouts
 from .completions import SortedTasks, Sorter
 
 
@@ -55,6 +57,7 @@ _DRIVER_TASKS = ("Step.work", "AsyncStep._await_call")
 
 _original_as_completed: Callable[..., Any] = asyncio.as_completed
 _original_futures_as_completed: Callable[..., Any] = concurrent.futures.as_completed
+_original_wait: Callable[..., Any] = concurrent.futures.wait
 
 
 class _Parent(NamedTuple):
@@ -64,9 +67,9 @@ class _Parent(NamedTuple):
     label: str
     follows: str  # the key of the last outcome in its scope
 
-    def begin(self, function: str) -> str:
+    def begin(self, function: str, arguments: Sequence[object]) -> str:
         """Return the label for a new task or pool call of ``function``."""
-        return self.labels.begin(self.label, function, self.follows)
+        return self.labels.begin(self.label, function, self.follows, arguments)
 
 
 def context_of_run() -> contextvars.Context | None:
@@ -77,8 +80,8 @@ def context_of_run() -> contextvars.Context | None:
 def install(function: Callable[..., Any]) -> None:
     """Patch the standard library's task and thread starters. Called for each workflow and step.
 
-    The module of ``function`` may already have imported the original ``as_completed``, so replace
-    that name in the module too.
+    The module of ``function`` may already have imported the originals, so replace those names
+    in the module too.
     """
     _wrap_standard_library()
     names = getattr(inspect.unwrap(function), "__globals__", {})
@@ -86,6 +89,10 @@ def install(function: Callable[..., Any]) -> None:
         names["as_completed"] = _as_completed
     elif names.get("as_completed") is _original_futures_as_completed:
         names["as_completed"] = _futures_as_completed
+    if names.get("wait") is _original_wait:
+        names["wait"] = concurrent.futures.wait
+    if names.get("SimpleQueue") is queues.OriginalSimpleQueue:
+        names["SimpleQueue"] = queue.SimpleQueue
 
 
 @functools.cache
@@ -94,7 +101,11 @@ def _wrap_standard_library() -> None:
     wrap_create_task(asyncio.BaseEventLoop)
     asyncio.as_completed = asyncio.tasks.as_completed = _as_completed
     concurrent.futures.as_completed = _futures_as_completed
-    _wrap_queue()
+    concurrent.futures.wait = timeouts.wrap_wait(concurrent.futures.wait, _caller)
+    future: Any = concurrent.futures.Future
+    future.result = timeouts.wrap_getter(future.result, _caller)
+    future.exception = timeouts.wrap_getter(future.exception, _caller)
+    queues.wrap_queues(_note_item)
 
 
 def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None:
@@ -109,6 +120,14 @@ def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None
     if attempt and attempt.execution is execution and attempt not in execution.attempts:
         return None  # a task that has outlived its step
     return attempt if attempt and attempt.execution is execution else execution
+
+
+def _caller() -> tuple[BranchLabels, str] | None:
+    """Return the labels of the current scope and the caller's own label, or None outside of one."""
+    scope = _scope_in(context_of_run())
+    if not scope:
+        return None
+    return scope.labels, scope.labels.of_caller(is_side=branch_of_caller() != scope.branch)
 
 
 def _parent_in(context: contextvars.Context | None) -> _Parent | None:
@@ -149,7 +168,9 @@ def wrap_create_task(loop_class: Any) -> None:
         # wait_for starts a task only before Python 3.12. That task shares its parent's label, so
         # that a run has the same labels after an upgrade of Python.
         has_own_label = is_ordered and starter != "wait_for"
-        label = parent.begin(getattr(coro, "__name__", "")) if has_own_label else parent.label
+        label = parent.label
+        if has_own_label:
+            label = parent.begin(getattr(coro, "__name__", ""), arguments_of(coro))
         if loop_class is asyncio.BaseEventLoop:
             task = create_task(loop, coro, *args, **kwargs)
         else:
@@ -160,7 +181,10 @@ def wrap_create_task(loop_class: Any) -> None:
             return task
         parent.labels.by_caller[task] = label
         if label != parent.label:
-            task.add_done_callback(lambda _: parent.labels.end(label))
+            # Task.exception() would suppress asyncio's log of an error that nothing retrieves.
+            task.add_done_callback(
+                lambda done: parent.labels.end(label, getattr(done, "_exception", None))
+            )
         return task
 
     with contextlib.suppress(TypeError):
@@ -210,14 +234,14 @@ def _sorter_of(futures: list[Any], scope: Attempt | Execution, *, has_order: boo
     labels = scope.labels
     execution = scope.execution if isinstance(scope, Attempt) else scope
     steps = execution.scope_of(scope) if isinstance(scope, Attempt) else execution.replay.root
+    parent = _parent_in(context_of_run())
     names: dict[Any, str] = {}
     if all(future in labels.by_caller for future in futures):
         names = {future: labels.by_caller[future] for future in futures}
-    elif has_order and (parent := _parent_in(context_of_run())):
-        call = parent.begin(f"(as_completed {steps.shared.revision.number})")
-        labels.end(call)
+    elif has_order and parent:
+        call = labels.number(parent.label, f"(as_completed {steps.shared.revision.number})")
         names = {future: f"{call}.{position}" for position, future in enumerate(futures)}
-    return Sorter(names, steps.completions, execution)
+    return Sorter(names, steps.completions, execution, labels, parent.label if parent else None)
 
 
 def _has_order(futures: Iterable[Any]) -> bool:
@@ -257,33 +281,29 @@ def _sorted_futures(fs: Any, timeout: float | None, scope: Attempt | Execution) 
     futures = [*dict.fromkeys(fs)]
     sorter = _sorter_of(futures, scope, has_order=_has_order(fs))
     finished = _original_futures_as_completed(futures, timeout)
+    pending = set(futures)
     del fs, futures  # like the original, keep no yielded future alive
-    for each in finished:
-        for future in sorter.release(each):
-            with _without_position(scope.labels):
-                yield future
+    try:
+        for each in finished:
+            for future in sorter.release(each):
+                pending.remove(future)
+                with _without_position(scope.labels):
+                    yield future
+    except concurrent.futures.TimeoutError:
+        timeouts.note_wait(_caller, pending, has_timed_out=True)
+        raise
 
 
-def _wrap_queue() -> None:
-    """Wrap ``Queue.get``, so that a pool's thread gets a new temporary label with each item.
+def _note_item() -> None:
+    """Give a pool's thread a new temporary label, because it has taken an item from a queue.
 
     The thread's own label cannot identify the steps that it calls for an item, because a replay may
     hand the item to another thread.
     """
-    get: Callable[..., Any] = queue.Queue.get
-
-    @functools.wraps(get)
-    def get_in_run(self: Any, *args: Any, **kwargs: Any) -> Any:
-        item = get(self, *args, **kwargs)
-        # urllib3 pools its connections in a LifoQueue, and a connection is no item of work.
-        scope = None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())
-        if scope:
-            thread = threading.current_thread()
-            if thread in scope.labels.by_caller:
-                scope.labels.unordered[thread] = scope.labels.new_unnumbered()
-        return item
-
-    queue.Queue.get = get_in_run  # type: ignore[method-assign]
+    if scope := _scope_in(context_of_run()):
+        thread = threading.current_thread()
+        if thread in scope.labels.by_caller:
+            scope.labels.unordered[thread] = scope.labels.new_unnumbered()
 
 
 def _wrap_submit() -> None:
@@ -300,7 +320,7 @@ def _wrap_submit() -> None:
         if not context or _has_own_interpreters(pool):
             return submit(pool, function, *args, **kwargs)
         parent = _parent_in(context)
-        label = parent.begin(_name_of_call(function, args)) if parent else ""
+        label = parent.begin(*_unwrap_call(function, (*args, kwargs))) if parent else ""
 
         def call_in_run() -> Any:
             thread = threading.current_thread()
@@ -309,6 +329,10 @@ def _wrap_submit() -> None:
             try:
                 with setting(_submitted_by, context):
                     return function(*args, **kwargs)
+            except BaseException as error:
+                if parent:
+                    parent.labels.note_error(label, error)
+                raise
             finally:
                 labels.pop(thread, None)
                 if parent:
@@ -319,6 +343,7 @@ def _wrap_submit() -> None:
         future = submit(pool, call_in_run)
         if parent:
             parent.labels.by_caller[future] = label
+            timeouts.watch(future)
             future.add_done_callback(lambda _: parent.labels.end(label))
         return future
 
@@ -331,13 +356,13 @@ def _has_own_interpreters(pool: object) -> bool:
     return isinstance(pool, getattr(module, "InterpreterPoolExecutor", ()))
 
 
-def _name_of_call(function: Any, args: tuple[Any, ...]) -> str:
-    """Return the name of a function that is submitted to a pool.
+def _unwrap_call(function: Any, args: tuple[Any, ...]) -> tuple[str, tuple[Any, ...]]:
+    """Return the name and the arguments of a function that is submitted to a pool.
 
     ``asyncio.to_thread`` submits ``Context.run``, with the real function as its first argument.
     """
     if isinstance(function, functools.partial):
-        return _name_of_call(function.func, (*function.args, *args))
+        return _unwrap_call(function.func, (*function.args, *args, function.keywords))
     if args and isinstance(getattr(function, "__self__", None), contextvars.Context):
-        return _name_of_call(args[0], args[1:])
-    return str(getattr(function, "__name__", ""))
+        return _unwrap_call(args[0], args[1:])
+    return str(getattr(function, "__name__", "")), args

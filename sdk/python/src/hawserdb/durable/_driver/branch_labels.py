@@ -16,7 +16,7 @@ import functools
 import itertools
 import threading
 import weakref
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import NamedTuple
 
 from ..._engine.journal import short_digest
@@ -25,6 +25,8 @@ from ..._engine.operation import AgentCall, AgentStep
 from .._journal.claim import log
 from .._journal.functions import place_of_caller
 from .._journal.sources import CallSite, call_site
+from ..stopped import Stopped
+from .inputs import digest_of_input
 
 ambiguity_listeners: set[Callable[[str], object]] = set()
 """Callbacks that receive each warning about code that a replay cannot follow."""
@@ -42,6 +44,7 @@ class _Start(NamedTuple):
     within: tuple[str, ...] = ()  # as in Branch
     follows: str = ""  # as in Branch
     site: CallSite = CallSite()
+    input: str = ""  # as in Branch
 
 
 _UNKNOWN_START = _Start()
@@ -68,7 +71,11 @@ class BranchLabels:
         """
         self.ended: set[str] = set()
         """The labels of the branches that have ended."""
+        self.stops = weakref.WeakKeyDictionary[Stopped, Callable[[Branch], object]]()
+        """For the exception of each open question, a callback for the branches that it ends."""
         self._starts: dict[str, _Start] = {}
+        self._abandoned: dict[str, frozenset[str]] = {}  # Branch.abandoned, by label
+        self._abandoning = threading.Lock()
         self._sizes: collections.Counter[str] = collections.Counter()  # branches begun per group
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
@@ -82,28 +89,58 @@ class BranchLabels:
         """Report whether the task or thread with this label has started and not yet ended."""
         return label in self._running
 
-    def begin(self, parent: str, function: str, follows: str) -> str:
+    def number(self, parent: str, function: str) -> str:
+        """Return the next label in the group of a parent and a function."""
+        group = _group_of(parent, function)
+        label = f"{group}.{self._sizes[group]}"
+        self._sizes[group] += 1
+        return label
+
+    def begin(self, parent: str, function: str, follows: str, arguments: Sequence[object]) -> str:
         """Return the label for a new task or pool call of ``function``, started by ``parent``.
 
         ``follows`` is the key of the last outcome in the scope.
         """
-        group = _group_of(parent, function)
-        label = f"{group}.{self._sizes[group]}"
-        self._sizes[group] += 1
+        label = self.number(parent, function)
         within = (parent, *self._starts[parent].within[1 - MAX_ANCESTORS :]) if parent else ()
-        self._starts[label] = _Start(within, follows, self.call_site(parent))
+        digest = digest_of_input(self._starts.get(parent, _UNKNOWN_START).input, arguments)
+        self._starts[label] = _Start(within, follows, self.call_site(parent), digest)
+        self.abandon(label, self._abandoned.get(parent, ()))
         self._running.add(label)
         return label
 
-    def end(self, label: str) -> None:
+    def end(self, label: str, error: BaseException | None = None) -> None:
         """Record that the task or thread pool call with this label has ended."""
+        self.note_error(label, error)
+        if abandoned := self._abandoned.pop(label, None):  # the parent gets this branch's result
+            self.abandon(self.branch(label).lineage[1], abandoned)
         self._running.discard(label)
         self.ended.add(label)
+
+    def note_error(self, label: str, error: BaseException | None) -> None:
+        """Record the exception, if any, with which the function of a branch has ended."""
+        if isinstance(error, Stopped) and (callback := self.stops.get(error)):
+            callback(self.branch(label))
+
+    def abandon(self, label: str, calls: Iterable[str]) -> None:
+        """Record that a branch continues without the results of the pool calls with some labels."""
+        if added := frozenset(calls):
+            with self._abandoning:
+                self._abandoned[label] = added.union(self._abandoned.get(label, ()))
+
+    def collect(self, calls: Iterable[str]) -> None:
+        """Record that a wait for the pool calls with some labels has ended in time."""
+        if self._abandoned:
+            collected = frozenset(calls)
+            with self._abandoning:
+                for label, abandoned in self._abandoned.copy().items():
+                    self._abandoned[label] = abandoned - collected
 
     def branch(self, label: str) -> Branch:
         """Describe the task or thread with a label for the replay engine."""
         start = self._starts.get(label, _UNKNOWN_START)
-        return Branch(label, self, self.ended, start.within, start.follows)
+        abandoned = self._abandoned.get(label, frozenset())
+        return Branch(label, self, self.ended, start.within, start.follows, start.input, abandoned)
 
     def call_site(self, label: str) -> CallSite:
         """Return the code that has led the current task or thread, which has a label, here."""

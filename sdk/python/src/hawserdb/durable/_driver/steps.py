@@ -26,7 +26,7 @@ from ..._base.tracing import ExecutionTrace
 from ..._codec.values import printable
 from ..._engine import commands, events, kinds
 from ..._engine.journal import in_doubt
-from ..._engine.labels import UNNUMBERED
+from ..._engine.labels import MAIN, UNNUMBERED
 from ..._engine.operation import AgentStep, Deadline, Kind, Operation, Origin, Spelling
 from ..._engine.records import StepRecord, has_due_time, has_result
 from ..._engine.scope import StepState
@@ -475,7 +475,11 @@ class Step:
         attempt = self._attempt
         error = ended[1] if isinstance(ended, tuple) else None
         if attempt.scope and error is not None:
+            attempt.labels.note_error(MAIN, error)
             execution.forget_cancellations(error, attempt.scope)
+        elif attempt.scope and isinstance(ended, tuple):
+            abandoned = attempt.labels.branch(MAIN).abandoned
+            execution.replay.feed(attempt.scope, events.Returned(abandoned))
         if ended is None:
             return None
         if isinstance(ended, Future):  # the call has timed out, and may continue

@@ -15,6 +15,7 @@ from typing import Any
 
 from ..._engine import commands, events, kinds
 from ..._engine.journal import MAX_SHOWN
+from ..._engine.labels import MAIN
 from .._asyncio.branching import active_run
 from .._asyncio.loops import LoopRunner
 from .._concurrency.futures import fire
@@ -92,9 +93,10 @@ def _checked(run: Run, result: Any) -> Any:
     if execution.journal.needs_cleanup or execution.ending.is_stopped:
         raise Stopped
     replay = execution.replay
-    if isinstance(ask := replay.feed(replay.root, events.Returned()), commands.Ask):
+    abandoned = execution.labels.branch(MAIN).abandoned
+    if isinstance(ask := replay.feed(replay.root, events.Returned(abandoned)), commands.Ask):
         execution.ask_for_engine(ask)
-        replay.feed(replay.root, events.Returned(is_allowed=True))
+        replay.feed(replay.root, events.Returned(abandoned, is_allowed=True))
     return result
 
 
@@ -141,6 +143,9 @@ def _ending(execution: Execution) -> Iterator[None]:
     execution.branch = branch_of_caller()
     try:
         yield
+    except Stopped as stop:
+        execution.labels.note_error(MAIN, stop)
+        raise
     finally:
         execution.ending.has_ended = not execution.ending.is_stopped
         fire(execution.closed)
