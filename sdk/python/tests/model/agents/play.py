@@ -62,7 +62,7 @@ class Player:
         self._has_child, self._worker = False, 0
         self._executions = 0
         self._script: dict[str, Any] = {}
-        self._reference = Reference({"turns": []}, self._rules, repeats_refusals=False)
+        self._reference = Reference({"turns": []}, self._rules)
         self._plain: Transcript | None = None
         self._plain_outputs: list[str] | None = None
         self._kills: set[object] = set()  # the calls and requests that have killed a worker
@@ -75,9 +75,7 @@ class Player:
         stage, script = self._stage, run["script"] | {"kinds": self._plan.get("kinds", {})}
         with stage.lock:
             self._script, self._kills, self._plain, self._plain_outputs = script, set(), None, None
-            self._reference = Reference(
-                script, self._rules, repeats_refusals=self._framework != "openai"
-            )
+            self._reference = Reference(script, self._rules)
         stage.note(f"start {run_id}")
         self._apply({"deploy": 0, "budget": 0} | run["start"])
         seen = self._executions

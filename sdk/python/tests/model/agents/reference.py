@@ -103,9 +103,9 @@ class Reference(Transcript):
     Each method raises a violation for an event that must not happen.
     """
 
-    def __init__(self, script: dict[str, Any], rules: Rules, *, repeats_refusals: bool) -> None:
+    def __init__(self, script: dict[str, Any], rules: Rules) -> None:
         super().__init__(script)
-        self._rules, self._repeats_refusals = rules, repeats_refusals
+        self._rules = rules
         self._requests = collections.Counter[tuple[str, int]]()
 
     def on_begin(self) -> None:
@@ -131,12 +131,6 @@ class Reference(Transcript):
                     True,
                     call.may_ask or self._rules.demand_approval(call.spec),
                 )
-                if (
-                    self._repeats_refusals
-                    and name == "second"
-                    and self.calls["first", call.spec["id"]].answer == "no"
-                ):
-                    call.answer = "no"
             elif call.owner == name and call.turn < turn:
                 call.is_unsaved = False
         for call in self.current():
