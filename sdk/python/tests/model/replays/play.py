@@ -35,7 +35,7 @@ def play(plan: Plan, stage: Stage) -> None:
         player.worker.terminate()
         player.worker.wait(120)
         stage.note(f"deploy: {plan['deploy']}")
-        player.is_renamed = plan["deploy"] == "rename"
+        player.is_deployed = True
         player.worker = player.start("v1")
     stage.until(player.answer, EXTRA_TIME)
 
@@ -44,7 +44,7 @@ class Player:
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self.stage = stage
         self.seed = plan["seed"]
-        self.is_renamed = False
+        self.is_deployed = False
         self.open = {f"run{number}": run["blocks"] for number, run in enumerate(plan["runs"])}
         self.executions = collections.Counter[str]()
         self.values: dict[str, Any] = {}
@@ -129,9 +129,9 @@ class Player:
         needs_labels = blocks and (
             blocks[0]["kind"] in ("tickets", "collect") or "equal" in blocks[0]
         )
-        if not (is_unpredictable or (self.is_renamed and needs_labels)):
+        if not (is_unpredictable or (self.is_deployed and needs_labels)):
             raise Violation(Invariant.QUESTIONS, "needless", f"{run} asks: {question}")
-        self.stage.count("questions after a deploy" if self.is_renamed else "divergences")
+        self.stage.count("questions after a deploy" if self.is_deployed else "divergences")
 
     def check_agents(self, run: str, blocks: list[dict[str, Any]]) -> None:
         """Check that each tool call had its own approval, and gave its result to its own agent."""

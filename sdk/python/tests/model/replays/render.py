@@ -12,7 +12,7 @@ from model.plans import Plan
 from model.replays.grammar import WIDTH, Block
 
 HEAD = """\
-import asyncio, queue, time, uuid
+import asyncio, contextvars, queue, threading, time, uuid
 from concurrent import futures
 from hawserdb import durable
 from model.replays import probe
@@ -25,6 +25,10 @@ def new_key(block):
 def fetch(block, item):
     time.sleep(0.1 * item)
     return item
+
+@durable.step
+def book(order, variant):
+    probe.pay(order)
 
 @durable.workflow(name="booking")
 def booking(run, order, variant):
@@ -59,6 +63,56 @@ USES = {
     "book_in_child": 'await run.call(booking, "$id", value)',
     "guard": GUARD % 'await run.ask("Pay $id")',
     "guard_in_task": GUARD % 'await asyncio.create_task(run.ask("Pay $id"))',
+    "guard_in_step": GUARD % 'await run.step("guard $id", run.ask, "Pay $id")',
+}
+IS_FIRST = 'is_first = at.execution == at.first_execution_of("$id")'
+REPLACE = """
+if is_first:
+    %s
+await run.ask("Next: inside $id")
+if not is_first:
+    %s
+"""
+STYLES = {
+    "once": 'await run.step(f"book $id {is_first}", probe.pay, "$id", is_first, once=is_first)',
+    "decorated": 'book("$id", is_first)',
+    "equal": 'await run.step(f"book $id {is_first}", probe.pay, "$id")',
+    "child": 'await run.call(booking, "$id", is_first)',
+}
+TIMEOUT = """
+gate, limit = threading.Event(), None if is_first else 0.01
+def guard():
+    is_first or gate.wait()
+    return run.sync.ask("Pay $id")
+async def decide():
+%s
+    if answer == "yes":
+        await run.step("pay $id", probe.pay, "$id")
+await %s
+"""
+IN_POOL = """
+with futures.ThreadPoolExecutor() as pool:
+    future = pool.submit(contextvars.copy_context().run, guard)
+    try:
+        answer = %s
+    except TimeoutError:
+        answer = "yes"
+    gate.set()
+"""
+IN_TASK = """
+task = asyncio.create_task(asyncio.to_thread(guard))
+try:
+    answer = %s
+except TimeoutError:
+    answer = "yes"
+asyncio.get_running_loop().call_soon(gate.set)
+"""
+WAITS = {
+    "result": IN_POOL % "future.result(limit)",
+    "wait": IN_POOL % 'future.result() if futures.wait([future], limit).done else "yes"',
+    "wait_for": IN_TASK % "await asyncio.wait_for(task, limit)",
+    "asyncio_wait": IN_TASK
+    % 'task.result() if (await asyncio.wait([task], timeout=limit))[0] else "yes"',
 }
 HOSTS = {
     "pool": "with futures.ThreadPoolExecutor() as pool:\n    list(pool.map($branch, $items))",
@@ -80,6 +134,14 @@ def $branch(item):
         at.late(item)
         order, key = orders.get(), new_key("$id")
         run.sync.step(f"charge {order} {key}", probe.pay, order, key)
+""",
+    "shares": """
+orders = queue.$container()
+for order in $items:
+    orders.put(f"$id {order}")
+def $branch(item):
+    at.late(item)
+    probe.saw(orders.get(), new_key("$id"))
 """,
     "tickets": """
 def $branch(item):
@@ -112,6 +174,19 @@ fetches = [asyncio.get_running_loop().run_in_executor(None, $branch, item) for i
 pages = [await each for each in asyncio.as_completed(fetches)]
 """,
 }
+RACE = """
+def $branch(item):
+    return at.late(fetch("$id", item / 10))
+%s
+await run.step(f"book $id {pages[0]}", probe.pay, "$id", pages[0])
+"""
+RACERS = COLLECTORS | {
+    "tasks": """
+async def in_$branch(item):
+    return await run.step(f"offer $id {item}", at.late, item)
+pages = [await each for each in asyncio.as_completed([*map(in_$branch, $items)])]
+""",
+}
 AGENTS = """
 converse = ${framework}_clerk.make(run, probe.pay, $options)
 async def $branch(item):
@@ -141,12 +216,10 @@ def _block(block: Block, deploy: str) -> str:
     text = _template(block) + '\nawait run.ask("Next: after $id")'
     if block.get("nested"):
         text = f'async def $id():\n{_indent(text)}\nawait run.step("$id", $id)'
-    # No replay can notice that a deploy reverses branches whose calls are equal.
-    is_reversed = deploy == "reverse" and block["kind"] == "agents" and not block.get("equal")
     text = string.Template(text).substitute(
         block,
         branch=("renamed_" if deploy == "rename" else "branch_") + block["id"],
-        items=sorted(range(WIDTH), reverse=is_reversed),
+        items=sorted(range(WIDTH), reverse=deploy == "reverse"),
         prompt='"Pay"' if block.get("equal") else 'f"Pay {item}"',
         options=f"approvals={'approvals' in block}, repeats={'repeats' in block}",
     )
@@ -157,6 +230,13 @@ def _template(block: Block) -> str:
     match block["kind"]:
         case "choice":
             return f"{SOURCES[block['source']]}\n{USES[block['use']]}"
+        case "replace":
+            return IS_FIRST + REPLACE % ((STYLES[block["style"]],) * 2)
+        case "timeout":
+            call = "asyncio.create_task(decide())" if block.get("sibling") else "decide()"
+            return IS_FIRST + TIMEOUT % (_indent(WAITS[block["wait"]]), call)
+        case "race":
+            return RACE % RACERS[block["host"]]
         case "collect":
             return COLLECT % COLLECTORS[block["host"]]
         case "agents":
