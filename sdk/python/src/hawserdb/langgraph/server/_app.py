@@ -39,6 +39,7 @@ from ._graph.exits import catch_exits_of_tasks
 from ._project.loader import Project
 from ._resources.backend import Backend
 from ._startup import log_notes, record_project
+from ._storage.retention import set_missing_policies
 from ._worker.sweeper import sweep
 from ._worker.worker import work
 from .compat import allow_subgraphs_without_checkpoints, connect_local_clients
@@ -213,7 +214,7 @@ async def _lifespan(backend: Backend, local: LocalApp, worker: bool) -> AsyncIte
     log_notes(backend.project)
     _log_hidden_routes(backend.project)
     async with backend.hawser:
-        await backend.records.set_retention()
+        await set_missing_policies(backend.hawser)
         await record_project(backend.records, backend.project)
         async with (
             background(_run_until_drained(backend, worker)) as running,

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import datetime
 import heapq
 import random
 import weakref
@@ -23,10 +22,9 @@ from starlette.exceptions import HTTPException
 
 from ...._base.version import AgentInfo
 from ....aio import AsyncAgent, AsyncHawser
-from ....errors import Conflict, HawserError, NotFound, TooLarge
+from ....errors import Conflict, NotFound, TooLarge
 from ..._recovery import is_undeleted
 from .._access.auth import ANY, AuthFilter
-from .._common.log import log
 from .._common.wire import MAX_SCAN, Json, seconds_of, timestamp_of
 from .._schema.assistant import StoredAssistant
 from .._schema.cron import StoredCron
@@ -58,7 +56,6 @@ IDLE = "stateless:idle"  # the additional tag of such a thread without an open r
 STATELESS_STATUS = "stateless-status:"
 MAX_ORDER = 2**53 - 1
 MAX_CONFLICTS = 50
-KEEP_LARGE = datetime.timedelta(hours=25)  # a stream keeps its events for 24 hours
 RECHECK = 60.0  # seconds after which the sweeper completes an interrupted deletion
 CLAIM_TIMEOUT = 30.0  # seconds
 
@@ -297,27 +294,6 @@ class ServerRecords:
             return cast("AsyncAgent", agent)
 
         return await retried(change)
-
-    async def set_retention(self) -> None:
-        """Set the retention policies of the server's agents.
-
-        The cluster then removes large events together with their streams. It also removes the
-        requests of ended runs, which can contain secrets.
-        """
-        try:
-            await self.hawser.set_retention(
-                f"{PREFIX}/large", keep_within=KEEP_LARGE, expire_after=KEEP_LARGE
-            )
-            for kind in ("runs", "work", "crons", DUE):
-                await self.hawser.set_retention(f"{PREFIX}/{kind}", keep_last=1)
-        except HawserError as error:
-            if error.code != "permission_denied":
-                raise
-            log.warning(
-                "cannot set retention; "
-                "an operator must set the policies in the server's reference: %s",
-                error,
-            )
 
     async def delete_below(self, *path: str, tags: list[str] | None = None) -> None:
         """Delete the agents below a name, and the agent with that name, if they have all tags."""

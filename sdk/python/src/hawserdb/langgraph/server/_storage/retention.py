@@ -1,0 +1,59 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The retention policies that the server's agents need.
+
+With them, the cluster removes large events together with their streams. It also removes the
+requests of ended runs, which can contain secrets.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import datetime
+
+from ....aio import AsyncHawser
+from ....errors import HawserError
+from .._common.log import log
+from .._common.wire import Json
+from .records import DUE, PREFIX
+
+KEEP_LARGE = datetime.timedelta(hours=25)  # a stream keeps its events for 24 hours
+POLICIES: dict[str, Json] = {
+    f"{PREFIX}/large": {"keep_within": KEEP_LARGE, "expire_after": KEEP_LARGE},
+    **{f"{PREFIX}/{kind}": {"keep_last": 1} for kind in ("runs", "work", "crons", DUE)},
+}
+
+
+async def set_missing_policies(hawser: AsyncHawser) -> None:
+    """Set the policy of each prefix that has none. Warn if the server's role forbids that."""
+    denied = []
+    for prefix, rules in POLICIES.items():
+        try:
+            await _set_if_missing(hawser, prefix, rules)
+        except HawserError as error:
+            if error.code != "permission_denied":
+                raise
+            denied.append(prefix)
+    if denied:
+        log.warning(
+            "cannot set retention for %s without the role operate; "
+            "an operator must set the policies in the server's reference",
+            ", ".join(denied),
+        )
+
+
+async def _set_if_missing(hawser: AsyncHawser, prefix: str, rules: Json) -> None:
+    answer = await asyncio.to_thread(hawser.sync.call, "GET", "retention", query={"prefix": prefix})
+    source = answer.json().get("source")
+    if source and source["prefix"] == prefix:
+        return
+    await hawser.set_retention(prefix, **rules)
+    if source:
+        log.warning(
+            "the server has set a retention policy for %s, which overrides the policy for %s; "
+            "to choose other rules, run: hawser retention set %s",
+            prefix,
+            source["prefix"] or "the namespace",
+            prefix,
+        )
