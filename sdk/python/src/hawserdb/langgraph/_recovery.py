@@ -1,10 +1,14 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Recognizes the effects of an operator's restores, rollbacks and undeletes."""
+"""Recognizes the effects of an operator's restores, rollbacks, undeletes and limits."""
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Iterator
+
+from .._base.errors import HawserError
 from .._base.version import AgentInfo
 from .._client.client import Hawser
 
@@ -34,3 +38,13 @@ def is_expiry_paused(hawser: Hawser, prefix: str) -> bool:
     No time to live ends during that pause.
     """
     return "paused_until" in hawser.call("GET", "retention", query={"prefix": prefix}).json()
+
+
+@contextlib.contextmanager
+def unless_full() -> Iterator[None]:
+    """End a block without an error if a full cluster or namespace rejects one of its writes."""
+    try:
+        yield
+    except HawserError as error:
+        if error.code != "storage_full":
+            raise

@@ -53,7 +53,7 @@ from ._namespace import (
     is_stale,
     may_have_expired,
 )
-from ._recovery import is_expiry_paused
+from ._recovery import is_expiry_paused, unless_full
 from ._vectors import Vector, pack, score, texts_of, unit
 from .items import fits, matches, plain, plain_filter, sanitize
 
@@ -410,10 +410,18 @@ class HawserStore(BaseStore):
         ]
         if not due or is_expiry_paused(self.hawser, due[0][0]):
             return 0
-        return sum(
-            self._namespace_cache[name].sweep(now, self._labels(name, namespace))
-            for name, namespace in due
-        )
+        count = 0
+        postponed = []
+        for name, namespace in due:
+            labels = self._labels(name, namespace)
+            with unless_full():
+                count += self._namespace_cache[name].sweep(now, labels)
+                continue
+            # Namespaces without remaining items need no save, and may free space for this one.
+            postponed.append((name, labels))
+        for name, labels in postponed:
+            count += self._namespace_cache[name].sweep(now, labels)
+        return count
 
     def _time_for_deletion(self) -> float:
         """Return the cluster's time, or a time before every expiry if no node has reported it."""

@@ -12,6 +12,7 @@ import sys
 from typing import Any
 
 from ...errors import Fenced, OwnershipLost
+from .._recovery import unless_full
 from ._common.log import log
 from ._project.config import AEGRA_FILE
 from ._project.imports import imports_of_other_servers
@@ -138,4 +139,5 @@ async def _record_project(records: ServerRecords, project: Project) -> None:
                 records.hawser.namespace,
                 json.dumps(earlier),
             )
-        await claimed.save({"graphs": project.paths})
+        with unless_full():  # the server must start, because it can free space
+            await claimed.save({"graphs": project.paths})

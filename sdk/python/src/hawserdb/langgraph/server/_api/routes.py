@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from typing import NamedTuple
 
 from .._common.wire import Fields, Json
-from .._resources import admission, assistants, crons, items, runs, state, threads
+from .._resources import admission, assistants, crons, deletion, items, runs, state, threads
 from .._resources.backend import ApiCall
 from . import run_protocol, thread_protocol
 
@@ -123,10 +123,12 @@ ROUTES = (
     Row("POST", "/threads", "threads.create", threads.create, threads.CREATE),
     Row("POST", "/threads/search", "threads.search", threads.search, threads.SEARCH),
     Row("POST", "/threads/count", "threads.search", threads.count, threads.COUNT),
-    Row("POST", "/threads/prune", "threads.delete", threads.prune, threads.PRUNE, ("thread_ids",)),
+    Row(
+        "POST", "/threads/prune", "threads.delete", deletion.prune, deletion.PRUNE, ("thread_ids",)
+    ),
     Row("GET", THREAD, "threads.read", threads.read, {"include": [{"ttl"}]}),
     Row("PATCH", THREAD, "threads.update", threads.update, threads.UPDATE),
-    Row("DELETE", THREAD, "threads.delete", threads.delete),
+    Row("DELETE", THREAD, "threads.delete", deletion.delete),
     Row("POST", THREAD + "/copy", "threads.read", threads.copy),
     Row("GET", THREAD + "/state", "threads.read", state.read, state.READ),
     Row("GET", THREAD + "/state/{checkpoint_id}", "threads.read", state.read, state.READ),

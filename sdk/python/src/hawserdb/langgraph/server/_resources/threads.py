@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Creates, finds, copies and deletes threads."""
+"""Creates, finds and copies threads."""
 
 from __future__ import annotations
 
@@ -14,9 +14,8 @@ from langgraph.types import StateSnapshot
 from starlette.exceptions import HTTPException
 
 from ....aio import AsyncAgent
-from ....errors import Conflict, Fenced, HawserError, NotFound
-from ..._recovery import is_expiry_paused
-from .._access.auth import ANY, AuthFilter, Caller
+from ....errors import Conflict, Fenced, HawserError
+from .._access.auth import AuthFilter, Caller
 from .._common.log import log
 from .._common.response import ListResponse
 from .._common.wire import (
@@ -28,12 +27,11 @@ from .._common.wire import (
     new_id,
     pick,
     plain,
-    seconds_of,
     selection,
 )
-from .._project.config import STRATEGIES, checked_ttl
-from .._schema.thread import StoredThread, ThreadOverrides, ThreadStatus, has_graph, was_restored
-from .._storage.records import RECHECK, retried, thread_due
+from .._project.config import checked_ttl
+from .._schema.thread import StoredThread, ThreadOverrides, ThreadStatus, has_graph
+from .._storage.records import retried, thread_due
 from .._storage.search import count_of, is_visible, matches, page_of
 from . import restored
 from .backend import ApiCall, Backend
@@ -48,7 +46,6 @@ SEARCH: Fields = {
     "ids": [str],
     "sort_by": {"thread_id", "status", "created_at", "updated_at", "state_updated_at"},
 }
-PRUNE: Fields = {"thread_ids": [str], "strategy": STRATEGIES}
 SHOWN = (
     "thread_id",
     "created_at",
@@ -111,7 +108,8 @@ async def _view_with(
     return pick(shown, names)
 
 
-def _ids(texts: list[str], name: str) -> list[str]:
+def checked_ids(texts: list[str], name: str) -> list[str]:
+    """Return the distinct ids in the option ``name``."""
     if len(texts) > MAX_IDS:
         raise HTTPException(422, f"{name} may have at most {MAX_IDS} items")
     return list(dict.fromkeys(id_of(text, name) for text in texts))
@@ -242,7 +240,7 @@ async def update(call: ApiCall) -> Json | None:
 async def _with_ids(call: ApiCall, allowed: AuthFilter, options: Json) -> Iterator[StoredThread]:
     """Return the threads in the option ``ids`` that match a search, last updated first."""
     found = []
-    for thread_id in _ids(options["ids"], "ids"):
+    for thread_id in checked_ids(options["ids"], "ids"):
         _, thread = await call.records.find_thread(thread_id)
         if thread and matches(thread, allowed, options):
             found.append(thread)
@@ -301,96 +299,3 @@ async def copy(call: ApiCall) -> Json:
             own.check()
             await records.save(agent, thread, due=thread_due(thread, records.now()))
     return await _view(call, thread)
-
-
-async def delete(call: ApiCall) -> None:
-    """Cancel the runs of a thread, and delete it with its crons."""
-    thread, allowed = await call.thread()
-    await _delete(call.backend, thread["thread_id"], allowed)
-
-
-async def prune(call: ApiCall) -> Json:
-    """Delete threads, or their old checkpoints. Unknown threads are not counted."""
-    ids = _ids(call.options["thread_ids"], "thread_ids")
-    filters = {thread_id: await call.authorize({"thread_id": thread_id}) for thread_id in ids}
-    apply = _keep_latest if call.options.get("strategy") == "keep_latest" else _delete
-    pruned = 0
-    for thread_id, allowed in filters.items():
-        _, thread = await call.records.find_thread(thread_id)
-        if is_visible(thread, allowed):
-            await apply(call.backend, thread_id, allowed)
-            pruned += 1
-    return {"pruned_count": pruned}
-
-
-async def _keep_latest(backend: Backend, thread_id: str, allowed: AuthFilter) -> None:
-    async with own_idle(backend, thread_id, allowed):
-        await backend.saver.aprune([thread_id])
-
-
-async def _delete(backend: Backend, thread_id: str, allowed: AuthFilter) -> None:
-    async def mark() -> None:
-        agent, thread = await backend.records.get_thread(thread_id, allowed)
-        thread["is_deleted"] = True
-        await backend.records.save(agent, thread, due=backend.records.now() + RECHECK)
-
-    await retried(mark)
-    await _remove(backend, thread_id)
-
-
-async def _remove(backend: Backend, thread_id: str) -> None:
-    """Remove the agents of a thread that is marked as deleted.
-
-    Its record is last, so that the sweeper can repeat this.
-    """
-    records, work = backend.records, backend.records.agent("work", thread_id)
-    with contextlib.suppress(NotFound):
-        await work.send({})
-    async with work.claim(ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
-        agent, thread = await records.find_thread(thread_id)
-        if not thread or not thread.get("is_deleted"):
-            return
-        await backend.saver.adelete_thread(thread_id)
-        await retried(lambda: records.delete_below("crons", tags=[f"thread:{thread_id}"]))
-        await records.delete_below("runs", thread_id)
-        await records.delete_below("large", thread_id)
-        with contextlib.suppress(NotFound):
-            await own.delete()
-    await agent.delete()
-
-
-async def sweep(backend: Backend, thread_id: str) -> float:
-    """Apply a thread's time to live, or complete its deletion.
-
-    Return the time of the next check, or 0 for none.
-    """
-    agent, thread = await backend.records.find_thread(thread_id)
-    if await restored.check(backend, thread_id):
-        agent, thread = await backend.records.find_thread(thread_id)
-    if not thread:
-        return 0
-    now = backend.records.now()
-    if not thread.get("is_deleted"):
-        ttl = thread.get("ttl")
-        if not ttl:
-            return 0
-        expiry = thread_due(thread, _last_use(thread))
-        if expiry > now:
-            return expiry
-        if thread["open"]:
-            return thread_due(thread, now)
-        if await asyncio.to_thread(is_expiry_paused, backend.hawser.sync, agent.name):
-            return now
-        if ttl["strategy"] == "keep_latest":
-            await _keep_latest(backend, thread_id, ANY)
-            return max(thread_due(thread, now), now + RECHECK)
-        thread["is_deleted"] = True
-        await backend.records.save(agent, thread)
-    await _remove(backend, thread_id)
-    return 0
-
-
-def _last_use(thread: StoredThread) -> float:
-    """Return the time from which a thread's time to live counts."""
-    updated = seconds_of(thread["updated_at"])
-    return max(updated, seconds_of(thread["restored_at"])) if was_restored(thread) else updated
