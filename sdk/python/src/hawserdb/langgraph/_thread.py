@@ -14,9 +14,11 @@ from typing import Any, NamedTuple, TypeVar
 
 from .._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable, VersionGone
 from .._base.tags import Tagging
+from .._base.version import Version
 from .._store.agent import Agent, Client, Unchanged, time_for
 from .._tasks.waits import Wait
 from ._interrupts import ASKS, SERVED, without_question
+from ._origin import origins_in, with_origin, without_origins
 from ._shown import Shown
 from ._status import LEASE, ThreadRun, ThreadStatus
 from .errors import CheckpointGone
@@ -152,6 +154,7 @@ class CheckpointLog:
         """The steps of the thread's output stream, if the saver streams."""
         self.is_taken_over = False
         """Whether this process holds the claim by which it resumes the thread after a crash."""
+        self._has_origin = False  # whether the agent is known to have the tag of its served thread
         self._unchecked = 0  # the version for which the check for a purge has failed
         # Whether this log has saved another record after the newest checkpoint.
         self._is_covered = False
@@ -239,6 +242,8 @@ class CheckpointLog:
         If this log already has the checkpoint, add only the missing writes. If the save creates the
         agent, the agent gets ``tags``.
         """
+        if self.is_served:
+            tags = without_origins(tags)
 
         def apply(_log: CheckpointLog, existing: Record | None) -> Record:
             change.tagging = Tagging.of(tags) if tags and not self.agent.head else None
@@ -455,11 +460,23 @@ class CheckpointLog:
 
     def newest_labels(self) -> Mapping[str, str]:
         """Return the labels of the newest version."""
+        version = self._newest_version()
+        return version.labels if version else {}
+
+    def _newest_version(self) -> Version | None:
         with contextlib.suppress(NotFound):
-            version = self.agent.show().version
-            if version:
-                return version.labels
-        return {}
+            return self.agent.show().version
+        return None
+
+    def _with_origin(self, tagging: Tagging | None) -> Tagging | None:
+        """Return the tagging after which the agent also has the tag of its served thread."""
+        tags: Sequence[str] = tagging.tags if tagging else ()
+        if not tagging and self.agent.head:  # the save must keep the agent's other tags
+            version = None if self._has_origin else self._newest_version()
+            if not version or self.place.thread in origins_in(version.tags):
+                return None
+            tags = without_origins(version.tags)
+        return Tagging.of(with_origin(tags, self.place.thread))
 
     def _save(self, record: Record, tagging: Tagging | None = None) -> None:
         last = max(self.last, record.id)
@@ -484,9 +501,12 @@ class CheckpointLog:
             for name, offset in offsets.items()
             if name in self._offsets
         ]
+        if self.is_served:
+            tagging = self._with_origin(tagging)
         self.agent._save_encoded(
             state, CONTENT_TYPE, labels={**labels, **status}, hints=hints, tagging=tagging
         )
+        self._has_origin = self.is_served
         self._offsets = offsets
         self.is_purged = False
         self.status.on_saved(status)

@@ -9,7 +9,7 @@ import asyncio
 import functools
 import inspect
 import uuid
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -21,6 +21,7 @@ from ...._base.signatures import signature_of
 from ....errors import Invalid
 from .._common.wire import Json, exact, is_equal, listed
 from .._schema.assistant import StoredAssistant
+from .._schema.attribution import Attribution
 from .._schema.cron import StoredCron
 from .._schema.run import StoredCaller
 from .._schema.thread import StoredThread
@@ -127,6 +128,8 @@ class Caller:
     """The stored copy from which ``user`` was restored."""
     headers: Json = field(default_factory=dict, repr=False)
     """The headers that graphs receive in ``configurable``."""
+    attribution: Attribution = field(default_factory=Attribution, repr=False)
+    """The attribution that the caller's new records inherit. It affects no rights."""
 
     @classmethod
     def of(cls, auth: Auth | None, record: StoredCaller, headers: Json | None = None) -> Caller:
@@ -136,6 +139,10 @@ class Caller:
             return cls(auth, user_for_handlers(copy), record=copy, headers=headers)
         caller = SERVER if record.get("is_by_server") else cls(auth, None)
         return replace(caller, headers=headers)
+
+    def with_source(self, metadata: Json, inherited: Iterable[str] = ()) -> Caller:
+        """Return this caller for the records that it makes from a thread, a cron or a run."""
+        return replace(self, attribution=self.attribution | Attribution.of(metadata, inherited))
 
     @functools.cached_property
     def stored_user(self) -> Json | None:

@@ -24,6 +24,7 @@ from langgraph.types import Command, Send
 
 from ....agent import Owned
 from ..._interrupts import ASKS, SERVED
+from ..._origin import origins_in
 from ..._request import RESUMED_ID, Request, is_storable, without_unstored
 from ..._request import is_by_id as is_by_id
 from ..._scope import scope_of
@@ -284,6 +285,11 @@ class ServerSaver(StepsSaver):
             if info.version
         )
         return max(times, default=datetime.datetime.min.replace(tzinfo=datetime.timezone.utc))
+
+    def origins(self, thread_id: str) -> Sequence[str]:
+        """Return the ids of the server's threads that have saved a thread's checkpoints."""
+        version = self.hawser.agent(self.agent(thread_id).name).show().version
+        return origins_in(version.tags if version else ())
 
     def adopt(self, own: Owned) -> None:
         """Reserve the open question of another saver's thread for the server."""

@@ -190,6 +190,7 @@ class Admission:
         ``reads`` means that the response contains state or events.
         """
         run = await self._authorize(protocol)
+        self._caller = self._caller.with_source(run["metadata"])
         if reads:
             readable = await self._caller.authorize("threads.read", {"thread_id": self._thread_id})
             self._allowed = replace(self._allowed, also=readable)
@@ -404,6 +405,7 @@ class Admission:
             await self._records.create_run(self._agent, thread, self._run_agent, run)
             self._is_saved = True
         thread["metadata"] |= {"graph_id": run["graph_id"], "assistant_id": run["assistant_id"]}
+        self._caller.attribution.as_contribution().add_to(thread, thread["metadata"])
         thread["open"] = [*others, entry]
         thread["status"] = "busy"
         thread.setdefault("graph_id", run["graph_id"])

@@ -161,6 +161,7 @@ async def create(call: ApiCall) -> Json:
             "versions": [],
         }
         assistant = _with_version(call, empty, value, allowed)
+        call.caller.attribution.add_to(assistant, assistant["metadata"])
         await call.records.save(agent, assistant)
         return assistant
 

@@ -32,9 +32,10 @@ from .._common.wire import (
     plain,
     selection,
 )
+from .._schema.attribution import Attribution
 from .._schema.cron import CronPayload, StoredCron
 from .._storage.records import cron_due, retried
-from .._storage.run_tags import thread_tags
+from .._storage.run_tags import stored_thread_tags, thread_tags
 from .._storage.search import count_of, page_of
 from . import assistants
 from .admission import REPEATABLE, Admission
@@ -130,13 +131,21 @@ def _check_only_timing(options: Json, cron: StoredCron) -> None:
         )
 
 
+def _replace_thread_tags(cron: StoredCron, tags: list[str]) -> None:
+    """Attribute a cron to the ``thread_tags`` of its new payload, instead of the present ones."""
+    former = Attribution.of({}, stored_thread_tags(cron["payload"].get("config", {}))).owners
+    if former:
+        cron["attribution"] = [tag for tag in cron.get("attribution", ()) if tag not in former]
+    Attribution.of({}, tags).add_to(cron, {})
+
+
 async def _set_payload(call: ApiCall, cron: StoredCron, value: Json) -> None:
     """Merge the options of a cron's runs with those in the handler's ``value``."""
     given = cast("CronPayload", exact(value["payload"], "the cron"))
     metadata = {**cron["metadata"], **given.get("metadata", {}), **value["metadata"]}
     payload: CronPayload = {**cron["payload"], **given, "metadata": metadata}
     config = checked(payload.get("config", {}), assistants.CONFIG, within="config")
-    thread_tags(config)  # raises an error for invalid tags
+    _replace_thread_tags(cron, thread_tags(config))
     assistant = await assistants.for_run(call.backend, call.caller, payload)
     cron["metadata"] = metadata
     cron["payload"] = payload
@@ -194,6 +203,7 @@ async def create(call: ApiCall) -> Json:
             others[thread_agent] = thread
         agent = call.records.agent("crons", cron_id)
         await _set_payload(call, cron, value)
+        call.caller.attribution.add_to(cron, cron["metadata"])
         return await _save(call, agent, cron, allowed, others)
 
     return await retried(change)
@@ -283,6 +293,7 @@ async def _start(backend: Backend, agent: AsyncAgent, cron: StoredCron) -> None:
         "on_completion": cron["on_run_completed"],
     }
     caller = Caller.of(backend.project.auth, cron)
+    caller = caller.with_source(cron["metadata"], cron.get("attribution", ()))
     try:
         thread_id = cron["thread_id"]
         await Admission(backend, caller, thread_id, options, run_id, cron=(agent, cron)).admit()

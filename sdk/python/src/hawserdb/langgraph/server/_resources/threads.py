@@ -30,6 +30,7 @@ from .._common.wire import (
     selection,
 )
 from .._project.config import checked_ttl
+from .._schema.attribution import Attribution
 from .._schema.thread import StoredThread, ThreadOverrides, ThreadStatus, has_graph
 from .._storage.records import retried, thread_due
 from .._storage.search import count_of, is_visible, matches, page_of
@@ -146,6 +147,7 @@ async def add(
     if overrides:
         thread = {**thread, **overrides}
     allowed.check_write(thread)
+    caller.attribution.add_to(thread, thread["metadata"])
     await records.learn(allowed)
     is_id_chosen = "thread_id" in options
     if not is_id_chosen or await _prepare_chosen_id(backend, caller, thread):
@@ -170,6 +172,7 @@ async def _prepare_chosen_id(backend: Backend, caller: Caller, thread: StoredThr
         if caller.auth:  # checkpoints without a record have no known owner
             return False
         thread["status"] = status_of(await snapshot(backend, thread, caller))
+        await _inherit_from_origins(backend, thread)
     _, existing = await backend.records.find_thread(thread_id)
     if existing:
         return False
@@ -177,6 +180,15 @@ async def _prepare_chosen_id(backend: Backend, caller: Caller, thread: StoredThr
         async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
             await asyncio.to_thread(backend.saver.adopt, own.sync)
     return True
+
+
+async def _inherit_from_origins(backend: Backend, thread: StoredThread) -> None:
+    """Attribute a thread to the threads from which an operator has forked its checkpoints."""
+    for origin_id in await asyncio.to_thread(backend.saver.origins, thread["thread_id"]):
+        _, origin = await backend.records.find_thread(origin_id)
+        if origin:
+            attribution = Attribution.of(origin["metadata"], origin.get("attribution", ()))
+            attribution.add_to(thread, thread["metadata"])
 
 
 async def _save_new(
@@ -287,8 +299,9 @@ async def copy(call: ApiCall) -> Json:
     source, allowed = await call.thread()
     async with own_idle(backend, source["thread_id"], allowed):
         status = status_of(await snapshot(backend, source, call.caller))
+        caller = call.caller.with_source(source["metadata"], source.get("attribution", ()))
         options = {"metadata": source["metadata"], "ttl": source["ttl"]}
-        target, _ = await add(backend, call.caller, options, _copied_fields(source, status))
+        target, _ = await add(backend, caller, options, _copied_fields(source, status))
         work = records.agent("work", target["thread_id"])
         # The claim keeps the sweeper from removing the incomplete copy.
         async with work.claim(ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:

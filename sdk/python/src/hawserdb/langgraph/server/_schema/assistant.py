@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, TypedDict
 
 from .._common.wire import Json
+from .attribution import Attributed
 
 if TYPE_CHECKING:
     from typing_extensions import NotRequired
@@ -36,7 +37,7 @@ class AssistantVersion(TypedDict):
     """The timestamp of the creation of this version, or of the assistant in its own record."""
 
 
-class StoredAssistant(AssistantVersion):
+class StoredAssistant(AssistantVersion, Attributed):
     """An assistant. The inherited fields are those of its selected version."""
 
     updated_at: NotRequired[str]

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Literal
 
 from .._common.wire import Json
+from .attribution import Attributed
 from .run import RepeatableOptions, StoredCaller
 
 if TYPE_CHECKING:
@@ -23,7 +24,7 @@ class CronPayload(RepeatableOptions, total=False):
     """The client's runtime context for the graph."""
 
 
-class StoredCron(StoredCaller):
+class StoredCron(StoredCaller, Attributed):
     """A schedule that starts runs. Every save also sets the fields that are not required."""
 
     schedule: str

@@ -13,6 +13,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Literal, TypedDict, TypeGuard
 
 from .._common.wire import Json
+from .attribution import Attributed
 from .run import RunOutcome
 
 if TYPE_CHECKING:
@@ -142,7 +143,7 @@ class ThreadOverrides(OptionalThreadFields, total=False):
     config: Json
 
 
-class StoredThread(OptionalThreadFields):
+class StoredThread(OptionalThreadFields, Attributed):
     """A thread. The graph's state is not in this record, but in the thread's checkpoints."""
 
     thread_id: str

@@ -54,6 +54,9 @@ STATELESS = "stateless"  # the tag of the temporary thread of a stateless run
 IDLE = "stateless:idle"  # the additional tag of such a thread without an open run
 # With the status, the tag of such a thread for the console. A search by status must not find it.
 STATELESS_STATUS = "stateless-status:"
+# The tag of a record with an attribution. A partial record has no space for it, so an erasure reads
+# every partial record.
+INHERITS = "inherits"
 MAX_ORDER = 2**53 - 1
 MAX_CONFLICTS = 50
 RECHECK = 60.0  # seconds after which the sweeper completes an interrupted deletion
@@ -443,6 +446,8 @@ class ServerRecords:
             return [STATELESS, status] if record["open"] else [STATELESS, IDLE, status]
         kind = name.split("/")[1]
         tags = [LISTED + kind, *metadata_tags(record["metadata"], self._filter_keys)]
+        if record.get("attribution") and not is_partial(record["metadata"]):
+            tags.append(INHERITS)
         if _is_thread(record):
             tags.append(f"status:{record['status']}")
         if _is_cron(record) and record["thread_id"]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from starlette.exceptions import HTTPException
 
-from .._common.wire import Json
+from .._common.wire import Json, listed
 from .._schema.run import StoredRun, has_request
 
 MAX_THREAD_TAGS = 15  # items of thread_tags; an open run also has the tag of its thread
@@ -25,6 +25,11 @@ def thread_tags(config: Json) -> list[str]:
     raise HTTPException(
         422, f'config.configurable.thread_tags must be a list of {limits}, such as ["user=anna"]'
     )
+
+
+def stored_thread_tags(config: Json) -> list[str]:
+    """Return the valid ``thread_tags`` of a stored config. Release 0.4.0 accepted any value."""
+    return list(filter(_is_tag, listed(config.get("configurable", {}).get("thread_tags"))))
 
 
 def _is_tag(tag: object) -> bool:

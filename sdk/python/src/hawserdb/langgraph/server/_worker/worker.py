@@ -46,6 +46,7 @@ from .._schema.thread import (
 )
 from .._storage.events import END, START, EventWriter, Part
 from .._storage.records import PREFIX, retried
+from .._storage.run_tags import stored_thread_tags
 from . import handover
 from .crashes import CRASH_RULE, Excuses, count_crashes, count_failure, crash_message
 from .execution import GraphExecution, Result, failure, halted
@@ -168,7 +169,7 @@ class RunAttempt:
             self._turn.sleep_for(0)
             return
         self._run = run
-        self._caller = Caller.of(self._backend.project.auth, run, run["request"].get("headers"))
+        self._caller = self._caller_of(run)
 
         crashes = await self._crashes(entry)
         may_execute = self._backend.may_execute(self._thread_id)
@@ -179,6 +180,12 @@ class RunAttempt:
         with admission:
             await self._claim_and_execute()
         self._schedule_next_step()
+
+    def _caller_of(self, run: StoredRun) -> Caller:
+        thread, request = self._thread, run["request"]
+        caller = Caller.of(self._backend.project.auth, run, request.get("headers"))
+        caller = caller.with_source(thread["metadata"], thread.get("attribution", ()))
+        return caller.with_source(run["metadata"], stored_thread_tags(request["config"]))
 
     def _next_entry(self) -> RunEntry | None:
         """Return the run that has already started, or else the first run that is due."""

@@ -1,0 +1,99 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Links a record to the persons from whose records it was made, so that an erasure finds it.
+
+An erasure selects a person by a tag such as ``owner=anna``, with any key of the metadata. A record
+therefore inherits all metadata of its sources, in the form of tags. No handler, search or response
+reads those tags, so they give no access.
+
+The record's own metadata takes precedence. If it has another value for a tag's key, an erasure only
+names the record.
+"""
+
+from __future__ import annotations
+
+import collections
+import unicodedata
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import TypedDict
+
+from .._common.wire import Json, listed
+
+MAX_TAG = 117  # bytes; no erasure can select a longer tag
+MAX_TAGS = 256  # per record
+SERVER_KEYS = ("graph_id", "assistant_id", "cron_id")  # these identify no person
+
+
+class Attributed(TypedDict, total=False):
+    """The field that threads, crons and assistants share."""
+
+    attribution: list[str]
+    """The inherited tags. Releases up to 0.5.0 stored none."""
+
+
+@dataclass(frozen=True)
+class Attribution:
+    """The tags that a source passes to the records which are made from it."""
+
+    owners: frozenset[str] = frozenset()
+    """The tags by which an erasure purges the source."""
+    contributors: frozenset[str] = frozenset()
+    """The tags for which an erasure only names the source."""
+
+    @classmethod
+    def of(cls, metadata: Json, inherited: Iterable[str] = ()) -> Attribution:
+        """Return the attribution of a source with some metadata and inherited tags."""
+        tags = frozenset(map(_normalized, inherited))
+        overridden = _with_keys_of(metadata, tags)
+        return cls(_tags_of(metadata) | (tags - overridden), overridden)
+
+    def __or__(self, other: Attribution) -> Attribution:
+        return Attribution(self.owners | other.owners, self.contributors | other.contributors)
+
+    def as_contribution(self) -> Attribution:
+        """Return the attribution for an existing record, which must keep its owners."""
+        return Attribution(contributors=self.owners | self.contributors)
+
+    def add_to(self, record: Attributed, metadata: Json) -> None:
+        """Add the tags that a record's own metadata lacks."""
+        added = (self.owners | _with_keys_of(metadata, self.contributors)) - _tags_of(metadata)
+        if added:
+            record["attribution"] = _bounded(added.union(record.get("attribution", ())))
+
+
+def _key_of(tag: str) -> str:
+    return tag.partition("=")[0]
+
+
+def _normalized(tag: str) -> str:
+    return unicodedata.normalize("NFC", tag)
+
+
+def _with_keys_of(metadata: Json, tags: Iterable[str]) -> frozenset[str]:
+    return frozenset(tag for tag in tags if "=" in tag and metadata.get(_key_of(tag)) is not None)
+
+
+def _tags_of(metadata: Json) -> frozenset[str]:
+    tags = (
+        _normalized(f"{key}={item}")
+        for key, value in metadata.items()
+        for item in listed(value)
+        if key not in SERVER_KEYS and type(item) in (str, int, float)
+    )
+    return frozenset(tag for tag in tags if len(tag.encode(errors="replace")) <= MAX_TAG)
+
+
+def _bounded(tags: frozenset[str]) -> list[str]:
+    """Drop the keys with the most values until the tags fit.
+
+    A key is dropped with all its values, because an erasure names the records that lack its key.
+    """
+    counts = collections.Counter(map(_key_of, sorted(tags)))
+    excess = len(tags) - MAX_TAGS
+    for key, count in counts.most_common():
+        if excess > 0:
+            del counts[key]
+            excess -= count
+    return sorted(tag for tag in tags if _key_of(tag) in counts)
