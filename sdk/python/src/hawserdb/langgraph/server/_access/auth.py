@@ -149,6 +149,11 @@ class Caller:
         """The user as records contain it."""
         return self.record or (stored_copy(self.user) if self.user else None)
 
+    @property
+    def user_id(self) -> object:
+        """The user's identity as records contain it, or None."""
+        return self.stored_user and self.stored_user["identity"]
+
     @functools.cached_property
     def with_stand_ins(self) -> Caller:
         """This caller for a handler whose filter has no effect.

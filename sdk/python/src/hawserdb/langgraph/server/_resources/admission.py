@@ -264,12 +264,19 @@ class Admission:
 
     async def _assistant(self) -> StoredAssistant:
         """Return the run's assistant. A cron can name a graph that only other processes have."""
-        if self._cron:
-            _, cron = self._cron
-            default = assistant_of_graph(cron.get("graph_id", self._options["assistant_id"]))
-            if default["assistant_id"] == cron["assistant_id"]:
-                return default
-        return await assistants.for_run(self._backend, self._caller, self._options)
+        if not self._cron:
+            return await assistants.for_run(self._backend, self._caller, self._options)
+        _, cron = self._cron
+        default = assistant_of_graph(cron.get("graph_id", self._options["assistant_id"]))
+        if default["assistant_id"] == cron["assistant_id"]:
+            return default
+        assistant = await assistants.for_run(self._backend, self._caller, self._options)
+        is_foreign = assistant.get("user_id") not in (None, cron.get("user_id"))
+        if cron.get("has_own_assistant") and is_foreign:
+            raise HTTPException(
+                403, "another user has replaced its assistant; its creator must update the cron"
+            )
+        return assistant
 
     async def _load(self) -> None:
         self._agent, self._thread = await self._records.get_thread(self._thread_id, self._allowed)

@@ -8,6 +8,7 @@ Each graph also has a default assistant, which is not stored.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import itertools
 from collections.abc import Callable, Iterator, Mapping
@@ -17,7 +18,7 @@ from pydantic import TypeAdapter
 from starlette.exceptions import HTTPException
 from starlette.responses import Response
 
-from .._access.auth import AuthFilter, Caller
+from .._access.auth import ANY, AuthFilter, Caller
 from .._common.response import json_response
 from .._common.wire import (
     IF_EXISTS,
@@ -28,6 +29,7 @@ from .._common.wire import (
     checked,
     exact,
     id_of,
+    is_equal,
     new_id,
     pick,
     selection,
@@ -58,6 +60,7 @@ SEARCH: Fields = {
 }
 VERSIONS: Fields = {**PAGE, "metadata": dict}
 SHOWN = ("assistant_id", *UPDATE, "version", "created_at", "updated_at")
+FOR_RUNS = ("graph_id", "config", "context")  # the settings that determine what a run does
 MAX_VERSIONS = 1000
 
 
@@ -159,6 +162,7 @@ async def create(call: ApiCall) -> Json:
             "created_at": call.records.timestamp(),
             "metadata": {},
             "versions": [],
+            "user_id": call.caller.user_id,
         }
         assistant = _with_version(call, empty, value, allowed)
         call.caller.attribution.add_to(assistant, assistant["metadata"])
@@ -173,6 +177,21 @@ async def read(call: ApiCall) -> Json:
     return pick(await _in_path(call), SHOWN)
 
 
+async def _check_creators_crons(call: ApiCall, assistant: StoredAssistant) -> None:
+    """Raise 403 if another user's settings would run in a cron of the assistant's creator."""
+    creator, key = assistant.get("user_id"), assistant["assistant_id"]
+    if not creator or call.caller.user_id in (None, creator):
+        return
+    crons = await call.records.scan("crons", ANY, {"assistant_id": key, "enabled": True})
+    if await asyncio.to_thread(any, (cron.get("user_id") == creator for cron in crons)):
+        raise HTTPException(
+            403,
+            f"only its creator may change the graph, config or context of assistant {key}, "
+            "because a cron runs it with the creator's rights; "
+            "disable that cron, or create your own assistant",
+        )
+
+
 async def update(call: ApiCall) -> Json:
     """Add a version to an assistant, or select the existing version in the option ``version``."""
     value = {"metadata": {}, **call.options}
@@ -180,6 +199,7 @@ async def update(call: ApiCall) -> Json:
 
     async def change() -> StoredAssistant:
         agent, assistant = await call.records.get_assistant(key, allowed)
+        before = pick(assistant, FOR_RUNS)
         number: int | None = call.options.get("version")
         if not number:
             assistant = _with_version(call, assistant, value, allowed)
@@ -189,6 +209,8 @@ async def update(call: ApiCall) -> Json:
             version = assistant["versions"][number - 1]
             assistant = {**assistant, **version, "created_at": assistant["created_at"]}
             allowed.check_write(assistant)
+        if not is_equal(before, pick(assistant, FOR_RUNS)):
+            await _check_creators_crons(call, assistant)
         await call.records.save(agent, assistant)
         return assistant
 

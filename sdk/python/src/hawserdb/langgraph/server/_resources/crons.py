@@ -85,10 +85,6 @@ def _next_date(cron: StoredCron, now: float) -> str | None:
     return date.isoformat() if date.timestamp() <= _end(cron) and cron["enabled"] else None
 
 
-def _user_id(caller: Caller) -> object:
-    return caller.stored_user and caller.stored_user["identity"]
-
-
 def _value(call: ApiCall, **ids: object) -> Json:
     """Return the argument of an authorization handler.
 
@@ -104,7 +100,7 @@ def _has_creator(cron: StoredCron) -> bool:
 
 
 def _set_creator(cron: StoredCron, caller: Caller) -> None:
-    cron["user_id"] = _user_id(caller)
+    cron["user_id"] = caller.user_id
     cron["user"] = caller.stored_user
     cron["is_by_server"] = caller.is_server
 
@@ -114,7 +110,7 @@ def _is_creator(call: ApiCall, cron: StoredCron) -> bool:
     if not _has_creator(cron):
         return "input" in call.options
     user = cron.get("user")
-    return bool(user and user["identity"] == _user_id(call.caller))
+    return bool(user and user["identity"] == call.caller.user_id)
 
 
 def _check_only_timing(options: Json, cron: StoredCron) -> None:
@@ -151,6 +147,8 @@ async def _set_payload(call: ApiCall, cron: StoredCron, value: Json) -> None:
     cron["payload"] = payload
     cron["assistant_id"] = assistant["assistant_id"]
     cron["graph_id"] = assistant["graph_id"]
+    creator = assistant.get("user_id")
+    cron["has_own_assistant"] = bool(creator) and creator == cron.get("user_id")
 
 
 async def _save(
@@ -177,7 +175,7 @@ async def create(call: ApiCall) -> Json:
     """Create a cron, for one thread or with a new thread for each run."""
     cron_id = new_id()
     thread_id = call.id("thread_id") if call.request.path_params else None
-    value = _value(call, cron_id=cron_id, thread_id=thread_id, user_id=_user_id(call.caller))
+    value = _value(call, cron_id=cron_id, thread_id=thread_id, user_id=call.caller.user_id)
     allowed = await call.authorize(value)
     readable = ANY
     if thread_id:

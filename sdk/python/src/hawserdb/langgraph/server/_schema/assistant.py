@@ -44,3 +44,5 @@ class StoredAssistant(AssistantVersion, Attributed):
     """The timestamp of the last change. Saving the record sets it."""
     versions: NotRequired[list[AssistantVersion]]
     """All versions, oldest first. The default assistant of a graph is not stored, and has none."""
+    user_id: NotRequired[object]
+    """The identity of the creator, or None. Releases up to 0.5.0 stored none."""

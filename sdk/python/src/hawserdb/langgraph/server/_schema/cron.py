@@ -55,5 +55,7 @@ class StoredCron(StoredCaller, Attributed):
     """The id of the assistant that ``payload`` names."""
     graph_id: NotRequired[str]
     """The assistant's graph at the last change of ``payload``. Releases up to 0.5.0 stored none."""
+    has_own_assistant: NotRequired[bool]
+    """Whether the cron's creator has also created its assistant."""
     next_run_date: NotRequired[str | None]
     """The timestamp of the next run, or None if the cron is disabled or has ended."""
