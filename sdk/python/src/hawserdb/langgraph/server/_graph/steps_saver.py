@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from langgraph.checkpoint.serde.types import INTERRUPT, TASKS
 from langgraph.constants import START
@@ -31,6 +31,20 @@ class StepsSaver(HawserSaver):
         log = self._log(Place(thread_id, namespace))
         record = (log.find(checkpoint_id) if checkpoint_id else None) or log.read(checkpoint_id)
         return self._step(namespace, record) if record and record.checkpoint else None
+
+    def steps_through_edits(
+        self, thread_id: str, namespace: str, checkpoint_id: str | None
+    ) -> Sequence[PendingStep]:
+        """Return the steps of a checkpoint and its ancestors, up to the first that is no edit."""
+        log = self._log(Place(thread_id, namespace))
+        record = log.find(checkpoint_id) if checkpoint_id else log.read(None)
+        steps = []
+        while record and record.checkpoint:
+            steps.append(self._step(namespace, record))
+            if steps[-1].metadata.get("source") not in ("update", "fork"):
+                break
+            record = log.find(record.parent)
+        return steps
 
     def _step(self, namespace: str, record: Record) -> PendingStep:
         needed = {

@@ -256,16 +256,22 @@ async def passes_ignored_answer(
 ) -> bool:
     """Report whether a request would run the nodes that were stopped after an ignored answer.
 
-    If the questions are still open, a request may answer them again.
+    If the questions are still open, a request may answer them again. An edit does not end the stop,
+    because frontends edit states for unrelated reasons.
     """
     ignored, command = thread.get("ignored_answer"), request["command"]
     is_new_input = not command and request.get("input") is not None
     if not ignored or is_new_input or answers_by_id(command).keys() >= set(ignored["questions"]):
         return False
-    if request["checkpoint"].get("checkpoint_id") not in (None, ignored["checkpoint_id"]):
+    thread_id = thread["thread_id"]
+    newest = await asyncio.to_thread(saver.step_at, thread_id)
+    if not newest or not newest.tasks:
         return False
-    newest = await asyncio.to_thread(saver.step_at, thread["thread_id"])
-    return bool(newest and newest.tasks and newest.checkpoint["id"] == ignored["checkpoint_id"])
+    for start in {None, request["checkpoint"].get("checkpoint_id")}:
+        steps = await asyncio.to_thread(saver.steps_through_edits, thread_id, "", start)
+        if all(step.checkpoint["id"] != ignored["checkpoint_id"] for step in steps):
+            return False
+    return True
 
 
 def _waits_at_breakpoint(thread: StoredThread, state: StateSnapshot) -> bool:

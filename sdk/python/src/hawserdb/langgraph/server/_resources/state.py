@@ -432,9 +432,12 @@ async def update(call: ApiCall) -> Json:
 
     async def set_status() -> None:
         agent, current = await call.records.get_thread(thread["thread_id"])
+        replaces_node = options.get("as_node") and "checkpoint_ns" not in checkpoint_in(options)
+        ends_stop = replaces_node and current.pop("ignored_answer", None)
         if not current["open"]:
             current["status"] = status_of(await snapshot(backend, current, caller))
             current["state_updated_at"] = call.records.timestamp()
+        if ends_stop or not current["open"]:
             await call.records.save(agent, current)
 
     async with (

@@ -128,7 +128,7 @@ class OptionalThreadFields(GraphIds, total=False):
     breakpoints: list[str]
     """The checkpoints at which runs have stopped without an interrupt. Release 0.4.0 lists none."""
     ignored_answer: IgnoredAnswer
-    """The last stop after an ignored answer. It applies while its checkpoint is the newest one."""
+    """The last stop after an ignored answer. It applies while only edits follow its checkpoint."""
     is_stateless: bool
     """Whether this is the temporary thread of a stateless run, which searches omit."""
     is_deleted: bool

@@ -45,7 +45,7 @@ MAX_MESSAGE = 4000  # characters of an error
 UNUSED = (
     "no interrupt has received the answer, because its node has not asked again; "
     "the graph has stopped before its next node; send new input to discard the pending nodes, "
-    "or update the thread's state to continue without the answer"
+    "or update the thread's state with as_node to continue without the answer"
 )
 
 
