@@ -14,9 +14,8 @@ from langgraph.constants import END
 from langgraph.pregel import Pregel
 from langgraph.types import Send
 
-from ..compat import JOIN, NO_WRITES
+from ..compat import JOIN
 from .deferral import fits
-from .loop import Writes
 from .pending import PendingStep, is_trigger, node_of, sources_of
 
 Nodes = Mapping[str, Any]
@@ -101,17 +100,6 @@ def replaced_tasks(step: PendingStep, planned: set[str]) -> list[str]:
         f"the earlier edges to the node {task.name!r}{_where(step.namespace)}"
         for task in step.tasks
         if task.saved_ids and planned.isdisjoint(task.saved_ids)
-    ]
-
-
-def without_unknown_targets(writes: Writes, channels: Container[str]) -> Writes:
-    """Replace a task's writes that select a name without a node, such as "END".
-
-    LangGraph ignores them. If they were saved, no process could continue the task's step.
-    """
-    return [
-        (NO_WRITES, None) if is_trigger(channel) and channel not in channels else (channel, value)
-        for channel, value in writes
     ]
 
 

@@ -93,6 +93,15 @@ class GraphSteps:
             lambda proceed, task_id, writes: proceed(task_id, change(task_id, writes)),
         )
 
+    def on_step_end(self, check: Callable[[], None]) -> None:
+        """Call ``check`` when all tasks of a step have finished, before their writes apply."""
+
+        def after_tick(proceed: Callable[[], None]) -> None:
+            check()
+            proceed()
+
+        LoopHook(self._loop, "after_tick", after_tick)
+
     def on_checkpoint(
         self, around: Callable[[Json], contextlib.AbstractContextManager[None]]
     ) -> None:

@@ -43,6 +43,7 @@ from .loop import GraphSteps, Writes
 from .pending import PendingStep, is_trigger
 from .steps_saver import StepsSaver
 from .stepwise import current_listing
+from .targets import Targets
 from .untracked import Untracked
 
 # With this in ``configurable``, the input None continues the stored request: it passes no
@@ -68,6 +69,8 @@ class ServedRun(NamedTuple):
     """Stops the attempt before its next node."""
     untracked: Untracked
     """Preserves the untracked values for a takeover."""
+    targets: Targets
+    """Notices a removed node that a task selects."""
     stops_again: bool
     """Whether the root graph goes back to a breakpoint, and must not pass it."""
 
@@ -108,7 +111,7 @@ def _continues(loop: Loop) -> bool:
     return loop.is_resuming or isinstance(loop.input, Command)
 
 
-def _follow(run: ServedRun, loop: Loop) -> GraphSteps:
+def _follow(run: ServedRun, loop: Loop, namespace: str) -> GraphSteps:
     """Pass the steps of a starting graph to the observers of its run."""
     steps, ref = GraphSteps(loop.ref()), loop.ref
 
@@ -122,8 +125,7 @@ def _follow(run: ServedRun, loop: Loop) -> GraphSteps:
         steps.on_writes(examine)
     run.untracked.follow(steps)
     keep_last_valid(steps)
-    channels = loop.channels
-    steps.on_writes(lambda _, writes: changes.without_unknown_targets(writes, channels))
+    run.targets.follow(steps, namespace)
     steps.on_writes(without_unwinding)
     return steps
 
@@ -161,7 +163,7 @@ class ServerSaver(StepsSaver):
         if not run or not loop:
             return saved
         scope = scope_of(loop.config)
-        steps = _follow(run, loop)
+        steps = _follow(run, loop, place.ns)
         if not config["configurable"].get("checkpoint_ns"):
             drain_only_root(
                 loop.ref(), lambda: run.is_stopping() and not run.untracked.would_lose(steps)
@@ -175,9 +177,10 @@ class ServerSaver(StepsSaver):
         changes.ignore_removed_channels(saved.checkpoint, loop.channels)
         saved = run.untracked.restore(steps, saved)
         if _continues(loop) and (
-            step := self.step_at(place.thread, place.ns, saved.checkpoint["id"])
+            stored := self.steps_through_edits(place.thread, place.ns, saved.checkpoint["id"])
         ):
-            _check_first_step(run, steps, step)
+            _check_first_step(run, steps, stored[0])
+            run.targets.restore(place.ns, (step.checkpoint for step in stored))
         if scope and scope.run.has_new_answer:
             return saved  # the console has answered before the server adopted the thread
         writes = run.delivery.pending_writes(saved.checkpoint["id"], saved.pending_writes or ())
@@ -224,8 +227,8 @@ class ServerSaver(StepsSaver):
         """
         run = _served(config) if config and before else None
         loop = _first_read() if run else None
-        if run and loop:
-            _follow(run, loop)
+        if config and run and loop:
+            _follow(run, loop, place_of(config).ns)
         return super().list(config, filter=filter, before=before, limit=limit)
 
     def alist(
@@ -246,6 +249,7 @@ class ServerSaver(StepsSaver):
     ) -> Any:
         if run := _served(config):
             checkpoint = run.untracked.marked(checkpoint, metadata)
+            checkpoint = run.targets.marked(place_of(config).ns, checkpoint)
         # The trigger of a removed node keeps its version. If it also kept its parent's value, the
         # discarded node would run after a rollback of the deploy.
         cleared = {

@@ -25,6 +25,7 @@ from .._graph.delivery import Delivery
 from .._graph.exits import GraphExit
 from .._graph.halt import Halt
 from .._graph.saver import ServedRun, served_run
+from .._graph.targets import Targets
 from .._graph.untracked import Untracked
 from .._resources.answers import (
     UnusedAnswer,
@@ -227,6 +228,7 @@ class GraphExecution:
             on_unused_answer=lambda: self._stop_for_unused_answer(halt),
             halt=halt,
             untracked=Untracked(self.run["run_id"], self.entry["attempt"], request),
+            targets=Targets(halt),
             stops_again=stops_again,
         )
         served_run.set(served)
