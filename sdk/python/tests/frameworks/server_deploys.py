@@ -12,7 +12,7 @@ from typing import Annotated, TypedDict
 
 from langgraph.func import entrypoint, task
 from langgraph.graph import START, StateGraph
-from langgraph.types import Send, interrupt
+from langgraph.types import Command, Send, interrupt
 from langgraph_sdk import Auth, get_client
 
 auth = Auth()
@@ -141,6 +141,21 @@ def waived_task():
 
 def waived_beside():
     return waived().add_node("other", ask).add_edge(START, "other")
+
+
+def routed():
+    """The node selects its successor by the old name, as if that name came from the state."""
+
+    def approve(state):
+        return Command(update=ask(state), goto="pay")
+
+    return sequence(prepare, approve).add_node(*renamed(pay))
+
+
+def routed_inside():
+    builder = sequence(ask, prepare).add_node(*renamed(pay))
+    subgraph = builder.add_conditional_edges("prepare", lambda _: "pay").compile()
+    return sequence(("call", lambda state: subgraph.invoke(state)))
 
 
 def smaller_state():

@@ -28,7 +28,7 @@ MISSING = {
 }
 WAIVED = ("waived", "waived_inside", "waived_task")
 OTHERS = ("waived_beside", "smaller_state", "stopped", "misdirected", "billing", "delegating")
-NAMES = (*MISSING, *WAIVED, *OTHERS, "nested", "partial", "misspelled")
+NAMES = (*MISSING, *WAIVED, *OTHERS, "nested", "partial", "misspelled", "routed", "routed_inside")
 CONFIG = {
     "graphs": {name: f"server_deploys:{name}" for name in NAMES},
     "auth": {"path": "server_deploys:auth"},
@@ -99,6 +99,29 @@ def test_the_thread_protocol_can_leave_a_question_that_no_code_continues(server,
         assert start()["__interrupt__"][0]["id"] != question
 
 
+@pytest.mark.parametrize(
+    ("graph", "durability", "is_edited"),
+    [
+        ("routed", "sync", False),
+        ("routed", "exit", False),
+        ("routed", "sync", True),
+        ("routed_inside", "sync", False),
+        ("routed_inside", "exit", False),
+    ],
+)
+def test_a_run_needs_the_removed_node_that_it_selects(server, graph, durability, is_edited):
+    chat = Chat(server, graph)
+    chat.ask()
+    if is_edited:
+        chat.sdk.threads.update_state(chat.id, {"answers": []})
+    with new_code(server):
+        result = chat.answer("yes", durability=durability)
+        assert "the node 'pay'" in result["__error__"]["message"]
+        assert (error_of(chat.run()), status(chat)) == ("GraphChanged", "error")
+    assert chat.run()["answers"] == ["yes"]
+    assert (status(chat), notes(chat)) == ("idle", ["paid"])
+
+
 def test_an_edit_moves_a_thread_to_a_renamed_node_only_on_request(server):
     chat = Chat(server, "stopped")
     chat.run({"name": chat.id})
@@ -158,12 +181,17 @@ def test_no_later_run_continues_after_an_ignored_answer(server, graph, durabilit
     assert (error_of(chat.answer("yes")), status(chat)) == (None, "idle")
 
 
-def test_an_edit_lets_a_thread_continue_without_its_ignored_answer(server):
+def test_only_an_edit_with_as_node_replaces_an_ignored_answer(server):
     chat = Chat(server, "waived")
     chat.ask()
     with new_code(server):
         chat.answer("yes")
-        chat.sdk.threads.update_state(chat.id, {"answers": ["yes"]})
+        stop = chat.state()["checkpoint"]
+        for _ in range(2):
+            edit = chat.sdk.threads.update_state(chat.id, {"answers": []})["checkpoint"]
+        for checkpoint in (None, stop, edit):
+            assert (error_of(chat.run(checkpoint=checkpoint)), notes(chat)) == ("UnusedAnswer", [])
+        chat.sdk.threads.update_state(chat.id, {"answers": ["yes"]}, as_node="ask")
         chat.run()
     assert (status(chat), notes(chat)) == ("idle", ["paid"])
 
@@ -214,6 +242,22 @@ def test_another_user_changes_only_the_timing_of_a_cron(server):
         with pytest.raises(PermissionDeniedError, match=name):
             admin.update(key, **{name: value})
         ann.update(key, **{name: value})
+
+
+def test_another_user_cannot_steer_a_cron_through_its_creators_assistant(server):
+    ann, admin = server.sdk, server.deployment.client(server, Authorization="admin")
+    key = ann.assistants.create("billing")["assistant_id"]
+    admin.assistants.update(key, context={"payee": "first"})
+    cron = ann.crons.create(key, schedule="7 3 29 2 *")["cron_id"]
+    for change in ({"graph_id": "waived"}, {"config": {"tags": ["a"]}}, {"context": {"a": 1}}):
+        with pytest.raises(PermissionDeniedError, match="cron"):
+            admin.assistants.update(key, **change)
+        ann.assistants.update(key, **change)
+    with pytest.raises(PermissionDeniedError, match="cron"):
+        admin.assistants.set_latest(key, 2)
+    admin.assistants.update(key, name="renamed")
+    admin.crons.update(cron, enabled=False)
+    admin.assistants.set_latest(key, 2)
 
 
 def test_a_draining_process_executes_the_runs_that_its_node_awaits(hawser, tmp_path):

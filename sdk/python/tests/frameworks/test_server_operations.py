@@ -192,3 +192,14 @@ def test_operators_see_failed_threads_and_the_backlog(node, tmp_path):
                 == ["server/work"]
             )
         )
+
+
+def test_a_fork_that_becomes_a_thread_inherits_its_attribution(node, server):
+    sdk, db, fork = server.sdk, server.deployment.hawser, str(uuid.uuid4())
+    thread = sdk.threads.create(metadata={"user": "ann"})["thread_id"]
+    sdk.runs.wait(thread, "chat", input=say("a"), config={"configurable": {"thread_tags": ["vip"]}})
+    names = f"langgraph/{thread}", f"langgraph/{fork}"
+    node.cli("agent", "fork", *names, "--namespace", db.namespace)
+    sdk.runs.wait(fork, "chat", input=say("b"), if_not_exists="create")
+    assert db.agent(f"server/threads/{fork}").load()["attribution"] == ["user=ann"]
+    assert set(db.agent(f"langgraph/{fork}").show().version.tags) == {"vip", f"thread:{fork}"}

@@ -100,11 +100,15 @@ class Oracle:
     def passes_ignored_answer(self, request: Part) -> bool:
         """Report whether a request would run the nodes that follow an ignored answer."""
         state = self.plain.state()
-        if not state["tasks"] or state["checkpoint"]["checkpoint_id"] != self.known.ignored_at:
+        if not state["tasks"] or not self._is_stopped(state["checkpoint"]["checkpoint_id"]):
             return False
         if request["kind"] == "regenerate":
-            return self.plain.origins()[request["origin"]] == self.known.ignored_at
+            return self._is_stopped(self.plain.origins()[request["origin"]])
         return request["kind"] == "continue"
+
+    def _is_stopped(self, checkpoint_id: str) -> bool:
+        ignored_at = self.known.ignored_at
+        return bool(ignored_at) and self.plain.follows_by_edits(checkpoint_id, {ignored_at})
 
     def _is_passed(self, checkpoint_id: str) -> bool:
         """Report whether the thread stopped at a checkpoint's breakpoint, and then continued."""
