@@ -411,7 +411,7 @@ class HawserStore(BaseStore):
         if not due or is_expiry_paused(self.hawser, due[0][0]):
             return 0
         count = 0
-        postponed = []
+        postponed: list[tuple[str, dict[str, str]]] = []
         for name, namespace in due:
             labels = self._labels(name, namespace)
             with unless_full():
