@@ -17,6 +17,7 @@ OPTIONAL = (
     "scheduled",
     "memories",
     "outage_hours",
+    "keep",
     "slot",
     "user",
 )

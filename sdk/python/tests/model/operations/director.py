@@ -11,7 +11,6 @@ from __future__ import annotations
 import contextlib
 import datetime
 import itertools
-import json
 import os
 import pathlib
 import random
@@ -21,10 +20,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from hawserdb import NotFound
 from model.graphs.grammar import Part
 from model.invariants import Invariant, Violation
-from model.operations import memories, traces
+from model.operations import memories, quota, traces
+from model.operations.eraser import Eraser
 from model.operations.grammar import MARKERS
 from model.operations.scheduled import Schedule
 from model.operations.service import Service, Thread, View
@@ -32,7 +31,6 @@ from model.plans import Plan
 from model.stage import Stage
 
 LARGE = 10_000  # bytes, so that the server stores an event outside the stream
-MAX_ERASURES = 3  # commands, because a racing run may save after the listing
 # These waits, in seconds, only make an order of events likely. Every order is correct.
 LAST_WRITES, SWEEP = 0.5, 2.5
 Views = dict[Thread, View | None]
@@ -74,12 +72,12 @@ class Director:
             itertools.count(1),
         )
         self._threads: dict[tuple[str, int], Thread] = {}  # by user and slot
-        self._temporary: list[Thread] = []
         self._views: Views = {}
         self._memories = memories.Memories(stage.hawser)
         self._items: dict[str, memories.Items] = {}
         self._backups: list[Backup] = []
         self._schedule = Schedule(stage) if "scheduled" in plan["operator"] else None
+        self._eraser = Eraser(stage, self._memories, self._schedule)
         self._erased: set[str] = set()
         # The world's handler shares these fields under the stage's lock.
         self._held_turn = ""  # the number of the turn whose calls wait
@@ -92,6 +90,7 @@ class Director:
         self._service.start()
         for user, slot in itertools.product(MARKERS, range(2)):
             self._threads[user, slot] = self._service.create(user)
+            self._eraser.add(user, self._threads[user, slot].name)
         self._check()
         for event in self._plan["events"]:
             thread = self._threads[event.get("user", "ann"), event.get("slot", 0)]
@@ -173,9 +172,8 @@ class Director:
         self._stage.count(f"operator: {event['kind']}")
         if event["kind"] == "stateless":
             self._items.pop(thread.user, None)
-            self._temporary.append(
-                self._service.run_stateless(thread.user, self._request(event, thread))
-            )
+            temporary = self._service.run_stateless(thread.user, self._request(event, thread))
+            self._eraser.add(thread.user, temporary.name)
         elif event["kind"] in ("message", "answer"):
             self._turn(event, thread)
         else:
@@ -234,6 +232,14 @@ class Director:
                 Invariant.PROGRESS, "answer", f"a message has not changed {thread.name}"
             )
 
+    def _derive(self, event: Part, thread: Thread) -> None:
+        if event["way"] == "copy" and not self._views[thread]:
+            return
+        self._stage.count(f"operator: records by {event['way']}")
+        request = self._request({"kind": "message"}, thread)
+        for name in self._service.derive(thread, event, request):
+            self._eraser.add(thread.user, name, is_attributed=event["way"] != "anonymous")
+
     def _release(self) -> None:
         with self._stage.lock:
             self._held_turn = ""
@@ -261,7 +267,8 @@ class Director:
                 self._views = dict(self._backups[-1].views)
                 self._items = dict(self._backups[-1].items)
             return
-        self._temporary.append(expiring := self._service.create(thread.user, ttl_minutes=30))
+        expiring = self._service.create(thread.user, ttl_minutes=30)
+        self._eraser.add(thread.user, expiring.name)
         self._backup(event, thread)
         node.restore(self._backups[-1].archive)
         node.advance(3600 * event["outage_hours"])
@@ -363,80 +370,58 @@ class Director:
             self._stage.node.cli("retention", "set", prefix, "--keep-last", str(last))
         self._stage.node.cli("retention", "set", "langgraph", "--keep-within", "24h")
 
-    def _erase(self, _: Part, thread: Thread) -> None:
-        """Erase a user from the cluster and from the backups.
+    def _fork(self, _: Part, thread: Thread) -> None:
+        if self._exists(thread.checkpoints):
+            name = f"langgraph/ticket-{next(self._numbers)}"
+            self._stage.node.cli("agent", "fork", thread.checkpoints, name)
+            self._eraser.add_fork(thread, name)
 
-        The backups are the operator's own archives, and the location that the erasure names.
-        """
-        user, node = thread.user, self._stage.node
-        if self._schedule:
-            self._schedule.add_increment()
-        report = self._purge(user)
-        self._erased.add(user)
-        namespaces = self._purge_items(user, report.get("unattributed", []))
-        traces.check_cluster(self._stage.hawser, MARKERS[user])
-        places = [backup.archive for backup in self._backups]
-        if self._schedule:
-            self._schedule.await_purge()
-        if "other_clusters" in report:
-            self._stage.count("operator: backups of a former cluster")
-            places.append(report["backup_location"])
-        names = [
-            each.name for each in (*self._threads.values(), *self._temporary) if each.user == user
-        ]
-        for place, name in itertools.product(places, [*names, *namespaces]):
-            traces.if_found(node, "snapshot", "purge", place, name)
+    def _reuse(self, _: Part, thread: Thread) -> None:
+        """Let a user clear a chat by using its id again. An undelete must then refuse."""
+        if not self._views[thread]:
+            return
+        self._service.delete(thread)
+        self._service.recreate(thread)
+        self._views[thread] = View([], [], [])
+        for name in (thread.record, thread.checkpoints):
+            if self._try("agent", "undelete", name) is not None:
+                raise Violation(Invariant.RESTORES, "reuse", f"{name} is undeleted while in use")
 
-    def _purge_items(self, user: str, unattributed: list[str]) -> list[str]:
-        """Purge the user's items among the agents that an erasure has named.
-
-        Return the agents to purge from the backups.
-        """
-        named = [name for name in unattributed if memories.belongs_to(user, name)]
-        holders = traces.holders_of(self._stage.hawser, MARKERS[user])
-        if unnamed := sorted(set(holders).difference(named)):
-            raise Violation(
-                Invariant.ERASURE,
-                "left",
-                f"the erasure leaves the user's data in {unnamed}, and names only {unattributed}",
+    def _quota(self, event: Part, thread: Thread) -> None:
+        """Delete a thread while the namespace is over a limit."""
+        if event["way"] == "expire":
+            thread = self._service.create(thread.user, ttl_minutes=2)
+            self._eraser.add(thread.user, thread.name)
+            self._try("retention", "resume")
+        elif not self._exists(thread.name):
+            return
+        with quota.exceeded(self._stage, event["limit"]):
+            if event["way"] == "expire":
+                self._stage.node.advance(120)
+            else:
+                getattr(self._service, event["way"])(thread)
+            self._until(
+                f"{thread.name} stays in a full namespace",
+                lambda: not self._exists(thread.name) and not self._exists(thread.checkpoints),
             )
-        self._stage.count("operator: purged namespaces of the store", len(named))
-        for name in named:
-            self._stage.node.cli("agent", "delete", name, "--purge")
-        return sorted(self._memories.known_agents[user].union(named))
+        self._views.pop(thread, None)
 
-    def _purge(self, user: str) -> Part:
-        """Purge a user's agents from the cluster, and return the command's report."""
-        command = (
-            "agent",
-            "delete",
-            "--tag",
-            self._service.tag(user),
-            "--purge",
-            "--yes",
-            "--force",
-            "--output",
-            "json",
-        )
-        for _ in range(MAX_ERASURES):
-            if (output := self._try(*command)) is not None:
-                return json.loads(output)
-        raise Violation(Invariant.ERASURE, "refused", f"{MAX_ERASURES} erasures have failed")
+    def _erase_thread(self, _: Part, thread: Thread) -> None:
+        """Let a program erase a new thread that has a marker of its own."""
+        thread = self._service.create(thread.user)
+        request = self._request({"kind": "message"}, thread)
+        request["topic"] += (marker := f"otter{request['number']}x")
+        self._until(f"{thread.name} does not answer", self._service.begin(thread, request))
+        self._items.pop(thread.user, None)
+        self._eraser.erase_thread(thread, marker)
+
+    def _erase(self, _: Part, thread: Thread) -> None:
+        self._erased.add(thread.user)
+        archives = [backup.archive for backup in self._backups]
+        self._eraser.erase_user(thread.user, self._service.tag(thread.user), archives)
 
     def _exists(self, name: str) -> bool:
-        try:
-            return bool(self._stage.hawser.agent(name).show().version)
-        except NotFound:
-            return False
+        return traces.exists(self._stage.hawser, name)
 
     def _try(self, *arguments: Any) -> str | None:
-        """Run a command, and return its output, or None if it refuses.
-
-        The threads must work in both cases.
-        """
-        try:
-            return self._stage.node.cli(*arguments)
-        except RuntimeError as error:
-            self._stage.note(f"  {error}")
-            self._stage.count(f"operator: refused {arguments[0]} {arguments[1]}")
-            return None
+        return traces.try_command(self._stage, *arguments)

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import itertools
 import threading
 from collections.abc import Callable
 
@@ -16,7 +17,7 @@ from model.graphs.server import outcome_of
 from model.invariants import Invariant, Violation
 from model.node import TIMEOUT
 from model.operations.service import Service, Thread, View
-from model.plans import Invalid, Plan
+from model.plans import Plan
 from model.stage import Stage
 
 
@@ -30,7 +31,7 @@ class Embedded(Service):
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self._stage, self._ids, self._path = (
             stage,
-            list(plan["operator"]["ids"]),
+            itertools.chain(plan["operator"]["ids"], map("extra-{}".format, itertools.count())),
             stage.folder / "v0" / "app.py",
         )
         self._saver = HawserSaver(Hawser(stage.node.url, timeout=TIMEOUT), stream="stream" in plan)
@@ -40,9 +41,7 @@ class Embedded(Service):
         self._runs: list[threading.Thread] = []
 
     def create(self, user: str, *, ttl_minutes: float = 0) -> Thread:
-        if not self._ids:
-            raise Invalid
-        thread_id = self._ids.pop(0)
+        thread_id = next(self._ids)
         return Thread(user, thread_id, self._saver.agent(thread_id).name)
 
     def begin(self, thread: Thread, request: Part) -> Callable[[], str | None]:

@@ -15,6 +15,7 @@ from model.plans import Plan
 
 SHARE = 0.3  # of the plans
 MARKERS = {"ann": "walrus7391", "bob": "heron2846"}
+HANDLERS = ("general", "members", "none", "none")
 PROGRAM = (
     "graph",
     "async",
@@ -60,12 +61,14 @@ class _Generator:
         events.append(self._with_turn({"kind": "backup"}, 0.5))
         for _ in range(rng.randint(2, 4)):
             events += [self._turn(), self._command()]
+        for _ in range(rng.randint(1, 3)):
+            events.insert(rng.randint(2, len(events)), self._derivation())
         if rng.random() < 0.8:
             erase = self._with_turn({"kind": "erase", **self._maybe(0.4, race=True)}, 0.6)
             events.insert(rng.randint(1, len(events)), erase | self._maybe(0.8, user="ann"))
         if self._is_served:
             options = self._maybe(0.25, crowded=True) | self._maybe(0.25, thread_tags=True)
-            auth = self._maybe(0.5, handlers=rng.choice(["general", "members"])) | self._maybe(
+            auth = self._maybe(0.7, handlers=rng.choice(HANDLERS)) | self._maybe(
                 0.5, identity="dict"
             )
         else:
@@ -87,6 +90,13 @@ class _Generator:
             ]
         )
         return {"kind": kind, **self._thread(), **self._maybe(0.2, large=True)}
+
+    def _derivation(self) -> Part:
+        """Return an event that puts a user's data into further agents."""
+        if not self._is_served or self._rng.random() < 0.25:
+            return {"kind": "fork", **self._thread()}
+        way = self._rng.choice(["cron", "cron", "node", "copy", "anonymous"])
+        return {"kind": "derive", "way": way, **self._thread(), **self._maybe(0.5, keep=True)}
 
     def _with_turn(self, command: Part, chance: float) -> Part:
         """Return a command, or a message during whose run the operator gives that command."""
@@ -113,10 +123,21 @@ class _Generator:
         )
         return self._with_turn(command, 0.25)
 
+    def _removal(self) -> Part:
+        rng = self._rng
+        ways = ["delete", "prune", "expire"] if self._is_served else ["delete"]
+        quota = {"kind": "quota", "limit": rng.choice(["agents", "versions", "bytes"])}
+        commands = [{"kind": "erase_thread"}, quota | {"way": rng.choice(ways)}]
+        if self._is_served:
+            commands.append({"kind": "reuse"})
+        return rng.choice(commands) | self._thread()
+
     def _command(self) -> Part:
         rng = self._rng
         if self._has_store and rng.random() < 0.35:
             return self._store_command()
+        if rng.random() < 0.3:
+            return self._removal()
         parts = ["checkpoints", "record", "all"] if self._is_served else ["checkpoints"]
         kind = rng.choice(
             [

@@ -8,6 +8,7 @@ It has two processes of the LangGraph server, and the requests of its users.
 
 from __future__ import annotations
 
+import datetime
 import json
 from collections.abc import Callable
 from typing import Any
@@ -18,6 +19,7 @@ from model.invariants import Invariant, Violation
 from model.operations.grammar import MARKERS
 from model.operations.service import Service, Thread, View
 from model.plans import Plan
+from model.server.conversation import CRON_DELAY
 from model.server.deployment import Deployment
 from model.server.states import answers_to
 from model.server.users import User
@@ -39,7 +41,10 @@ class Served(Service):
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self._plan, self._stage, self._uses_tags = plan, stage, "thread_tags" in plan["operator"]
         self._deployment = Deployment(stage, 2, [])
-        self._users = {name: User(name, self._deployment, is_isolated=True) for name in MARKERS}
+        self._has_handlers = plan.get("handlers") != "none"
+        self._users = {
+            name: User(name, self._deployment, is_isolated=self._has_handlers) for name in MARKERS
+        }
 
     def start(self) -> None:
         for _ in range(2):
@@ -51,12 +56,23 @@ class Served(Service):
         return server.inbox.pop()
 
     def create(self, user: str, *, ttl_minutes: float = 0) -> Thread:
+        return self._create(user, {"ttl": {"ttl": ttl_minutes}} if ttl_minutes else {})
+
+    def recreate(self, thread: Thread) -> None:
+        self._create(thread.user, {"thread_id": thread.id})
+
+    def _create(self, user: str, options: Part) -> Thread:
         metadata = {
             **(CROWD if "crowded" in self._plan["operator"] else {}),
+            **self._owner(user),
             "title": self._title(user, 0),
         }
-        body = {"metadata": metadata, **({"ttl": {"ttl": ttl_minutes}} if ttl_minutes else {})}
-        return _thread(user, self._users[user].call("/threads", body)["thread_id"])
+        created = self._users[user].call("/threads", {"metadata": metadata, **options})
+        return _thread(user, created["thread_id"])
+
+    def _owner(self, user: str) -> Part:
+        """Return the metadata with which a client names its user, unless a handler does that."""
+        return {} if self._has_handlers else {"owner": user}
 
     def _title(self, user: str, turn: int) -> str:
         """Return a title.
@@ -71,6 +87,7 @@ class Served(Service):
             "assistant_id": "chat",
             "context": request["context"],
             "stream_mode": ["values", "updates"],
+            "metadata": self._owner(user),
         }
         if self._uses_tags:
             body["config"] = {"configurable": {"thread_tags": [self.tag(user)]}}
@@ -111,6 +128,44 @@ class Served(Service):
         self._users[user].call(f"/threads/{run['thread_id']}/runs/{run['run_id']}/join")
         return _thread(user, run["thread_id"])
 
+    def derive(self, thread: Thread, event: Part, request: Part) -> list[str]:
+        user = self._users[thread.user]
+        body = self._body(thread.user, request) | {"assistant_id": "echo"}
+        completion = "keep" if "keep" in event else "delete"
+        if event["way"] == "cron":
+            return self._run_cron(user, body | {"on_run_completed": completion})
+        if event["way"] == "copy":
+            copy = user.call(f"/threads/{thread.id}/copy", {})
+            return [f"server/threads/{copy['thread_id']}"]
+        if event["way"] == "node":
+            body["assistant_id"] = "delegating"
+        else:
+            body |= {"metadata": {}, "config": {}}
+        run = user.call("/runs", body | {"on_completion": completion})
+        result = user.call(f"/threads/{run['thread_id']}/runs/{run['run_id']}/join")
+        ids = [run["thread_id"]]
+        if event["way"] == "node":
+            ids.append(result["messages"][-1]["content"])
+        return [f"server/threads/{each}" for each in ids]
+
+    def _run_cron(self, user: User, body: Part) -> list[str]:
+        """Create a cron, and move the clock to its run. Return the cron and the run's thread."""
+        node, hawser = self._stage.node, self._stage.hawser
+        due = datetime.datetime.fromtimestamp(node.now() + CRON_DELAY, datetime.UTC)
+        schedule = f"{due.minute} {due.hour} {due.day} {due.month} *"
+        cron = user.call("/runs/crons", body | {"schedule": schedule})
+        agent = hawser.agent(f"server/crons/{cron['cron_id']}")
+        before = {each.name for each in hawser.agents("server/threads")}
+        node.advance(CRON_DELAY)
+        self._deployment.until(
+            "the cron starts no run", lambda: agent.load()["next_run_date"] != cron["next_run_date"]
+        )
+        [name] = {each.name for each in hawser.agents("server/threads")} - before
+        self._deployment.until(
+            "the cron's run does not end", lambda: not hawser.agent(name).load()["open"]
+        )
+        return [agent.name, name]
+
     def view(self, thread: Thread) -> View | None:
         views: list[View | None] = []
 
@@ -130,7 +185,8 @@ class Served(Service):
 
         def search(**query: object) -> list[Part]:
             found = user.call(
-                "/threads/search", {**query, "select": ["thread_id", "status", "metadata"]}
+                "/threads/search",
+                {**query, "limit": 100, "select": ["thread_id", "status", "metadata"]},
             )
             return [each for each in found if each["thread_id"] == thread.id]
 
@@ -180,6 +236,9 @@ class Served(Service):
 
     def delete(self, thread: Thread) -> None:
         self._users[thread.user].call(f"/threads/{thread.id}", method="DELETE")
+
+    def prune(self, thread: Thread) -> None:
+        self._users[thread.user].call("/threads/prune", {"thread_ids": [thread.id]})
 
     def tag(self, user: str) -> str:
         if self._uses_tags:

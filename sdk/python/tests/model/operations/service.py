@@ -78,6 +78,18 @@ class Service(abc.ABC):
         """Perform a turn in a temporary thread, and return that thread."""
         raise NotImplementedError
 
+    def derive(self, thread: Thread, event: Part, request: Part) -> list[str]:
+        """Let a thread's user create further records, and return their agents."""
+        raise NotImplementedError
+
+    def prune(self, thread: Thread) -> None:
+        """Delete a thread with the request for several threads."""
+        raise NotImplementedError
+
+    def recreate(self, thread: Thread) -> None:
+        """Create an empty thread with the id of a deleted thread."""
+        raise NotImplementedError
+
     def respond(self, message: Part) -> Any:
         """Respond to a message for the world that is not a call of a graph."""
         raise NotImplementedError

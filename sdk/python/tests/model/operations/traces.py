@@ -13,6 +13,7 @@ from hawserdb import Hawser, Invalid, NotFound, VersionGone
 from model.invariants import Invariant, Violation
 from model.node import TIMEOUT, Node
 from model.operations import memories
+from model.stage import Stage
 
 NOTHING_FOUND = 3  # an exit code
 
@@ -24,6 +25,23 @@ def if_found(node: Node, *arguments: str | pathlib.Path) -> None:
     except RuntimeError as error:
         if f"exited with {NOTHING_FOUND}" not in str(error):
             raise
+
+
+def try_command(stage: Stage, *arguments: str | pathlib.Path) -> str | None:
+    """Run a command, and return its output, or None if it refuses."""
+    try:
+        return stage.node.cli(*arguments)
+    except RuntimeError as error:
+        stage.note(f"  {error}")
+        stage.count(f"operator: refused {arguments[0]} {arguments[1]}")
+        return None
+
+
+def exists(hawser: Hawser, name: str) -> bool:
+    try:
+        return bool(hawser.agent(name).show().version)
+    except NotFound:
+        return False
 
 
 def holders_of(hawser: Hawser, marker: str) -> list[str]:

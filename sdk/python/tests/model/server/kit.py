@@ -183,3 +183,14 @@ def _echo(state: MessagesState) -> dict[str, Any]:
 
 echo = StateGraph(MessagesState).add_node("echo", _echo).add_edge(START, "echo").compile()
 """The project's second graph, which repeats everything that its thread has received."""
+
+
+async def _delegate(state: MessagesState) -> Any:
+    client = get_client()
+    thread_id = (await client.threads.create())["thread_id"]
+    await client.runs.wait(thread_id, "echo", input={"messages": [state["messages"][-1].text]})
+    return {"messages": [AIMessage(thread_id)]}
+
+
+delegating = StateGraph(MessagesState).add_node(_delegate).add_edge(START, "_delegate").compile()
+"""Passes its message to a new thread, and replies with that thread's id."""

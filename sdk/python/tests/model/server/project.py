@@ -114,9 +114,10 @@ app.add_middleware(BaseHTTPMiddleware, lambda request, call_next: call_next(requ
 def sources(plan: Plan) -> dict[str, str]:
     """Return the text of each file."""
     files = {"app.py": Module(plan).render(plan["graph"]), "auth.py": _auth(plan)}
-    config: dict[str, object] = {
-        "graphs": {"chat": "./app.py:graph", "echo": "model.server.kit:echo"}
-    }
+    graphs = {"chat": "./app.py:graph", "echo": "model.server.kit:echo"}
+    if "operator" in plan:
+        graphs["delegating"] = "model.server.kit:delegating"
+    config: dict[str, object] = {"graphs": graphs}
     config["auth"] = {"path": "./auth.py:auth"}
     if "routes" in plan or "lifespan" in plan:
         files["routes.py"] = ROUTES
