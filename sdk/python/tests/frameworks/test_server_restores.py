@@ -322,3 +322,19 @@ def test_nothing_expires_during_the_pause_after_a_restore(node, sdk, db):
     node.cli("retention", "resume")
     until(lambda: not names(db, thread))
     assert sdk.store.get_item(["paused"], "a") is None
+
+
+def test_a_rollback_does_not_return_to_an_older_state_across_a_gap(server, sdk, db, thread):
+    name, hold = f"langgraph/{thread}", server.deployment.hold()
+    sdk.runs.wait(thread, "chat", input=say("a"))
+    kept = version_of(db, name)
+    sdk.runs.wait(thread, "chat", input=say("b"))
+    removed = range(kept + 1, version_of(db, name) + 1)
+    run = sdk.runs.create(thread, "chat", input=say(hold.text))["run_id"]
+    hold.await_workers()
+    db.agent(name).pin(kept)
+    db.set_retention(name, keep_last=1)
+    until(lambda: all(e.state != "live" for e in db.agent(name).versions() if e.number in removed))
+    sdk.runs.cancel(thread, run, action="rollback", wait=True)
+    assert sdk.runs.get(thread, run)["status"] == "interrupted"
+    assert texts(sdk.threads.get_state(thread)["values"]) == [*turns("a", "b"), hold.text]

@@ -22,7 +22,7 @@ from langgraph.checkpoint.base import (
 from langgraph.checkpoint.serde.types import RESUME
 from langgraph.types import Command, Send
 
-from ....agent import Owned
+from ....agent import Agent, Owned
 from ..._interrupts import ASKS, SERVED
 from ..._origin import origins_in
 from ..._request import RESUMED_ID, Request, is_storable, without_unstored
@@ -332,21 +332,42 @@ class ServerSaver(StepsSaver):
         """Return the id of the newest checkpoint that this process knows. This sends no request."""
         return self._logs[self.agent(thread_id).name].newest
 
-    def roll_back(self, own: Owned, moment: datetime.datetime) -> None:
-        """Restore a thread and its subgraphs to their versions at a time of the cluster's clock."""
-        for info in reversed(list(self.hawser.agents(own.name))):
-            if not info.version or info.version.created_at <= moment:
-                continue
-            agent = own if info.name == own.name else self.hawser.agent(info.name)
+    def roll_back(self, own: Owned, moment: datetime.datetime) -> bool:
+        """Restore a thread and its subgraphs to their versions at a time of the cluster's clock.
+
+        Change nothing and return False if retention has removed one of those versions.
+        """
+        targets: dict[str, int] = {}
+        for info in self.hawser.agents(own.name):
+            if info.version and info.version.created_at > moment:
+                number = _number_at(self.hawser.agent(info.name), moment)
+                if number is None:
+                    return False
+                targets[info.name] = number
+        for name, number in reversed(targets.items()):
+            agent = own if name == own.name else self.hawser.agent(name)
             agent.load(as_=bytes)
             own.check()
-            before = next((each for each in agent.versions() if each.created_at <= moment), None)
-            if before:
-                agent.rollback(before.number)
-            elif not self._logs[info.name].is_truncated():
-                # The agent is newer than the moment. In a truncated log, retention would have
-                # removed the earlier state.
+            if number:
+                agent.rollback(number)
+            else:
                 agent.delete()
+        return True
+
+
+def _number_at(agent: Agent, moment: datetime.datetime) -> int | None:
+    """Return the version that an agent's first save after a moment has replaced.
+
+    Return 0 if that save has created the agent, and None if retention has left a gap there. Nodes
+    before 0.6.0 cannot select a version by its time.
+    """
+    parent = None
+    for version in agent.versions():
+        if version.created_at <= moment:
+            is_newest_then = version.number == parent or version.created_at == moment
+            return version.number if is_newest_then and version.state == "live" else None
+        parent = version.parent
+    return 0 if parent == 0 else None
 
 
 class ServerStore(HawserStore):

@@ -455,7 +455,12 @@ async def update(call: ApiCall) -> Json:
         except HawserError:
             raise
         except Exception as error:  # reducers raise errors of any type
-            await asyncio.to_thread(backend.saver.roll_back, own.sync, before)
+            if not await asyncio.to_thread(backend.saver.roll_back, own.sync, before):
+                raise HTTPException(
+                    500,
+                    "the graph rejects the saved update, and retention has removed the earlier "
+                    "state; update the state with valid values",
+                ) from None
             # The message can quote the state.
             reason = error if await caller.may_read(thread) else type(error).__name__
             raise HTTPException(422, f"the graph rejects the update: {reason}") from None

@@ -420,17 +420,16 @@ class RunAttempt:
         """Restore the checkpoints from before the run, and report whether that was possible.
 
         ``number`` is the version of the thread's record with which the run began. Retention may
-        have removed that version.
+        have removed that version, or the checkpoints of its time.
         """
         async for version in self._agent.versions():
             if version.number == number:
-                await asyncio.to_thread(
-                    self._backend.saver.roll_back, self._own.sync, version.created_at
-                )
-                return True
+                roll_back = self._backend.saver.roll_back
+                if await asyncio.to_thread(roll_back, self._own.sync, version.created_at):
+                    return True
+                break
         log.warning(
-            "cannot roll back run %s, "
-            "because its thread's record has lost the version of its start",
+            "cannot roll back run %s, because its thread has lost the versions of its start",
             self._run["run_id"],
         )
         return False
