@@ -75,6 +75,21 @@ def test_a_run_does_not_become_an_owner_of_an_existing_thread(server):
     assert attribution(server, f"server/threads/{thread}") == ["user=ann"]
     child = texts(server.sdk.runs.wait(thread, "creating", input=say("b")))[-1]
     assert attribution(server, child) == ["user=bob"]
+    assert server.deployment.hawser.agent(child).load()["contributors"] == ["user=ann"]
+
+
+@pytest.mark.parametrize("write", ["run", "edit"])
+def test_a_thread_inherits_from_the_source_of_its_forked_checkpoints(node, server, write):
+    sdk, namespace = server.sdk, server.deployment.hawser.namespace
+    source = sdk.threads.create(metadata={"user": "ann"})["thread_id"]
+    sdk.runs.wait(source, "chat", input=say("a"))
+    fork = sdk.threads.create(metadata={"user": "support"}, graph_id="chat")["thread_id"]
+    node.cli("agent", "fork", f"langgraph/{source}", f"langgraph/{fork}", "--namespace", namespace)
+    if write == "run":
+        sdk.runs.wait(fork, "chat", input=say("b"))
+    else:
+        sdk.threads.update_state(fork, say("b"))
+    assert attribution(server, f"server/threads/{fork}") == ["user=ann"]
 
 
 def test_a_cron_has_only_its_present_thread_tags(server):

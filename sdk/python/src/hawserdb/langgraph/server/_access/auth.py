@@ -140,9 +140,14 @@ class Caller:
         caller = SERVER if record.get("is_by_server") else cls(auth, None)
         return replace(caller, headers=headers)
 
-    def with_source(self, metadata: Json, inherited: Iterable[str] = ()) -> Caller:
-        """Return this caller for the records that it makes from a thread, a cron or a run."""
-        return replace(self, attribution=self.attribution | Attribution.of(metadata, inherited))
+    def with_record(self, record: Guarded) -> Caller:
+        """Return this caller for the records that it makes from a thread or a cron."""
+        added = Attribution.of_record(record, record["metadata"])
+        return replace(self, attribution=self.attribution | added)
+
+    def with_run(self, metadata: Json, tags: Iterable[str] = ()) -> Caller:
+        """Return this caller for the records that it makes from a run."""
+        return replace(self, attribution=self.attribution | Attribution.of(metadata, tags))
 
     @functools.cached_property
     def stored_user(self) -> Json | None:

@@ -23,6 +23,7 @@ from langgraph.checkpoint.serde.types import RESUME
 from langgraph.types import Command, Send
 
 from ....agent import Agent, Owned
+from ....errors import NotFound
 from ..._interrupts import ASKS, SERVED
 from ..._origin import origins_in
 from ..._request import RESUMED_ID, Request, is_storable, without_unstored
@@ -292,7 +293,10 @@ class ServerSaver(StepsSaver):
 
     def origins(self, thread_id: str) -> Sequence[str]:
         """Return the ids of the server's threads that have saved a thread's checkpoints."""
-        version = self.hawser.agent(self.agent(thread_id).name).show().version
+        try:
+            version = self.hawser.agent(self.agent(thread_id).name).show().version
+        except NotFound:
+            return []
         return origins_in(version.tags if version else ())
 
     def adopt(self, own: Owned) -> None:

@@ -190,7 +190,7 @@ class Admission:
         ``reads`` means that the response contains state or events.
         """
         run = await self._authorize(protocol)
-        self._caller = self._caller.with_source(run["metadata"])
+        self._caller = self._caller.with_run(run["metadata"])
         if reads:
             readable = await self._caller.authorize("threads.read", {"thread_id": self._thread_id})
             self._allowed = replace(self._allowed, also=readable)

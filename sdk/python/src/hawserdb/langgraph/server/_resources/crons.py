@@ -291,7 +291,7 @@ async def _start(backend: Backend, agent: AsyncAgent, cron: StoredCron) -> None:
         "on_completion": cron["on_run_completed"],
     }
     caller = Caller.of(backend.project.auth, cron)
-    caller = caller.with_source(cron["metadata"], cron.get("attribution", ()))
+    caller = caller.with_record(cron)
     try:
         thread_id = cron["thread_id"]
         await Admission(backend, caller, thread_id, options, run_id, cron=(agent, cron)).admit()

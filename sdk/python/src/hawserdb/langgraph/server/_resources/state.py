@@ -30,6 +30,7 @@ from .._schema.thread import StoredThread, ThreadStatus, has_graph
 from .._storage.records import retried
 from ..compat import subgraph_of, without_validation
 from .backend import ApiCall, Backend, config_for
+from .forks import inherit_from_origins
 
 CHECKPOINT: Fields = {
     "thread_id": str,
@@ -430,6 +431,11 @@ async def update(call: ApiCall) -> Json:
             "the thread has no graph yet; start a run, or set graph_id in the thread's metadata",
         )
 
+    async def inherit() -> None:
+        agent, current = await call.records.get_thread(thread["thread_id"])
+        if await inherit_from_origins(backend, current):
+            await call.records.save(agent, current)
+
     async def set_status() -> None:
         agent, current = await call.records.get_thread(thread["thread_id"])
         replaces_node = options.get("as_node") and "checkpoint_ns" not in checkpoint_in(options)
@@ -445,6 +451,7 @@ async def update(call: ApiCall) -> Json:
         backend.graph(config, caller, "threads.update") as graph,
     ):
         await _check_editable(call, graph, config)
+        await retried(inherit)
         before = await asyncio.to_thread(backend.saver.last_change, thread["thread_id"])
         try:
             updated = await graph.aupdate_state(

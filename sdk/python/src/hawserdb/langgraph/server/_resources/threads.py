@@ -30,12 +30,12 @@ from .._common.wire import (
     selection,
 )
 from .._project.config import checked_ttl
-from .._schema.attribution import Attribution
 from .._schema.thread import StoredThread, ThreadOverrides, ThreadStatus, has_graph
 from .._storage.records import retried, thread_due
 from .._storage.search import count_of, is_visible, matches, page_of
 from . import restored
 from .backend import ApiCall, Backend
+from .forks import inherit_from_origins
 from .state import OWN_TIMEOUT, own_idle, snapshot, snapshots, status_of
 
 UPDATE: Fields = {"metadata": dict, "ttl": dict}
@@ -172,7 +172,7 @@ async def _prepare_chosen_id(backend: Backend, caller: Caller, thread: StoredThr
         if caller.auth:  # checkpoints without a record have no known owner
             return False
         thread["status"] = status_of(await snapshot(backend, thread, caller))
-        await _inherit_from_origins(backend, thread)
+        await inherit_from_origins(backend, thread)
     _, existing = await backend.records.find_thread(thread_id)
     if existing:
         return False
@@ -180,15 +180,6 @@ async def _prepare_chosen_id(backend: Backend, caller: Caller, thread: StoredThr
         async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
             await asyncio.to_thread(backend.saver.adopt, own.sync)
     return True
-
-
-async def _inherit_from_origins(backend: Backend, thread: StoredThread) -> None:
-    """Attribute a thread to the threads from which an operator has forked its checkpoints."""
-    for origin_id in await asyncio.to_thread(backend.saver.origins, thread["thread_id"]):
-        _, origin = await backend.records.find_thread(origin_id)
-        if origin:
-            attribution = Attribution.of(origin["metadata"], origin.get("attribution", ()))
-            attribution.add_to(thread, thread["metadata"])
 
 
 async def _save_new(
@@ -299,7 +290,8 @@ async def copy(call: ApiCall) -> Json:
     source, allowed = await call.thread()
     async with own_idle(backend, source["thread_id"], allowed):
         status = status_of(await snapshot(backend, source, call.caller))
-        caller = call.caller.with_source(source["metadata"], source.get("attribution", ()))
+        await inherit_from_origins(backend, source)
+        caller = call.caller.with_record(source)
         options = {"metadata": source["metadata"], "ttl": source["ttl"]}
         target, _ = await add(backend, caller, options, _copied_fields(source, status))
         work = records.agent("work", target["thread_id"])

@@ -27,10 +27,12 @@ SERVER_KEYS = ("graph_id", "assistant_id", "cron_id")  # these identify no perso
 
 
 class Attributed(TypedDict, total=False):
-    """The field that threads, crons and assistants share."""
+    """The fields that threads, crons and assistants share."""
 
     attribution: list[str]
     """The inherited tags. Releases up to 0.5.0 stored none."""
+    contributors: list[str]
+    """Other values for the keys in ``attribution``. An erasure only names the record for them."""
 
 
 @dataclass(frozen=True)
@@ -49,6 +51,12 @@ class Attribution:
         overridden = _with_keys_of(metadata, tags)
         return cls(_tags_of(metadata) | (tags - overridden), overridden)
 
+    @classmethod
+    def of_record(cls, record: Attributed, metadata: Json) -> Attribution:
+        """Return the attribution of a thread or a cron."""
+        contributed = cls(contributors=frozenset(record.get("contributors", ())))
+        return cls.of(metadata, record.get("attribution", ())) | contributed
+
     def __or__(self, other: Attribution) -> Attribution:
         return Attribution(self.owners | other.owners, self.contributors | other.contributors)
 
@@ -61,6 +69,11 @@ class Attribution:
         added = (self.owners | _with_keys_of(metadata, self.contributors)) - _tags_of(metadata)
         if added:
             record["attribution"] = _bounded(added.union(record.get("attribution", ())))
+        inherited = record.get("attribution", ())
+        keys = set(map(_key_of, inherited))
+        others = self.contributors.difference(inherited, _tags_of(metadata))
+        if rivals := frozenset(tag for tag in others if _key_of(tag) in keys):
+            record["contributors"] = _bounded(rivals.union(record.get("contributors", ())))
 
 
 def _key_of(tag: str) -> str:

@@ -26,6 +26,7 @@ from .._graph import spans
 from .._graph.changes import GraphChanged
 from .._resources import restored, runs
 from .._resources.backend import Backend
+from .._resources.forks import inherit_from_origins
 from .._resources.state import (
     BREAKPOINT,
     OWN_TIMEOUT,
@@ -184,8 +185,8 @@ class RunAttempt:
     def _caller_of(self, run: StoredRun) -> Caller:
         thread, request = self._thread, run["request"]
         caller = Caller.of(self._backend.project.auth, run, request.get("headers"))
-        caller = caller.with_source(thread["metadata"], thread.get("attribution", ()))
-        return caller.with_source(run["metadata"], stored_thread_tags(request["config"]))
+        caller = caller.with_record(thread)
+        return caller.with_run(run["metadata"], stored_thread_tags(request["config"]))
 
     def _next_entry(self) -> RunEntry | None:
         """Return the run that has already started, or else the first run that is due."""
@@ -266,6 +267,8 @@ class RunAttempt:
         if not entry:
             return None
         thread, run = self._thread, self._run
+        if await inherit_from_origins(self._backend, thread):
+            self._caller = self._caller_of(run)
         thread["attempt"] += 1
         if has_started(entry):
             run_id, checkpoint = await self._position()
