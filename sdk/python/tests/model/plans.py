@@ -20,6 +20,7 @@ SUBJECTS = {
     "replays": 2,
     "limits": 4,
     "served": 2,
+    "crews": 2,
     "graphs": 4,
     "server": 1,
     "series": 2,

@@ -34,11 +34,11 @@ def prepare() -> None:
 
 
 @functools.cache
-def go_worker() -> pathlib.Path:
-    """Return the Go worker. Its build id covers its sources and all its dependencies."""
+def go_worker(subject: pathlib.Path = HERE) -> pathlib.Path:
+    """Return the Go worker in a subject's folder. Its build id covers all its dependencies."""
     go = os.environ.get("GO", "go")
-    key = _run(HERE, go, "list", "-export", "-f", "{{.BuildID}}", "./worker")
-    build = functools.partial(_run, HERE, go, "build", "-buildvcs=false", "-ldflags=-s -w", "-o")
+    key = _run(subject, go, "list", "-export", "-f", "{{.BuildID}}", "./worker")
+    build = functools.partial(_run, subject, go, "build", "-buildvcs=false", "-ldflags=-s -w", "-o")
     return (
         _cached("go", key.encode(), lambda folder: build(folder / "worker", "./worker")) / "worker"
     )
@@ -109,7 +109,7 @@ def _run(cwd: pathlib.Path, *command: object) -> str:
     words = [str(word) for word in command]
     if not shutil.which(words[0]):
         raise OSError(
-            f"the subject served needs the program {words[0]}; install it, or name other subjects"
+            f"this subject needs the program {words[0]}; install it, or name other subjects"
         )
     done = subprocess.run(
         words, cwd=cwd, capture_output=True, text=True, timeout=TIMEOUT, check=False
