@@ -40,7 +40,7 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 		r.emit(Event{Kind: Finished, Version: head.Version.Number})
 		return restored[S]{finished: true}, nil
 	}
-	if err == nil && r.isPlaceholder(head.Version) {
+	if err == nil && r.startsAnew(head.Version) {
 		r.emit(Event{Kind: Restored, Version: head.Version.Number})
 		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, version: head.Version.Number, effects: head.Effects, isNew: true}, nil
 	}
@@ -77,6 +77,14 @@ func (r *runner[S]) head(ctx context.Context, claim *client.Claim) (client.Check
 func (r *runner[S]) decode(cp client.Checkpoint) (decoded[S], error) {
 	defer r.tracker.callbacks.Begin(fmt.Sprintf("the migration or check of version %d", cp.Version.Number))()
 	return decode(r.cfg, r.losses, cp.Version.Number, cp.Version.Schema, cp.State)
+}
+
+// startsAnew reports whether an agent gets its state from Config.New although it has a version. An
+// empty save after other versions may have destroyed a state. Only Serve accepts it, because a program
+// can use such a save to set a wake time.
+func (r *runner[S]) startsAnew(head hawser.Version) bool {
+	isLaterSave := head.Parent != 0 && head.Origin.IsZero()
+	return r.isPlaceholder(head) && (!isLaterSave || r.served != nil)
 }
 
 // isPlaceholder reports whether v holds no state, like the first version of an agent that a message
