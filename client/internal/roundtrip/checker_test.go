@@ -59,6 +59,20 @@ type (
 	}
 )
 
+// sealed has methods with pointer receivers, and oneWay has no decoder.
+type (
+	sealed struct{ n int }
+	oneWay struct{ n int }
+)
+
+func (s *sealed) MarshalJSON() ([]byte, error) { return json.Marshal(map[string]int{"n": s.n}) }
+
+func (s *sealed) UnmarshalJSON(data []byte) error {
+	return json.Unmarshal(data, &struct{ N *int }{&s.n})
+}
+
+func (o oneWay) MarshalJSON() ([]byte, error) { return json.Marshal(map[string]int{"n": o.n}) }
+
 const large = 1<<53 + 1
 
 // Claim: each field that a restore would not return is named once, and no other field is named.
@@ -83,6 +97,11 @@ func TestChecker_Saved(t *testing.T) {
 		{twins{left{1}, right{}}, "state.left.ID"},
 		{stamped{time.Now(), "hidden by the promoted method"}, "state.Note"},
 		{struct{ *time.Time }{new(time.Now())}, "state"},
+		{&sealed{1}, ""},
+		{[]sealed{{1}}, ""},
+		{sealed{1}, "state.n"},
+		{&map[string]sealed{"a": {1}}, "state.a.n"},
+		{&oneWay{1}, "state.n"},
 		{struct{ Text string }{"\xff"}, "state.Text"},
 		{struct{ Err error }{errors.New("x")}, "state.Err.s state"},
 	} {

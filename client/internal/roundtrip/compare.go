@@ -19,12 +19,14 @@ func (w *walker) compare(saved, restored reflect.Value) {
 		w.compareFields(saved, restored)
 	case kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map:
 		w.compareItems(saved, restored)
-	case restored.IsZero() && !saved.IsZero():
+	case isCleared(saved, restored):
 		w.report(dropped)
 	case kind == reflect.String && saved.String() != restored.String() && !utf8.ValidString(saved.String()):
 		w.report(invalid)
 	}
 }
+
+func isCleared(saved, restored reflect.Value) bool { return restored.IsZero() && !saved.IsZero() }
 
 func (w *walker) comparePointers(saved, restored reflect.Value) {
 	switch {
@@ -49,7 +51,9 @@ func (w *walker) compareFields(saved, restored reflect.Value) {
 			case isExempt(t, f):
 			case isEncoded(f):
 				w.compare(before, after)
-			case !w.isJSON && !shapeOf(t).encodesItself && !before.IsZero() && after.IsZero():
+			case w.isJSON && lacksMethod(saved) && isCleared(before, after):
+				w.report(noMethod)
+			case !w.isJSON && !shapeOf(t).encodesItself && isCleared(before, after):
 				w.report(unexported)
 			}
 		})

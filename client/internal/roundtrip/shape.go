@@ -65,9 +65,22 @@ func (s *shape) scan(t reflect.Type, at path, seen map[reflect.Type]bool) {
 	}
 }
 
-func encodesItself(t reflect.Type) bool {
-	p := reflect.PointerTo(t)
-	return p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+func encodesItself(t reflect.Type) bool { return hasEncoder(reflect.PointerTo(t)) }
+
+func hasEncoder(t reflect.Type) bool {
+	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+func hasDecoder(t reflect.Type) bool {
+	return t.Implements(reflect.TypeFor[json.Unmarshaler]()) || t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+}
+
+// lacksMethod reports whether v's type encodes itself, but encoding/json finds no method in one
+// direction. It calls a method with a pointer receiver only for an addressable value.
+func lacksMethod(v reflect.Value) bool {
+	t := v.Type()
+	isCallable := v.CanAddr() || hasEncoder(t)
+	return shapeOf(t).encodesItself && (!isCallable || !hasDecoder(reflect.PointerTo(t)))
 }
 
 // isEncoded reports whether encoding/json can read a field.
