@@ -120,7 +120,7 @@ func (l *lifetimes) restore() {
 	save.Restored = &from
 	l.add(save)
 	l.create()
-	for _, was := range slices.Backward(l.trash) {
+	for _, was := range l.trash {
 		if from.Version != 0 && slices.Max(was.versions) >= from.Version {
 			l.now.learn(was.results)
 		}

@@ -92,11 +92,11 @@ func (f *Effects) copyLink(s Source, l journalLink, space *uint64) error {
 }
 
 func (f *Effects) copyEffect(s Source, l journalLink, id string, space *uint64) error {
-	if known, _, err := f.find(id); err != nil || known != nil {
-		return err
-	}
 	e, err := f.c.indexed(l.number, id)
 	if err != nil || e.sequence >= l.below {
+		return err
+	}
+	if known, _, err := f.find(id); err != nil || !e.supersedes(known) {
 		return err
 	}
 	if e.size > *space {
@@ -121,12 +121,26 @@ func (f *Effects) copyEffect(s Source, l journalLink, id string, space *uint64) 
 	return f.insert(id, *e, result)
 }
 
-// insert adds an effect that may sort before the position up to which the journal was trimmed.
+// supersedes reports whether e, from another journal, takes the place of known, which may be nil.
+// It does so if it shows that the same call has succeeded, in the known attempt or a later one.
+func (e *effectRecord) supersedes(known *effectRecord) bool {
+	if known == nil {
+		return true
+	}
+	isSameCall := e.key == known.key && e.input == known.input
+	return isSameCall && e.begun >= known.begun && e.state == hawser.EffectDone && known.state != hawser.EffectDone
+}
+
+// insert writes an effect that may sort before the position up to which the journal was trimmed.
 func (f *Effects) insert(id string, e effectRecord, result []byte) error {
 	j, err := f.own()
 	if err != nil {
 		return err
 	}
+	known, isInherited, err := f.find(id)
+	if err != nil {
+		return err
+	}
 	j.forgotten = indexPos{}
-	return f.put(id, nil, e, result)
+	return f.put(id, before(known, isInherited), e, result)
 }

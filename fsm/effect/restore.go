@@ -154,10 +154,16 @@ func (c Journals) Restore(a *table.Agent, deleted []Source, effects []Archived) 
 	return nil, nil
 }
 
-// restore adds an archived effect, unless the journal has its id. It omits the version numbers and
+// restore adds an archived effect, if it supersedes the journal's. It omits the version numbers and
 // the epoch, which may belong to another history.
 func (f *Effects) restore(e Archived) (refusal, err error) {
-	if known, _, err := f.find(e.ID); err != nil || known != nil {
+	now := f.c.State.Time
+	unique := sha256.Sum256([]byte("restore " + e.Key)) // no caller's retry has this nonce
+	rec := effectRecord{
+		state: e.State, policy: e.Policy, nonce: hawser.Nonce(unique[:]), key: e.Key, description: e.Description, input: e.Input,
+		attempts: e.Attempts, instance: e.Instance, head: f.a.Live, begun: min(e.Begun, now), reason: e.Reason, resolved: e.Resolved,
+	}
+	if known, _, err := f.find(e.ID); err != nil || !rec.supersedes(known) {
 		return nil, err
 	}
 	if e.Piece != nil {
@@ -169,12 +175,6 @@ func (f *Effects) restore(e Archived) (refusal, err error) {
 		if e.Result, refusal, err = f.assemble(e.ID, e.Piece, e.Result); e.Result == nil {
 			return refusal, err
 		}
-	}
-	now := f.c.State.Time
-	unique := sha256.Sum256([]byte("restore " + e.Key)) // no caller's retry has this nonce
-	rec := effectRecord{
-		state: e.State, policy: e.Policy, nonce: hawser.Nonce(unique[:]), key: e.Key, description: e.Description, input: e.Input,
-		attempts: e.Attempts, instance: e.Instance, head: f.a.Live, begun: min(e.Begun, now), reason: e.Reason, resolved: e.Resolved,
 	}
 	if e.State.Finished() {
 		rec.finished = min(e.Finished, now)

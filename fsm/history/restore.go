@@ -4,8 +4,6 @@
 package history
 
 import (
-	"slices"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -141,8 +139,9 @@ func (r *RestoreJournal) checkMessages(c Histories, a *table.Agent) (refusal, er
 		"the pending message %d has a number that the archived effects may refer to; let the agent handle it, drop it, or restore under another name", page.Messages[0].Number), nil
 }
 
-// deletedSince returns the journals of the deleted agents that have continued from the restored
-// version, newest first. They contain the effects that followed the archive.
+// deletedSince returns the journals of the deleted agents that may have continued from the restored
+// version. They contain the effects that followed the archive. The oldest takes precedence, because
+// a later agent may have started afresh and used the same ids for other calls.
 func (r *RestoreJournal) deletedSince(c Histories) (sources []effect.Source, err error) {
 	if r.From.Version == 0 || r.From.Journal != 0 { // only the first command of a restore copies them
 		return nil, nil
@@ -151,7 +150,7 @@ func (r *RestoreJournal) deletedSince(c Histories) (sources []effect.Source, err
 	if err != nil || g == nil {
 		return nil, err
 	}
-	for _, was := range slices.Backward(g.agents) {
+	for _, was := range g.agents {
 		if was.Live >= r.From.Version {
 			sources = append(sources, effect.Source{Journal: was.Journal, Version: r.From.Version})
 		}
