@@ -85,6 +85,54 @@ func TestOperations_RestoredJournal(t *testing.T) {
 	})
 }
 
+// Claim: a newer archive completes an effect that an older one has left open, and the older one does
+// not open it again.
+func TestOperations_RestoreCompletesEffect(t *testing.T) {
+	withScene(t, func(s *scene) {
+		receipt := []byte("receipt")
+		open, _, err := s.agent().BeginEffect(s.t.Context(), "pay", hawser.OnUnknownAsk)
+		sure(open, err)
+		s.mark()
+		sure(s.agent().FinishEffect(s.t.Context(), "pay", receipt))
+		newer := s.archive + "-newer"
+		s.hawser("snapshot", "save", newer)
+		s.newCluster()
+		for _, archive := range []string{s.archive, newer, s.archive} {
+			s.hawser("snapshot", "restore", archive, "--agent", subjectName)
+		}
+		if !s.pay("pay", receipt) || strings.Contains(s.output, "other outcomes") {
+			s.t.Errorf("the effect is not done:\n%s", s.output)
+		}
+	})
+}
+
+// Claim: if a later agent has used the id of an archived effect, a restore reports that. If that agent
+// was deleted too, the restored agent gets its own result.
+func TestOperations_RestoreOverReusedEffect(t *testing.T) {
+	for _, isDeleted := range []bool{false, true} {
+		withScene(t, func(s *scene) {
+			s.pay("pay", []byte("own"))
+			s.pay("same", []byte("same"))
+			s.mark()
+			agentOperations["delete and create again"](s)
+			s.pay("pay", []byte("other"))
+			s.pay("same", []byte("same"))
+			if isDeleted {
+				s.hawser("agent", "delete", subjectName)
+			}
+			for _, flag := range []string{"--dry-run", "--dry-run=false"} {
+				got := s.hawser("snapshot", "restore", s.archive, "--agent", subjectName, flag)
+				if strings.Contains(got.stderr, "these effects: pay;") == isDeleted {
+					s.t.Errorf("deleted: %t, %s: %+v", isDeleted, flag, got)
+				}
+			}
+			if isDeleted && !s.pay("pay", []byte("own")) {
+				s.t.Error("the effect runs again")
+			}
+		})
+	}
+}
+
 // Claim: a restore gives an agent the finished mark of the archived version, even if the bytes are
 // the same. A rollback to a finished version is not finished.
 func TestOperations_RestoredFinishedMark(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/fsm/effect"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/archiveview"
 	"github.com/hawserdb/hawser/internal/thread"
 	"github.com/hawserdb/hawser/snapshot"
@@ -56,16 +57,32 @@ func restoreWork(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *cl
 		return nil, cmdutil.WithHint(err, "the archive's effects cannot be read; --%s restores the states without them", cmdutil.FlagForce)
 	}
 	r := workRestore{env: env, c: c, conn: conn, archive: a, work: work, agents: agents}
-	if err := r.relate(); err != nil {
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagTimeout))
+	defer cancel()
+	status, err := conn.Cluster().Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.relate(status.ClusterID); err != nil {
 		return nil, err
 	}
 	if err := r.each(r.warnAboutMessages); err != nil {
 		return nil, err
 	}
-	if err := r.warnAboutCommits(); err != nil || c.Bool(cmdutil.FlagDryRun) {
+	if err := r.warnAboutCommits(); err != nil {
 		return nil, err
 	}
-	return r.restoreJournals()
+	var options map[string]client.SaveOption
+	switch {
+	case !c.Bool(cmdutil.FlagDryRun):
+		options, err = r.restoreJournals()
+	case status.FeatureLevel > 1 && status.FeatureLevel < table.Level7: // a new cluster starts at level 1
+		err = r.each(r.checkWithoutJournal)
+	}
+	for i := 0; err == nil && i < len(agents); i++ {
+		err = r.warnAboutResults(agents[i])
+	}
+	return options, err
 }
 
 // each calls f for every agent, with the command's timeout.
@@ -87,15 +104,9 @@ func (r workRestore) warnf(one *restoredAgent, format string, args ...any) {
 
 // relate finds the versions that belong to their targets' histories. A full restore gives a cluster
 // a new id, but preserves the creation times of its agents.
-func (r workRestore) relate() error {
-	ctx, cancel := context.WithTimeout(r.c.Context, r.c.Duration(cmdutil.FlagTimeout))
-	defer cancel()
-	status, err := r.conn.Cluster().Status(ctx)
-	if err != nil {
-		return err
-	}
+func (r workRestore) relate(clusterID string) error {
 	header := r.archive.Header()
-	isSameCluster := status.ClusterID == hex.EncodeToString(header.ClusterID[:])
+	isSameCluster := clusterID == hex.EncodeToString(header.ClusterID[:])
 	view := archiveview.Of(r.archive)
 	return r.each(func(ctx context.Context, one *restoredAgent) error {
 		if one.from != one.to.id {
