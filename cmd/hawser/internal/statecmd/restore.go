@@ -131,6 +131,9 @@ func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *clien
 		return err
 	}
 	warnAboutRestOfThread(ctx, env, conn, v.Agent.Name)
+	if err := warnAboutCommits(ctx, env, conn, agent, number); err != nil && !errors.Is(err, hawser.ErrUnimplemented) {
+		cmdutil.Notef(env.Stderr, "hawser: warning: the check for undone transactions has failed: %s\n", cmdutil.Escape(err.Error()))
+	}
 	return env.Result(c, cmdutil.NewVersionView(v), "version %d of %s is version %d again: %d bytes, sha256 %s\n",
 		v.Number, cmdutil.Escape(v.Agent.String()), number, v.Size, v.SHA256)
 }
@@ -142,6 +145,32 @@ func warnAboutRestOfThread(ctx context.Context, env *cmdutil.Env, conn *client.C
 	if len(rest) > 0 {
 		cmdutil.Notef(env.Stderr, "hawser: warning: the rollback covers only a part of a thread, which also has these agents: %s\n", cmdutil.Escape(thread.List(rest)))
 	}
+}
+
+// warnAboutCommits reports the oldest commit after a version that is undone for the agent, and not for
+// all other participants.
+func warnAboutCommits(ctx context.Context, env *cmdutil.Env, conn *client.Client, agent *client.Agent, number uint64) error {
+	v, err := agent.ShowVersion(ctx, number)
+	if err != nil {
+		return err
+	}
+	for txn, err := range conn.TxnLog(ctx, client.TxnFilter{Agent: v.Agent.Name, Since: v.CreatedAt}, client.Limit(0)) {
+		if err != nil {
+			return err
+		}
+		var kept []string
+		for _, p := range txn.Participants {
+			if !p.Undone {
+				kept = append(kept, p.Agent.Name)
+			}
+		}
+		if len(kept) > 0 && !slices.Contains(kept, v.Agent.Name) {
+			cmdutil.Notef(env.Stderr, "hawser: warning: the committed transaction %s and later ones are undone for this agent, but not for %s; roll back all participants to the same time\n",
+				cmdutil.Escape(txn.ID.ID), cmdutil.Escape(thread.List(kept)))
+			break
+		}
+	}
+	return nil
 }
 
 // rollbackCondition returns the precondition of the rollback, and the head version that it expects.
