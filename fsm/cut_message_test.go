@@ -106,6 +106,22 @@ func TestCutMessages_Repeats(t *testing.T) {
 	}
 }
 
+// Claim: an asker that returns after its session has expired does not deliver its question again.
+func TestQuestion_ExpiredSession(t *testing.T) {
+	c := newCrewMachine(t, fsm.MaxLevel, "a", "b")
+	q := c.question("a", "b")
+	for day := range 3 {
+		if day == 2 {
+			c.handle(c.inbox("b")[0])
+		}
+		if err := c.ask(q); err != nil || c.traces(q) != 1 {
+			t.Fatalf("day %d: %d copies, %v", day, c.traces(q), err)
+		}
+		c.now += 25 * 3600e9
+		c.must(&inbox.ExpireSessions{Sessions: []inbox.SessionRef{{Namespace: "default", Session: q.ID.Session}}})
+	}
+}
+
 // Claim: an asker that waits for days never delivers a consumed question again.
 func TestQuestion_LongWait(t *testing.T) {
 	c := newCrewMachine(t, fsm.MaxLevel, "a", "b")

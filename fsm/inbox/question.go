@@ -16,6 +16,10 @@ import (
 // labelAnswers marks an answer. Its value is the id of the question.
 const labelAnswers = "hawser.answers"
 
+// maxRecent limits the search for an answer that has arrived since the asker read its inbox, which it does
+// before each question. It is part of [table.Level7].
+const maxRecent = 100
+
 // isQuestion reports whether an agent sends s and waits for the answer.
 func (s *SendMessage) isQuestion() bool {
 	return s.From != "" && s.Labels[hawser.LabelAnswerTo] == s.From && s.ID.Sequence == 1
@@ -31,10 +35,8 @@ func (c Inboxes) isInDoubt(s *SendMessage, session *sessionRecord) (bool, error)
 	switch {
 	case err != nil:
 		return false, err
-	case session.sequence == 0 && asker.reset == 0:
-		return false, nil
 	case session.sequence == 0:
-		return c.mayBeAtCut(s.sender())
+		return c.mayPrecedeSession(s, asker)
 	case asker.reset > session.revision:
 		return true, nil
 	case session.isDropped(): // once the asker has seen the failure, it can ask anew
@@ -49,6 +51,25 @@ func (c Inboxes) isInDoubt(s *SendMessage, session *sessionRecord) (bool, error)
 	}
 	recipient, err := c.inbox(s.Agent) // after a purge, only the floor shows the delete
 	return recipient.reset > session.revision || session.number <= recipient.floor, err
+}
+
+// mayPrecedeSession reports whether a question with a new session may have been sent in an earlier one,
+// which has expired or ended.
+func (c Inboxes) mayPrecedeSession(s *SendMessage, asker inboxRecord) (bool, error) {
+	oldest, hasMessages, err := c.OldestSent(s.Agent)
+	if err != nil {
+		return false, err
+	}
+	isAnswered, err := c.hasAnswer(s, asker.last-min(asker.last, maxRecent))
+	switch {
+	case err != nil:
+		return false, err
+	case isAnswered, hasMessages && c.State.Time-oldest >= sessionTime:
+		return true, nil
+	case asker.reset == 0:
+		return false, nil
+	}
+	return c.mayBeAtCut(s.sender())
 }
 
 // mayBeAtCut reports whether an agent may not have saved since a rollback to a cut. Its questions then
@@ -76,12 +97,22 @@ func (c Inboxes) findQuestion(s *SendMessage) (number uint64, isFound bool, err 
 	if err != nil || isFound {
 		return number, isFound, err
 	}
-	id := s.ID.String()
-	err = c.scanPending(s.sender(), func(m numbered) bool {
+	isFound, err = c.hasAnswer(s, 0)
+	return 0, isFound, err
+}
+
+// hasAnswer reports whether the answer to question s is pending, with a number above after.
+func (c Inboxes) hasAnswer(s *SendMessage, after uint64) (isFound bool, err error) {
+	asker, id := s.sender(), s.ID.String()
+	box, err := c.inbox(asker)
+	if err != nil || box.count == 0 {
+		return false, err
+	}
+	err = c.scan(asker, messageKey(asker, max(box.first, after+1)), messageKey(asker, box.last+1), func(m numbered) bool {
 		isFound = m.labels[labelAnswers] == id
 		return !isFound
 	})
-	return 0, isFound, err
+	return isFound, err
 }
 
 // needsRenewal reports whether the session of a waiting question has used up half of its time. Without

@@ -13,7 +13,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 UNDELETE_HOURS = 7 * 24
-SESSION_HOURS = 24  # for which a retried step finds its question
 
 
 @dataclass(frozen=True)
@@ -69,7 +68,6 @@ class Agent:
     last_number: int = 0
     effects: set[str] = field(default_factory=set)  # the ids with a recorded result
     asked: set[str] = field(default_factory=set)  # the causes of its questions
-    asked_at: dict[str, int] = field(default_factory=dict)  # since the last rollback to a cut
     delivered: set[str] = field(default_factory=set)  # the questions that it must not send again
     trash: list[Deleted] = field(default_factory=list)
     was_deleted: bool = False  # only in a cut, which has then lost the agent's inbox
@@ -132,8 +130,6 @@ class Reference:
         agent = self.agents[name]
         agent.asked.add(cause)
         self.recipients[cause] = to
-        if self.hour >= agent.asked_at.setdefault(cause, self.hour) + SESSION_HOURS:
-            self.repeatable.add(cause)
 
     def advance(self, hours: int) -> None:
         self.hour += hours
@@ -173,7 +169,6 @@ class Reference:
                     self.repeatable.add(cause)
             agent.content = then.content
             agent.asked, agent.delivered = set(then.asked), set(then.delivered)
-            agent.asked_at = {}
             agent.consumed = list(then.consumed)
             agent.inbox = ([] if then.was_deleted else then.inbox) + [
                 message
