@@ -4,7 +4,6 @@
 """A replay of unchanged code that has left its record does nothing new, and asks a person."""
 
 import itertools
-import queue
 import re
 import sys
 
@@ -12,7 +11,6 @@ import pytest
 from test_durable_rules import calls, program
 
 from hawserdb import durable
-from hawserdb.durable._asyncio.queues import OriginalSimpleQueue
 from hawserdb.testing import plugin
 
 __all__ = ["kit", "program"]
@@ -357,9 +355,9 @@ def test_a_branch_may_have_an_argument_that_differs_in_each_replay(program):
 
 
 @pytest.mark.parametrize("get", ["get", "get_nowait"])
-def test_threads_that_share_a_simple_queue_ask_about_equal_calls(program, get):
+def test_threads_that_share_a_queue_ask_about_equal_calls(program, get):
     lines = (
-        "orders = queue.SimpleQueue[str]()",
+        "orders = queue.Queue[str]()",
         "[*map(orders.put, 'ab')]",
         "@durable.step",
         "def ticket(): return random.random()",
@@ -367,7 +365,6 @@ def test_threads_that_share_a_simple_queue_ask_about_equal_calls(program, get):
     )
     deploy(program, *lines, NEXT)
     assert "each other's results" in program.answer("yes")
-    assert isinstance(OriginalSimpleQueue(), queue.SimpleQueue)
 
 
 def test_the_fixture_fails_a_test_whose_replay_leaves_its_record(kit):

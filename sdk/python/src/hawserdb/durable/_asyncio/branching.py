@@ -27,7 +27,7 @@ from .._concurrency.tasks import branch_of_caller
 from .._driver.branch_labels import BranchLabels, task_or_thread
 from .._driver.execution import Attempt, Execution, inside, setting
 from .._driver.inputs import arguments_of
-from . import queues, timeouts
+from . import timeouts
 from .completions import SortedTasks, Sorter
 
 
@@ -91,8 +91,6 @@ def install(function: Callable[..., Any]) -> None:
         names["as_completed"] = _futures_as_completed
     if names.get("wait") is _original_wait:
         names["wait"] = concurrent.futures.wait
-    if names.get("SimpleQueue") is queues.OriginalSimpleQueue:
-        names["SimpleQueue"] = queue.SimpleQueue
 
 
 @functools.cache
@@ -105,7 +103,7 @@ def _wrap_standard_library() -> None:
     future: Any = concurrent.futures.Future
     future.result = timeouts.wrap_getter(future.result, _caller)
     future.exception = timeouts.wrap_getter(future.exception, _caller)
-    queues.wrap_queues(_note_item)
+    _wrap_queue()
 
 
 def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None:
@@ -294,16 +292,26 @@ def _sorted_futures(fs: Any, timeout: float | None, scope: Attempt | Execution) 
         raise
 
 
-def _note_item() -> None:
-    """Give a pool's thread a new temporary label, because it has taken an item from a queue.
+def _wrap_queue() -> None:
+    """Wrap ``Queue.get``, so that a pool's thread gets a new temporary label with each item.
 
     The thread's own label cannot identify the steps that it calls for an item, because a replay may
     hand the item to another thread.
     """
-    if scope := _scope_in(context_of_run()):
-        thread = threading.current_thread()
-        if thread in scope.labels.by_caller:
-            scope.labels.unordered[thread] = scope.labels.new_unnumbered()
+    get: Callable[..., Any] = queue.Queue.get
+
+    @functools.wraps(get)
+    def get_in_run(self: Any, *args: Any, **kwargs: Any) -> Any:
+        item = get(self, *args, **kwargs)
+        # urllib3 pools its connections in a LifoQueue, and a connection is no item of work.
+        scope = None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())
+        if scope:
+            thread = threading.current_thread()
+            if thread in scope.labels.by_caller:
+                scope.labels.unordered[thread] = scope.labels.new_unnumbered()
+        return item
+
+    queue.Queue.get = get_in_run  # type: ignore[method-assign]
 
 
 def _wrap_submit() -> None:
