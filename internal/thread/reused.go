@@ -45,20 +45,51 @@ func CheckNotReused(ctx context.Context, c *client.Client, name string) error {
 	return reuseError(c, t, name, "a new thread has the id, and its user would see the deleted conversation")
 }
 
-// checkOneConversation undeletes the checkpoints of a thread whose record is deleted. If their history also
-// contains an earlier thread with the same id, it deletes them again and returns hawser.ErrRefused. The trash
-// does not show that history, and the server shows no checkpoints without their record.
-func checkOneConversation(ctx context.Context, c *client.Client, t layout.Thread) error {
-	last, err := c.Agent(t.Root()).RestoreDeleted(ctx)
-	if err != nil && !errors.Is(err, hawser.ErrNotFound) { // a node before 0.5.0 cannot read the trash
+// UndeletePart undeletes one agent. It returns hawser.ErrRefused if the agent has data of an earlier thread of
+// the server than the live or deleted record with the same id.
+func UndeletePart(ctx context.Context, c *client.Client, name string) error {
+	if err := checkPart(ctx, c, name); err != nil {
 		return err
 	}
-	head, err := c.Agent(t.Checkpoints()).Undelete(ctx)
+	_, err := c.Agent(name).Undelete(ctx)
+	return err
+}
+
+// checkPart is the check of [UndeletePart]. It may undelete the agent, as [checkOneConversation] does.
+func checkPart(ctx context.Context, c *client.Client, name string) error {
+	t, ok, err := servedThreadOf(ctx, c, name)
+	if err != nil || !ok || name == t.Root() {
+		return err
+	}
+	began, err := beginningOf(ctx, c, t)
+	if err != nil || began.IsZero() {
+		return err
+	}
+	switch deleted, _, err := inTrash(ctx, c, name); {
+	case err != nil || deleted.ID.IsZero() || deleted.Recreated:
+		return err
+	case deleted.DeletedAt.Before(began):
+		return reuseError(c, t, name, "the agent belongs to an earlier thread with the same id")
+	case IsBelow(name, t.Checkpoints()):
+		return checkOneConversation(ctx, c, t, name)
+	}
+	return nil
+}
+
+// checkOneConversation undeletes the checkpoints of a thread or of its subgraph. If their history also
+// contains an earlier thread with the same id, it deletes them again and returns hawser.ErrRefused. The trash
+// does not show that history.
+func checkOneConversation(ctx context.Context, c *client.Client, t layout.Thread, name string) error {
+	began, err := beginningOf(ctx, c, t)
 	if err != nil {
 		return err
 	}
-	info, err := c.Agent(t.Checkpoints()).Show(ctx)
-	if err != nil || !info.CreatedAt.Before(CreatedAt(last.State)) {
+	head, err := c.Agent(name).Undelete(ctx)
+	if err != nil {
+		return err
+	}
+	info, err := c.Agent(name).Show(ctx)
+	if err != nil || !info.CreatedAt.Before(began) {
 		return err
 	}
 	if created, err := lastCreation(ctx, c, info); err != nil || !created.After(info.CreatedAt) {
@@ -68,6 +99,23 @@ func checkOneConversation(ctx context.Context, c *client.Client, t layout.Thread
 		return err
 	}
 	return reuseError(c, t, t.Root(), "an earlier thread had the same id, and the history would show its conversation too")
+}
+
+// beginningOf returns [CreatedAt] of a thread's live record, or else of its deleted record. It returns zero if
+// the caller can read neither.
+func beginningOf(ctx context.Context, c *client.Client, t layout.Thread) (time.Time, error) {
+	root := c.Agent(t.Root())
+	record, err := root.Restore(ctx, client.WithoutMessages())
+	if isHidden(err) {
+		record, err = root.RestoreDeleted(ctx)
+	}
+	if isHidden(err) { // the record may just have been undeleted
+		record, err = root.Restore(ctx, client.WithoutMessages())
+	}
+	if isHidden(err) {
+		return time.Time{}, nil
+	}
+	return CreatedAt(record.State), err
 }
 
 // CreatedAt returns the creation time in the state of the server's thread, which distinguishes threads with one id.

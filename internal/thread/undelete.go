@@ -37,9 +37,13 @@ func Undelete(ctx context.Context, c *client.Client, a *client.Agent, force bool
 	if err == nil && !force {
 		err = CheckNotReused(ctx, c, name)
 	}
+	isWhole := ok && t.IsNamedBy(name)
+	if err == nil && !force && !isWhole {
+		err = checkPart(ctx, c, name)
+	}
 	switch {
 	case err != nil:
-	case ok && t.IsNamedBy(name):
+	case isWhole:
 		u.Head, err = undeleteThread(ctx, c, t, a, force && u.IsServed)
 	default:
 		u.Head, err = undeleteWithCompanions(ctx, c, a)
@@ -138,6 +142,11 @@ func undeleteThread(ctx context.Context, c *client.Client, t layout.Thread, a *c
 	}
 	root := memberNamed(members, t.Root())
 	if root.Deleted == nil || root.Live != nil && !merge {
+		if !merge {
+			if err := checkPart(ctx, c, a.ID().Name); err != nil {
+				return hawser.Version{}, err
+			}
+		}
 		return undeleteCheckpoints(ctx, c, a)
 	}
 	since, err := deletionStart(ctx, c, t, *root.Deleted)
@@ -163,7 +172,7 @@ func undeleteThread(ctx context.Context, c *client.Client, t layout.Thread, a *c
 	}
 	hasCheckpoints := slices.Contains(parts, t.Checkpoints()) || memberNamed(members, t.Checkpoints()).Live != nil
 	if hasCheckpoints && !merge {
-		if err := checkOneConversation(ctx, c, t); err != nil {
+		if err := checkOneConversation(ctx, c, t, t.Checkpoints()); err != nil {
 			return hawser.Version{}, err
 		}
 	}

@@ -128,8 +128,11 @@ func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 	}
 	b.left.RestOfThreads = deletedNames(rest)
 	b.change = func(ctx context.Context, item batchItem) error {
-		_, err := conn.Agent(item.Agent).Undelete(ctx)
-		return err
+		if c.Bool(cmdutil.FlagForce) {
+			_, err := conn.Agent(item.Agent).Undelete(ctx)
+			return err
+		}
+		return thread.UndeletePart(ctx, conn, item.Agent)
 	}
 	changed, err := executeBatch(env, c, call, b)
 	if changed > 0 {
