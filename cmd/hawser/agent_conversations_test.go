@@ -37,6 +37,14 @@ func (o operator) wantLive(id string, want int) {
 	}
 }
 
+// createdNow returns the field in which the server records that it has created a thread now.
+func (o operator) createdNow() string {
+	o.t.Helper()
+	now, err := o.Client().Agent("clock").Save(o.t.Context(), nil, client.Overwrite())
+	cmdtest.NoError(o.t, err)
+	return `"created_at": "` + now.CreatedAt.Format(time.RFC3339Nano) + `"`
+}
+
 // Claim: an erasure by tag purges the threads and forks that have inherited the tag. It names exactly the
 // conversations that it cannot attribute, live or deleted, and keeps those of other people.
 func TestConversations_InheritedAttribution(t *testing.T) {
@@ -48,6 +56,7 @@ func TestConversations_InheritedAttribution(t *testing.T) {
 	contested := o.serveThread(3, `{"owner": "bob"}, "attribution": ["owner=anna"]`, "--tag inherits --tag owner=bob")
 	old, tagged := o.serveThread(4, "{}", ""), o.serveThread(5, "{}", "")
 	adopted := o.serveThread(6, `{"owner": "support"}`, "")
+	shared := o.serveThread(7, `{}, "attribution": ["owner=bob"], "contributors": ["owner=anna"]`, "--tag inherits")
 	o.mustRun(
 		"agent fork langgraph/"+anna+" old/fork", "agent fork old/fork old/deleted", "agent delete old/deleted",
 		"state save langgraph/"+anna+asGraph+" --tag thread:"+anna,
@@ -57,9 +66,9 @@ func TestConversations_InheritedAttribution(t *testing.T) {
 		"agent fork langgraph/"+anna+" tickets/1", "agent fork tickets/1 tickets/2", "agent delete tickets/2",
 		"agent fork langgraph/"+bob+" tickets/3", "state save notes --tag thread:"+anna,
 	)
-	want := []string{"langgraph/" + adopted, "old/deleted", "old/fork", "server/threads/" + contested, "server/threads/" + old}
+	want := []string{"langgraph/" + adopted, "old/deleted", "old/fork", "server/threads/" + contested, "server/threads/" + old, "server/threads/" + shared}
 	for _, flag := range []string{"--dry-run", "--yes"} {
-		got := o.types(cmdutil.ExitOK, "", "agent delete --purge -o json --tag owner=anna "+flag, "(5 in total)", "forks of the threads: tickets/1, tickets/2\n")
+		got := o.types(cmdutil.ExitOK, "", "agent delete --purge -o json --tag owner=anna "+flag, "(6 in total)", "forks of the threads: tickets/1, tickets/2\n")
 		if report := decode[struct{ Unattributed []string }](t, got.stdout); !slices.Equal(report.Unattributed, want) {
 			t.Errorf("with %s, the unattributed agents are %q, want %q", flag, report.Unattributed, want)
 		}
@@ -71,7 +80,7 @@ func TestConversations_InheritedAttribution(t *testing.T) {
 	for _, name := range []string{"tickets/1", "tickets/1/sub", "tickets/2", "tickets/2/sub"} {
 		o.types(cmdutil.ExitNotFound, "", "agent undelete "+name)
 	}
-	for _, id := range []string{bob, contested, old, tagged, adopted} {
+	for _, id := range []string{bob, contested, old, tagged, adopted, shared} {
 		o.wantLive(id, 5)
 	}
 
@@ -122,9 +131,7 @@ func TestConversations_UndeleteOfTwoThreads(t *testing.T) {
 	o := operator{t, startAtMaxLevel(t)}
 	id := o.serveThread(1, "{}", "")
 	o.mustRun("agent delete server/threads/" + id)
-	now, err := o.Client().Agent("clock").Save(t.Context(), nil)
-	cmdtest.NoError(t, err)
-	o.serveThread(1, `{}, "created_at": "`+now.CreatedAt.Format(time.RFC3339Nano)+`"`, "")
+	o.serveThread(1, "{}, "+o.createdNow(), "")
 	o.mustRun("agent delete server/threads/" + id)
 	for range 2 {
 		o.types(cmdutil.ExitFailure, "", "agent undelete server/threads/"+id, "an earlier thread had the same id")
@@ -132,6 +139,55 @@ func TestConversations_UndeleteOfTwoThreads(t *testing.T) {
 	}
 	o.mustRun("agent undelete --force server/threads/" + id)
 	o.wantLive(id, 5)
+}
+
+// Claim: undeleting the parts of two deleted threads with one id, in any order, does not join them either.
+func TestConversations_UndeleteOfTwoThreadsInParts(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	unused, used, single := o.serveThread(1, "{}", ""), o.serveThread(2, "{}", ""), o.serveThread(3, "{}, "+o.createdNow(), "")
+	o.mustRun("agent delete server/threads/"+unused, "agent delete server/threads/"+used)
+	o.types(cmdutil.ExitOK, "{"+o.createdNow()+"}", "state save server/threads/"+unused)
+	o.serveThread(2, "{}, "+o.createdNow(), "")
+	o.mustRun("agent delete server/threads/"+unused, "agent delete server/threads/"+used, "agent delete server/threads/"+single)
+	for _, prefix := range []string{"langgraph", "server", "langgraph"} {
+		o.types(cmdutil.ExitConflict, "", "agent undelete --yes --prefix "+prefix)
+	}
+	for _, name := range []string{unused, used, used + "/sub"} {
+		o.types(cmdutil.ExitFailure, "", "agent undelete langgraph/"+name, "--as langgraph/NEW_ID")
+		o.types(cmdutil.ExitNotFound, "", "state restore langgraph/"+name)
+	}
+	o.wantLive(unused, 1)
+	o.wantLive(single, 5)
+	o.mustRun("agent undelete --force langgraph/" + used)
+	o.wantLive(used, 5)
+}
+
+// Claim: after Bob has reused the id of Anna's thread, his erasure keeps her forks, and hers names her data.
+func TestConversations_ErasureOfAReusedID(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	for _, step := range []string{"agent delete", "agent undelete --force"} {
+		o := operator{t, startAtMaxLevel(t)}
+		id := o.serveThread(1, `{"owner": "anna"}`, "")
+		record, graph := "server/threads/"+id, "langgraph/"+id
+		tag := "state save " + graph + asGraph + " --tag thread:" + id
+		o.mustRun(tag, "agent fork "+graph+" anna/1", "agent fork "+graph+" anna/2", "agent delete "+record)
+		o.serveThread(1, `{"owner": "bob"}, `+o.createdNow(), "")
+		o.mustRun(tag, "agent fork "+graph+" bob/1", "agent delete anna/2", step+" "+record)
+
+		want := []string{"anna/1", "anna/2"}
+		if step != "agent delete" {
+			want = append(want, record)
+		}
+		got := o.types(cmdutil.ExitOK, "", "agent delete --purge --yes -o json --tag owner=anna")
+		if report := decode[struct{ Unattributed []string }](t, got.stdout); !slices.Equal(report.Unattributed, want) {
+			t.Errorf("after %s, the unattributed agents are %q, want %q", step, report.Unattributed, want)
+		}
+		o.mustRun("agent delete --purge --yes --tag owner=bob", "state restore anna/1", "agent undelete anna/2")
+		o.types(cmdutil.ExitNotFound, "", "agent undelete bob/1")
+	}
 }
 
 // Claim: an undelete names the agents that the thread still lacks.

@@ -26,26 +26,41 @@ func Forks(ctx context.Context, c *client.Client, name string) ([]string, error)
 	} else if err != nil {
 		return nil, err
 	}
-	record, err := show(ctx, c.Agent(t.Root()))
-	if err != nil {
-		return nil, err
-	}
 	forks, err := filter(ctx, tagged, func(ctx context.Context, m Member) (bool, error) {
 		isSubgraph := memberNamed(tagged, layout.Parent(m.Name)).Name != ""
 		isReplaced := m.Live == nil && m.Deleted.Recreated
-		if t.Contains(m.Name) || isSubgraph || isReplaced || m.existedAt().Before(record.CreatedAt) {
+		if t.Contains(m.Name) || isSubgraph || isReplaced {
 			return false, nil
 		}
-		_, isServed, err := resolve(ctx, c, m.Name)
-		return !isServed, err
+		if _, isServed, err := resolve(ctx, c, m.Name); err != nil || isServed {
+			return false, err
+		}
+		since, err := existedAt(ctx, c, m)
+		if err != nil {
+			return false, err
+		}
+		isOlder, err := precedes(ctx, c, since, t)
+		return !isOlder, err
 	})
 	return Names(sortedByName(forks)), err
 }
 
-// existedAt returns the earliest time at which a listing shows the agent to have existed.
-func (m Member) existedAt() time.Time {
-	if m.Live == nil {
-		return m.Deleted.DeletedAt
+// existedAt returns the earliest time at which a live or deleted agent is known to have existed.
+func existedAt(ctx context.Context, c *client.Client, m Member) (time.Time, error) {
+	if m.Live != nil {
+		return m.Live.CreatedAt, nil
 	}
-	return m.Live.CreatedAt
+	last, err := newestVersion(ctx, c, m.Name)
+	return last.CreatedAt, err
+}
+
+// precedes reports whether a time is before the creation of the newest thread with the id of t. Only the
+// record's state has that time if an undelete has joined the thread with an earlier one.
+func precedes(ctx context.Context, c *client.Client, at time.Time, t layout.Thread) (bool, error) {
+	record, err := show(ctx, c.Agent(t.Root()))
+	if err != nil {
+		return false, err
+	}
+	began, err := beginningOf(ctx, c, t)
+	return at.Before(began) || at.Before(record.CreatedAt), err
 }

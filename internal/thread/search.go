@@ -47,7 +47,7 @@ type verdict int
 // The verdict for several tags is the greatest of their verdicts.
 const (
 	isMatch     verdict = iota
-	isContested         // the metadata has another value, but the record has inherited the tag
+	isContested         // the record is another person's, but has inherited the tag
 	isUnowned           // the metadata lacks the key
 	isOther             // the metadata has another value
 	isUnread            // the node has not returned the deleted record
@@ -203,14 +203,20 @@ func contradicts(tags []string, tag string) bool {
 
 func (s *Search) verdictOn(record client.Checkpoint) (v verdict) {
 	var fields struct {
-		Metadata    map[string]json.RawMessage
-		Attribution []string
+		Metadata     map[string]json.RawMessage
+		Attribution  []string
+		Contributors []string
 	}
 	_ = json.Unmarshal(record.State, &fields) // a state that is not a record has no metadata
 	for _, tag := range s.Tags {
-		if !slices.Contains(record.Version.Tags, tag) {
-			v = max(v, withInherited(verdictOnValue(fields.Metadata, tag), fields.Attribution, tag))
+		if slices.Contains(record.Version.Tags, tag) {
+			continue
 		}
+		onTag := withInherited(verdictOnValue(fields.Metadata, tag), fields.Attribution, tag)
+		if slices.Contains(fields.Contributors, tag) { // the person's run has only written to the thread
+			onTag = min(onTag, isContested)
+		}
+		v = max(v, onTag)
 	}
 	return v
 }

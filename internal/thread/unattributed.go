@@ -5,11 +5,13 @@ package thread
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
@@ -40,6 +42,9 @@ func (s *Search) Unattributed(ctx context.Context, prefix string, found Findings
 		}
 	}
 	isComplete, err := k.addDeleted(ctx, prefix)
+	if err == nil {
+		err = errors.Join(k.addOlderForks(ctx), k.addJoined(ctx))
+	}
 	return slices.Sorted(maps.Keys(k.isNamed)), isComplete, err
 }
 
@@ -51,6 +56,15 @@ type census struct {
 	// isGraph is set for the roots of LangGraph threads. A listing returns a root before its subgraphs.
 	isGraph map[string]bool
 	isNamed map[string]bool
+	// forks has the forks whose source has an attributed record.
+	forks []fork
+}
+
+// fork is a copy of a thread's checkpoints that has existed since the given time.
+type fork struct {
+	root   string
+	source layout.Thread
+	since  time.Time
 }
 
 // recordOf returns the record of the server's thread that an agent belongs to by its name.
@@ -79,21 +93,68 @@ func (k *census) add(v hawser.Version, since time.Time) {
 		}
 	case hasSource && !source.Contains(name):
 		isSpared := isServed && own.verdict != isMatch && k.records[source.Root()].verdict == isMatch // see Forks
-		if isSpared || !k.isAttributedBy(source, since) {
+		if isSpared || !k.isAttributed(source) {
 			k.isNamed[root] = true
+		} else {
+			k.forks = append(k.forks, fork{root: root, source: source, since: since})
 		}
 	case !isServed:
 		k.isNamed[root] = true
 	}
 }
 
-// isAttributedBy reports whether the record of a thread attributes a fork that has existed since the given time.
-func (k *census) isAttributedBy(source layout.Thread, since time.Time) bool {
-	record, exists := k.records[source.Root()]
-	if !exists || record.Live != nil && since.Before(record.Live.CreatedAt) {
-		return false
+// isAttributed reports whether the record of a thread shows whose thread it is.
+func (k *census) isAttributed(t layout.Thread) bool {
+	record, exists := k.records[t.Root()]
+	return exists && (record.verdict == isOther || record.verdict == isMatch)
+}
+
+// addOlderForks names the forks of earlier threads, about which the present record says nothing.
+func (k *census) addOlderForks(ctx context.Context) error {
+	older, err := filter(ctx, k.forks, func(ctx context.Context, f fork) (bool, error) {
+		return precedes(ctx, k.search.Client, f.since, f.source)
+	})
+	for _, f := range older {
+		k.isNamed[f.root] = true
 	}
-	return record.verdict == isOther || record.verdict == isMatch
+	return err
+}
+
+// addJoined names the threads whose history contains an earlier thread of the person. A forced undelete and
+// a restore join the threads that had one id.
+func (k *census) addJoined(ctx context.Context) error {
+	var reused []string
+	for name, record := range k.records {
+		hasGap := record.Live != nil && record.Live.Versions < record.Live.Version.Number // a delete uses up a number
+		if hasGap && record.verdict != isMatch && layout.Parent(name) == layout.Threads {
+			reused = append(reused, name)
+		}
+	}
+	joined, err := filter(ctx, reused, k.search.matchedEarlier)
+	for _, name := range joined {
+		k.isNamed[name] = true
+	}
+	return err
+}
+
+// matchedEarlier reports whether a version of a record has the tags, or had their values before a delete.
+func (s *Search) matchedEarlier(ctx context.Context, name string) (bool, error) {
+	precedesDelete := false
+	for v, err := range s.Client.Agent(name).Versions(ctx, client.Limit(0)) {
+		record := client.Checkpoint{Version: v}
+		if err == nil && precedesDelete {
+			record, err = s.Client.Agent(name).Restore(ctx, client.AtVersion(v.Number))
+		}
+		switch {
+		case isHidden(err) || errors.Is(err, hawser.ErrVersionGone): // removed after the listing
+		case err != nil:
+			return false, err
+		case s.verdictOn(record) <= isContested:
+			return true, nil
+		}
+		precedesDelete = v.Parent == 0
+	}
+	return false, nil
 }
 
 // addDeleted checks the deleted agents that no record covers, and reports whether it has read all of them.
