@@ -75,7 +75,23 @@ func TestController_WaitsForANewMember(t *testing.T) {
 	})
 }
 
-// The controller changes nothing in these cases: during a rolling reboot, if only Raft or only
+// A voter that only gossips cannot vote, so a standby replaces it. It stays a member.
+func TestController_ReplacesVoterThatOnlyGossips(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		raft, members := newFakeRaft(n1, n2, n3), newFakeMembers(n2, n3, n4)
+		raft.conf.Servers = append(raft.conf.Servers, Server{ID: n4})
+		c := startController(raft, members)
+		defer c.Close()
+		time.Sleep(time.Minute)
+		members.stop(n3, policy.Alive)
+		time.Sleep(10 * time.Minute)
+		if did := raft.did(); !slices.Equal(did, []string{"promote " + n4, "demote " + n3}) {
+			t.Fatalf("did %q", did)
+		}
+	})
+}
+
+// The controller changes nothing in these cases: during a rolling reboot, if only
 // gossip has lost contact with a node, while a configuration change is in progress, on a follower,
 // and on a new leader. If a standby falls behind, its time as a caught-up standby starts again from
 // zero.
@@ -93,10 +109,6 @@ func TestController_LeavesAlone(t *testing.T) {
 			m.mu.Lock()
 			m.gossip[n3] = policy.Dead
 			m.mu.Unlock()
-			time.Sleep(10 * time.Minute)
-		},
-		"raft alone": func(_ *fakeRaft, m *fakeMembers) {
-			m.stop(n3, policy.Alive)
 			time.Sleep(10 * time.Minute)
 		},
 		"under way": func(r *fakeRaft, m *fakeMembers) {

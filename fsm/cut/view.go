@@ -97,8 +97,8 @@ func (c Cuts) Plan(name hawser.AgentID) (hawser.RollbackReport, error) {
 	}
 	if refusal := p.checkSize(name); refusal != nil {
 		r.Problem = refusal.Error()
-		return *r, nil
+	} else {
+		err = c.addWarnings(k, r)
 	}
-	err = c.addWarnings(k, r)
 	return *r, err
 }

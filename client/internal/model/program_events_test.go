@@ -99,7 +99,7 @@ func (p *program[S]) loseClaim() {
 	var revoke sync.Once
 	saves, id := p.rng.IntN(2) == 0, p.newName()
 	p.do("the repetition of a fenced step", func(ctx context.Context, t *agent.Turn[S]) (err error) {
-		revoke.Do(func() { err = p.outside.Agent(member).Unclaim(p.t.Context(), "a test") })
+		revoke.Do(func() { err = p.outside.Agent(member).Unclaim(context.WithoutCancel(ctx), "a test") })
 		switch {
 		case err != nil:
 			p.t.Error(err)

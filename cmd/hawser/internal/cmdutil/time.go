@@ -92,7 +92,7 @@ func AtFlag(usage string) cli.Flag {
 
 // AtFromFlag returns the time in --at, or the zero time if the flag is not set. The time must be
 // in the past by this machine's clock, or by the cluster's clock, which dates the versions.
-func AtFromFlag(c *cli.Context, conn *client.Client) (time.Time, error) {
+func AtFromFlag(ctx context.Context, c *cli.Context, conn *client.Client) (time.Time, error) {
 	if !c.IsSet(FlagAt) {
 		return time.Time{}, nil
 	}
@@ -100,7 +100,7 @@ func AtFromFlag(c *cli.Context, conn *client.Client) (time.Time, error) {
 	if err == nil {
 		return at, nil
 	}
-	ctx, cancel := context.WithTimeout(c.Context, slowCallDelay)
+	ctx, cancel := context.WithTimeout(ctx, slowCallDelay)
 	defer cancel()
 	status, unknown := conn.Cluster().Status(ctx)
 	if unknown != nil {

@@ -56,7 +56,7 @@ const (
 // restoreAgents appends versions from the archive to agents of a running cluster. It rebuilds and
 // verifies all versions before it saves the first.
 func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client) error {
-	at, err := cmdutil.AtFromFlag(c, conn)
+	at, err := cmdutil.AtFromFlag(c.Context, c, conn)
 	if err != nil {
 		return err
 	}

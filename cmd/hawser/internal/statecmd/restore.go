@@ -83,7 +83,7 @@ Examples:
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the rollback that printed this request `ID`, with the same arguments"},
 		},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
-			at, err := cmdutil.AtFromFlag(c, conn)
+			at, err := cmdutil.AtFromFlag(ctx, c, conn)
 			number := uint64(0)
 			switch {
 			case err != nil:
