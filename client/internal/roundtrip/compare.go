@@ -28,6 +28,14 @@ func (w *walker) compare(saved, restored reflect.Value) {
 
 func isCleared(saved, restored reflect.Value) bool { return restored.IsZero() && !saved.IsZero() }
 
+// isEmpty reports whether v, which is not zero, holds no data, so that an encoder may omit it.
+func isEmpty(v reflect.Value) bool {
+	if v.Kind() == reflect.Pointer {
+		return v.Elem().IsZero()
+	}
+	return (v.Kind() == reflect.Map || v.Kind() == reflect.Slice) && v.Len() == 0
+}
+
 func (w *walker) comparePointers(saved, restored reflect.Value) {
 	switch {
 	case saved.IsNil() || w.compared[saved.Pointer()]: // a type's own methods may restore a cycle
@@ -49,6 +57,11 @@ func (w *walker) compareFields(saved, restored reflect.Value) {
 		w.below(segment{name: f.Name}, func() {
 			switch {
 			case isExempt(t, f):
+			case isEncoded(f) && shapeOf(t).encodesItself && !lacksMethod(saved):
+				// The method may hold a lock elsewhere, and iterating over a map without it could crash.
+				if isCleared(before, after) && !isEmpty(before) {
+					w.report(dropped)
+				}
 			case isEncoded(f):
 				w.compare(before, after)
 			case w.isJSON && lacksMethod(saved) && isCleared(before, after):
@@ -64,6 +77,7 @@ func (w *walker) compareItems(saved, restored reflect.Value) {
 	switch {
 	case saved.Len() > 0 && restored.Len() == 0:
 		w.report(dropped)
+	case shapeOf(saved.Type()).encodesItself: // as in compareFields
 	case saved.Kind() == reflect.Map:
 		for key, item := range saved.Seq2() {
 			if other := restored.MapIndex(key); other.IsValid() {
