@@ -152,6 +152,10 @@ func (x *initiator) awaitID(ctx context.Context, timeout time.Duration, inUse er
 		return err
 	}
 	left := before.DeadlineAt.Sub(x.client.clock.now())
+	if left > hawser.DefaultTxnTimeout && !x.hasReportedWait {
+		x.hasReportedWait = true
+		x.client.cfg.Logger.Warn("a transaction waits for the deadline of an aborted attempt with its id", "txn", x.id.String(), "wait", left.Round(time.Second))
+	}
 	isStuck := !before.Done && -left > cmp.Or(timeout, hawser.DefaultTxnTimeout)
 	if isStuck || !async.Sleep(ctx, min(max(left, minPause), maxPause)) {
 		return inUse
@@ -187,6 +191,8 @@ type initiator struct {
 	// once is Txn.Once. sawUndecided is set if a response has shown the transaction before its decision.
 	once, sawUndecided bool
 	info               hawser.TxnInfo
+	// hasReportedWait is set once a long wait for the id has been logged.
+	hasReportedWait bool
 }
 
 func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
