@@ -10,7 +10,7 @@ const { checkContract, marker }: typeof import("../../typescript/dist/test/contr
   new URL("../../../typescript/dist/test/contract.js", import.meta.url).href
 );
 
-for (const prefix of ["workflow"]) {
+for (const prefix of ["workflow", "acme/eu"]) {
   test(`the commands cover all data of workflow-sdk below ${prefix}`, () =>
     checkContract("workflow-sdk", async (hawser) => {
       const world = createWorld({ hawser, prefix });
