@@ -20,7 +20,6 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -83,100 +82,101 @@ func (p *page) count(text string) int {
 //
 // Repeated failures are logged at a decreasing rate.
 func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	var full atomic.Bool
-	refuse := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		if save, ok := req.(*hawserv1.SaveRequest); ok && save.GetVote().GetTxn() == "full" && full.CompareAndSwap(false, true) {
-			return wire.ToStatus(&hawser.Error{Code: hawser.CodeStorageFull, Msg: "no space"}, wire.Leader{})
-		}
-		return invoke(ctx, method, req, reply, cc, opts...)
-	}
-	log := &page{}
-	c, err := client.Dial(client.Config{
-		Endpoints: []string{cluster.Endpoint(0)}, Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
-		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(refuse)},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	other := cluster.Client().Agent("a")
-	move := func(ctx context.Context) {
-		if _, err := other.Save(ctx, []byte("moved")); err != nil {
-			t.Error(err)
-		}
-	}
-	if _, err := other.Save(t.Context(), []byte("first")); err != nil {
-		t.Fatal(err)
-	}
-	calls := &callLog{}
-	p := client.Participant{
-		Prepare: func(ctx context.Context, req client.TxnRequest) ([]byte, error) {
-			call := calls.note(req.ID, "prepare on %d", req.Head)
-			switch id := req.ID.ID; {
-			case id == "errors" && call < 3, id == "never":
-				return nil, errors.New("no connection for " + id)
-			case id == "moved" && call == 0:
-				move(ctx)
-			case id == "no" && call == 0:
-				move(ctx)
-			case id == "no":
-				return nil, client.VoteNo("it has changed")
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		var full atomic.Bool
+		refuse := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			if save, ok := req.(*hawserv1.SaveRequest); ok && save.GetVote().GetTxn() == "full" && full.CompareAndSwap(false, true) {
+				return wire.ToStatus(&hawser.Error{Code: hawser.CodeStorageFull, Msg: "no space"}, wire.Leader{})
 			}
-			return []byte(req.ID.ID), nil
-		},
-		Commit: func(_ context.Context, id hawser.TxnID, version uint64) error {
-			if call := calls.note(id, "commit %d", version); id.ID == "commits" && call < 6 {
-				return errors.New("the ledger is closed")
-			}
-			return nil
-		},
-		Rollback: func(_ context.Context, id hawser.TxnID) error { calls.note(id, "rollback"); return nil },
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var group sync.WaitGroup
-	group.Go(func() {
-		if err := c.Agent("a").Participate(ctx, p); !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			return invoke(ctx, method, req, reply, cc, opts...)
 		}
-	})
-	defer group.Wait()
-	defer cancel()
-	for _, s := range []struct {
-		id, want string
-		reason   string // the reason for the abort, or empty for a commit
-	}{
-		{id: "errors", want: "prepare on 1, prepare on 1, prepare on 1, prepare on 1, commit 2"},
-		{id: "moved", want: "prepare on 2, prepare on 3, commit 4"},
-		{id: "no", want: "prepare on 4, prepare on 5, rollback", reason: "it has changed"},
-		{id: "full", want: "prepare on 5, prepare on 5, commit 6"},
-		{id: "commits", want: "prepare on 6, commit 7" + strings.Repeat(", commit 7", 5)},
-	} {
-		info, err := c.Transact(t.Context(), client.Txn{ID: s.id, Participants: tasks("a")})
-		if s.reason == "" && err != nil || s.reason != "" && (!errors.Is(err, hawser.ErrTxnAborted) || info.Participants[0].Reason != s.reason) {
-			t.Fatalf("%s: %+v, %v", s.id, info, err)
-		}
-		awaitDone(t, c, s.id)
-		if got := calls.of(s.id); got != s.want {
-			t.Errorf("%s: %s, want %s", s.id, got, s.want)
-		}
-		if _, err := other.Restore(t.Context()); err != nil { // so that its next save is based on the current head
+		log := &page{}
+		c, err := simtest.Client(client.Config{
+			Endpoints: []string{cluster.Endpoint(0)}, Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+			DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(refuse)},
+		})
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	if _, err := c.Transact(t.Context(), client.Txn{ID: "never", Participants: tasks("a"), Timeout: time.Second}); !errors.Is(err, hawser.ErrTxnAborted) {
-		t.Errorf("%v", err)
-	}
-	waitFor(t, "what may have been prepared is undone", func() bool { return strings.HasSuffix(calls.of("never"), "rollback") })
-	if got := calls.of("never"); !strings.HasPrefix(got, "prepare on 7, prepare on 7, prepare on 7") || strings.Contains(got, "commit") {
-		t.Errorf("never: %s", got)
-	}
-	for text, want := range map[string]int{"no connection for errors": 2, "the ledger is closed": 3} { // 3 failures log 2 warnings, and 5 failures log 3
-		if got := log.count(text); got != want {
-			t.Errorf("%d warnings of %q, want %d", got, text, want)
+		t.Cleanup(func() { _ = c.Close() })
+		other := cluster.Client().Agent("a")
+		move := func(ctx context.Context) {
+			if _, err := other.Save(ctx, []byte("moved")); err != nil {
+				t.Error(err)
+			}
 		}
-	}
+		if _, err := other.Save(t.Context(), []byte("first")); err != nil {
+			t.Fatal(err)
+		}
+		calls := &callLog{}
+		p := client.Participant{
+			Prepare: func(ctx context.Context, req client.TxnRequest) ([]byte, error) {
+				call := calls.note(req.ID, "prepare on %d", req.Head)
+				switch id := req.ID.ID; {
+				case id == "errors" && call < 3, id == "never":
+					return nil, errors.New("no connection for " + id)
+				case id == "moved" && call == 0:
+					move(ctx)
+				case id == "no" && call == 0:
+					move(ctx)
+				case id == "no":
+					return nil, client.VoteNo("it has changed")
+				}
+				return []byte(req.ID.ID), nil
+			},
+			Commit: func(_ context.Context, id hawser.TxnID, version uint64) error {
+				if call := calls.note(id, "commit %d", version); id.ID == "commits" && call < 6 {
+					return errors.New("the ledger is closed")
+				}
+				return nil
+			},
+			Rollback: func(_ context.Context, id hawser.TxnID) error { calls.note(id, "rollback"); return nil },
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var group sync.WaitGroup
+		group.Go(func() {
+			if err := c.Agent("a").Participate(ctx, p); !errors.Is(err, context.Canceled) {
+				t.Error(err)
+			}
+		})
+		defer group.Wait()
+		defer cancel()
+		for _, s := range []struct {
+			id, want string
+			reason   string // the reason for the abort, or empty for a commit
+		}{
+			{id: "errors", want: "prepare on 1, prepare on 1, prepare on 1, prepare on 1, commit 2"},
+			{id: "moved", want: "prepare on 2, prepare on 3, commit 4"},
+			{id: "no", want: "prepare on 4, prepare on 5, rollback", reason: "it has changed"},
+			{id: "full", want: "prepare on 5, prepare on 5, commit 6"},
+			{id: "commits", want: "prepare on 6, commit 7" + strings.Repeat(", commit 7", 5)},
+		} {
+			info, err := c.Transact(t.Context(), client.Txn{ID: s.id, Participants: tasks("a")})
+			if s.reason == "" && err != nil || s.reason != "" && (!errors.Is(err, hawser.ErrTxnAborted) || info.Participants[0].Reason != s.reason) {
+				t.Fatalf("%s: %+v, %v", s.id, info, err)
+			}
+			awaitDone(t, c, s.id)
+			if got := calls.of(s.id); got != s.want {
+				t.Errorf("%s: %s, want %s", s.id, got, s.want)
+			}
+			if _, err := other.Restore(t.Context()); err != nil { // so that its next save is based on the current head
+				t.Fatal(err)
+			}
+		}
+		if _, err := c.Transact(t.Context(), client.Txn{ID: "never", Participants: tasks("a"), Timeout: time.Second}); !errors.Is(err, hawser.ErrTxnAborted) {
+			t.Errorf("%v", err)
+		}
+		waitFor(t, "what may have been prepared is undone", func() bool { return strings.HasSuffix(calls.of("never"), "rollback") })
+		if got := calls.of("never"); !strings.HasPrefix(got, "prepare on 7, prepare on 7, prepare on 7") || strings.Contains(got, "commit") {
+			t.Errorf("never: %s", got)
+		}
+		for text, want := range map[string]int{"no connection for errors": 2, "the ledger is closed": 3} { // 3 failures log 2 warnings, and 5 failures log 3
+			if got := log.count(text); got != want {
+				t.Errorf("%d warnings of %q, want %d", got, text, want)
+			}
+		}
+	})
 }
 
 // Claim: a transaction ID can be reused after its transaction is forgotten, even by the same
