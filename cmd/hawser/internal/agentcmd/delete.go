@@ -81,6 +81,9 @@ Examples:
 			case isBatch(c):
 				return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return deleteBatch(env, c, conn, call) })
 			}
+			if _, _, err := deleteOptions(c); err != nil { // report a wrong flag even without a cluster
+				return err
+			}
 			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
 				if c.Bool(flagPurge) {
 					return purgeAgent(ctx, env, c, conn)
