@@ -4,6 +4,7 @@
 package gateway_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,6 +48,8 @@ var situations = []situation{
 type sample struct {
 	query, body string
 	headers     []string
+	// denied is the situation in which the route needs its role, if that is not the first.
+	denied *situation
 }
 
 const sampleDigest = "sha-256=:RBNvo1WzZ4oRRq0W9+hknpT7T8If536DEMBg9hyq/4o=:" // of {}
@@ -86,7 +89,7 @@ var samples = map[string]sample{
 	"DELETE /v1/votes/{name}":       {query: "txn=t"},
 	"POST /v1/vote-failures/{name}": {query: "txn=t", body: `{"reason": "r"}`},
 	"POST /v1/metrics/{name}":       {body: `{"metrics": {"m": 1}}`},
-	"POST /v1/answers/{name}":       {body: `{"answer": true, "version": 3}`},
+	"POST /v1/answers/{name}":       {body: `{"answer": true, "version": 3}`, denied: &situation{target: "plain", saved: situations[0].saved, claimed: "plain", isManaged: true}},
 	"POST /v1/streams/{name}":       {body: appendBody("1", "")},
 	"POST /v1/stream-appends":       {body: part(`"agent":"plain"`, appendBody("1", ""))},
 	"POST /v1/save-each":            {body: part(`"agent":"new"`, "{}")},
@@ -202,7 +205,7 @@ func TestAccess_EveryRouteNeedsExactlyItsRole(t *testing.T) {
 				}
 			}
 			if lower, ok := lowerRoles[role]; ok {
-				if isDenied, got := r.isDenied(route, lower, true, situations[0]); !isDenied {
+				if isDenied, got := r.isDenied(route, lower, true, *cmp.Or(samples[route].denied, &situations[0])); !isDenied {
 					t.Errorf("%s is not denied to the role %s, or needs an entry in samples: %s", route, lower, got)
 				}
 			}
