@@ -218,7 +218,13 @@ class Operator:
         _require(not self._reference.agents[target].content)
         version = _choose(self._reference.agents[source].history, event)
         words = ["agent", "fork", f"{self._path(source)}@{version.number}", self._path(target)]
-        self._copy(version, lambda: self._observer.numbers(source), *words)
+        try:
+            self._copy(version, lambda: self._observer.numbers(source), *words)
+        except Violation as refusal:
+            if "hawser agent unclaim" not in str(refusal):  # a deleted agent's name stays fenced
+                raise
+            self._stage.node.cli("agent", "unclaim", self._path(target))
+            self._copy(version, lambda: self._observer.numbers(source), *words)
         self._reference.fork(source, target, version.content)
 
     def _delete(self, event: Event) -> None:
@@ -262,6 +268,8 @@ class Operator:
         [made] = self._copy(version, lambda: backup.numbers[source], *words)
         _check_choice("restore", version, made["from_version"])
         self._reference.restore(target, archived, version.content)
+        if made["action"] == "append":  # an empty first version has the content of an initial state
+            self._reference.overwrite(target, version.content)
 
     def _restore_all(self, _: Event) -> None:
         _require(backup := self._archive)
