@@ -22,8 +22,9 @@ type Crews struct{ recorder *history.Recorder }
 const (
 	crews       = 2
 	cutsPerCrew = 3
-	// answerWait is short, so that many questions stay open from one owner to the next.
-	answerWait = 200 * time.Millisecond
+	// minAnswerWait is short, so that many questions stay open from one owner to the next. The longer
+	// waits let a busy machine make progress.
+	minAnswerWait = 70 * time.Millisecond
 	// keepsMessagesFrom is the feature level from which cuts keep messages.
 	keepsMessagesFrom = 7
 )
@@ -51,7 +52,7 @@ func (c *Crews) Run(ctx context.Context, id int, conn *client.Client, rng *rand.
 		call, cancel := context.WithTimeout(ctx, callTime)
 		switch dice := rng.IntN(100); {
 		case dice < 30:
-			_ = plan(call, conn, crew)
+			_ = plan(call, conn, crew, minAnswerWait<<rng.IntN(6))
 		case dice < 78:
 			c.handle(call, id, conn.Agent(crew+"/clerk"))
 		case dice < 88:
@@ -68,8 +69,8 @@ func (c *Crews) Run(ctx context.Context, id int, conn *client.Client, rng *rand.
 }
 
 // plan asks the next question. If it gets the answer, it sends the next message with its save.
-func plan(ctx context.Context, conn *client.Client, crew string) error {
-	own, err := conn.Agent(crew+"/planner").Claim(ctx, client.NoWait(), client.TTL(time.Second))
+func plan(ctx context.Context, conn *client.Client, crew string, wait time.Duration) error {
+	own, err := conn.Agent(crew+"/planner").Claim(ctx, client.NoWait())
 	if err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func plan(ctx context.Context, conn *client.Client, crew string) error {
 	if err != nil {
 		return err
 	}
-	waiting, cancel := context.WithTimeout(ctx, answerWait)
+	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	questions := own.Questions()
 	if _, err := questions.Ask(waiting, crew+"/clerk", fmt.Append(nil, sent+1)); err != nil {

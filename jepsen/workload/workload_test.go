@@ -61,7 +61,8 @@ func TestWorkloads(t *testing.T) {
 		isLimited := func(op history.Op) bool {
 			return op.Kind == history.Save && op.Outcome == history.OK && strings.HasPrefix(op.Agent, workload.QueuesName) && op.Key != ""
 		}
-		return len(ops) >= minOps && has(history.Archive) && has(history.Transfer) && has(history.Order) && has(history.Streamed) && slices.ContainsFunc(ops, isLimited)
+		return len(ops) >= minOps && has(history.Archive) && has(history.Transfer) && has(history.Order) &&
+			has(history.Handle) && has(history.Streamed) && slices.ContainsFunc(ops, isLimited)
 	})
 	ops, final, err := end(t.Context(), all, conn, watcher, recorder)
 	if err != nil {
