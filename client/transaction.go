@@ -323,8 +323,9 @@ func (x *initiator) failure(ctx context.Context, err error) error {
 		if ctx.Err() != nil && hawser.CodeOf(err) != hawser.CodeOutcomeUnknown {
 			return notStarted("begin transaction", x.id.String(), joinCause(ctx.Err(), err))
 		}
-		if x.once && errors.Is(err, hawser.ErrInvalid) && !x.client.hasTxnLog.Load() { // a node below level 7 finds no deadline in the request
-			return cmp.Or(x.client.requireTxnLog(ctx, opBeginOnce), err)
+		if x.once && ignoresOnce(err) {
+			return hawser.Errorf(hawser.CodeUnimplemented, opBeginOnce, "",
+				"this needs feature level 7, and a node runs an earlier release; upgrade all nodes to 0.6.0 or later").WithReason(hawser.ReasonFeatureLevel)
 		}
 		if errors.Is(err, hawser.ErrRequestMismatch) && !x.once && x.followsUnattended(ctx) {
 			return notRunningError{err}
@@ -332,6 +333,13 @@ func (x *initiator) failure(ctx context.Context, err error) error {
 		return err
 	}
 	return &hawser.UnknownTxnError{ID: x.id, Deadline: x.deadline, Err: joinCause(ctx.Err(), err)}
+}
+
+// ignoresOnce reports whether err is the refusal of a node before 0.6.0, which finds no deadline in a
+// request with Txn.Once.
+func ignoresOnce(err error) bool {
+	refusal, ok := errors.AsType[*hawser.Error](err)
+	return ok && refusal.Code == hawser.CodeInvalid && refusal.Msg == "the deadline is missing"
 }
 
 // isTaken reports whether the id has committed and cannot commit again.
