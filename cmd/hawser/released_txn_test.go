@@ -67,6 +67,9 @@ func TestReleased_TransactionsAndCut(t *testing.T) {
 		t.Run(compat.Commit(file)+"/archive", func(t *testing.T) {
 			c := startAtMaxLevel(t)
 			printed(t, c, "snapshot restore "+stem+".hawser")
+			if _, err := c.Client().Agent("crew/clerk").Show(t.Context()); err != nil { // the client learns of the new generation
+				t.Fatal(err)
+			}
 			check(t, c, true)
 		})
 	}
