@@ -171,7 +171,7 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 	if err == nil {
 		answer, err = q.wait(ctx, m, id)
 	}
-	if errors.Is(err, hawser.ErrRefused) { // end the failed question, so that it can be asked anew
+	if errors.Is(err, hawser.ErrRefused) { // end the failed question, so that it can be asked again
 		_ = q.claim.client().closeSession(ctx, id.Session, 0) // if this fails, the next attempt ends it
 	}
 	// The recipient may have answered just before it finished, or just before the deadline.

@@ -156,7 +156,7 @@ func TestCutMessages_FinishedMark(t *testing.T) {
 	}
 }
 
-// Claim: a question fails if an operator drops it or its answer, and can then be asked anew.
+// Claim: a question fails if an operator drops it or its answer, and can then be asked again.
 func TestQuestion_Dropped(t *testing.T) {
 	for _, holder := range []string{"a", "b"} {
 		c := newCrewMachine(t, fsm.MaxLevel, "a", "b")
@@ -173,7 +173,7 @@ func TestQuestion_Dropped(t *testing.T) {
 		}
 		c.must(&inbox.CloseSession{Namespace: "default", Session: q.ID.Session})
 		if err := c.ask(q); err != nil || c.traces(q) != 1 {
-			t.Errorf("asked anew: %d copies, %v", c.traces(q), err)
+			t.Errorf("asked again: %d copies, %v", c.traces(q), err)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (p *cutPlan) checkInboxes(name hawser.AgentID) error {
 	return nil
 }
 
-// restoreInboxes carries out the planned changes of inboxes. If the command has no room for more events,
+// restoreInboxes applies the planned changes of inboxes. If the command has no room for more events,
 // readers find the returned messages at their next poll.
 func (c Cuts) restoreInboxes(p *cutPlan) {
 	mayEmit := 1+3*p.size()+p.abortEvents <= maxCommandEvents

@@ -239,13 +239,13 @@ func (c Inboxes) scan(id hawser.AgentID, lower, upper []byte, yield func(numbere
 	})
 }
 
-// scanPending is like scan for the messages in an agent's inbox.
-func (c Inboxes) scanPending(id hawser.AgentID, yield func(numbered) bool) error {
+// scanPending is like scan for the messages in an agent's inbox whose numbers are above after.
+func (c Inboxes) scanPending(id hawser.AgentID, after uint64, yield func(numbered) bool) error {
 	box, err := c.inbox(id)
 	if err != nil || box.count == 0 {
 		return err
 	}
-	return c.scan(id, messageKey(id, box.first), messageKey(id, box.last+1), yield)
+	return c.scan(id, messageKey(id, max(box.first, after+1)), messageKey(id, box.last+1), yield)
 }
 
 // checkDelivery checks that an agent exists and that its inbox has capacity for count messages with

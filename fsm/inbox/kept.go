@@ -151,7 +151,7 @@ func (c Inboxes) Keep(agents []*table.Agent) error {
 
 func (c Inboxes) copyPending(id hawser.AgentID, cut uint64) error {
 	var copies []numbered
-	err := c.scanPending(id, func(m numbered) bool {
+	err := c.scanPending(id, 0, func(m numbered) bool {
 		copies = append(copies, numbered{number: m.number, value: bytes.Clone(m.value)})
 		return true
 	})

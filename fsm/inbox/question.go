@@ -39,7 +39,7 @@ func (c Inboxes) isInDoubt(s *SendMessage, session *sessionRecord) (bool, error)
 		return c.mayPrecedeSession(s, asker)
 	case asker.reset > session.revision:
 		return true, nil
-	case session.isDropped(): // once the asker has seen the failure, it can ask anew
+	case session.isDropped(): // once the asker has seen the failure, it can ask again
 		return session.ended, nil
 	case session.ended: // the asker has stopped waiting
 		return false, nil
@@ -88,7 +88,7 @@ func (c Inboxes) mayBeAtCut(id hawser.AgentID) (bool, error) {
 
 // findQuestion searches the inboxes for question s and its answer. number is 0 unless it finds the question.
 func (c Inboxes) findQuestion(s *SendMessage) (number uint64, isFound bool, err error) {
-	err = c.scanPending(s.Agent, func(m numbered) bool {
+	err = c.scanPending(s.Agent, 0, func(m numbered) bool {
 		if m.id == s.ID {
 			number, isFound = m.number, true
 		}
@@ -103,12 +103,8 @@ func (c Inboxes) findQuestion(s *SendMessage) (number uint64, isFound bool, err 
 
 // hasAnswer reports whether the answer to question s is pending, with a number above after.
 func (c Inboxes) hasAnswer(s *SendMessage, after uint64) (isFound bool, err error) {
-	asker, id := s.sender(), s.ID.String()
-	box, err := c.inbox(asker)
-	if err != nil || box.count == 0 {
-		return false, err
-	}
-	err = c.scan(asker, messageKey(asker, max(box.first, after+1)), messageKey(asker, box.last+1), func(m numbered) bool {
+	id := s.ID.String()
+	err = c.scanPending(s.sender(), after, func(m numbered) bool {
 		isFound = m.labels[labelAnswers] == id
 		return !isFound
 	})

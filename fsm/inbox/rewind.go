@@ -67,7 +67,7 @@ func (c Inboxes) MayHaveConsumed(id hawser.AgentID) (bool, error) {
 
 // HasUnattributed reports whether an inbox has a message from after a cut that names no sending agent.
 func (c Inboxes) HasUnattributed(id hawser.AgentID, cut uint64) (isFound bool, err error) {
-	err = c.scanPending(id, func(m numbered) bool {
+	err = c.scanPending(id, 0, func(m numbered) bool {
 		isFound = m.revision > cut && m.senderName() == ""
 		return !isFound
 	})
@@ -99,7 +99,7 @@ func (c Inboxes) PlanRewind(id hawser.AgentID, cut uint64, members map[string]bo
 			return nil, err
 		}
 	}
-	err = c.scanPending(id, func(m numbered) bool {
+	err = c.scanPending(id, 0, func(m numbered) bool {
 		switch {
 		case isMissing[m.number]:
 			isMissing[m.number] = false
@@ -119,7 +119,7 @@ func (c Inboxes) PlanRewind(id hawser.AgentID, cut uint64, members map[string]bo
 	return r, err
 }
 
-// Rewind carries out a plan of the current command, which must have advanced the revision. If
+// Rewind applies a plan of the current command, which must have advanced the revision. If
 // mayEmit is set, one event wakes the readers of an inbox to which messages return.
 func (c Inboxes) Rewind(r *Rewind, mayEmit bool) {
 	if mayEmit && len(r.returned) > 0 {

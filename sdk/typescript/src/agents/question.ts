@@ -77,7 +77,7 @@ export class Questions {
         if (performance.now() < end) await this.#keepAsked(to, data, session);
       }
     } catch (error) {
-      if (hasCode(error, "refused")) await this.#endSession(session); // so that the failed question can be asked anew
+      if (hasCode(error, "refused")) await this.#endSession(session); // so that the failed question can be asked again
       const answer = hasCode(error, "not_found") && (await find(0)); // the recipient may have answered just before it finished
       if (answer) return answer;
       throw error;

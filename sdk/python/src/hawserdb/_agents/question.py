@@ -90,7 +90,7 @@ class Questions:
                     if now() < end:
                         self._keep_asked(to, payload, session)
         except HawserError as error:
-            if error.code == "refused":  # end the failed question, so that it can be asked anew
+            if error.code == "refused":  # end the failed question, so that it can be asked again
                 self._end_session(session)
             # The recipient may have answered just before it finished.
             if isinstance(error, NotFound) and (answer := await find(0)):
