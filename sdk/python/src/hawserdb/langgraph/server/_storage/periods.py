@@ -34,6 +34,8 @@ class Periods:
         end = self._end
         await asyncio.sleep(end - loop.time())
         self._lag = loop.time() - end
+        if self._end == end:  # uvloop rounds to milliseconds, so its clock may not show the end yet
+            self._end = 0.0
 
 
 periods = Periods()
