@@ -158,6 +158,12 @@ def add_server_flags(command: argparse.ArgumentParser) -> None:
         metavar="SECONDS",
         help="the time after which an idle connection is closed (default: 75)",
     )
+    add(
+        "--no-uvloop",
+        dest="uvloop",
+        action="store_false",
+        help="run the server and the graphs on asyncio's own event loop",
+    )
 
 
 def serve(arguments: argparse.Namespace) -> int:
