@@ -150,8 +150,7 @@ func TestIncrements_LastAtStop(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		b := startBackedUp(t, 1, cluster.Backup{Every: time.Hour, IncrementalEvery: 30 * time.Second})
-		b.save()
-		b.await("the first archive")
+		b.start()
 		b.save()
 		b.Stop(0)
 		if f := b.await("the last increment"); !f.IsIncrement() {
@@ -166,8 +165,8 @@ func TestIncrements_AfterKilledWriter(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const every = 50 * time.Second
 		b := startBackedUp(t, 1, cluster.Backup{Every: time.Hour, IncrementalEvery: every})
-		b.save()
-		b.await("the first archive")
+		b.start()
+		increments := len(b.list().Increments)
 		unfinished := strings.TrimSuffix(b.list().Archives[0].Name, ".hawser") + ".1-2.increment.partial-1"
 		if err := os.WriteFile(filepath.Join(string(b.place), unfinished), nil, 0o600); err != nil {
 			t.Fatal(err)
@@ -175,8 +174,8 @@ func TestIncrements_AfterKilledWriter(t *testing.T) {
 		time.Sleep(every)
 		b.save()
 		time.Sleep(every - 5*time.Second)
-		if l := b.list(); len(l.UnfinishedIncrements) != 1 || len(l.Increments) != 1 {
-			t.Errorf("%+v", l)
+		if l := b.list(); len(l.UnfinishedIncrements) != 1 || len(l.Increments) != increments+1 {
+			t.Errorf("there were %d increments, and now %+v", increments, l)
 		}
 	})
 }
