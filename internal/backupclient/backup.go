@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -43,6 +44,16 @@ type backup struct {
 // Backup adds an archive or an increment to a backup location. It refuses to write a file that has
 // another key than the location, or an archive that lacks the cluster's tokens and rules.
 func Backup(ctx context.Context, conn *client.Client, place backupstore.Place, o BackupOptions) (Saved, error) {
+	saved, err := backUpOnce(ctx, conn, place, o)
+	if o.Incremental && errors.Is(err, fs.ErrExist) {
+		// Another writer has stored the same changes in the same second. Its file is the new end of the chain.
+		return backUpOnce(ctx, conn, place, o)
+	}
+	return saved, err
+}
+
+// backUpOnce lists the location, and writes the file that follows that listing.
+func backUpOnce(ctx context.Context, conn *client.Client, place backupstore.Place, o BackupOptions) (Saved, error) {
 	status, err := conn.Cluster().Status(ctx)
 	if err != nil {
 		return Saved{}, err

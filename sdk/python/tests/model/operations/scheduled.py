@@ -35,12 +35,7 @@ class Schedule:
 
     def add_increment(self) -> None:
         """Make sure that the location has the present data, however fast the plan is played."""
-        try:
-            self._stage.node.cli("backup", "now", "--incremental", "--backup-to", self._location)
-        except RuntimeError as error:
-            # The file's name contains its revisions, so the node has just written the same data.
-            if ".increment: file already exists" not in str(error):
-                raise
+        self._stage.node.cli("backup", "now", "--incremental", "--backup-to", self._location)
 
     def await_purge(self) -> None:
         """Wait until the node reports that its backups lack the agents purged so far."""
