@@ -21,18 +21,47 @@ import (
 // call and is consistent in itself, but the whole list is not a snapshot. The iteration stops at
 // the first error.
 func (a *Agent) Versions(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.Version, error] {
-	if a.err != nil {
-		return errorSeq[hawser.Version](a.err)
-	}
+	return a.versions(ctx, listOptions(opts))
+}
+
+// DeletedVersions is like [Agent.Versions] for the versions that [Agent.Undelete] would restore. The list is
+// empty if there are none. It needs the same role as Undelete. Nodes before 0.6.0 cause hawser.ErrUnimplemented.
+func (a *Agent) DeletedVersions(ctx context.Context, opts ...ListOption) iter.Seq2[hawser.Version, error] {
 	o := listOptions(opts)
+	o.isDeleted = true
+	return a.versions(ctx, o)
+}
+
+func (a *Agent) versions(ctx context.Context, o readOptions) iter.Seq2[hawser.Version, error] {
+	err := a.err
+	if err == nil && len(o.versionTags) > 0 {
+		o.versionTags, err = wire.QueryTags(o.versionTags)
+	}
+	if err != nil {
+		return errorSeq[hawser.Version](err)
+	}
 	return list(o, func(limit uint32, token string) ([]hawser.Version, string, error) {
-		req := &hawserv1.VersionsRequest{Agent: wire.AgentToProto(a.id), Limit: limit, PageToken: token, Read: o.proto(), Labels: o.labels, Before: o.before}
+		req := &hawserv1.VersionsRequest{
+			Agent: wire.AgentToProto(a.id), Limit: limit, PageToken: token, Read: o.proto(),
+			Labels: o.labels, Tags: o.versionTags, Before: o.before, Deleted: o.isDeleted,
+		}
 		resp, err := hawserv1.NewStateClient(a.client.read("versions", a.id.String(), o)).Versions(ctx, req)
-		versions := slices.DeleteFunc(convert(resp.GetVersions(), wire.VersionFromProto), func(v hawser.Version) bool {
-			return !o.matchesLabels(v.Labels) || o.before != 0 && v.Number >= o.before // nodes of 0.0.1 ignore the filters
-		})
-		return versions, resp.GetNextPageToken(), err
+		isAboutLiveAgent := err == nil && !resp.GetDeleted() || hawser.CodeOf(err) == hawser.CodeNotFound
+		if o.isDeleted && isAboutLiveAgent {
+			return nil, "", a.noDeletedHistory("versions")
+		}
+		return slices.DeleteFunc(convert(resp.GetVersions(), wire.VersionFromProto), o.excludes), resp.GetNextPageToken(), err
 	})
+}
+
+func (a *Agent) noDeletedHistory(op string) error {
+	return hawser.Errorf(hawser.CodeUnimplemented, op, a.id.String(), "the node cannot read the history of a deleted agent; upgrade it to 0.6.0 or later")
+}
+
+// excludes applies the filters of a list of versions, which older nodes ignore.
+func (o readOptions) excludes(v hawser.Version) bool {
+	lacksTag := slices.ContainsFunc(o.versionTags, func(tag string) bool { return !slices.Contains(v.Tags, tag) })
+	return lacksTag || !o.matchesLabels(v.Labels) || o.before != 0 && v.Number >= o.before
 }
 
 // matchesLabels reports whether labels match every [HasLabel] option.

@@ -5,6 +5,7 @@ package client
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -115,6 +116,9 @@ type forkOptions struct {
 type retentionOptions struct{ dryRun bool }
 
 type readOptions struct {
+	deletedVersion uint64 // with isDeleted; 0 for the newest version
+	versionTags    []string
+
 	stale       bool
 	lastCopy    bool
 	access      bool
@@ -329,6 +333,13 @@ func Limit(n int) ListOption {
 // must have all the labels. The node does the filtering. Other lists ignore this option.
 func HasLabel(key, value string) ListOption {
 	return listOption(func(o *readOptions) { o.labels = labelOption{key: value}.add(o.labels) })
+}
+
+// SavedWithTags restricts [Agent.Versions] to versions with all the tags, at most hawser.MaxQueryTags.
+// The node does the filtering. Other lists ignore this option.
+func SavedWithTags(tags ...string) ListOption {
+	tags = slices.Clone(tags)
+	return listOption(func(o *readOptions) { o.versionTags = append(o.versionTags, tags...) })
 }
 
 // Before restricts [Agent.Versions] to versions with numbers below number; 0 means no bound. Other

@@ -85,12 +85,21 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 //
 // Errors: hawser.ErrNotFound, hawser.ErrCorrupt.
 func (a *Agent) RestoreDeleted(ctx context.Context) (Checkpoint, error) {
+	return a.RestoreDeletedVersion(ctx, 0)
+}
+
+// RestoreDeletedVersion is like [Agent.RestoreDeleted] for one of [Agent.DeletedVersions]. Number 0 means
+// the newest version. For an older version, nodes before 0.6.0 cause hawser.ErrUnimplemented.
+func (a *Agent) RestoreDeletedVersion(ctx context.Context, number uint64) (Checkpoint, error) {
 	if a.err != nil {
 		return Checkpoint{}, a.err
 	}
 	ctx, cancel := a.client.budget(ctx, 0)
 	defer cancel()
-	cp, _, err := a.fetch(ctx, readOptions{isDeleted: true}, nil, &attemptOrder{})
+	cp, _, err := a.fetch(ctx, readOptions{isDeleted: true, deletedVersion: number}, nil, &attemptOrder{})
+	if err == nil && number != 0 && cp.Version.Number != number {
+		return Checkpoint{}, a.noDeletedHistory("restore")
+	}
 	return cp, err
 }
 
@@ -154,6 +163,7 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *cachedState, t *
 	req := &hawserv1.RestoreRequest{Agent: wire.AgentToProto(a.id), Version: o.version, Read: o.proto(), Messages: o.version == 0 && !o.noMessages, Effects: true}
 	if o.isDeleted {
 		req.Deleted, req.Messages, req.Effects = true, false, false
+		req.DeletedVersion = o.deletedVersion
 	}
 	if base != nil {
 		req.Base = wire.BaseToProto(base.number, base.sha)

@@ -14,7 +14,7 @@ import (
 
 // Claim: a label search finds every matching version, over as many views as needed, and terminates.
 // Method: one in 6,001 of 12,005 versions has the label, and a view reads 10,000.
-func TestView_Labelled(t *testing.T) {
+func TestView_Filtered(t *testing.T) {
 	d := newDriver(t)
 	id := hawser.AgentID{Namespace: "default", Name: "a"}
 	content := record.EncodeKeyframe([]byte("x"))
@@ -43,7 +43,7 @@ func TestView_Labelled(t *testing.T) {
 	defer v.Close()
 	found, looks := []uint64{}, 0
 	for before, more := uint64(0), true; more; looks++ {
-		versions, next, err := v.Labelled(id, map[string]string{"run": "7"}, before, 0)
+		versions, next, err := v.Filtered(id, history.Filter{Labels: map[string]string{"run": "7"}}, before, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

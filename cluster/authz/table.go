@@ -145,18 +145,16 @@ var Table = []Row{
 		}
 	}),
 	on(hawserv1.State_Restore_FullMethodName, auth.Read, ofAgent, func(q *permissionCheck, r *hawserv1.RestoreRequest) {
-		role := auth.Read
-		if r.GetDeleted() { // only a caller that could undelete the agent may read it
-			role = auth.Write
-		}
-		q.agent(role, r.GetAgent())
+		q.agent(roleToRead(r.GetDeleted()), r.GetAgent())
 	}),
 	listRow[*hawserv1.AgentsRequest](hawserv1.State_Agents_FullMethodName),
 	listRow[*hawserv1.FindAgentsRequest](hawserv1.State_FindAgents_FullMethodName),
 	on(hawserv1.State_Namespaces_FullMethodName, auth.Read, "any agent; shows the namespaces of the caller's rules", func(q *permissionCheck, _ *hawserv1.NamespacesRequest) {
 		q.somewhere(auth.Read, "")
 	}).forSome(ofAll),
-	agentRow[*hawserv1.VersionsRequest](hawserv1.State_Versions_FullMethodName, auth.Read),
+	on(hawserv1.State_Versions_FullMethodName, auth.Read, ofAgent, func(q *permissionCheck, r *hawserv1.VersionsRequest) {
+		q.agent(roleToRead(r.GetDeleted()), r.GetAgent())
+	}),
 	on(hawserv1.State_Heads_FullMethodName, auth.Read, "each agent", func(q *permissionCheck, r *hawserv1.HeadsRequest) {
 		for _, agent := range r.GetAgents() {
 			q.agent(auth.Read, agent)
@@ -392,4 +390,12 @@ func transactionRow[R interface {
 // cutRow returns a row of the access table for a method that names a cut.
 func cutRow[R interface{ GetName() *hawserv1.Agent }](method string, role auth.Role, about string) Row {
 	return on(method, role, about, func(q *permissionCheck, r R) { q.agent(role, r.GetName()) })
+}
+
+// roleToRead returns the role that reads an agent. Only a caller that could undelete a deleted agent may read it.
+func roleToRead(isDeleted bool) auth.Role {
+	if isDeleted {
+		return auth.Write
+	}
+	return auth.Read
 }

@@ -51,8 +51,19 @@ func (s *Service) Agents(ctx context.Context, r *hawserv1.AgentsRequest) (*hawse
 
 // Versions implements hawserv1.StateServer.
 func (s *Service) Versions(ctx context.Context, r *hawserv1.VersionsRequest) (*hawserv1.VersionsResponse, error) {
+	filter := history.Filter{Labels: r.GetLabels()}
+	if len(r.GetTags()) > 0 {
+		var err error
+		if filter.Tags, err = wire.QueryTags(r.GetTags()); err != nil {
+			return nil, err
+		}
+	}
 	return queryAgent(ctx, s, r.GetAgent(), r.GetRead(), func(q reader, agent hawser.AgentID) (*hawserv1.VersionsResponse, error) {
 		list := page{kind: pageVersions, generation: q.Info().Generation, scope: agent.Namespace + "\x00" + agent.Name}
+		versions := q.Filtered
+		if r.GetDeleted() {
+			versions = q.DeletedVersions
+		}
 		left := uint64(0)
 		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(last string, limit int) ([]hawser.Version, error) {
 			before, err := numberOf(last)
@@ -62,7 +73,7 @@ func (s *Service) Versions(ctx context.Context, r *hawserv1.VersionsRequest) (*h
 			if last == "" {
 				before = r.GetBefore()
 			}
-			found, rest, err := q.Labelled(agent, r.GetLabels(), before, limit)
+			found, rest, err := versions(agent, filter, before, limit)
 			left = rest
 			return found, err
 		}, wire.VersionToProto, func(x hawser.Version) string { return numberText(x.Number) })
@@ -72,7 +83,7 @@ func (s *Service) Versions(ctx context.Context, r *hawserv1.VersionsRequest) (*h
 		if next == "" && left != 0 {
 			next = list.token(numberText(left))
 		}
-		return &hawserv1.VersionsResponse{Header: q.header, Versions: items, NextPageToken: next}, nil
+		return &hawserv1.VersionsResponse{Header: q.header, Versions: items, NextPageToken: next, Deleted: r.GetDeleted()}, nil
 	})
 }
 

@@ -62,7 +62,7 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 // requestedPath locates the version that r selects.
 func requestedPath(view *fsm.View, agent hawser.AgentID, r *hawserv1.RestoreRequest) (hawser.Version, history.Path, error) {
 	if r.GetDeleted() {
-		return view.DeletedPath(agent)
+		return view.DeletedPath(agent, r.GetDeletedVersion())
 	}
 	version, path, err := view.Path(agent, r.GetVersion())
 	err = explainPurge(view, agent, r.GetVersion(), err)

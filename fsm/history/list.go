@@ -16,17 +16,30 @@ import (
 // hawser.DefaultPage, and the maximum is hawser.MaxPage. Versions returns hawser.ErrNotFound for a
 // deleted agent.
 func (v *View) Versions(id hawser.AgentID, before uint64, limit int) ([]hawser.Version, error) {
-	versions, _, err := v.Labelled(id, nil, before, limit)
+	versions, _, err := v.Filtered(id, Filter{}, before, limit)
 	return versions, err
 }
 
-// maxLabelled limits the records that one [View.Labelled] call with labels reads.
+// maxLabelled limits the records that one call with a [Filter] reads.
 const maxLabelled = 10_000
 
-// Labelled is like [View.Versions], but lists only versions that have all the given labels. It
+// Filter selects the versions that have all its labels and tags.
+type Filter struct {
+	Labels map[string]string
+	Tags   []string
+}
+
+func (f Filter) isEmpty() bool { return len(f.Labels) == 0 && len(f.Tags) == 0 }
+
+func (f Filter) selects(rec *table.VersionRecord) bool {
+	lacksTag := slices.ContainsFunc(f.Tags, func(tag string) bool { return !slices.Contains(rec.Tags.List, tag) })
+	return !lacksTag && hasLabels(rec.Labels, f.Labels)
+}
+
+// Filtered is like [View.Versions], but lists only the versions that f selects. It
 // reads at most 10,000 records. If it stops at that limit, even without a match, pass next as
 // before to continue; otherwise next is 0.
-func (v *View) Labelled(id hawser.AgentID, labels map[string]string, before uint64, limit int) (versions []hawser.Version, next uint64, err error) {
+func (v *View) Filtered(id hawser.AgentID, f Filter, before uint64, limit int) (versions []hawser.Version, next uint64, err error) {
 	a, err := v.agent(id)
 	if err != nil {
 		return nil, 0, err
@@ -34,6 +47,19 @@ func (v *View) Labelled(id hawser.AgentID, labels map[string]string, before uint
 	if a.Live == 0 {
 		return nil, 0, table.NotFound("agent", id, "the agent was deleted")
 	}
+	return v.versionsOf(id, a, f, before, limit)
+}
+
+// DeletedVersions is like [View.Filtered] for the versions that [Undelete] would restore.
+func (v *View) DeletedVersions(id hawser.AgentID, f Filter, before uint64, limit int) (versions []hawser.Version, next uint64, err error) {
+	g, err := Of(v.Tx()).trash(id)
+	if err != nil || g == nil {
+		return nil, 0, err
+	}
+	return v.versionsOf(id, g.joined(), f, before, limit)
+}
+
+func (v *View) versionsOf(id hawser.AgentID, a table.AgentRecord, f Filter, before uint64, limit int) (versions []hawser.Version, next uint64, err error) {
 	newest := a.Head
 	if before != 0 {
 		newest = min(newest, before-1)
@@ -53,10 +79,10 @@ func (v *View) Labelled(id hawser.AgentID, labels map[string]string, before uint
 			err = table.DamagedKey("record", id, 0)
 			break
 		}
-		if rec.State != hawser.VersionGone && hasLabels(rec.Labels, labels) {
+		if rec.State != hawser.VersionGone && f.selects(rec) {
 			versions = append(versions, rec.Version(id))
 		}
-		if len(labels) > 0 && scanned+1 == maxLabelled && rec.Number > oldest {
+		if !f.isEmpty() && scanned+1 == maxLabelled && rec.Number > oldest {
 			next = rec.Number
 		}
 	}

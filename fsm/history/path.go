@@ -34,9 +34,8 @@ func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, err
 	return v.pathOf(id, a, number)
 }
 
-// DeletedPath is like [View.Path] for the newest version of the most recently deleted agent with the
-// name that [Undelete] can restore.
-func (v *View) DeletedPath(id hawser.AgentID) (hawser.Version, Path, error) {
+// DeletedPath is like [View.Path] for a version that [Undelete] would restore.
+func (v *View) DeletedPath(id hawser.AgentID, number uint64) (hawser.Version, Path, error) {
 	g, err := Of(v.Tx()).trash(id)
 	if err != nil {
 		return hawser.Version{}, Path{}, err
@@ -44,7 +43,7 @@ func (v *View) DeletedPath(id hawser.AgentID) (hawser.Version, Path, error) {
 	if g == nil {
 		return hawser.Version{}, Path{}, table.NotFound("agent", id, "no deleted agent with this name can be recovered")
 	}
-	return v.pathOf(id, g.agents[len(g.agents)-1], 0)
+	return v.pathOf(id, g.joined(), number)
 }
 
 // pathOf is like Path for an agent whose record was already read.

@@ -64,6 +64,13 @@ func (g *trashRecord) Fields(f *table.Fields) {
 	}
 }
 
+// joined returns the record of the newest deleted agent, with the range of versions of all deleted agents.
+func (g *trashRecord) joined() table.AgentRecord {
+	a := g.agents[len(g.agents)-1]
+	a.Floor, a.Oldest = g.agents[0].Floor, g.agents[0].Oldest
+	return a
+}
+
 // Undelete restores all deleted agents with a name, as one history. From [table.Level3] on, their
 // versions are placed before those of a new agent with that name. Undelete succeeds for a live
 // agent with nothing in the trash, so that a retry is harmless.
