@@ -10,7 +10,7 @@ import (
 // FieldLevel returns the lowest feature level that supports the agent's name and all fields that
 // are set in the save.
 func (s *Save) FieldLevel() uint32 {
-	if s.Restored != nil {
+	if s.Restored != nil || s.Shrinks {
 		return table.Level7
 	}
 	if s.Tags != nil {

@@ -77,6 +77,9 @@ type Save struct {
 	Tags *table.Tags
 	// Restored is set if the state comes from an archive. It needs [table.Level7].
 	Restored *RestoredFrom
+	// Shrinks lets the save use the reserves of a full disk or namespace. The state must be smaller than
+	// the head's. It needs [table.Level7].
+	Shrinks bool
 }
 
 // Base names the version that a delta starts from.
@@ -94,7 +97,7 @@ func (s *Save) Fields(f *table.Fields) {
 	f.Uint(&s.Fence)
 	creates, endsLease, hasTags := s.creates(), !s.EndLease.IsZero(), s.Tags != nil
 	isRestored := s.Restored != nil
-	if table.Flags(f, &s.Force, &creates, &s.IfUnowned, &endsLease, &s.Appends, &hasTags, &isRestored); endsLease {
+	if table.Flags(f, &s.Force, &creates, &s.IfUnowned, &endsLease, &s.Appends, &hasTags, &isRestored, &s.Shrinks); endsLease {
 		f.Raw(s.EndLease[:])
 		f.Check(!s.EndLease.IsZero())
 	}
@@ -140,7 +143,7 @@ func (s *Save) creates() bool {
 
 // Traits implements fsm.Treated.
 func (s *Save) Traits() table.Traits {
-	t := table.Traits{Bytes: len(s.Content.Data), Grows: true, Write: "save", Instance: s.Instance, New: table.NewName{Op: "save", ID: s.Agent}}
+	t := table.Traits{Bytes: len(s.Content.Data), Grows: !s.Shrinks, Write: "save", Instance: s.Instance, New: table.NewName{Op: "save", ID: s.Agent}}
 	for _, e := range s.Emit {
 		if t.Bytes += len(e.Payload); e.Create {
 			t.Parts = append(t.Parts, table.Traits{New: table.NewName{Op: "emit", ID: e.Agent}})
@@ -359,7 +362,7 @@ func keyframeNeeded(id hawser.AgentID, msg string) error {
 // the record of the new version. The new version holds the only reference to that data.
 // StoreContent rejects a delta that cannot be stored on top of its base.
 func (s *Save) StoreContent(c Histories, a *table.Agent, content Stored) (rec *table.VersionRecord, refusal, err error) {
-	if refusal, err := quota.Check(c.Tx, "save", quota.Growth{Agent: a, Bytes: content.Bytes}); err != nil || refusal != nil {
+	if refusal, err := s.checkSpace(c, a, content); err != nil || refusal != nil {
 		return nil, refusal, err
 	}
 	var at table.Place
@@ -373,16 +376,34 @@ func (s *Save) StoreContent(c Histories, a *table.Agent, content Stored) (rec *t
 	return rec, nil, err
 }
 
+// checkSpace rejects a save that exceeds a quota, or that may not use the reserves.
+func (s *Save) checkSpace(c Histories, a *table.Agent, content Stored) (refusal, err error) {
+	if s.Shrinks {
+		head, err := c.Record(a.ID, a.Live)
+		if err != nil {
+			return nil, err
+		}
+		if head == nil || s.stateSize() >= head.Size || len(s.Emit) > 0 {
+			return hawser.Errorf(hawser.CodeStorageFull, "save", a.ID.String(), "the storage is full, and the save does not only remove data; delete agents or add space"), nil
+		}
+	}
+	return quota.Check(c.Tx, "save", quota.Growth{Agent: a, Bytes: content.Bytes, UsesReserve: s.Shrinks})
+}
+
+// stateSize returns the size of the whole state.
+func (s *Save) stateSize() uint64 {
+	if s.Base == nil {
+		return s.Content.Size
+	}
+	return s.Size
+}
+
 // record returns the record of the version that s creates. The argument at locates the version's
 // stored content.
 func (s *Save) record(at table.Place, bytes uint64) *table.VersionRecord {
-	size := s.Size
-	if s.Base == nil {
-		size = s.Content.Size
-	}
 	return &table.VersionRecord{
 		Kind: hawser.RequestSave, Nonce: s.Request.Nonce, Expect: s.Expect,
-		SHA: s.SHA256, Size: size, Stored: bytes, Segment: at.Segment, Position: at.Position,
+		SHA: s.SHA256, Size: s.stateSize(), Stored: bytes, Segment: at.Segment, Position: at.Position,
 		Instance: s.Instance, ContentType: s.ContentType, Schema: s.Schema, Labels: s.Labels, Derived: s.DerivedFrom,
 		Moved: s.Moved(),
 	}

@@ -15,6 +15,22 @@ type Growth struct {
 	Agent *table.Agent
 	// Bytes is the version's stored size.
 	Bytes uint64
+	// UsesReserve is set for a version that removes data from a state.
+	UsesReserve bool
+}
+
+// The reserve of a limit is as large as the limit, and at least this large. It is part of [table.Level7].
+const (
+	minReserveVersions = 10_000
+	minReserveBytes    = 64 << 20
+)
+
+// exceeds reports whether the usage with g is above a limit, where 0 is no limit.
+func (g Growth) exceeds(usage, limit, minReserve uint64) bool {
+	if limit == 0 || usage <= limit {
+		return false
+	}
+	return !g.UsesReserve || usage-limit > max(limit, minReserve)
 }
 
 // Check rejects versions that together would exceed a limit of their namespace. It reads nothing if
@@ -49,9 +65,9 @@ func Check(tx *table.Tx, op string, versions ...Growth) (refusal, err error) {
 		switch {
 		case u.Limits.Agents != 0 && v.Agent.Live == 0 && agents > u.Limits.Agents:
 			return quotaError(op, v.Agent.ID, u.Agents, u.Limits.Agents, "agents"), nil
-		case u.Limits.Versions != 0 && count > u.Limits.Versions:
+		case v.exceeds(count, u.Limits.Versions, minReserveVersions):
 			return quotaError(op, v.Agent.ID, u.Versions, u.Limits.Versions, "versions"), nil
-		case u.Limits.Bytes != 0 && v.Bytes > 0 && bytes > u.Limits.Bytes:
+		case v.Bytes > 0 && v.exceeds(bytes, u.Limits.Bytes, minReserveBytes):
 			return quotaError(op, v.Agent.ID, used, u.Limits.Bytes, "bytes"), nil
 		}
 	}
