@@ -1097,9 +1097,11 @@ type RestoreRequest struct {
 	Effects bool `protobuf:"varint,5,opt,name=effects,proto3" json:"effects,omitempty"`
 	// Return the newest version of the most recently deleted agent with this name that Undelete can
 	// restore. It needs the role write, and ignores version. Nodes before 0.5.0 ignore the field.
-	Deleted       bool `protobuf:"varint,11,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Deleted bool `protobuf:"varint,11,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// With deleted, selects any version that Undelete would restore. Nodes before 0.6.0 ignore the field.
+	DeletedVersion uint64 `protobuf:"varint,12,opt,name=deleted_version,json=deletedVersion,proto3" json:"deleted_version,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RestoreRequest) Reset() {
@@ -1179,6 +1181,13 @@ func (x *RestoreRequest) GetDeleted() bool {
 		return x.Deleted
 	}
 	return false
+}
+
+func (x *RestoreRequest) GetDeletedVersion() uint64 {
+	if x != nil {
+		return x.DeletedVersion
+	}
+	return 0
 }
 
 // RestoreResponse is one message of a restore. Together, the messages contain a keyframe and the
@@ -2105,7 +2114,13 @@ type VersionsRequest struct {
 	Labels map[string]string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Select only the versions whose numbers are below this value. 0 selects all versions. A page
 	// token takes precedence.
-	Before        uint64 `protobuf:"varint,6,opt,name=before,proto3" json:"before,omitempty"`
+	Before uint64 `protobuf:"varint,6,opt,name=before,proto3" json:"before,omitempty"`
+	// List the versions that Undelete would restore, instead of the live agent's. The list is empty if
+	// there are none. It needs the role write. Nodes before 0.6.0 ignore the field.
+	Deleted bool `protobuf:"varint,7,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// Select versions that have all these tags, at most 4. Pages may then be short, as with labels.
+	// Nodes before 0.6.0 ignore the field.
+	Tags          []string `protobuf:"bytes,8,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2182,11 +2197,27 @@ func (x *VersionsRequest) GetBefore() uint64 {
 	return 0
 }
 
+func (x *VersionsRequest) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+func (x *VersionsRequest) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
 type VersionsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Versions      []*Version             `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
 	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Set if the node has listed deleted versions.
+	Deleted       bool `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2240,6 +2271,13 @@ func (x *VersionsResponse) GetNextPageToken() string {
 		return x.NextPageToken
 	}
 	return ""
+}
+
+func (x *VersionsResponse) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
 }
 
 type HeadsRequest struct {
@@ -4362,7 +4400,7 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\fmin_revision\x18\x02 \x01(\x04R\vminRevision\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
-	"generation\"\xf9\x01\n" +
+	"generation\"\xa2\x02\n" +
 	"\x0eRestoreRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12*\n" +
@@ -4370,7 +4408,8 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x04base\x18\x04 \x01(\v2\x0f.hawser.v1.BaseR\x04base\x12\x1a\n" +
 	"\bmessages\x18\x06 \x01(\bR\bmessages\x12\x18\n" +
 	"\aeffects\x18\x05 \x01(\bR\aeffects\x12\x18\n" +
-	"\adeleted\x18\v \x01(\bR\adeletedJ\x04\b\a\x10\v\"\x8a\x03\n" +
+	"\adeleted\x18\v \x01(\bR\adeleted\x12'\n" +
+	"\x0fdeleted_version\x18\f \x01(\x04R\x0edeletedVersionJ\x04\b\a\x10\v\"\x8a\x03\n" +
 	"\x0fRestoreResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.hawser.v1.VersionR\aversion\x12.\n" +
@@ -4448,7 +4487,7 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\n" +
 	"namespaces\x18\x02 \x03(\v2\x18.hawser.v1.NamespaceInfoR\n" +
 	"namespaces\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xad\x02\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xdb\x02\n" +
 	"\x0fVersionsRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +
@@ -4456,14 +4495,17 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12*\n" +
 	"\x04read\x18\x04 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12>\n" +
 	"\x06labels\x18\x05 \x03(\v2&.hawser.v1.VersionsRequest.LabelsEntryR\x06labels\x12\x16\n" +
-	"\x06before\x18\x06 \x01(\x04R\x06before\x1a9\n" +
+	"\x06before\x18\x06 \x01(\x04R\x06before\x12\x18\n" +
+	"\adeleted\x18\a \x01(\bR\adeleted\x12\x12\n" +
+	"\x04tags\x18\b \x03(\tR\x04tags\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x95\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x01\n" +
 	"\x10VersionsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12.\n" +
 	"\bversions\x18\x02 \x03(\v2\x12.hawser.v1.VersionR\bversions\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"d\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12\x18\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\"d\n" +
 	"\fHeadsRequest\x12(\n" +
 	"\x06agents\x18\x01 \x03(\v2\x10.hawser.v1.AgentR\x06agents\x12*\n" +
 	"\x04read\x18\x02 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"V\n" +
