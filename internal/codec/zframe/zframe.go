@@ -15,6 +15,7 @@ package zframe
 import (
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -32,24 +33,31 @@ const (
 
 var levels = [...]zstd.EncoderLevel{Fast: zstd.SpeedFastest, Thorough: zstd.SpeedBetterCompression}
 
+// smallWindow is the max input of the encoders in small. An encoder reserves memory for its whole
+// window, whatever the size of its input.
+const smallWindow = 256 << 10
+
 // Encoders and decoders are pooled, because they are expensive to create and not safe for
 // concurrent use.
 var (
 	// single holds the encoders for single-segment zstd frames. Such a frame has the shortest
 	// header, but needs a window as large as its content.
-	single = [...]sync.Pool{Fast: encoders(Fast, true), Thorough: encoders(Thorough, true)}
-	multi  = [...]sync.Pool{Fast: encoders(Fast, false), Thorough: encoders(Thorough, false)}
+	single = encoders(zstd.WithSingleSegment(true))
+	multi  = encoders(zstd.WithSingleSegment(false))
+	small  = encoders(zstd.WithSingleSegment(true), zstd.WithWindowSize(smallWindow), zstd.WithLowerEncoderMem(true))
 
 	decoders = sync.Pool{New: func() any { return newDecoder(zstd.WithDecodeAllCapLimit(true)) }}
 	readers  = sync.Pool{New: func() any { return newDecoder() }}
 )
 
-func encoders(e Effort, one bool) sync.Pool {
-	return sync.Pool{New: func() any {
-		w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(levels[e]),
-			zstd.WithEncoderCRC(false), zstd.WithSingleSegment(one))
-		return must(w, err)
-	}}
+// encoders returns a pool for each effort.
+func encoders(opts ...zstd.EOption) []sync.Pool {
+	pools := make([]sync.Pool, len(levels))
+	for e, level := range levels {
+		common := []zstd.EOption{zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level), zstd.WithEncoderCRC(false)}
+		pools[e].New = func() any { return must(zstd.NewWriter(nil, slices.Concat(common, opts)...)) }
+	}
+	return pools
 }
 
 func newDecoder(opts ...zstd.DOption) *zstd.Decoder {
@@ -68,7 +76,10 @@ func must[T any](v T, err error) T {
 // Pack compresses src into one frame and appends it to dst.
 func Pack(dst, src []byte, e Effort) []byte {
 	pool := &multi[e]
-	if len(src) <= MaxWindow {
+	switch {
+	case len(src) <= smallWindow:
+		pool = &small[e]
+	case len(src) <= MaxWindow:
 		pool = &single[e]
 	}
 	w := pool.Get().(*zstd.Encoder)

@@ -36,6 +36,20 @@ func encode(tb testing.TB, b []byte, opts ...zstd.EOption) []byte {
 	return e.EncodeAll(b, nil)
 }
 
+// The small window changes no frame, even if the input's end repeats its start.
+func TestPack_SmallWindowKeepsFrames(t *testing.T) {
+	for _, e := range []Effort{Fast, Thorough} {
+		large := single[e].New().(*zstd.Encoder)
+		for _, n := range []int{0, 1, 5000, 100 << 10, smallWindow - 1, smallWindow, smallWindow + 1} {
+			src := text(n)
+			copy(src[n-n/50:], src)
+			if got, want := Pack(nil, src, e), large.EncodeAll(src, nil); !bytes.Equal(got, want) {
+				t.Errorf("effort %d, %d bytes: the frame (%d bytes) differs from that of a large window (%d bytes)", e, n, len(got), len(want))
+			}
+		}
+	}
+}
+
 // Data round-trips through the one-shot and streaming functions, at both levels and at sizes below
 // and above the window.
 func TestPack_RoundTrip(t *testing.T) {
