@@ -39,10 +39,12 @@ import time
 import urllib.request
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 Figures = dict[str, float]
 """The results of one measurement, by column name."""
+
+SystemT = TypeVar("SystemT", bound="System")
 
 START_TIMEOUT = 240.0
 """The maximum number of seconds that a server may take to start."""
@@ -401,13 +403,32 @@ def compare(
     """
     if unmeasured := [system for system in systems if not any(system.idle_rates.values())]:
         measure_idle_rates(unmeasured)
+    rows = {name: medians(results) for name, results in alternate(systems, work).items()}
+    print_table(title, rows, ratio_of)
+    return rows
+
+
+def alternate(
+    systems: Sequence[SystemT], work: Callable[[SystemT], Figures]
+) -> dict[str, list[Figures]]:
+    """Call work with each system in alternating rounds, and return the results by system name."""
     rounds: dict[str, list[Figures]] = {system.name: [] for system in systems}
     for number in range(setting("ROUNDS", 3)):
         for system in reversed(systems) if number % 2 else systems:
             rounds[system.name].append(work(system))
-    rows = {name: medians(results) for name, results in rounds.items()}
-    print_table(title, rows, ratio_of)
-    return rows
+    return rounds
+
+
+def print_ratios(rounds: Mapping[str, Sequence[Figures]]) -> None:
+    """Print the ratios to the last system within each round: their median and their range."""
+    *names, baseline = rounds
+    for name in names:
+        print(f"\n{name} / {baseline}:\n")
+        pairs = list(zip(rounds[name], rounds[baseline], strict=True))
+        for key in rounds[name][0]:
+            if ratios := [ours[key] / theirs[key] for ours, theirs in pairs if theirs.get(key)]:
+                spread = f"{min(ratios):.2f} to {max(ratios):.2f}"
+                print(f"- {key}: {statistics.median(ratios):.2f} ({spread})", flush=True)
 
 
 def medians(results: Sequence[Figures]) -> Figures:

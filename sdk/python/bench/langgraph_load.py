@@ -32,7 +32,18 @@ from pathlib import Path
 
 from _chat import LONG_PAUSE, LONG_SECONDS, LONG_TOKENS, Thread, chat_at_once, run_request
 from _streaming_agent import graph
-from common import Figures, cpu_seconds, megabytes, print_table, setting, settings, with_descendants
+from common import (
+    Figures,
+    alternate,
+    cpu_seconds,
+    medians,
+    megabytes,
+    print_ratios,
+    print_table,
+    setting,
+    settings,
+    with_descendants,
+)
 from langgraph_server import SETTLE, Server, aegra, compare_turns, hawser
 from langgraph_turns import text
 
@@ -75,12 +86,14 @@ def chat(server: Server, users: int) -> Figures:
 
 
 def compare_users(servers: Sequence[Server]) -> None:
-    """Print a table for each number of users."""
+    """Print a table for each number of users, with the medians of alternating rounds."""
     for server in servers:
         Thread(server.api).talk()  # the first turn imports modules
     for users in map(int, settings("USERS", "1,8,16,32,64")):
-        rows = {server.name: chat(server, users) for server in servers}
+        rounds = alternate(servers, functools.partial(chat, users=users))
+        rows = {name: medians(results) for name, results in rounds.items()}
         print_table(f"A turn, with users at once: {users}", rows, "CPU ms", unit="")
+        print_ratios(rounds)
 
 
 async def measure_floor() -> None:
