@@ -162,7 +162,7 @@ def add_server_flags(command: argparse.ArgumentParser) -> None:
         "--no-uvloop",
         dest="uvloop",
         action="store_false",
-        help="run the server and the graphs on asyncio's own event loop",
+        help="use asyncio's own event loop although uvloop is installed",
     )
 
 

@@ -10,7 +10,6 @@ import contextlib
 import contextvars
 import functools
 import gc
-import importlib.util
 import logging
 import os
 import pathlib
@@ -47,7 +46,6 @@ EXCUSE_TIMEOUT = 3.0  # seconds for saving that the attempts of an exiting proce
 # Further seconds for requests and the project's lifespan, if no run outlasts the grace period.
 CLEANUP = 4.0
 KEEP_ALIVE = 75  # seconds; many load balancers reuse a connection that was idle for up to 60 s
-LOOP_PATCHERS = ("nest_asyncio", "nest_asyncio2")
 
 
 class _Server(uvicorn.Server):
@@ -251,16 +249,6 @@ def _with_fresh_contexts(app: ASGIApp) -> ASGIApp:
     return serve
 
 
-def _event_loop(may_use_uvloop: bool) -> str:
-    """Return uvicorn's name of the event loop. "auto" selects uvloop if it is installed.
-
-    nest_asyncio can patch only asyncio's own loop, and a node may import it at any time.
-    """
-    if may_use_uvloop and not any(map(importlib.util.find_spec, LOOP_PATCHERS)):
-        return "auto"
-    return "asyncio"
-
-
 def listen(
     host: str,
     port: int,
@@ -290,7 +278,7 @@ def listen(
         _with_fresh_contexts(app),
         host,
         port,
-        loop=_event_loop(uvloop),
+        loop="auto" if uvloop else "asyncio",
         ws="auto" if backend.project.app else "none",
         lifespan="on",
         timeout_keep_alive=keep_alive,
