@@ -177,10 +177,7 @@ func TestConversations_ErasureOfAReusedID(t *testing.T) {
 		o.serveThread(1, `{"owner": "bob"}, `+o.createdNow(), "")
 		o.mustRun(tag, "agent fork "+graph+" bob/1", "agent delete anna/2", step+" "+record)
 
-		want := []string{"anna/1", "anna/2"}
-		if step != "agent delete" {
-			want = append(want, record)
-		}
+		want := []string{"anna/1", "anna/2", record}
 		got := o.types(cmdutil.ExitOK, "", "agent delete --purge --yes -o json --tag owner=anna")
 		if report := decode[struct{ Unattributed []string }](t, got.stdout); !slices.Equal(report.Unattributed, want) {
 			t.Errorf("after %s, the unattributed agents are %q, want %q", step, report.Unattributed, want)

@@ -19,20 +19,10 @@ func deleteCheckpoints(ctx context.Context, c *client.Client, name string, cond 
 	if err != nil {
 		return err
 	}
-	var undo []func() error
 	if purge && info.Version == nil && cond.Expect == nil {
-		head, err := undeleteForPurge(ctx, c, name)
-		if err != nil {
-			return err
-		}
-		if head.Number != 0 {
-			undo = append(undo, func() error { return deleteAgain(ctx, c, head) })
-			if info, err = show(ctx, c.Agent(name)); err != nil {
-				return abort(err, undo)
-			}
-		}
+		return purgeDeleted(ctx, c, name, cond, remove)
 	}
-	return abort(deleteWithSubgraphs(ctx, c, info, cond, purge, remove), undo)
+	return deleteWithSubgraphs(ctx, c, info, cond, purge, remove)
 }
 
 // deleteWithSubgraphs implements [deleteCheckpoints] for the agent that info describes.
@@ -110,21 +100,45 @@ func purgeLateSubgraphs(ctx context.Context, c *client.Client, name string) erro
 	return nil
 }
 
-// undeleteForPurge undeletes an agent if it has live subgraphs or deleted agents directly below it, and
-// returns its newest version or zero. The trash does not list content types, so this is the only way to
-// recognize a deleted thread with nodes of every release.
-func undeleteForPurge(ctx context.Context, c *client.Client, name string) (hawser.Version, error) {
+// purgeDeleted implements [deleteCheckpoints] for the purge of a name without a live agent.
+func purgeDeleted(ctx context.Context, c *client.Client, name string, cond Condition, remove func() error) error {
 	a := c.Agent(name)
-	self, below, err := inTrash(ctx, c, a.ID().Name)
+	if mayBeThread, err := isDeletedParent(ctx, c, a.ID().Name); err != nil {
+		return err
+	} else if !mayBeThread {
+		return remove()
+	}
+	var undo []func() error
+	last, err := a.RestoreDeleted(ctx)
+	if errors.Is(err, hawser.ErrNotFound) || errors.Is(err, hawser.ErrCorrupt) {
+		// Only an undelete shows the content type of a damaged state, or on a node before 0.5.0.
+		last.Version, err = a.Undelete(ctx)
+		undo = append(undo, func() error { return deleteAgain(ctx, c, last.Version) })
+	}
+	if err != nil {
+		return err
+	}
+	info, err := show(ctx, a)
+	if err != nil {
+		return abort(err, undo)
+	}
+	if info.Version == nil {
+		info.ID, info.Version = a.ID(), &last.Version
+	}
+	return abort(deleteWithSubgraphs(ctx, c, info, cond, true, remove), undo)
+}
+
+// isDeletedParent reports whether a deleted agent has live subgraphs or deleted agents directly below it.
+func isDeletedParent(ctx context.Context, c *client.Client, name string) (bool, error) {
+	self, below, err := inTrash(ctx, c, name)
 	if err != nil || self.ID.IsZero() {
-		return hawser.Version{}, err
+		return false, err
 	}
-	if len(below) == 0 {
-		if live, err := Subgraphs(ctx, c, a.ID().Name); err != nil || len(live) == 0 {
-			return hawser.Version{}, err
-		}
+	if len(below) > 0 {
+		return true, nil
 	}
-	return a.Undelete(ctx)
+	live, err := Subgraphs(ctx, c, name)
+	return len(live) > 0, err
 }
 
 // deleteAgain returns an undeleted agent to the trash, unless its newest version is no longer head.
@@ -152,10 +166,13 @@ func undeleteCheckpoints(ctx context.Context, c *client.Client, a *client.Agent)
 		if !self.Recreated && d.DeletedAt.Before(head.CreatedAt) {
 			continue
 		}
+		if last, err := c.Agent(d.ID.Name).RestoreDeleted(ctx); err == nil && last.Version.ContentType != ContentType {
+			continue
+		}
 		v, err := c.Agent(d.ID.Name).Undelete(ctx)
 		switch {
 		case err != nil || d.Recreated:
-		case v.ContentType != ContentType: // the agent is not a subgraph after all; the trash listing has no content type, so this shows only after the undelete
+		case v.ContentType != ContentType: // a node before 0.5.0 shows only now that the agent is not a subgraph
 			err = deleteAgain(ctx, c, v)
 		case self.Recreated:
 			_, err = Empty(ctx, c, v)

@@ -15,7 +15,7 @@ import (
 // Forks returns the live and deleted copies of the checkpoints of the server's thread that name belongs to,
 // without their subgraphs. It omits the copies that have become threads of the server, and those that are
 // older than the thread's record, because both may belong to another person.
-func Forks(ctx context.Context, c *client.Client, name string) ([]string, error) {
+func Forks(ctx context.Context, c *client.Client, name string) ([]Member, error) {
 	t, ok := layout.Of(name)
 	if !ok || t.Kind != layout.Server {
 		return nil, nil
@@ -42,7 +42,7 @@ func Forks(ctx context.Context, c *client.Client, name string) ([]string, error)
 		isOlder, err := precedes(ctx, c, since, t)
 		return !isOlder, err
 	})
-	return Names(sortedByName(forks)), err
+	return sortedByName(forks), err
 }
 
 // existedAt returns the earliest time at which a live or deleted agent is known to have existed.

@@ -57,9 +57,11 @@ func RemainsOf(ctx context.Context, c *client.Client, name string) (r Remains, _
 		return r, err
 	}
 	r.RestOfThreads = Names(rest)
-	if r.Forks, err = Forks(ctx, c, name); err != nil {
+	forks, err := Forks(ctx, c, name)
+	if err != nil {
 		return r, err
 	}
+	r.Forks = Names(forks)
 	if isUnchecked, err := mayHaveArchivedParts(ctx, c, name); err != nil {
 		return r, err
 	} else if isUnchecked && MayHaveBackups(ctx, c) {

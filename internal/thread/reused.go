@@ -45,18 +45,9 @@ func CheckNotReused(ctx context.Context, c *client.Client, name string) error {
 	return reuseError(c, t, name, "a new thread has the id, and its user would see the deleted conversation")
 }
 
-// UndeletePart undeletes one agent. It returns hawser.ErrRefused if the agent has data of an earlier thread of
-// the server than the live or deleted record with the same id.
-func UndeletePart(ctx context.Context, c *client.Client, name string) error {
-	if err := checkPart(ctx, c, name); err != nil {
-		return err
-	}
-	_, err := c.Agent(name).Undelete(ctx)
-	return err
-}
-
-// checkPart is the check of [UndeletePart]. It may undelete the agent, as [checkOneConversation] does.
-func checkPart(ctx context.Context, c *client.Client, name string) error {
+// CheckPart returns hawser.ErrRefused if a deleted agent has data of an earlier thread of the server than the
+// live or deleted record with the same id.
+func CheckPart(ctx context.Context, c *client.Client, name string) error {
 	t, ok, err := servedThreadOf(ctx, c, name)
 	if err != nil || !ok || name == t.Root() {
 		return err
@@ -66,7 +57,7 @@ func checkPart(ctx context.Context, c *client.Client, name string) error {
 		return err
 	}
 	switch deleted, _, err := inTrash(ctx, c, name); {
-	case err != nil || deleted.ID.IsZero() || deleted.Recreated:
+	case err != nil || deleted.ID.IsZero():
 		return err
 	case deleted.DeletedAt.Before(began):
 		return reuseError(c, t, name, "the agent belongs to an earlier thread with the same id")
@@ -76,29 +67,26 @@ func checkPart(ctx context.Context, c *client.Client, name string) error {
 	return nil
 }
 
-// checkOneConversation undeletes the checkpoints of a thread or of its subgraph. If their history also
-// contains an earlier thread with the same id, it deletes them again and returns hawser.ErrRefused. The trash
-// does not show that history.
+// checkOneConversation returns hawser.ErrRefused if the live and deleted history of the checkpoints of a thread,
+// or of its subgraph, also contains an earlier thread with the same id.
 func checkOneConversation(ctx context.Context, c *client.Client, t layout.Thread, name string) error {
 	began, err := beginningOf(ctx, c, t)
+	if err != nil || began.IsZero() {
+		return err
+	}
+	first, err := listBelow(ctx, c, name, withTrash, client.Limit(1))
 	if err != nil {
 		return err
 	}
-	head, err := c.Agent(name).Undelete(ctx)
-	if err != nil {
+	switch ends, err := earlierEnds(ctx, c, memberNamed(first, name)); {
+	case errors.Is(err, hawser.ErrUnimplemented):
+		return reuseError(c, t, t.Root(), "an earlier thread may have had the same id, which nodes before 0.6.0 cannot show")
+	case err != nil:
 		return err
+	case slices.ContainsFunc(ends, func(end storedVersion) bool { return end.CreatedAt.Before(began) }):
+		return reuseError(c, t, t.Root(), "an earlier thread had the same id, and the history would show its conversation too")
 	}
-	info, err := c.Agent(name).Show(ctx)
-	if err != nil || !info.CreatedAt.Before(began) {
-		return err
-	}
-	if created, err := lastCreation(ctx, c, info); err != nil || !created.After(info.CreatedAt) {
-		return err
-	}
-	if err := deleteAgain(ctx, c, head); err != nil {
-		return err
-	}
-	return reuseError(c, t, t.Root(), "an earlier thread had the same id, and the history would show its conversation too")
+	return nil
 }
 
 // beginningOf returns [CreatedAt] of a thread's live record, or else of its deleted record. It returns zero if

@@ -22,7 +22,7 @@ import (
 // Search finds the server's threads, crons and assistants whose metadata corresponds to tags of the
 // form key=value. A query by tags misses many of them: the server hashes a value that is long or not
 // ASCII, and has no tag for a number, for a temporary thread, or for the values beyond a limit.
-// A record whose metadata lacks a key is selected by the tags that it has inherited, which the server
+// A thread or cron whose metadata lacks a key is selected by the tags that it has inherited, which the server
 // lists in the field "attribution".
 //
 // A Search remembers the records that it has read, so a repeated search reads only changed records.
@@ -47,7 +47,7 @@ type verdict int
 // The verdict for several tags is the greatest of their verdicts.
 const (
 	isMatch     verdict = iota
-	isContested         // the record is another person's, but has inherited the tag
+	isContested         // the record has data of the person, but may be another person's
 	isUnowned           // the metadata lacks the key
 	isOther             // the metadata has another value
 	isUnread            // the node has not returned the deleted record
@@ -206,14 +206,21 @@ func (s *Search) verdictOn(record client.Checkpoint) (v verdict) {
 		Metadata     map[string]json.RawMessage
 		Attribution  []string
 		Contributors []string
+		RunTags      []string `json:"run_tags"`
 	}
 	_ = json.Unmarshal(record.State, &fields) // a state that is not a record has no metadata
+	contributed := slices.Concat(fields.Contributors, fields.RunTags)
+	isAssistant := layout.Parent(record.Version.Agent.Name) == layout.Assistants
 	for _, tag := range s.Tags {
 		if slices.Contains(record.Version.Tags, tag) {
 			continue
 		}
-		onTag := withInherited(verdictOnValue(fields.Metadata, tag), fields.Attribution, tag)
-		if slices.Contains(fields.Contributors, tag) { // the person's run has only written to the thread
+		own := verdictOnValue(fields.Metadata, tag)
+		onTag := withInherited(own, fields.Attribution, tag)
+		if isAssistant && own != isMatch { // other persons may use an assistant that the person's run has created
+			onTag = max(onTag, isContested)
+		}
+		if slices.Contains(contributed, tag) { // the person's run has only written to the thread
 			onTag = min(onTag, isContested)
 		}
 		v = max(v, onTag)

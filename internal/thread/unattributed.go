@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
@@ -27,7 +26,10 @@ const UncheckedTrash = "the trash is too large to check all deleted agents for c
 // conversations below prefix that are not known to belong to another person. found must come from
 // [Search.Find] with the same prefix. rootOf returns the root of a version's conversation, or "".
 func (s *Search) Unattributed(ctx context.Context, prefix string, found Findings, rootOf func(hawser.Version) string) (names []string, isComplete bool, _ error) {
-	k := census{search: s, records: found.records, rootOf: rootOf, isGraph: map[string]bool{}, isNamed: map[string]bool{}}
+	k := census{
+		search: s, records: found.records, rootOf: rootOf, stored: map[string]Member{}, roots: map[string]string{},
+		isGraph: map[string]bool{}, isNamed: map[string]bool{}, isSelected: map[string]bool{},
+	}
 	for name, record := range found.records {
 		if record.verdict == isUnowned || record.verdict == isContested {
 			k.isNamed[name] = true
@@ -39,11 +41,14 @@ func (s *Search) Unattributed(ctx context.Context, prefix string, found Findings
 		}
 		if a.Version != nil {
 			k.add(*a.Version, a.CreatedAt)
+			if k.needsHistory(a.ID.Name) {
+				k.stored[a.ID.Name] = Member{Name: a.ID.Name, Live: &a}
+			}
 		}
 	}
 	isComplete, err := k.addDeleted(ctx, prefix)
 	if err == nil {
-		err = errors.Join(k.addOlderForks(ctx), k.addJoined(ctx))
+		err = errors.Join(k.addOlderForks(ctx), k.addEarlier(ctx))
 	}
 	return slices.Sorted(maps.Keys(k.isNamed)), isComplete, err
 }
@@ -56,6 +61,12 @@ type census struct {
 	// isGraph is set for the roots of LangGraph threads. A listing returns a root before its subgraphs.
 	isGraph map[string]bool
 	isNamed map[string]bool
+	// isSelected is set for the records whose checkpoints have the tags, as in a dry run.
+	isSelected map[string]bool
+	// roots has the conversation of each agent that only its tags attribute.
+	roots map[string]string
+	// stored has the agents whose history addEarlier may read.
+	stored map[string]Member
 	// forks has the forks whose source has an attributed record.
 	forks []fork
 }
@@ -74,6 +85,13 @@ func (k *census) recordOf(name string) (checkedRecord, bool) {
 	return record, ok && exists
 }
 
+// needsHistory reports whether an agent is a record, the checkpoints of a record, or attributed by its tags.
+func (k *census) needsHistory(name string) bool {
+	_, isRecord := k.records[name]
+	_, isServed := k.recordOf(name)
+	return isRecord || isServed && layout.Parent(name) == layout.Checkpoints || k.roots[name] != ""
+}
+
 // add checks the newest version of an agent that has existed since the given time.
 func (k *census) add(v hawser.Version, since time.Time) {
 	name, root := v.Agent.Name, k.rootOf(v)
@@ -85,11 +103,22 @@ func (k *census) add(v hawser.Version, since time.Time) {
 		k.isGraph[name] = true
 	}
 	own, isServed := k.recordOf(name)
+	isReused := own.Live != nil && own.Deleted != nil
 	source, hasSource := layout.OfTags(v.Tags)
 	switch {
-	case k.search.hasOtherValue(v.Tags) || k.search.hasAll(v.Tags):
-		if isServed && own.verdict == isUnowned && (own.Live == nil || own.Deleted == nil) {
+	case k.search.hasAll(v.Tags):
+		if isServed && !isReused {
 			delete(k.isNamed, own.Name)
+			k.isSelected[own.Name] = true
+		}
+	case k.search.hasOtherValue(v.Tags):
+		if !isServed {
+			k.roots[name] = root
+		} else if own.verdict == isUnowned && !isReused {
+			delete(k.isNamed, own.Name)
+		}
+		if hasSource && !source.Contains(name) && k.records[source.Root()].verdict == isContested {
+			k.isNamed[root] = true
 		}
 	case hasSource && !source.Contains(name):
 		isSpared := isServed && own.verdict != isMatch && k.records[source.Root()].verdict == isMatch // see Forks
@@ -120,41 +149,33 @@ func (k *census) addOlderForks(ctx context.Context) error {
 	return err
 }
 
-// addJoined names the threads whose history contains an earlier thread of the person. A forced undelete and
-// a restore join the threads that had one id.
-func (k *census) addJoined(ctx context.Context) error {
-	var reused []string
-	for name, record := range k.records {
-		hasGap := record.Live != nil && record.Live.Versions < record.Live.Version.Number // a delete uses up a number
-		if hasGap && record.verdict != isMatch && layout.Parent(name) == layout.Threads {
-			reused = append(reused, name)
+// addEarlier names the records and conversations of other persons whose history may contain data of the
+// person, or cannot be read.
+func (k *census) addEarlier(ctx context.Context) error {
+	roots, err := collect(ctx, slices.Collect(maps.Values(k.stored)), func(ctx context.Context, m Member) ([]string, error) {
+		root, check := k.roots[m.Name], k.search.hasEarlierData
+		record, isServed := k.records[m.Name]
+		if own, ok := k.recordOf(m.Name); ok && !isServed { // the record shows the earlier threads
+			record, isServed, check = own, true, k.search.wasTagged
 		}
-	}
-	joined, err := filter(ctx, reused, k.search.matchedEarlier)
-	for _, name := range joined {
-		k.isNamed[name] = true
+		if isServed {
+			root = record.Name
+		}
+		isReported := isServed && (record.verdict == isMatch || record.verdict == isUnread)
+		if root == "" || isReported || k.isNamed[root] || k.isSelected[root] {
+			return nil, nil
+		}
+		isFound, err := check(ctx, m)
+		isUnknown := isHidden(err) || errors.Is(err, hawser.ErrUnimplemented) || errors.Is(err, hawser.ErrVersionGone)
+		if isUnknown || err == nil && isFound {
+			return []string{root}, nil
+		}
+		return nil, err
+	})
+	for _, root := range roots {
+		k.isNamed[root] = true
 	}
 	return err
-}
-
-// matchedEarlier reports whether a version of a record has the tags, or had their values before a delete.
-func (s *Search) matchedEarlier(ctx context.Context, name string) (bool, error) {
-	precedesDelete := false
-	for v, err := range s.Client.Agent(name).Versions(ctx, client.Limit(0)) {
-		record := client.Checkpoint{Version: v}
-		if err == nil && precedesDelete {
-			record, err = s.Client.Agent(name).Restore(ctx, client.AtVersion(v.Number))
-		}
-		switch {
-		case isHidden(err) || errors.Is(err, hawser.ErrVersionGone): // removed after the listing
-		case err != nil:
-			return false, err
-		case s.verdictOn(record) <= isContested:
-			return true, nil
-		}
-		precedesDelete = v.Parent == 0
-	}
-	return false, nil
 }
 
 // addDeleted checks the deleted agents that no record covers, and reports whether it has read all of them.
@@ -165,8 +186,12 @@ func (k *census) addDeleted(ctx context.Context, prefix string) (isComplete bool
 			return false, err
 		}
 		own, isServed := k.recordOf(d.ID.Name)
-		if !IsBelow(d.ID.Name, layout.ServerPrefix) && (!isServed || own.verdict == isUnowned) {
+		isRead := !IsBelow(d.ID.Name, layout.ServerPrefix) && (!isServed || own.verdict == isUnowned || own.verdict == isContested)
+		if isRead {
 			names = append(names, d.ID.Name)
+		}
+		if isRead || k.needsHistory(d.ID.Name) {
+			k.stored[d.ID.Name] = Member{Name: d.ID.Name, Live: k.stored[d.ID.Name].Live, Deleted: &d}
 		}
 		if len(names) > maxDeletedRead {
 			break

@@ -39,7 +39,7 @@ func Undelete(ctx context.Context, c *client.Client, a *client.Agent, force bool
 	}
 	isWhole := ok && t.IsNamedBy(name)
 	if err == nil && !force && !isWhole {
-		err = checkPart(ctx, c, name)
+		err = CheckPart(ctx, c, name)
 	}
 	switch {
 	case err != nil:
@@ -143,7 +143,7 @@ func undeleteThread(ctx context.Context, c *client.Client, t layout.Thread, a *c
 	root := memberNamed(members, t.Root())
 	if root.Deleted == nil || root.Live != nil && !merge {
 		if !merge {
-			if err := checkPart(ctx, c, a.ID().Name); err != nil {
+			if err := CheckPart(ctx, c, a.ID().Name); err != nil {
 				return hawser.Version{}, err
 			}
 		}

@@ -138,6 +138,12 @@ type RunSearch struct {
 // Prefix returns the prefix of the agents to search.
 func (s RunSearch) Prefix() string { return s.world + "/" + string(s.part) }
 
+// FindsRuns reports whether the search selects child runs.
+func (s RunSearch) FindsRuns() bool { return s.part == childRuns }
+
+// FindsMessages reports whether the search selects queued messages.
+func (s RunSearch) FindsMessages() bool { return s.part == queuedJobs }
+
 // find returns the sorted names of the selected agents.
 func (s RunSearch) find(ctx context.Context, c *client.Client) ([]string, error) {
 	candidates, err := s.list(ctx, c)

@@ -38,6 +38,8 @@ type tagDeletion struct {
 	search  *thread.Search
 	// listed has the sorted names of the batch.
 	listed []string
+	// forkHeads has the newest version of each fork at the time of the listing.
+	forkHeads map[string]uint64
 }
 
 // deleteTagged executes a batch that lists the agents with the tags. It adds the server's records with
@@ -47,7 +49,7 @@ func deleteTagged(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cm
 	if err != nil {
 		return err
 	}
-	d := tagDeletion{c: c, conn: conn, options: options, search: &thread.Search{Client: conn, Tags: tags}}
+	d := tagDeletion{c: c, conn: conn, options: options, search: &thread.Search{Client: conn, Tags: tags}, forkHeads: map[string]uint64{}}
 	if b.items, err = d.addRecords(b.items); err != nil {
 		return cmdutil.Explain(err, cmdutil.Endpoints(c))
 	}
@@ -176,7 +178,7 @@ func (d tagDeletion) delete(ctx context.Context, item batchItem) error {
 		}
 	}
 	return deleteThread(ctx, d.conn, item.Agent, cond, d.c.Bool(flagPurge), func() error {
-		if head == 0 { // thread.Delete undeletes a thread to find its subgraphs
+		if head == 0 { // thread.Delete may undelete a thread to find its subgraphs
 			if head, _, err = d.taggedHead(ctx, agent); err != nil {
 				return err
 			}

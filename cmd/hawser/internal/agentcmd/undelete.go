@@ -104,6 +104,15 @@ func undeleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *
 // undeleteBatch undeletes the deleted agents below --prefix.
 func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
 	b := batch{verb: "undelete", done: "undeleted", warning: "Their pending messages are not restored."}
+	check := func(ctx context.Context, name string) error {
+		if c.Bool(cmdutil.FlagForce) {
+			return nil
+		}
+		if err := thread.CheckNotReused(ctx, conn, name); err != nil {
+			return err
+		}
+		return thread.CheckPart(ctx, conn, name)
+	}
 	for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix)) {
 		if err != nil {
 			return cmdutil.Explain(err, cmdutil.Endpoints(c))
@@ -112,13 +121,11 @@ func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 		if d.Recreated && !c.Bool(cmdutil.FlagForce) {
 			item.LeftOut = "the name is in use by a new agent; --" + cmdutil.FlagForce + " inserts the deleted versions before the new versions"
 		}
-		if !c.Bool(cmdutil.FlagForce) {
-			err := call(func(ctx context.Context) error { return thread.CheckNotReused(ctx, conn, d.ID.Name) })
-			if errors.Is(err, hawser.ErrRefused) {
-				item.LeftOut = err.Error()
-			} else if err != nil {
-				return err
-			}
+		err := call(func(ctx context.Context) error { return check(ctx, d.ID.Name) })
+		if errors.Is(err, hawser.ErrRefused) {
+			item.LeftOut = err.Error()
+		} else if err != nil && !isPerAgentError(err) { // the change reports the other errors
+			return err
 		}
 		b.items = append(b.items, item)
 	}
@@ -128,11 +135,13 @@ func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 	}
 	b.left.RestOfThreads = deletedNames(rest)
 	b.change = func(ctx context.Context, item batchItem) error {
-		if c.Bool(cmdutil.FlagForce) {
-			_, err := conn.Agent(item.Agent).Undelete(ctx)
-			return err
+		if !c.Bool(cmdutil.FlagForce) { // the thread may have changed during the confirmation
+			if err := thread.CheckPart(ctx, conn, item.Agent); err != nil {
+				return err
+			}
 		}
-		return thread.UndeletePart(ctx, conn, item.Agent)
+		_, err := conn.Agent(item.Agent).Undelete(ctx)
+		return err
 	}
 	changed, err := executeBatch(env, c, call, b)
 	if changed > 0 {
