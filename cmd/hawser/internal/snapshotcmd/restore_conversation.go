@@ -4,7 +4,6 @@
 package snapshotcmd
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -73,8 +72,7 @@ func restoresConversation(c *cli.Context, name string) bool {
 	return !isPart
 }
 
-// withConversation is like [withSubgraphs], but adds all parts of the conversation that --agent names. The
-// root is last, so that the conversation's program does not find an incomplete conversation.
+// withConversation is like [withSubgraphs], but adds all parts of the conversation that --agent names.
 func withConversation(
 	env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client, entries []snapshot.Entry, at time.Time,
 ) ([]snapshot.Entry, time.Time, error) {
@@ -82,9 +80,14 @@ func withConversation(
 	if !restoresConversation(c, named.ID.Name) {
 		return withSubgraphs(env, c, a, entries, at)
 	}
-	own, _, err := archivedConversation(a, named.ID)
+	own, shared, err := archivedConversation(a, named.ID)
 	if err != nil {
 		return nil, at, err
+	}
+	selector := partSelector{env: env, c: c, archive: a, conn: conn, at: at}
+	if len(shared) > 0 {
+		entries, err = selector.withPartsOfRun(named, shared)
+		return entries, at, err
 	}
 	if len(own) == 0 {
 		return withSubgraphs(env, c, a, entries, at)
@@ -96,35 +99,8 @@ func withConversation(
 	if v.ContentType == thread.ContentType && !isOfServer(named.ID.Name) {
 		return withSubgraphs(env, c, a, entries, at)
 	}
-	var parts []snapshot.Entry
-	for _, e := range slices.Backward(own) { // subgraphs precede their thread
-		if layout.Parent(e.ID.Name) == layout.Threads {
-			entries = append(entries, e)
-		} else if isWanted, err := wantsPart(env, c, a, conn, e, at); err != nil {
-			return nil, at, err
-		} else if isWanted {
-			parts = append(parts, e)
-		}
-	}
-	return append(parts, entries...), at, nil
-}
-
-// wantsPart reports whether the restore of a conversation includes a part. The server keeps only the newest
-// version of its runs and crons, so the lack of an earlier version must not prevent the restore.
-func wantsPart(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client, e snapshot.Entry, at time.Time) (bool, error) {
-	if !thread.IsBelow(e.ID.Name, layout.ServerPrefix) {
-		return true, nil
-	}
-	if isKeptIfLive(e.ID.Name) {
-		if to, err := findTarget(c, conn, e.ID); err != nil || to.head != 0 {
-			return false, err
-		}
-	}
-	_, _, err := rebuild(c.Context, env, a, e, versionSelector{at: at})
-	if errors.Is(err, hawser.ErrNotFound) || errors.Is(err, hawser.ErrVersionGone) {
-		return false, nil
-	}
-	return true, err
+	entries, err = selector.withPartsOfThread(named, own)
+	return entries, at, err
 }
 
 // isKeptIfLive reports whether the restore of the server's thread only creates an agent, and never replaces

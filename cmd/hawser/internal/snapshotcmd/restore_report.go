@@ -50,19 +50,28 @@ func isErased(c *cli.Context, conn *client.Client, e snapshot.Entry, archivedAt 
 func warnAboutReused(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client, selected []*restoredAgent) {
 	var reused []string
 	for _, one := range selected {
-		if layout.Parent(one.to.id.Name) != layout.Threads || one.to.head == 0 || one.to.has(one.version) {
+		t, _ := layout.Of(one.to.id.Name)
+		if t.Kind != layout.Server || !t.IsNamedBy(one.to.id.Name) || one.to.has(one.version) {
 			continue
 		}
-		e, _ := a.Agent(one.from) // rebuild rejects an empty entry
-		_, archived, archiveErr := rebuild(c.Context, env, a, e, versionSelector{number: one.version.Number})
-		live, clusterErr := conn.Agent(one.to.id.Name).Restore(c.Context, client.WithoutMessages())
-		if archiveErr == nil && clusterErr == nil && !thread.CreatedAt(archived).Equal(thread.CreatedAt(live.State)) {
-			reused = append(reused, one.to.id.Name)
+		live, err := conn.Agent(t.Root()).Restore(c.Context, client.WithoutMessages())
+		if err != nil {
+			continue
+		}
+		began := thread.CreatedAt(live.State)
+		isOther := one.from == one.to.id && one.version.CreatedAt.Before(began)
+		if one.to.id.Name == t.Root() {
+			e, _ := a.Agent(one.from) // rebuild rejects an empty entry
+			_, archived, err := rebuild(c.Context, env, a, e, versionSelector{number: one.version.Number})
+			isOther = err == nil && !thread.CreatedAt(archived).Equal(began)
+		}
+		if isOther {
+			reused = append(reused, t.Root())
 		}
 	}
-	if len(reused) > 0 {
+	if slices.Sort(reused); len(reused) > 0 {
 		cmdutil.Notef(env.Stderr, "hawser: warning: the restore replaces other threads that have the same ids, and the histories will show both conversations: %s\n",
-			cmdutil.Escape(thread.List(reused)))
+			cmdutil.Escape(thread.List(slices.Compact(reused))))
 	}
 }
 
@@ -99,8 +108,15 @@ func restOfAgent(c *cli.Context, a *snapshot.Archive, conn *client.Client, done 
 	target := cmp.Or(c.String(flagAs), source.Name)
 	own, shared, archiveErr := archivedConversation(a, source)
 	members, clusterErr := thread.Members(c.Context, conn, target)
+	var others []string
+	for _, one := range done {
+		if one.Agent != target {
+			others = append(others, one.Agent)
+		}
+	}
+	ofChildren, childErr := archivedPartsOfRuns(a, source.Namespace, others)
 	isLeft := map[string]bool{}
-	for _, e := range append(own, shared...) {
+	for _, e := range slices.Concat(own, shared, ofChildren) {
 		isLeft[e.ID.Name] = true
 	}
 	for _, m := range thread.Live(members) {
@@ -113,7 +129,7 @@ func restOfAgent(c *cli.Context, a *snapshot.Archive, conn *client.Client, done 
 		isLeft[strings.TrimPrefix(one.FromAgent, source.Namespace+"/")] = false
 	}
 	maps.DeleteFunc(isLeft, func(_ string, is bool) bool { return !is })
-	return slices.Collect(maps.Keys(isLeft)), errors.Join(archiveErr, clusterErr)
+	return slices.Collect(maps.Keys(isLeft)), errors.Join(archiveErr, childErr, clusterErr)
 }
 
 // restOfPrefix returns the live agents and the archived roots of the restored threads that are outside of --prefix.

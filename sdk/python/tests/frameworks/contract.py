@@ -14,7 +14,6 @@ import base64
 import dataclasses
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -154,13 +153,10 @@ class Operator:
             assert not left, f"the archive {archive} has the marker in {left}"
 
     def restore(self) -> None:
-        """Restore the erased conversation. Only a run may need further commands."""
+        """Restore the erased conversation with one command."""
         warnings = self._run("snapshot", "restore", "kept", "--agent", self.name).stderr
         assert "agents that were purged" in warnings, warnings
-        if rest := re.search("also has these agents: (.*);", warnings):
-            assert "/runs/" in self.name, warnings
-            for name in rest[1].split(", "):
-                self._run("snapshot", "restore", "kept", "--agent", name)
+        assert "only a part" not in warnings, warnings
 
 
 if __name__ == "__main__":
