@@ -110,6 +110,7 @@ func TestNode_HTTPConnectionsAreBounded(t *testing.T) {
 // A cluster without free space refuses to grow, with a clear error, and still reads and deletes.
 func TestNode_StorageFull(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
+	simtest.AwaitLevel(t, c.Client())
 	a := c.Client().Agent("a")
 	if _, err := a.Save(t.Context(), []byte("x")); err != nil {
 		t.Fatal(err)
@@ -129,6 +130,13 @@ func TestNode_StorageFull(t *testing.T) {
 	status, err := c.Client().Cluster().Status(t.Context())
 	if err != nil || !strings.Contains(strings.Join(status.Notes, "\n"), "storage is full") {
 		t.Fatalf("status does not say so: %q, %v", status.Notes, err)
+	}
+	removal := client.Label("hawser.removal", "true")
+	if _, err := a.Save(t.Context(), []byte("larger"), removal); !errors.Is(err, hawser.ErrStorageFull) {
+		t.Fatalf("a removal that adds data: %v", err)
+	}
+	if _, err := a.Save(t.Context(), nil, removal); err != nil {
+		t.Fatalf("a removal: %v", err)
 	}
 	if err := a.Delete(t.Context()); err != nil {
 		t.Fatalf("delete: %v", err)

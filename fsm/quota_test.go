@@ -143,3 +143,24 @@ func TestQuota_Refuses(t *testing.T) {
 		}
 	}
 }
+
+// Claim: the saves that shrink a state may exceed a quota only by its reserve.
+func TestQuota_ReserveIsBounded(t *testing.T) {
+	const reserve = 10_000
+	d := newDriver(t)
+	for level := uint32(table.Level2); level <= table.Level7; level++ {
+		d.must(&RaiseLevel{Level: level})
+	}
+	d.must(&quota.SetLimits{Limited: quota.Limited{Namespace: "default", Limits: hawser.Limits{Versions: 1}}})
+	var saves []Command
+	state := make([]byte, reserve+2)
+	for i := range state {
+		save := saveOf(&table.Agent{ID: inDefault("a"), AgentRecord: table.AgentRecord{Head: uint64(i)}}, state[i:])
+		save.Shrinks = i > 0
+		saves = append(saves, save)
+	}
+	results := d.results(saves...)
+	if last, excess := results[reserve].Err, results[reserve+1].Err; last != nil || !errors.Is(excess, hawser.ErrStorageFull) {
+		t.Errorf("the last save of the reserve returns %v, and the next %v", last, excess)
+	}
+}

@@ -92,7 +92,10 @@ class NamespaceItems extends Remembered {
           const isNew = !old || (await expiry.hasExpired(this.#agent.name, old.expires));
           items.set(key, { value, created_at: isNew ? now : old.created_at, updated_at: now });
         }
-        const options = { labels: { ...labels, [expiresLabel]: firstExpiry(items.values()) } };
+        const isUnchanged = [...values.keys()].every((key) => !items.has(key) && !this.#items.has(key));
+        if (isUnchanged) return;
+        const removal = items.size < this.#items.size && { "hawser.removal": "true" }; // full storage accepts such a save
+        const options = { labels: { ...labels, ...removal, [expiresLabel]: firstExpiry(items.values()) } };
         try {
           if (items.size > 0) this.size = (await this.#agent.save(Object.fromEntries(items), options)).size;
           else if (this.#agent.head > 0) await this.#agent.delete();

@@ -9,6 +9,7 @@ import { Lines, nameOf } from "./lines.js";
 import { Recent, textOfSegment } from "./shared.js";
 
 const batchSize = 100; // max states that one request loads
+const removal = { "hawser.removal": "true" }; // full storage accepts a smaller state with this label
 
 /**
  * Returns a value as one line of JSON. Dates, bytes and bigints become strings that begin with
@@ -92,18 +93,20 @@ export class Rows<T> {
 
   /**
    * Atomically replaces the rows of an id with the result of `edit`. `edit` is called again after a
-   * conflict. `tags` computes the agent's tags from the new rows.
+   * conflict. `tags` computes the agent's tags from the new rows, or returns `undefined` to keep them.
    */
-  change(id: string, edit: (rows: T[]) => T[] | Promise<T[]>, tags?: (rows: T[]) => string[]): Promise<void> {
+  change(id: string, edit: (rows: T[]) => T[] | Promise<T[]>, tags?: (rows: T[]) => string[] | undefined): Promise<void> {
     let rows: T[];
+    let isRemoval = false;
     return this.#lines.get(this.nameOf(id)).change(
       async (before) => {
         rows = await edit(before.map(decodeRow<T>));
         const after = rows.map(encodeRow);
+        isRemoval = after.length < before.length;
         if (after.length === 0) return null;
         return after.length === before.length && after.every((line, i) => line === before[i]) ? undefined : after;
       },
-      () => this.#labels(rows),
+      () => ({ ...this.#labels(rows), ...(isRemoval && removal) }),
       () => tags?.(rows),
     );
   }

@@ -24,6 +24,7 @@ from ._recovery import is_expiry_paused
 from ._thread import MAX_CONFLICTS
 
 EXPIRES = "expires"  # the label with the time at which the first item expires
+REMOVAL = {"hawser.removal": "true"}  # full storage accepts a smaller state with this label
 SLACK = 1.01  # a refresh adds slightly more than the TTL, so that most reads need no save
 
 Stored = dict[str, Any]
@@ -86,6 +87,7 @@ class NamespaceItems:
 
         def edit(items: dict[str, Stored]) -> int:
             now, timestamp = functools.cache(self._clock), self._timestamp()
+            count = sum(item is not None or key in items for key, item in new.items())
             for key, item in new.items():
                 old = items.pop(key, None)  # the newest items come last, which keeps deltas small
                 if item is not None:
@@ -95,7 +97,7 @@ class NamespaceItems:
                     else:
                         created = timestamp
                     items[key] = {**item, **expiry, "created_at": created, "updated_at": timestamp}
-            return len(new)
+            return count
 
         self._change(edit, labels)
 
@@ -141,8 +143,9 @@ class NamespaceItems:
                         data = json.dumps(items, ensure_ascii=False, separators=(",", ":")).encode(
                             errors="backslashreplace"
                         )
+                        removal = REMOVAL if len(items) < len(self._items) else {}
                         self.size = self._agent._save_encoded(
-                            data, JSON, labels={**labels, EXPIRES: str(first)}
+                            data, JSON, labels={**labels, **removal, EXPIRES: str(first)}
                         ).size
                     elif self._agent.head:
                         self._agent.delete()
