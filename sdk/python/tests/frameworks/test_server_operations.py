@@ -203,3 +203,16 @@ def test_a_fork_that_becomes_a_thread_inherits_its_attribution(node, server):
     sdk.runs.wait(fork, "chat", input=say("b"), if_not_exists="create")
     assert db.agent(f"server/threads/{fork}").load()["attribution"] == ["user=ann"]
     assert set(db.agent(f"langgraph/{fork}").show().version.tags) == {"vip", f"thread:{fork}"}
+
+
+def test_an_erasure_names_a_thread_and_its_copy_whose_tags_were_replaced(node, server, thread):
+    sdk, namespace = server.sdk, ("--namespace", server.deployment.hawser.namespace)
+    for tag in ("person=ann", "person=bob"):
+        config = {"configurable": {"thread_tags": [tag]}}
+        sdk.runs.wait(thread, "chat", input=say(tag), config=config)
+    copy = sdk.threads.copy(thread)["thread_id"]  # no version of the copy has the first tag
+    names = {f"server/threads/{each}" for each in (thread, copy)}
+    erase = "agent", "delete", "--purge", "--dry-run", "-o", "json", *namespace
+    for tag, wanted in {"person=ann": names, "person=bob": set(), "person=cy": set()}.items():
+        report = json.loads(node.cli(*erase, "--tag", tag))
+        assert names.intersection(report.get("unattributed", [])) == wanted, tag

@@ -412,7 +412,8 @@ class Admission:
             await self._records.create_run(self._agent, thread, self._run_agent, run)
             self._is_saved = True
         thread["metadata"] |= {"graph_id": run["graph_id"], "assistant_id": run["assistant_id"]}
-        self._caller.attribution.as_contribution().add_to(thread, thread["metadata"])
+        tags = thread_tags(run["request"]["config"])
+        self._caller.attribution.as_contribution(tags).add_to(thread, thread["metadata"])
         thread["open"] = [*others, entry]
         thread["status"] = "busy"
         thread.setdefault("graph_id", run["graph_id"])

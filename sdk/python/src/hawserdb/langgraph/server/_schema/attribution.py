@@ -33,6 +33,8 @@ class Attributed(TypedDict, total=False):
     """The inherited tags. Releases up to 0.5.0 stored none."""
     contributors: list[str]
     """Other values for the keys in ``attribution``. An erasure only names the record for them."""
+    run_tags: list[str]
+    """The ``thread_tags`` of all runs, which outlast their replacement by a later run."""
 
 
 @dataclass(frozen=True)
@@ -43,6 +45,8 @@ class Attribution:
     """The tags by which an erasure purges the source."""
     contributors: frozenset[str] = frozenset()
     """The tags for which an erasure only names the source."""
+    run_tags: frozenset[str] = frozenset()
+    """Like ``contributors``, but a record keeps them with any key."""
 
     @classmethod
     def of(cls, metadata: Json, inherited: Iterable[str] = ()) -> Attribution:
@@ -54,15 +58,25 @@ class Attribution:
     @classmethod
     def of_record(cls, record: Attributed, metadata: Json) -> Attribution:
         """Return the attribution of a thread or a cron."""
-        contributed = cls(contributors=frozenset(record.get("contributors", ())))
+        contributed = cls(
+            contributors=frozenset(record.get("contributors", ())),
+            run_tags=frozenset(record.get("run_tags", ())),
+        )
         return cls.of(metadata, record.get("attribution", ())) | contributed
 
     def __or__(self, other: Attribution) -> Attribution:
-        return Attribution(self.owners | other.owners, self.contributors | other.contributors)
+        return Attribution(
+            self.owners | other.owners,
+            self.contributors | other.contributors,
+            self.run_tags | other.run_tags,
+        )
 
-    def as_contribution(self) -> Attribution:
+    def as_contribution(self, run_tags: Iterable[str] = ()) -> Attribution:
         """Return the attribution for an existing record, which must keep its owners."""
-        return Attribution(contributors=self.owners | self.contributors)
+        return Attribution(
+            contributors=self.owners | self.contributors,
+            run_tags=self.run_tags.union(map(_normalized, run_tags)),
+        )
 
     def add_to(self, record: Attributed, metadata: Json) -> None:
         """Add the tags that a record's own metadata lacks."""
@@ -74,6 +88,8 @@ class Attribution:
         others = self.contributors.difference(inherited, _tags_of(metadata))
         if rivals := frozenset(tag for tag in others if _key_of(tag) in keys):
             record["contributors"] = _bounded(rivals.union(record.get("contributors", ())))
+        if self.run_tags:
+            record["run_tags"] = _bounded(self.run_tags.union(record.get("run_tags", ())))
 
 
 def _key_of(tag: str) -> str:

@@ -446,7 +446,8 @@ class ServerRecords:
             return [STATELESS, status] if record["open"] else [STATELESS, IDLE, status]
         kind = name.split("/")[1]
         tags = [LISTED + kind, *metadata_tags(record["metadata"], self._filter_keys)]
-        if record.get("attribution") and not is_partial(record["metadata"]):
+        inherits = record.get("attribution") or record.get("run_tags")
+        if inherits and not is_partial(record["metadata"]):
             tags.append(INHERITS)
         if _is_thread(record):
             tags.append(f"status:{record['status']}")
