@@ -7,6 +7,7 @@
 // document. It retries after a conflict.
 
 import { InMemoryDB } from "@mastra/core/storage";
+import { hasCode } from "hawserdb";
 import { Rows, type RowsOf } from "hawserdb/records";
 import { adopt, documentOf, storedId } from "./copies.js";
 import { type Row, tables } from "./row.js";
@@ -54,13 +55,14 @@ export class Documents extends Rows<Row> {
   }
 
   /** Changes a document atomically, and returns the result of `work`, which may be called more than once. */
-  async update<T>(id: string, work: (db: InMemoryDB) => Promise<T>): Promise<T> {
+  async update<T>(id: string, work: (db: InMemoryDB) => Promise<T>, tags?: () => string[] | undefined): Promise<T> {
     let result: T | undefined;
-    await this.change(id, async (rows) => {
+    const edit = async (rows: Row[]) => {
       const db = fill(rows.map((row) => adopt(row, id)));
       result = await work(db);
       return tables.flatMap((table) => Array.from<[string, unknown], Row>(db[table], (entry) => [table, ...entry]));
-    });
+    };
+    await this.change(id, edit, tags);
     return result as T;
   }
 }
@@ -97,6 +99,11 @@ export class Index extends Rows<string> {
     for await (const documents of this.readAll(wanted.map((key) => this.nameOf(key)))) found.push(documents);
     return [...new Set(found.flat())];
   }
+}
+
+/** Ignores the error of a reader that cannot add the index entries of an undeleted or restored document. */
+export function unlessReadOnly(error: unknown): void {
+  if (!hasCode(error, "permission_denied", "storage_full")) throw error;
 }
 
 async function inGroups(keys: Iterable<string>, work: (key: string) => Promise<void>): Promise<void> {

@@ -3,8 +3,9 @@
 
 import { InMemoryDB, InMemoryMemory, type MemoryStorage, type StorageMessageType } from "@mastra/core/storage";
 import type { Hawser } from "hawserdb";
-import { Documents, Index } from "./documents.js";
+import { Documents, Index, unlessReadOnly } from "./documents.js";
 import { Observations } from "./observations.js";
+import { ResourceTags } from "./resource-tags.js";
 import type { Row } from "./row.js";
 
 type Args<Method extends keyof MemoryStorage> = MemoryStorage[Method] extends (args: infer A) => unknown ? A : never;
@@ -28,6 +29,7 @@ export class HawserMemory extends Observations {
   readonly #resources: Documents;
   readonly #byMessage: Index;
   readonly #byResource: Index;
+  readonly #tags: ResourceTags;
 
   constructor(hawser: Hawser, prefix: string) {
     super(hawser, prefix);
@@ -35,11 +37,13 @@ export class HawserMemory extends Observations {
     this.#resources = new Documents(hawser, `${prefix}/resources`);
     this.#byMessage = new Index(hawser, `${prefix}/index/messages`);
     this.#byResource = new Index(hawser, `${prefix}/index/resources`);
+    this.#tags = new ResourceTags(hawser, `${prefix}/threads`);
   }
 
   /** Changes a thread atomically, and updates the indexes. */
   async #change<T>(id: string, work: Work<T>): Promise<T> {
-    const { result, before, after } = await this.#threads.update(id, async (db) => {
+    let tags: string[] | undefined;
+    const edit = async (db: InMemoryDB) => {
       const before = keysOf(db);
       const result = await work(over(db), db);
       const after = keysOf(db);
@@ -52,11 +56,29 @@ export class HawserMemory extends Observations {
         this.#byMessage.add(without(after.messages, before.messages), id),
         this.#byResource.add(after.resources, id, reindex),
       ]);
+      const hasNewResource = without(after.resources, before.resources).length > 0;
+      tags = hasNewResource ? await this.#tags.of(this.#threads.nameOf(id), after.resources) : undefined;
       return { result, before, after };
-    });
+    };
+    const { result, before, after } = await this.#threads.update(id, edit, () => tags);
     await this.#byMessage.remove(without(before.messages, after.messages), id);
     await this.#byResource.remove(without(before.resources, after.resources), id);
     return result;
+  }
+
+  /** Returns the ids of a resource's threads, and indexes those that were undeleted, restored or copied. */
+  async #threadsOf(resource: string): Promise<string[]> {
+    const [ids, tagged] = await Promise.all([this.#byResource.read(resource), this.#tags.find(resource)]);
+    const indexed = new Set(ids.map((id) => this.#threads.nameOf(id)));
+    for (const agent of tagged.filter(({ name }) => !indexed.has(name))) {
+      const db = await this.#threads.loadListed([agent], () => true);
+      const [id] = [...db.threads.keys(), ...Array.from(db.messages.values(), (row) => row.thread_id)];
+      const { messages, resources } = keysOf(db);
+      if (!id || !resources.has(resource)) continue;
+      ids.push(id);
+      await this.#byResource.add([resource], id, () => this.#byMessage.add(messages, id)).catch(unlessReadOnly);
+    }
+    return ids;
   }
 
   /**
@@ -96,7 +118,7 @@ export class HawserMemory extends Observations {
   override async listThreads(args: Args<"listThreads">) {
     const isThread = ([table]: Row) => table === "threads";
     const db = args.filter?.resourceId
-      ? await this.#threads.loadAll(await this.#byResource.read(args.filter.resourceId), isThread)
+      ? await this.#threads.loadAll(await this.#threadsOf(args.filter.resourceId), isThread)
       : await this.#threads.loadListed(await this.#threads.list(), isThread);
     return over(db).listThreads(args);
   }
@@ -125,7 +147,7 @@ export class HawserMemory extends Observations {
   }
 
   override async listMessagesByResourceId(args: Args<"listMessagesByResourceId">) {
-    return over(await this.#load(await this.#byResource.read(args.resourceId))).listMessagesByResourceId(args);
+    return over(await this.#load(await this.#threadsOf(args.resourceId))).listMessagesByResourceId(args);
   }
 
   override async listMessagesById(args: Args<"listMessagesById">) {

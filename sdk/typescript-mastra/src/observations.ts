@@ -4,7 +4,7 @@
 import { InMemoryDB, InMemoryMemory, MemoryStorage } from "@mastra/core/storage";
 import type { Hawser } from "hawserdb";
 import { documentOf } from "./copies.js";
-import { Documents, Index } from "./documents.js";
+import { Documents, Index, unlessReadOnly } from "./documents.js";
 
 type Owner = { threadId: string | null; resourceId: string };
 type Method = (...args: unknown[]) => Promise<unknown>;
@@ -90,6 +90,10 @@ export abstract class Observations extends MemoryStorage {
     });
     const gone = [...seen].filter((id) => !after.includes(id));
     await this.#byId.remove(gone, owner);
+    if (method === "getObservationalMemory" && result) {
+      // An undeleted or restored record is in no index, and its reader may now change it by its id.
+      await this.#byId.add([(result as { id: string }).id], owner).catch(unlessReadOnly);
+    }
     return result;
   }
 

@@ -22,12 +22,14 @@ for (const prefix of ["mastra", "acme/eu"]) {
       await memory.initializeObservationalMemory({ threadId, resourceId, scope: "thread", config: { marker } });
       return {
         name: `${prefix}/threads/t`,
-        read: () =>
-          Promise.all([
-            memory.listThreads({}),
-            memory.listMessages({ threadId }),
-            memory.getObservationalMemory(threadId, resourceId),
-          ]),
+        read: async () => [
+          await memory.listThreads({}),
+          await memory.listThreads({ filter: { resourceId } }),
+          await memory.listMessages({ threadId }),
+          await memory.listMessagesByResourceId({ resourceId }),
+          await memory.listMessagesById({ messageIds: ["m"] }),
+          await memory.getObservationalMemory(threadId, resourceId),
+        ],
         async delete() {
           await memory.deleteThread({ threadId });
           await memory.clearObservationalMemory(threadId, resourceId);

@@ -121,3 +121,13 @@ test("the first change of an undeleted thread restores its index entries", async
   assert.equal(await say("real", "two"), "one | two");
   assert.equal((await memory.listMessagesById({ messageIds })).messages.length, 2);
 });
+
+test("undeleted observations can be changed by their id", async () => {
+  const { memory } = open("observed");
+  await awaitUndelete(hawser);
+  await memory.initializeObservationalMemory({ threadId: "real", resourceId: "ada", scope: "thread", config: {} });
+  await memory.clearObservationalMemory("real", "ada");
+  await hawser.agent("observed/observations/thread:real").undelete();
+  await memory.setPendingMessageTokens((await memory.getObservationalMemory("real", "ada"))?.id as string, 7);
+  assert.equal((await memory.getObservationalMemory("real", "ada"))?.pendingMessageTokens, 7);
+});
