@@ -18,6 +18,7 @@ OPTIONAL = (
     "memories",
     "outage_hours",
     "keep",
+    "careful",
     "slot",
     "user",
 )

@@ -17,7 +17,7 @@ import random
 import threading
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from model.graphs.grammar import Part
@@ -240,6 +240,39 @@ class Director:
         for name in self._service.derive(thread, event, request):
             self._eraser.add(thread.user, name, is_attributed=event["way"] != "anonymous")
 
+    def _say(self, thread: Thread, **options: object) -> None:
+        """Perform a turn in a thread whose view is not checked."""
+        request = self._request({"kind": "message"}, thread) | options
+        self._until(f"{thread.name} does not answer", self._service.begin(thread, request))
+        self._items.pop(thread.user, None)
+
+    def _retag(self, event: Part, thread: Thread) -> None:
+        """Let a later run give a new thread the tag of a third person."""
+        thread = self._service.create(thread.user)
+        self._eraser.add(thread.user, thread.name, is_attributed=not self._service.uses_tags)
+        self._say(thread)
+        self._say(thread, tags=[self._service.tag("cy")])
+        if "keep" not in event:
+            self._service.delete(thread)
+
+    def _pass_id(self, event: Part, thread: Thread) -> None:
+        """Delete a thread without tags, and let the other user have its id."""
+        [other] = MARKERS.keys() - {thread.user}
+        if other in self._erased or not self._service.uses_tags:
+            return
+        first = self._service.create(thread.user)
+        second = replace(first, user=other)
+        for user in MARKERS:
+            self._eraser.add(user, first.name, is_attributed=False)
+        self._say(first, tags=[])
+        self._service.delete(first)
+        self._service.recreate(second)
+        self._say(second)
+        if "keep" not in event:
+            self._service.delete(second)
+            if second.record:
+                traces.check_stays_deleted(self._stage, second.checkpoints)
+
     def _release(self) -> None:
         with self._stage.lock:
             self._held_turn = ""
@@ -248,11 +281,9 @@ class Director:
     # Commands
 
     def _backup(self, _: Part, __: Thread) -> None:
-        moment = datetime.datetime.fromtimestamp(self._stage.node.now() + 0.001, datetime.UTC)
+        moment = self._now()
         archive = self._stage.node.backup()
-        self._backups.append(
-            Backup(archive, moment.isoformat(), dict(self._views), dict(self._items))
-        )
+        self._backups.append(Backup(archive, moment, dict(self._views), dict(self._items)))
 
     def _restore(self, event: Part, thread: Thread) -> None:
         """Lose the cluster.
@@ -309,6 +340,19 @@ class Director:
             elif part != "record" and now != then:
                 del self._views[thread]
 
+    def _undo_turn(self, event: Part, thread: Thread) -> None:
+        """Restore a thread to the time before a turn, after retention has thinned its record."""
+        before = self._views[thread]
+        if not (before and before.messages):
+            return
+        node, moment = self._stage.node, self._now()
+        self._turn({"kind": "message"}, thread)
+        self._retention(event, thread)
+        selection = "--agent", thread.checkpoints, "--at", moment
+        if self._try("snapshot", "restore", node.backup(), *selection, "--force") is None:
+            raise Violation(Invariant.RESTORES, "refused", f"{thread.name} cannot be restored")
+        self._views[thread] = before
+
     def _rollback(self, event: Part, thread: Thread) -> None:
         name = thread.record if event["part"] == "record" else thread.checkpoints
         if not self._exists(name):
@@ -339,6 +383,9 @@ class Director:
     def _forget(self, _: Part, thread: Thread) -> None:
         self._memories.forget(thread.user)
         self._items[thread.user] = {}
+
+    def _forget_item(self, event: Part, thread: Thread) -> None:
+        self._memories.forget_one(thread.user, quota.exceeded(self._stage, event["limit"]))
 
     def _delete(self, _: Part, thread: Thread) -> None:
         if self._exists(thread.name):
@@ -415,10 +462,15 @@ class Director:
         self._items.pop(thread.user, None)
         self._eraser.erase_thread(thread, marker)
 
-    def _erase(self, _: Part, thread: Thread) -> None:
+    def _erase(self, event: Part, thread: Thread) -> None:
         self._erased.add(thread.user)
         archives = [backup.archive for backup in self._backups]
-        self._eraser.erase_user(thread.user, self._service.tag(thread.user), archives)
+        tag = self._service.tag(thread.user)
+        self._eraser.erase_user(thread.user, tag, archives, is_careful="careful" in event)
+
+    def _now(self) -> str:
+        seconds = self._stage.node.now() + 0.001
+        return datetime.datetime.fromtimestamp(seconds, datetime.UTC).isoformat()
 
     def _exists(self, name: str) -> bool:
         return traces.exists(self._stage.hawser, name)

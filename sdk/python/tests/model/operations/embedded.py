@@ -51,7 +51,8 @@ class Embedded(Service):
             "kind": "continue" if request["kind"] == "answer" else "message",
             "thread": thread.id,
         }
-        request |= {"configurable": {"thread_tags": [self.tag(thread.user)]}, "durability": "sync"}
+        tags = request.pop("tags", [self.tag(thread.user)])
+        request |= {"configurable": {"thread_tags": tags}, "durability": "sync"}
         outcomes: list[Part] = []
         self._runs.append(
             threading.Thread(
@@ -77,6 +78,9 @@ class Embedded(Service):
 
     def delete(self, thread: Thread) -> None:
         self._saver.delete_thread(thread.id)
+
+    def recreate(self, thread: Thread) -> None:
+        """Do nothing, because the first turn creates a thread."""
 
     def tag(self, user: str) -> str:
         return f"user={user}"

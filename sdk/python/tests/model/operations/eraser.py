@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import itertools
 import json
 import pathlib
@@ -23,7 +24,8 @@ MAX_ERASURES = 3  # commands, because a racing run may save after the listing
 
 def _covers(name: str, agent: str) -> bool:
     """Report whether a name in a report means an agent. A thread's record means the thread."""
-    return name == agent or name.removeprefix("server/threads/") in agent.split("/")
+    is_below = f"{agent}/".startswith(f"{name}/") and not name.startswith(memories.PREFIX)
+    return name == agent or is_below or name.removeprefix("server/threads/") in agent.split("/")
 
 
 class Eraser:
@@ -53,12 +55,19 @@ class Eraser:
         if left := [name for name in holders if not memories.belongs_to(thread.user, name)]:
             raise Violation(Invariant.ERASURE, "left", f"erase() of {thread.name} leaves {left}")
 
-    def erase_user(self, user: str, tag: str, archives: list[pathlib.Path]) -> None:
+    def erase_user(
+        self, user: str, tag: str, archives: list[pathlib.Path], *, is_careful: bool
+    ) -> None:
         """Erase a user from the cluster, the archives, and the location that the erasure names."""
         if self._schedule:
             self._schedule.add_increment()
         unlinked = self._unlinked(user)
+        shared = self._shared_assistants(tag)
+        if is_careful:
+            self._purge_beside_owner(user, tag)
         report = self._purge(tag)
+        self._check_kept(shared)
+        unlinked |= shared.intersection(self._names[user])
         named = self._purge_named(user, report.get("unattributed", []), unlinked)
         traces.check_cluster(self._stage.hawser, MARKERS[user])
         places = list(archives)
@@ -70,6 +79,28 @@ class Eraser:
         names = sorted({*self._names[user], *self._memories.known_agents[user], *named})
         for place, name in itertools.product(places, names):
             traces.if_found(self._stage.node, "snapshot", "purge", place, name)
+
+    def _shared_assistants(self, tag: str) -> set[str]:
+        """Return the assistants whose own metadata names no user."""
+        hawser, key = self._stage.hawser, tag.partition("=")[0]
+        names = [each.name for each in hawser.agents("server/assistants") if each.version]
+        return {name for name in names if key not in hawser.agent(name).load()["metadata"]}
+
+    def _purge_beside_owner(self, user: str, tag: str) -> None:
+        """Purge without force, while a program owns the user's forks."""
+        hawser = self._stage.hawser
+        forks = {name for name in self._names[user] if name in self._sources}
+        forks = {name for name in forks if traces.exists(hawser, name)}
+        self._stage.count("operator: owned forks", len(forks))
+        with contextlib.ExitStack() as claims:
+            for name in forks:
+                claims.enter_context(hawser.agent(name).claim(ttl=300))
+            traces.try_command(self._stage, "agent", "delete", "--tag", tag, "--purge", "--yes")
+            self._check_kept(forks)
+
+    def _check_kept(self, names: set[str]) -> None:
+        if lost := [name for name in names if not traces.exists(self._stage.hawser, name)]:
+            raise Violation(Invariant.ERASURE, "excess", f"the erasure has also taken {lost}")
 
     def _unlinked(self, user: str) -> set[str]:
         """Return a user's conversations that an erasure may name instead of purging them."""

@@ -64,10 +64,12 @@ class _Generator:
         for _ in range(rng.randint(1, 3)):
             events.insert(rng.randint(2, len(events)), self._derivation())
         if rng.random() < 0.8:
-            erase = self._with_turn({"kind": "erase", **self._maybe(0.4, race=True)}, 0.6)
-            events.insert(rng.randint(1, len(events)), erase | self._maybe(0.8, user="ann"))
+            manner = self._maybe(0.4, race=True) | self._maybe(0.5, careful=True)
+            erase = self._with_turn({"kind": "erase", **manner}, 0.6)
+            position = max(rng.randint(1, len(events)) for _ in range(2))  # often after derivations
+            events.insert(position, erase | self._maybe(0.8, user="ann"))
         if self._is_served:
-            options = self._maybe(0.25, crowded=True) | self._maybe(0.25, thread_tags=True)
+            options = self._maybe(0.25, crowded=True) | self._maybe(0.4, thread_tags=True)
             auth = self._maybe(0.7, handlers=rng.choice(HANDLERS)) | self._maybe(
                 0.5, identity="dict"
             )
@@ -93,9 +95,12 @@ class _Generator:
 
     def _derivation(self) -> Part:
         """Return an event that puts a user's data into further agents."""
+        if self._rng.random() < 0.3:
+            kind = self._rng.choice(["retag", "pass_id"])
+            return {"kind": kind, **self._thread(), **self._maybe(0.5, keep=True)}
         if not self._is_served or self._rng.random() < 0.25:
             return {"kind": "fork", **self._thread()}
-        way = self._rng.choice(["cron", "cron", "node", "copy", "anonymous"])
+        way = self._rng.choice(["cron", "cron", "node", "copy", "anonymous", "assistant"])
         return {"kind": "derive", "way": way, **self._thread(), **self._maybe(0.5, keep=True)}
 
     def _with_turn(self, command: Part, chance: float) -> Part:
@@ -128,6 +133,7 @@ class _Generator:
         ways = ["delete", "prune", "expire"] if self._is_served else ["delete"]
         quota = {"kind": "quota", "limit": rng.choice(["agents", "versions", "bytes"])}
         commands = [{"kind": "erase_thread"}, quota | {"way": rng.choice(ways)}]
+        commands += [quota | {"kind": "forget_item"}]
         if self._is_served:
             commands.append({"kind": "reuse"})
         return rng.choice(commands) | self._thread()
@@ -138,6 +144,8 @@ class _Generator:
             return self._store_command()
         if rng.random() < 0.3:
             return self._removal()
+        if rng.random() < 0.15:
+            return {"kind": "undo_turn", **self._thread()}
         parts = ["checkpoints", "record", "all"] if self._is_served else ["checkpoints"]
         kind = rng.choice(
             [

@@ -6,10 +6,12 @@
 from __future__ import annotations
 
 import collections
+from contextlib import AbstractContextManager
 
 from hawserdb import Hawser
 from hawserdb.langgraph import HawserStore
 from model.graphs.grammar import Part
+from model.invariants import Invariant, Violation
 
 PREFIX = "langgraph-store"
 MAX_ITEMS = 10_000
@@ -42,3 +44,15 @@ class Memories:
         """Delete all items of a user, which moves their agents to the trash."""
         for namespace, key in self.items(user):
             self._store.delete(namespace, key)
+
+    def forget_one(self, user: str, circumstance: AbstractContextManager[None]) -> None:
+        """Store two items, and delete one of them twice in a circumstance."""
+        namespace = user, "pair"
+        for key in ("kept", "deleted"):
+            self._store.put(namespace, key, {"key": key})
+        with circumstance:
+            for _ in range(2):
+                self._store.delete(namespace, "deleted")
+        if (keys := [item.key for item in self._store.search(namespace)]) != ["kept"]:
+            raise Violation(Invariant.ERASURE, "item", f"the deletion leaves {keys}")
+        self._store.delete(namespace, "kept")

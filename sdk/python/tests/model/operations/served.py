@@ -39,7 +39,7 @@ class Served(Service):
     """
 
     def __init__(self, plan: Plan, stage: Stage) -> None:
-        self._plan, self._stage, self._uses_tags = plan, stage, "thread_tags" in plan["operator"]
+        self._plan, self._stage, self.uses_tags = plan, stage, "thread_tags" in plan["operator"]
         self._deployment = Deployment(stage, 2, [])
         self._has_handlers = plan.get("handlers") != "none"
         self._users = {
@@ -80,7 +80,7 @@ class Served(Service):
         It has no marker if the erasure selects by ``thread_tags``, which a thread without runs
         lacks.
         """
-        return f"turn {turn} of {user if self._uses_tags else MARKERS[user]}"
+        return f"turn {turn} of {user if self.uses_tags else MARKERS[user]}"
 
     def _body(self, user: str, request: Part) -> Part:
         body = {
@@ -89,8 +89,9 @@ class Served(Service):
             "stream_mode": ["values", "updates"],
             "metadata": self._owner(user),
         }
-        if self._uses_tags:
-            body["config"] = {"configurable": {"thread_tags": [self.tag(user)]}}
+        if self.uses_tags:
+            tags = request.get("tags", [self.tag(user)])
+            body["config"] = {"configurable": {"thread_tags": tags}}
         return body | {"input": {"messages": [{"role": "user", "content": human_text(request)}]}}
 
     def begin(self, thread: Thread, request: Part) -> Callable[[], str | None]:
@@ -139,14 +140,16 @@ class Served(Service):
             return [f"server/threads/{copy['thread_id']}"]
         if event["way"] == "node":
             body["assistant_id"] = "delegating"
+        elif event["way"] == "assistant":
+            body["assistant_id"] = "configuring"
         else:
             body |= {"metadata": {}, "config": {}}
         run = user.call("/runs", body | {"on_completion": completion})
         result = user.call(f"/threads/{run['thread_id']}/runs/{run['run_id']}/join")
-        ids = [run["thread_id"]]
-        if event["way"] == "node":
-            ids.append(result["messages"][-1]["content"])
-        return [f"server/threads/{each}" for each in ids]
+        names = [f"server/threads/{run['thread_id']}"]
+        if kind := {"node": "threads", "assistant": "assistants"}.get(event["way"]):
+            names.append(f"server/{kind}/{result['messages'][-1]['content']}")
+        return names
 
     def _run_cron(self, user: User, body: Part) -> list[str]:
         """Create a cron, and move the clock to its run. Return the cron and the run's thread."""
@@ -241,7 +244,7 @@ class Served(Service):
         self._users[thread.user].call("/threads/prune", {"thread_ids": [thread.id]})
 
     def tag(self, user: str) -> str:
-        if self._uses_tags:
+        if self.uses_tags:
             return f"person={user}"
         return f"{'members' if self._plan.get('handlers') == 'members' else 'owner'}={user}"
 

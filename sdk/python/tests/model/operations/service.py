@@ -41,13 +41,16 @@ class View:
 class Service(abc.ABC):
     """An application that keeps the threads of the users."""
 
+    uses_tags = True
+    """Whether an erasure selects by ``thread_tags``, instead of metadata."""
+
     @abc.abstractmethod
     def create(self, user: str, *, ttl_minutes: float = 0) -> Thread:
         """Return a new thread."""
 
     @abc.abstractmethod
     def begin(self, thread: Thread, request: Part) -> Callable[[], str | None]:
-        """Start a turn.
+        """Start a turn. ``tags`` in the request replaces the user's ``thread_tags``.
 
         The result returns None until the run has ended, and then "success" or another outcome.
         """

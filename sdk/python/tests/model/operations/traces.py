@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import pathlib
 from collections.abc import Iterator
 
@@ -42,6 +43,16 @@ def exists(hawser: Hawser, name: str) -> bool:
         return bool(hawser.agent(name).show().version)
     except NotFound:
         return False
+
+
+def check_stays_deleted(stage: Stage, name: str) -> None:
+    """Check that an undelete refuses as its dry run predicts, and leaves the trash unchanged."""
+    dry_run = "agent", "undelete", "--prefix", name, "--dry-run", "--output", "json"
+    before = json.loads(stage.node.cli(*dry_run))["agents"]
+    is_refused = try_command(stage, "agent", "undelete", name) is None
+    after = json.loads(stage.node.cli(*dry_run))["agents"]
+    if not (is_refused and "left_out" in before[0] and after == before):
+        raise Violation(Invariant.RESTORES, "joined", f"the trash had {before}, and has {after}")
 
 
 def holders_of(hawser: Hawser, marker: str) -> list[str]:

@@ -194,3 +194,12 @@ async def _delegate(state: MessagesState) -> Any:
 
 delegating = StateGraph(MessagesState).add_node(_delegate).add_edge(START, "_delegate").compile()
 """Passes its message to a new thread, and replies with that thread's id."""
+
+
+async def _configure(state: MessagesState) -> Any:
+    assistant = await get_client().assistants.create("echo", name=state["messages"][-1].text)
+    return {"messages": [AIMessage(assistant["assistant_id"])]}
+
+
+configuring = StateGraph(MessagesState).add_node(_configure).add_edge(START, "_configure").compile()
+"""Names a new assistant after its message, and replies with that assistant's id."""

@@ -117,6 +117,7 @@ def sources(plan: Plan) -> dict[str, str]:
     graphs = {"chat": "./app.py:graph", "echo": "model.server.kit:echo"}
     if "operator" in plan:
         graphs["delegating"] = "model.server.kit:delegating"
+        graphs["configuring"] = "model.server.kit:configuring"
     config: dict[str, object] = {"graphs": graphs}
     config["auth"] = {"path": "./auth.py:auth"}
     if "routes" in plan or "lifespan" in plan:
