@@ -107,10 +107,11 @@ func (c Txns) describe(t *table.TxnRecord) (hawser.TxnInfo, error) {
 
 // describeWith implements [Txns.describe]. live is the record that occupies the ID, or nil.
 func describeWith(t *table.TxnRecord, live *table.Txn, isUndone func(hawser.AgentID, uint64) (bool, error)) (info hawser.TxnInfo, err error) {
-	info = txnInfo(t)
-	info.Kept = false
 	if live != nil && live.BegunRev == t.BegunRev {
 		info = txnInfo(&live.TxnRecord)
+	} else {
+		info = txnInfo(t)
+		info.Kept = false
 	}
 	for i := 0; i < len(info.Participants) && err == nil; i++ {
 		p := &info.Participants[i]

@@ -101,7 +101,8 @@ func (c Txns) recordDecision(t *table.Txn) error {
 	if err != nil {
 		return err
 	}
-	return log.Add(t.TxnRecord)
+	log.Append(t.TxnRecord)
+	return nil
 }
 
 // openDecision updates the list of transaction decisions that an agent has yet to acknowledge. If

@@ -171,5 +171,5 @@ func (a Archive) ImportEntry(t table.TxnRecord) (refusal, err error) {
 	if old != nil {
 		return fmt.Errorf("transactions %q and %q have the same position in the log", old.ID, t.ID), nil
 	}
-	return nil, l.Add(t)
+	return nil, l.insert(t)
 }

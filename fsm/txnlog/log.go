@@ -57,22 +57,32 @@ func (e *storedEntry) size() uint64 {
 	return uint64(size)
 }
 
-// Add adds the entry of a decided transaction, which the log must not contain yet. The entry shows
-// every participant as acknowledged, because the transaction's own record exists until that is true.
-func (l Log) Add(t table.TxnRecord) error {
+// Append adds the entry of a transaction that the current command has decided. That transaction
+// occupies its ID, so it is newer than every entry with the ID.
+func (l Log) Append(t table.TxnRecord) { l.put(t, true) }
+
+// insert is like [Log.Append] for an earlier decision, which the log must not contain yet.
+func (l Log) insert(t table.TxnRecord) error {
+	newest, err := l.positionIn(newestKey(t.ID, t.State))
+	if err != nil {
+		return err
+	}
+	l.put(t, newest.begun() < t.BegunRev)
+	return nil
+}
+
+// put stores an entry. The entry shows every participant as acknowledged, because the transaction's
+// own record exists until that is true.
+func (l Log) put(t table.TxnRecord, isNewest bool) {
 	if l.tx.State.Level < table.Level7 {
-		return nil
+		return
 	}
 	t.Participants = slices.Clone(t.Participants)
 	for i := range t.Participants {
 		t.Participants[i].Acknowledged = true
 	}
 	e := storedForm(&t)
-	newest, err := l.positionIn(e.newest)
-	if err != nil {
-		return err
-	}
-	if newest.begun() < t.BegunRev {
+	if isNewest {
 		l.tx.Put(e.newest, e.at[:])
 	}
 	l.tx.PutListed(e.key, e.value)
@@ -84,10 +94,9 @@ func (l Log) Add(t table.TxnRecord) error {
 	}
 	l.Entries++
 	l.grow(t.Decided, e.size(), e.isProtected)
-	return nil
 }
 
-// Replace is like [Log.Add], but the log may already have an entry for the same decision.
+// Replace stores the entry of an earlier decision, which the log may already contain.
 func (l Log) Replace(t table.TxnRecord) error {
 	old, err := l.At(PositionOf(&t))
 	if err == nil && old != nil {
@@ -96,7 +105,7 @@ func (l Log) Replace(t table.TxnRecord) error {
 	if err != nil {
 		return err
 	}
-	return l.Add(t)
+	return l.insert(t)
 }
 
 // remove removes an entry that was read from the log.

@@ -83,7 +83,7 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 		{
 			Name: "abort-unlogged", Defect: "the transaction log omits aborts",
 			By:   []string{"transaction logs match the versions"},
-			File: "fsm/twophase/txn.go", Change: []string{"return log.Add(t.TxnRecord)", "if t.State == hawser.TxnAborted {\nreturn nil\n}\nreturn log.Add(t.TxnRecord)"},
+			File: "fsm/twophase/txn.go", Change: []string{"log.Append(t.TxnRecord)", "if t.State == hawser.TxnAborted {\nreturn nil\n}\nlog.Append(t.TxnRecord)"},
 			Faults: []string{"kill-client"}, Workloads: []string{"orders"},
 		},
 		{
