@@ -183,7 +183,7 @@ sdk-errors: $(LINT) # test and lint how the Go client classifies the errors of t
 
 bench-test: $(LINT) # lint the benchmark, and run it briefly with every system
 	@$(call lint_in,tools/bench)
-	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
+	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,nats-history,postgres,postgres-3,floor
 
 chats: # compare generated chats with the plain AI SDK: PLANS (12), or for MINUTES
 	PART=chats bash .ci/frameworks '$(PYTHON_DIR)'

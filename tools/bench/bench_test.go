@@ -43,7 +43,7 @@ func TestBench(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-o", hawser, "./cmd/hawser").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	works := []string{"save-open", "restore-64", "both-16"}
+	works := []string{"save-open", "restore-64", "both-16", "transfer-16", "two-phase-16", "leader-killed"}
 	if err := run(t.Context(), []string{
 		"-hawser", hawser, "-out", dir, "-rounds", "1", "-duration", "200ms", "-works", strings.Join(works, ","), "-systems", *systems,
 	}); err != nil {
@@ -65,16 +65,17 @@ func TestBench(t *testing.T) {
 			continue
 		}
 		if why := r.Skipped[s.name]; why != "" {
-			if s.name != "postgres" || os.Getenv("HAWSER_SKIP_POSTGRES") == "" {
+			if !strings.HasPrefix(s.name, "postgres") || os.Getenv("HAWSER_SKIP_POSTGRES") == "" {
 				t.Errorf("%s: %s; set HAWSER_SKIP_POSTGRES=1 to do without PostgreSQL", s.title, why)
 			}
 			continue
 		}
 		for _, work := range works {
 			x, found := r.median(s.name, work)
-			if can := s.name != "nats" || work != "both-16"; found != can {
+			hasCosts := x.P50 > 0 && x.ClientCPU > 0 && (work == "restore-64" || x.Written >= stateSize)
+			if found != s.runs(work) {
 				t.Errorf("%s has a result for %s: %v", s.title, work, found)
-			} else if found && (x.Error != "" || x.Calls == 0 || x.P50 <= 0 || x.ClientCPU <= 0 || work != "restore-64" && x.Written < stateSize) {
+			} else if found && (x.Calls == 0 || x.figure() <= 0 || work != "leader-killed" && !hasCosts) {
 				t.Errorf("%+v", x)
 			}
 		}
@@ -145,7 +146,7 @@ func TestMeasureAll_KeepsLogs(t *testing.T) {
 			logs = dir
 			return nil, why
 		}}
-		err := options{dir: t.TempDir()}.measureAll(t.Context(), s, &report{}, nil)
+		err := options{dir: t.TempDir()}.measureAll(t.Context(), s, nil, &report{}, nil)
 		if !errors.Is(err, why) {
 			t.Fatalf("%v: want %v", err, why)
 		}
@@ -163,7 +164,7 @@ func TestTable_SaysWhatIsMissing(t *testing.T) {
 		Skipped: map[string]string{"fsyncs": "install strace", "postgres": "not installed"},
 	}
 	table := r.table()
-	for _, want := range []string{"(1 of 4 failed)", "Fsyncs were skipped: install strace.", "PostgreSQL was skipped: not installed."} {
+	for _, want := range []string{"(1 of 4 failed)", "Fsyncs were skipped: install strace.", "PostgreSQL, 2 nodes was skipped: not installed."} {
 		if !strings.Contains(table, want) {
 			t.Errorf("%s\nwant %s in it", table, want)
 		}

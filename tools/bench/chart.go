@@ -6,66 +6,89 @@ package main
 import (
 	"fmt"
 	"html"
+	"slices"
 	"strings"
 )
 
 // Sizes of the picture, in pixels.
 const (
-	panelWidth, barHeight, barStep = 400, 14, 18
-	labelWidth, numberWidth        = 110, 60
-	panelHeight                    = 4*barStep + 40
-	headHeight                     = 64
+	panelWidth, barHeight, barStep = 420, 13, 17
+	labelWidth, numberWidth        = 145, 85
+	titleHeight, panelGap          = 22, 12
+	headHeight                     = 50
 )
 
-// chart draws each system's calls per second as an SVG bar chart, with one panel per workload.
+// headlines lists the workloads of the chart, two per row.
+var headlines = []string{"leader-killed", "leader-frozen", "transfer-16", "two-phase-16", "save-1", "save-64", "restore-64", "histories-64"}
+
+// panel holds the median results of one workload.
+type panel struct {
+	work workload
+	bars []result
+}
+
+// panels omits the floor, whose bars would dwarf the others.
+func (r *report) panels() (panels []panel) {
+	for _, name := range headlines {
+		p := panel{work: allWorkloads[slices.Index(names(allWorkloads), name)]}
+		for _, s := range allSystems {
+			if x, found := r.median(s.name, name); found && s.name != "floor" {
+				p.bars = append(p.bars, x)
+			}
+		}
+		if len(p.bars) > 0 {
+			panels = append(panels, p)
+		}
+	}
+	return panels
+}
+
+// chart draws the headline results as an SVG bar chart.
 func (r *report) chart() string {
-	var works []workload
-	for _, w := range allWorkloads {
-		for _, s := range allSystems {
-			if _, found := r.median(s.name, w.name); found {
-				works = append(works, w)
-				break
-			}
+	var c canvas
+	c.text(10, 20, `font-size="15" font-weight="bold"`, "Failover in ms (less is better), and calls per second (more is better)")
+	c.text(10, 38, `font-size="11" fill="#555"`, "Medians of make bench-peers on "+r.Machine.String())
+	y := headHeight
+	for row := range slices.Chunk(r.panels(), 2) {
+		bars := 0
+		for i, p := range row {
+			c.panel(10+i*panelWidth, y, p)
+			bars = max(bars, len(p.bars))
 		}
+		y += titleHeight + bars*barStep + panelGap
 	}
-	width, height := 2*panelWidth, headHeight+(len(works)+1)/2*panelHeight
-	var b strings.Builder
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n", width, height)
-	fmt.Fprintf(&b, `<rect width="%d" height="%d" fill="#fff"/>`+"\n", width, height)
-	text := func(x, y int, style, s string) {
-		fmt.Fprintf(&b, `<text x="%d" y="%d" %s>%s</text>`+"\n", x, y, style, html.EscapeString(s))
+	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">
+<rect width="100%%" height="100%%" fill="#fff"/>
+%s</svg>
+`, 2*panelWidth, y, c.String())
+}
+
+// canvas collects SVG elements.
+type canvas struct{ strings.Builder }
+
+func (c *canvas) text(x, y int, style, s string) {
+	fmt.Fprintf(&c.Builder, `<text x="%d" y="%d" %s>%s</text>`+"\n", x, y, style, html.EscapeString(s))
+}
+
+func (c *canvas) panel(x, y int, p panel) {
+	c.text(x, y+14, `font-weight="bold"`, p.work.title)
+	unit := "/s"
+	if p.work.isFailover() {
+		unit = " ms"
 	}
-	text(10, 20, `font-size="15" font-weight="bold"`, "Calls per second; more is better")
-	text(10, 38, `font-size="11" fill="#555"`, r.Machine.String())
-	text(10, 53, `font-size="11" fill="#555"`, r.Command)
-	for i, w := range works {
-		x, y := 10+i%2*panelWidth, headHeight+i/2*panelHeight
-		text(x, y+14, `font-weight="bold"`, w.title)
-		most := 0.0
-		for _, s := range allSystems {
-			found, _ := r.median(s.name, w.name)
-			most = max(most, found.PerSecond)
+	longest := slices.MaxFunc(p.bars, compareFigures).figure()
+	for i, bar := range p.bars {
+		top := y + titleHeight + i*barStep
+		length, colour, number := 0, "#9aa5b1", "failed"
+		if bar.System == "hawser" {
+			colour = "#0b6e99"
 		}
-		y += 22
-		for _, s := range allSystems {
-			found, ok := r.median(s.name, w.name)
-			if !ok {
-				continue
-			}
-			text(x, y+11, `fill="#333"`, s.title)
-			length, colour, number := 0, "#9aa5b1", "failed"
-			if s.name == "hawser" {
-				colour = "#0b6e99"
-			}
-			if most > 0 && found.Error == "" {
-				length = int(found.PerSecond / most * (panelWidth - labelWidth - numberWidth - 20))
-				number = short(found.PerSecond)
-			}
-			fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" fill="%s"/>`+"\n", x+labelWidth, y, length, barHeight, colour)
-			text(x+labelWidth+length+5, y+11, `fill="#333"`, number)
-			y += barStep
+		if longest > 0 && bar.Error == "" {
+			length = max(1, int(bar.figure()/longest*(panelWidth-labelWidth-numberWidth)))
+			number = short(bar.figure()) + unit
 		}
+		c.text(x, top+11, `fill="#333"`, titleOf(bar.System))
+		fmt.Fprintf(&c.Builder, `<rect x="%d" y="%d" width="%d" height="%d" fill="%s"/>`+"\n", x+labelWidth, top, length, barHeight, colour)
+		c.text(x+labelWidth+length+5, top+11, `fill="#333"`, number)
 	}
-	b.WriteString("</svg>\n")
-	return b.String()
 }

@@ -24,7 +24,8 @@ import (
 type etcdStore struct {
 	nodeProcesses
 
-	clients []*clientv3.Client
+	endpoints []string
+	clients   []*clientv3.Client
 }
 
 func startEtcd(ctx context.Context, o options, dir string) (store, error) {
@@ -38,7 +39,7 @@ func startEtcd(ctx context.Context, o options, dir string) (store, error) {
 		members = append(members, fmt.Sprintf("n%d=%s", i, at(nodes+i)))
 		endpoints = append(endpoints, at(i))
 	}
-	s := &etcdStore{}
+	s := &etcdStore{endpoints: endpoints}
 	for i := range nodes {
 		name := fmt.Sprint("n", i)
 		p, err := startPeer(o, dir, name, "etcd-node", name, filepath.Join(dir, name), at(i), at(nodes+i), strings.Join(members, ","))
@@ -59,7 +60,30 @@ func startEtcd(ctx context.Context, o options, dir string) (store, error) {
 	if err := retry(ctx, "etcd is not ready", func(ctx context.Context) error { return s.save(ctx, 0, "ready", nil) }); err != nil {
 		return nil, errors.Join(err, s.stop(ctx))
 	}
+	if err := connectToLeader(ctx, s); err != nil {
+		return nil, errors.Join(err, s.stop(ctx))
+	}
 	return s, nil
+}
+
+func (s *etcdStore) leader(ctx context.Context) (int, error) {
+	for node, endpoint := range s.endpoints {
+		status, err := s.clients[0].Status(ctx, endpoint)
+		if err != nil {
+			return 0, err
+		}
+		if status.Leader == status.Header.MemberId {
+			return node, nil
+		}
+	}
+	return 0, errNoLeader
+}
+
+func (s *etcdStore) connectTo(_ context.Context, nodes ...int) error {
+	for _, c := range s.clients {
+		c.SetEndpoints(pick(s.endpoints, nodes)...)
+	}
+	return nil
 }
 
 // serveEtcd runs an etcd node. args holds its name, directory, client URL, peer URL and member
@@ -107,15 +131,42 @@ func (s *etcdStore) save(ctx context.Context, n int, agent string, state []byte)
 	return err
 }
 
-func (s *etcdStore) load(ctx context.Context, n int, agent string) (int, error) {
-	found, err := s.client(n).Get(ctx, agent)
+func (s *etcdStore) get(ctx context.Context, n int, key string) (value []byte, version int64, err error) {
+	found, err := s.client(n).Get(ctx, key)
 	if err != nil {
-		return 0, err
+		return nil, 0, err
 	}
 	if len(found.Kvs) == 0 {
-		return 0, fmt.Errorf("%s not found", agent)
+		return nil, 0, fmt.Errorf("%s not found", key)
 	}
-	return len(found.Kvs[0].Value), nil
+	return found.Kvs[0].Value, found.Kvs[0].Version, nil
+}
+
+func (s *etcdStore) load(ctx context.Context, n int, agent string) ([]byte, error) {
+	state, _, err := s.get(ctx, n, agent)
+	return state, err
+}
+
+func (s *etcdStore) loadAccount(ctx context.Context, n int, name string) (account, error) {
+	state, version, err := s.get(ctx, n, name)
+	if err != nil {
+		return account{}, err
+	}
+	return parseAccount(name, version, state)
+}
+
+func (s *etcdStore) saveAccounts(ctx context.Context, n int, next accountPair) error {
+	var conditions []clientv3.Cmp
+	var puts []clientv3.Op
+	for _, a := range next {
+		conditions = append(conditions, clientv3.Compare(clientv3.Version(a.name), "=", a.version-1))
+		puts = append(puts, clientv3.OpPut(a.name, string(a.state())))
+	}
+	resp, err := s.client(n).Txn(ctx).If(conditions...).Then(puts...).Commit()
+	if err == nil && !resp.Succeeded {
+		return fmt.Errorf("%s or %s has an unexpected version", next[0].name, next[1].name)
+	}
+	return err
 }
 
 func (s *etcdStore) saveBoth(ctx context.Context, n int, agents [2]string, state []byte) error {

@@ -20,9 +20,10 @@ import (
 type hawserStore struct {
 	nodeProcesses
 
-	program string
-	clients []*client.Client
-	agents  sync.Map // name -> *client.Agent
+	program   string
+	endpoints []string
+	clients   []*client.Client
+	agents    sync.Map // name -> *client.Agent
 }
 
 func startHawser(ctx context.Context, o options, dir string) (store, error) {
@@ -46,7 +47,7 @@ func startHawser(ctx context.Context, o options, dir string) (store, error) {
 	if err := cluster.StartAll(); err != nil {
 		return nil, err
 	}
-	s := &hawserStore{program: program}
+	s := &hawserStore{program: program, endpoints: cluster.Endpoints()}
 	for i := range plan {
 		s.nodeProcesses = append(s.nodeProcesses, cluster.Process(i))
 	}
@@ -54,7 +55,7 @@ func startHawser(ctx context.Context, o options, dir string) (store, error) {
 		return nil, errors.Join(err, s.stop(ctx))
 	}
 	for range maxClients / clientsPerConnection {
-		c, err := client.Dial(client.Config{Endpoints: cluster.Endpoints()})
+		c, err := client.Dial(client.Config{Endpoints: s.endpoints})
 		if err != nil {
 			return nil, errors.Join(err, s.stop(ctx))
 		}
@@ -63,11 +64,24 @@ func startHawser(ctx context.Context, o options, dir string) (store, error) {
 	return s, nil
 }
 
+func (s *hawserStore) leader(ctx context.Context) (int, error) {
+	status, err := s.clients[0].Cluster().Status(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return leaderAmong(s.endpoints, status.LeaderAddress)
+}
+
+// connectTo does nothing, because Hawser's client finds the leader by itself.
+func (s *hawserStore) connectTo(context.Context, ...int) error { return nil }
+
+func (s *hawserStore) client(n int) *client.Client { return s.clients[connection(n, len(s.clients))] }
+
 func (s *hawserStore) agent(n int, name string) *client.Agent {
 	if a, ok := s.agents.Load(name); ok {
 		return a.(*client.Agent)
 	}
-	a, _ := s.agents.LoadOrStore(name, s.clients[connection(n, len(s.clients))].Agent(name))
+	a, _ := s.agents.LoadOrStore(name, s.client(n).Agent(name))
 	return a.(*client.Agent)
 }
 
@@ -76,13 +90,13 @@ func (s *hawserStore) save(ctx context.Context, n int, agent string, state []byt
 	return err
 }
 
-func (s *hawserStore) load(ctx context.Context, n int, agent string) (int, error) {
+func (s *hawserStore) load(ctx context.Context, n int, agent string) ([]byte, error) {
 	found, err := s.agent(n, agent).Restore(ctx)
-	return len(found.State), err
+	return found.State, err
 }
 
 func (s *hawserStore) saveBoth(ctx context.Context, n int, agents [2]string, state []byte) error {
-	_, err := s.clients[connection(n, len(s.clients))].SaveAll(ctx,
+	_, err := s.client(n).SaveAll(ctx,
 		client.SaveOf(s.agent(n, agents[0]), state), client.SaveOf(s.agent(n, agents[1]), state))
 	return err
 }

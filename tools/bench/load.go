@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,8 @@ import (
 )
 
 const (
-	warmUp = time.Second
+	warmUp       = time.Second
+	checksAtOnce = 8
 	// graceTime is the time by which a workload may exceed its requested duration.
 	graceTime = 2 * time.Minute
 )
@@ -36,15 +38,39 @@ type result struct {
 	ClientCPU float64 `json:"client_cpu_us"`
 	Written   float64 `json:"written_bytes"`
 	Fsyncs    float64 `json:"fsyncs,omitempty"` // summed over all nodes; set only in traced runs
+	// GapMs is the longest time without an acknowledged write. Only failover trials set it.
+	GapMs float64 `json:"gap_ms,omitempty"`
 	// Error is the reason that there are no measurements.
 	Error string `json:"error,omitempty"`
 }
 
-// measure runs one workload against a system.
-func measure(ctx context.Context, st store, w workload, o options) (result, error) {
+// figure returns the main measurement: the gap of a failover trial, or else the rate.
+func (x result) figure() float64 { return cmp.Or(x.GapMs, x.PerSecond) }
+
+func compareFigures(a, b result) int { return cmp.Compare(a.figure(), b.figure()) }
+
+// summary returns a line for the progress log.
+func (x result) summary() string {
+	switch {
+	case x.Error != "":
+		return "failed: " + x.Error
+	case x.GapMs > 0:
+		return fmt.Sprintf("%7.0f ms without a write", x.GapMs)
+	}
+	return fmt.Sprintf("%7.0f per second, p50 %.1f ms, p99 %.1f ms", x.PerSecond, x.P50, x.P99)
+}
+
+// measure runs one workload against a system, and checks the stored data.
+func measure(ctx context.Context, st store, w workload, o options) (x result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, o.duration+graceTime)
 	defer cancel()
+	if w.isFailover() {
+		return measureFailover(ctx, st, w.fault)
+	}
 	j := w.job(st, w.clients)
+	if j.call == nil {
+		return result{}, errUnsupported
+	}
 	if j.prepare != nil {
 		err := loadgen.Each(ctx, w.clients, w.clients, func(client int) error {
 			return retry(ctx, "prepare", func(ctx context.Context) error { return j.prepare(ctx, client) })
@@ -53,6 +79,20 @@ func measure(ctx context.Context, st store, w workload, o options) (result, erro
 			return result{}, err
 		}
 	}
+	if j.start != nil {
+		defer func() { err = errors.Join(err, j.stop()) }()
+		if err := j.start(ctx); err != nil {
+			return result{}, err
+		}
+	}
+	if x, err = w.measureCalls(ctx, st, j, o); err != nil {
+		return result{}, err
+	}
+	return x, loadgen.Each(ctx, w.clients, checksAtOnce, func(client int) error { return j.check(ctx, client) })
+}
+
+// measureCalls warms a prepared job up, and measures its calls.
+func (w workload) measureCalls(ctx context.Context, st store, j job, o options) (result, error) {
 	if j.calls == 0 {
 		for {
 			_, err := w.load(ctx, j, min(warmUp, o.duration))

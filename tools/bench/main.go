@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Bench compares Hawser with etcd, NATS JetStream and PostgreSQL on one machine. It runs the same
-// workloads against each in turn, with each system's default durability. "make bench-peers" runs it
+// workloads against each in turn, with an fsync on two nodes per save. "make bench-peers" runs it
 // and writes results/peers.md, which describes the method.
 package main
 
@@ -158,7 +158,7 @@ func (o options) run(ctx context.Context) error {
 		return err
 	}
 	fmt.Print(r.table(), r.cpuRatios())
-	return nil
+	return r.failures()
 }
 
 // countFsyncs runs the workloads against each system once more, and measures only the fsyncs.
@@ -188,9 +188,32 @@ func (o options) countFsyncs(ctx context.Context, r *report) error {
 // tracedTime is the duration of each workload while fsyncs are counted.
 const tracedTime = 2 * time.Second
 
+// plan groups the selected workloads of a system by the cluster that runs them. Each failover trial
+// needs its own cluster. Traced runs have no such trials, because the signal would reach only strace.
+func (o options) plan(s system) (clusters [][]workload) {
+	var shared []workload
+	for _, w := range allWorkloads {
+		switch {
+		case !slices.Contains(o.works, w.name) || !s.runs(w.name):
+		case !w.isFailover():
+			shared = append(shared, w)
+		case o.tracer.strace == "":
+			clusters = append(clusters, []workload{w})
+		}
+	}
+	if len(shared) > 0 {
+		clusters = append(clusters, shared)
+	}
+	return clusters
+}
+
 // turn runs all workloads against a system, and appends the measurements to results.
-func (o options) turn(ctx context.Context, s system, r *report, results *[]result) error {
-	err := o.measureAll(ctx, s, r, results)
+func (o options) turn(ctx context.Context, s system, r *report, results *[]result) (err error) {
+	for _, works := range o.plan(s) {
+		if err = o.measureAll(ctx, s, works, r, results); err != nil {
+			break
+		}
+	}
 	if errors.Is(err, errMissing) {
 		r.Skipped[s.name] = err.Error()
 		fmt.Fprintln(os.Stderr, "  skipped:", err)
@@ -200,9 +223,9 @@ func (o options) turn(ctx context.Context, s system, r *report, results *[]resul
 	return r.write(o.out)
 }
 
-// measureAll starts an empty system, runs all workloads against it, and removes it. It keeps the
+// measureAll starts an empty system, runs the workloads against it, and removes it. It keeps the
 // logs of a system that fails to start.
-func (o options) measureAll(ctx context.Context, s system, r *report, results *[]result) (err error) {
+func (o options) measureAll(ctx context.Context, s system, works []workload, r *report, results *[]result) (err error) {
 	dir, err := os.MkdirTemp(o.dir, "hawser-bench-")
 	if err != nil {
 		return err
@@ -227,25 +250,17 @@ func (o options) measureAll(ctx context.Context, s system, r *report, results *[
 	if version := st.version(); version != "" {
 		r.Versions[s.name] = version
 	}
-	for _, w := range allWorkloads {
-		if !slices.Contains(o.works, w.name) {
-			continue
-		}
-		result, err := measure(ctx, st, w, o)
-		if errors.Is(err, errUnsupported) {
-			continue
-		}
+	for _, w := range works {
+		x, err := measure(ctx, st, w, o)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		result.System, result.Work = s.name, w.name
-		said := fmt.Sprintf("%7.0f per second, p50 %.1f ms, p99 %.1f ms", result.PerSecond, result.P50, result.P99)
 		if err != nil {
-			result.Error = err.Error()
-			said = "failed: " + result.Error
+			x = result{Error: err.Error()}
 		}
-		fmt.Fprintf(os.Stderr, "  %-12s %s\n", w.name, said)
-		*results = append(*results, result)
+		x.System, x.Work = s.name, w.name
+		fmt.Fprintf(os.Stderr, "  %-13s %s\n", w.name, x.summary())
+		*results = append(*results, x)
 	}
 	return nil
 }

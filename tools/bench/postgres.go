@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -50,18 +51,38 @@ const (
 	poolSize = 90
 )
 
-// postgresStore is a primary and a synchronous standby. Each state is a row in LangGraph's schema,
+// postgresStore is a primary and its standbys. Each state is a row in LangGraph's schema,
 // and older rows are kept.
 type postgresStore struct {
 	nodeProcesses
 
-	bin     string
-	tracer  tracer
-	pool    *pgxpool.Pool
-	counter atomic.Uint64 // generates checkpoint IDs
+	bin      string
+	settings []string
+	tracer   tracer
+	pool     *pgxpool.Pool
+	counter  atomic.Uint64 // generates checkpoint IDs
 }
 
-func startPostgres(ctx context.Context, o options, dir string) (store, error) {
+// postgresSetup configures a PostgreSQL cluster, in which a commit waits for any one standby.
+type postgresSetup struct{ nodes int }
+
+// settings returns the servers' flags. PostgreSQL's manual advises a quarter of a server's memory for
+// shared_buffers, and a larger max_wal_size with it. LZ4 is faster than the default compression.
+func (c postgresSetup) settings() ([]string, error) {
+	var machine syscall.Sysinfo_t
+	if err := syscall.Sysinfo(&machine); err != nil {
+		return nil, err
+	}
+	megabytes := int(machine.Totalram>>20) * int(machine.Unit)
+	return []string{
+		fmt.Sprintf("--shared_buffers=%dMB", megabytes/c.nodes/4),
+		"--max_wal_size=8GB",
+		"--default_toast_compression=lz4",
+		fmt.Sprint("--max_prepared_transactions=", poolSize),
+	}, nil
+}
+
+func (c postgresSetup) start(ctx context.Context, o options, dir string) (store, error) {
 	initdb, err := exec.LookPath("initdb")
 	if err != nil { // Debian does not put initdb on PATH
 		found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is valid
@@ -74,7 +95,10 @@ func startPostgres(ctx context.Context, o options, dir string) (store, error) {
 		return nil, err
 	}
 	s := &postgresStore{bin: filepath.Dir(initdb), tracer: o.tracer}
-	if err := s.start(ctx, dir); err != nil {
+	if s.settings, err = c.settings(); err != nil {
+		return nil, err
+	}
+	if err := s.start(ctx, dir, c.nodes-1); err != nil {
 		return nil, errors.Join(err, s.stop(ctx))
 	}
 	return s, nil
@@ -93,8 +117,8 @@ func unprivileged() []string {
 	return []string{"setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"}
 }
 
-func (s *postgresStore) start(ctx context.Context, dir string) error {
-	ports, err := freeport.Take(2)
+func (s *postgresStore) start(ctx context.Context, dir string, standbys int) error {
+	ports, err := freeport.Take(1 + standbys)
 	if err != nil {
 		return err
 	}
@@ -103,7 +127,7 @@ func (s *postgresStore) start(ctx context.Context, dir string) error {
 			return fmt.Errorf("%w: PostgreSQL cannot run as root, and the user postgres does not exist: %s", errMissing, out)
 		}
 	}
-	primary, standby := filepath.Join(dir, "primary"), filepath.Join(dir, "standby")
+	primary := filepath.Join(dir, "primary")
 	if err := s.tool(ctx, "initdb", "--pgdata="+primary, "--username=bench", "--auth=trust", "--encoding=UTF8", "--no-locale"); err != nil {
 		return err
 	}
@@ -111,24 +135,27 @@ func (s *postgresStore) start(ctx context.Context, dir string) error {
 		return err
 	}
 	dsn := fmt.Sprintf("host=127.0.0.1 port=%d user=bench dbname=postgres", ports[0])
-	if err := retry(ctx, "connect to PostgreSQL", func(ctx context.Context) error { return execute(ctx, dsn, tables) }); err != nil {
+	if err := retry(ctx, "connect to PostgreSQL", func(ctx context.Context) error { return execute(ctx, dsn, tables, accountsTable) }); err != nil {
 		return err
 	}
-	if err := s.tool(ctx, "pg_basebackup", "--pgdata="+standby, "--write-recovery-conf", "--checkpoint=fast", "--dbname="+dsn); err != nil {
-		return err
+	for i, port := range ports[1:] {
+		standby := filepath.Join(dir, fmt.Sprint("standby", i))
+		if err := s.tool(ctx, "pg_basebackup", "--pgdata="+standby, "--write-recovery-conf", "--checkpoint=fast", "--dbname="+dsn); err != nil {
+			return err
+		}
+		if err := s.serve(standby, port); err != nil {
+			return err
+		}
 	}
-	if err := s.serve(standby, ports[1]); err != nil {
-		return err
-	}
-	if err := execute(ctx, dsn, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`); err != nil {
+	if err := execute(ctx, dsn, `ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'`, `SELECT pg_reload_conf()`); err != nil {
 		return err
 	}
 	if s.pool, err = pgxpool.New(ctx, fmt.Sprintf("%s pool_max_conns=%d", dsn, poolSize)); err != nil {
 		return err
 	}
-	return retry(ctx, "the standby is not synchronous", func(ctx context.Context) error {
-		var state string
-		return s.pool.QueryRow(ctx, `SELECT sync_state FROM pg_stat_replication WHERE sync_state = 'sync'`).Scan(&state)
+	return retry(ctx, "a standby is not in the quorum", func(ctx context.Context) error {
+		const query = `SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum' AND state = 'streaming' HAVING count(*) = $1`
+		return s.pool.QueryRow(ctx, query, standbys).Scan(new(int))
 	})
 }
 
@@ -147,6 +174,7 @@ func (s *postgresStore) tool(ctx context.Context, name string, args ...string) e
 func (s *postgresStore) serve(data string, port int) error {
 	line := append(append(s.tracer.begin(filepath.Base(data)), unprivileged()...), "sh", "-c", wrapperScript, "sh", filepath.Join(s.bin, "postgres"), "-D", data,
 		"-h", "127.0.0.1", "-p", fmt.Sprint(port), "-k", "")
+	line = append(line, s.settings...)
 	p, err := localcluster.Start(localcluster.Command{Path: line[0], Args: line[1:], Log: data + ".log"})
 	if err == nil {
 		s.nodeProcesses = append(s.nodeProcesses, p)
@@ -181,10 +209,10 @@ func (s *postgresStore) save(ctx context.Context, _ int, agent string, state []b
 	return s.pool.SendBatch(ctx, &batch).Close()
 }
 
-func (s *postgresStore) load(ctx context.Context, _ int, agent string) (int, error) {
+func (s *postgresStore) load(ctx context.Context, _ int, agent string) ([]byte, error) {
 	var checkpoint, blob []byte
 	err := s.pool.QueryRow(ctx, selectNewest, agent).Scan(&checkpoint, &blob)
-	return len(blob), err
+	return blob, err
 }
 
 func (s *postgresStore) saveBoth(ctx context.Context, _ int, agents [2]string, state []byte) error {

@@ -4,7 +4,7 @@
 package main
 
 import (
-	"cmp"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -115,47 +115,91 @@ func fsyncTime(dir string) (float64, error) {
 	return loadgen.Round(times[len(times)/2]), file.Close()
 }
 
-// median returns the round with the median rate for a system and workload.
-func (r *report) median(system, work string) (result, bool) {
-	var rounds []result
+// rounds returns the results of a system and workload, sorted by their figures.
+func (r *report) rounds(system, work string) (rounds []result) {
 	for _, x := range r.Results {
 		if x.System == system && x.Work == work {
 			rounds = append(rounds, x)
 		}
 	}
+	slices.SortFunc(rounds, compareFigures)
+	return rounds
+}
+
+// median returns the median round of a system and workload, or a failed round if there is one.
+func (r *report) median(system, work string) (result, bool) {
+	rounds := r.rounds(system, work)
 	if len(rounds) == 0 {
 		return result{}, false
 	}
-	slices.SortFunc(rounds, func(a, b result) int { return cmp.Compare(a.PerSecond, b.PerSecond) })
+	if i := slices.IndexFunc(rounds, func(x result) bool { return x.Error != "" }); i >= 0 {
+		return rounds[i], true
+	}
 	return rounds[len(rounds)/2], true
+}
+
+// failures returns the errors of all failed measurements.
+func (r *report) failures() error {
+	var errs []error
+	for _, x := range slices.Concat(r.Results, r.Traced) {
+		if x.Error != "" {
+			errs = append(errs, fmt.Errorf("%s, %s: %s", x.System, x.Work, x.Error))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// spread formats the lowest and the highest figure among the rounds of x's system and workload.
+func (r *report) spread(x result) string {
+	rounds := r.rounds(x.System, x.Work)
+	return short(rounds[0].figure()) + " to " + short(rounds[len(rounds)-1].figure())
+}
+
+var (
+	rateColumns = []string{"per second", "range", "p50", "p99", "CPU time per call, nodes + client", "written per call, at most", "fsyncs per call"}
+	gapColumns  = []string{"gap", "range"}
+)
+
+// cells formats x for rateColumns or gapColumns.
+func (r *report) cells(w workload, x result) string {
+	switch {
+	case x.Error != "":
+		return "failed"
+	case w.isFailover():
+		return fmt.Sprintf("%s ms | %s ms", short(x.GapMs), r.spread(x))
+	}
+	rate := short(x.PerSecond)
+	if x.Failed > 0 {
+		rate += fmt.Sprintf(" (%d of %d failed)", x.Failed, x.Failed+x.Calls)
+	}
+	return fmt.Sprintf("%s | %s | %s ms | %s ms | %s + %s µs | %s KB | %s",
+		rate, r.spread(x), short(x.P50), short(x.P99), short(x.NodesCPU), short(x.ClientCPU), short(x.Written/1000), r.fsyncs(x.System, x.Work))
+}
+
+// section formats the results of the selected workloads as one table. It returns "" if there are none.
+func (r *report) section(columns []string, isSelected func(workload) bool) string {
+	var rows strings.Builder
+	for _, w := range allWorkloads {
+		title := w.title
+		for _, s := range allSystems {
+			if x, found := r.median(s.name, w.name); found && isSelected(w) {
+				fmt.Fprintf(&rows, "| %s | %s | %s |\n", title, s.title, r.cells(w, x))
+				title = ""
+			}
+		}
+	}
+	if rows.Len() == 0 {
+		return ""
+	}
+	return fmt.Sprintf("| work | system | %s |\n|%s\n%s\n", strings.Join(columns, " | "), strings.Repeat("---|", 2+len(columns)), rows.String())
 }
 
 // table formats the results as Markdown.
 func (r *report) table() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "`%s` on %s.\n\n", r.Command, r.Machine)
-	b.WriteString("| work | system | per second | p50 | p99 | CPU time per call, nodes + client | written per call, at most | fsyncs per call |\n|---|---|---|---|---|---|---|---|\n")
-	for _, w := range allWorkloads {
-		title := w.title
-		for _, s := range allSystems {
-			x, found := r.median(s.name, w.name)
-			if !found {
-				continue
-			}
-			fmt.Fprintf(&b, "| %s | %s | ", title, s.title)
-			title = ""
-			if x.Error != "" {
-				fmt.Fprintf(&b, "failed | | | | | |\n")
-				continue
-			}
-			failed := ""
-			if x.Failed > 0 {
-				failed = fmt.Sprintf(" (%d of %d failed)", x.Failed, x.Failed+x.Calls)
-			}
-			fmt.Fprintf(&b, "%s%s | %s ms | %s ms | %s + %s µs | %s KB | %s |\n", short(x.PerSecond), failed, short(x.P50), short(x.P99), short(x.NodesCPU), short(x.ClientCPU), short(x.Written/1000), r.fsyncs(s.name, w.name))
-		}
-	}
-	b.WriteString("\n")
+	b.WriteString(r.section(rateColumns, func(w workload) bool { return !w.isFailover() }))
+	b.WriteString(r.section(gapColumns, workload.isFailover))
 	for _, s := range allSystems {
 		if why := r.Skipped[s.name]; why != "" {
 			fmt.Fprintf(&b, "%s was skipped: %s.\n", s.title, why)
@@ -169,7 +213,7 @@ func (r *report) table() string {
 		fmt.Fprintf(&b, "Fsyncs were skipped: %s.\n", why)
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
-		fmt.Fprintf(&b, "%s %s. ", titleOf(name), r.Versions[name])
+		fmt.Fprintf(&b, "%s: %s. ", titleOf(name), r.Versions[name])
 	}
 	return strings.TrimSpace(b.String()) + "\n"
 }
@@ -180,7 +224,7 @@ func (r *report) cpuRatios() string {
 	var b strings.Builder
 	for _, w := range allWorkloads {
 		etcd, found := r.median("etcd", w.name)
-		if !found || etcd.Error != "" {
+		if !found || etcd.Error != "" || w.isFailover() {
 			continue
 		}
 		for _, s := range allSystems {
@@ -245,27 +289,9 @@ func regenerate(dir string) error {
 }
 
 // page is the template of results/peers.md. The table of results replaces %s.
-const page = `# Compared with etcd, NATS and PostgreSQL
-
-%s
-
-![Calls per second of each system](peers.svg)
-
-[Performance](../../../docs/performance.md) explains these results, and has further measurements.
-
-## How it is measured
-
-- All clients are written in Go. The nodes and the load share one machine, and only one system runs at a time. Each round starts with empty nodes and runs the workloads in order, so a workload also pays for the compactions and flushes that the previous workload left. If ` + "`ROUNDS`" + ` is more than 1, the table shows the median round.
-- A save returns when it is on the disks of a majority. For PostgreSQL, that is the primary and its one synchronous standby. NATS needs ` + "`sync_interval: always`" + ` for this, because by default it syncs every two minutes. All other settings are the defaults, except size limits.
-- Hawser, etcd and PostgreSQL keep old states. The bucket of NATS keeps only the newest state.
-- PostgreSQL uses the tables of LangGraph's checkpointer, and 90 connections. With the other systems, every 64 clients share one connection. Hawser's client finds the leader. The clients of etcd and NATS talk to any node, which forwards to the leader when necessary.
-- A client begins its next call when its previous call has returned. The exception is the workload in which 1,000 calls begin each second. There, a call's time counts from when the call was due, so it includes the wait behind slow calls.
-- The histories have the shape of real agents' states, and are the same for all systems. Hawser sends and stores only the changes, and the other systems get the whole state with each save. The first save of each agent is not measured; Hawser sends that state whole too. The measured saves are 351 for 9 agents, and 704 for 64 agents.
-- A restore sees every save that has returned. The leaders of Hawser and etcd first confirm their leadership with the other nodes. The leader of NATS and the primary of PostgreSQL answer alone.
-- CPU time and written bytes are the sums over all processes, from ` + "`/proc`" + `. Do not compare systems by written bytes. When a file is rewritten in place, as PostgreSQL's log is, Linux can count 1 MiB although only 8 KiB reach the disk.
-- ` + "`strace`" + ` counts the fsyncs in a separate round. ` + "`strace`" + ` slows the nodes, so more saves share an fsync in that round.
-- If the package ` + "`postgresql`" + ` or ` + "`strace`" + ` is missing, the run skips the measurements that need it, and says so.
-`
+//
+//go:embed page.tmpl
+var page string
 
 func (r *report) page() string {
 	return strings.Replace(page, "%s", strings.TrimSpace(r.table()), 1)

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -21,8 +23,8 @@ import (
 type store interface {
 	// save returns when the state is as durable as the system makes it by default.
 	save(ctx context.Context, client int, agent string, state []byte) error
-	// load returns the size of the newest state. It must see every save that has returned.
-	load(ctx context.Context, client int, agent string) (int, error)
+	// load returns the newest state. It must see every save that has returned.
+	load(ctx context.Context, client int, agent string) ([]byte, error)
 	// saveBoth saves the states of two agents atomically.
 	saveBoth(ctx context.Context, client int, agents [2]string, state []byte) error
 	processes() []*localcluster.Process
@@ -34,33 +36,46 @@ type store interface {
 type system struct {
 	name, title string
 	start       func(ctx context.Context, o options, dir string) (store, error)
+	// works lists the prefixes of the workloads in which the system takes part.
+	works []string
 }
 
 func (s system) id() string { return s.name }
 
+// runs reports whether s takes part in a workload.
+func (s system) runs(work string) bool {
+	return slices.ContainsFunc(s.works, func(prefix string) bool { return strings.HasPrefix(work, prefix) })
+}
+
+var postgresWorks = []string{"save", "restore", "histories", "both", "transfer", "two-phase"}
+
 var allSystems = []system{
-	{"hawser", "Hawser", startHawser},
-	{"etcd", "etcd", startEtcd},
-	{"nats", "NATS JetStream", startNATS},
-	{"postgres", "PostgreSQL", startPostgres},
+	{"hawser", "Hawser", startHawser, names(allWorkloads)},
+	{"etcd", "etcd", startEtcd, []string{"save", "restore", "histories", "both", "transfer", "leader"}},
+	{"nats", "NATS JetStream", natsSetup{history: 1}.start, []string{"save", "restore", "histories", "leader"}},
+	{"nats-history", "NATS, history and TLS", natsSetup{history: maxNATSHistory, hasTLS: true}.start, []string{"save", "restore", "histories"}},
+	{"postgres", "PostgreSQL, 2 nodes", postgresSetup{nodes: 2}.start, postgresWorks},
+	{"postgres-3", "PostgreSQL, 3 nodes", postgresSetup{nodes: 3}.start, postgresWorks},
+	{"floor", "floor", startFloor, []string{"save"}},
 }
 
 // peers maps a first argument to the function that runs this program as a child process, such as a
 // node of another system.
-var peers = map[string]func(args []string) error{"etcd-node": serveEtcd, "nats-node": serveNATS, "floor": printFloor}
+var peers = map[string]func(args []string) error{"etcd-node": serveEtcd, "nats-node": serveNATS, "floor-node": serveFloor, "floor": printFloor}
 
 var (
 	// errMissing means that a system cannot run on this machine.
 	errMissing = errors.New("not installed")
 	// errUnsupported means that a system does not support a workload.
 	errUnsupported = errors.New("not supported by this system")
+	// errWrongResult means that the stored data does not match the acknowledged writes.
+	errWrongResult = errors.New("wrong result")
 )
 
 const (
 	startTimeout = 2 * time.Minute
 	stopTimeout  = 20 * time.Second
-	// nodes is the cluster size of every system except PostgreSQL, which has a primary and a
-	// standby.
+	// nodes is the cluster size of every system except PostgreSQL; see [postgresSetup].
 	nodes = 3
 	// clientsPerConnection is the number of clients that share a connection, as in "hawser bench".
 	clientsPerConnection = 64
@@ -109,7 +124,7 @@ func awaitStdin() {
 }
 
 // retry retries try until it succeeds or ctx is done, because a system needs a moment after it
-// starts.
+// starts. A wrong result is final.
 func retry(ctx context.Context, what string, try func(ctx context.Context) error) error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -117,8 +132,8 @@ func retry(ctx context.Context, what string, try func(ctx context.Context) error
 		once, cancel := context.WithTimeout(ctx, 5*time.Second)
 		err := try(once)
 		cancel()
-		if err == nil {
-			return nil
+		if err == nil || errors.Is(err, errWrongResult) {
+			return err
 		}
 		select {
 		case <-tick.C:

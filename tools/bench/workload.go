@@ -4,11 +4,14 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
@@ -21,15 +24,25 @@ type workload struct {
 	// client starts its next call when the previous one returns.
 	rate int
 	job  func(st store, clients int) job
+	// fault is the signal that a failover trial sends to the leader. Such a workload has no job.
+	fault syscall.Signal
 }
+
+func (w workload) isFailover() bool { return w.fault != 0 }
 
 func (w workload) id() string { return w.name }
 
 // job is a workload bound to one system. All clients call its functions concurrently, each with its
-// own index.
+// own index. The zero value means that the system does not support the workload.
 type job struct {
 	// prepare runs before the measurement starts. It may be nil.
 	prepare func(ctx context.Context, client int) error
+	// start runs once after prepare, and stop ends its background work, even if start has failed.
+	// Both may be nil.
+	start func(ctx context.Context) error
+	stop  func() error
+	// check verifies the stored data after the measurement.
+	check func(ctx context.Context, client int) error
 	// call makes the nth call of the given client to the system under test.
 	call func(ctx context.Context, client, n int) error
 	// calls is the number of calls per client, or 0 to run for the full duration.
@@ -39,16 +52,20 @@ type job struct {
 // The workloads that replay agent histories come last, because the background work that they cause
 // would be charged to the next workload.
 var allWorkloads = []workload{
-	{"save-1", "save 1 KiB, 1 client", 1, 0, saves},
-	{"save-9", "save 1 KiB, 9 clients", 9, 0, saves},
-	{"save-64", "save 1 KiB, 64 clients", 64, 0, saves},
-	{"save-256", "save 1 KiB, 256 clients", 256, 0, saves},
-	{"save-1024", "save 1 KiB, 1,024 clients", 1024, 0, saves},
-	{"save-open", "save 1 KiB, 1,000 begin each second", 1024, 1000, saves},
-	{"restore-64", "restore 1 KiB, 64 clients", 64, 0, restores},
-	{"both-16", "save 1 KiB of two agents together, 16 clients", 16, 0, pairs},
-	{"histories-9", "histories of 9 agents", 9, 0, histories},
-	{"histories-64", "histories of 64 agents", 64, 0, histories},
+	{name: "save-1", title: "save 1 KiB, 1 client", clients: 1, job: saves},
+	{name: "save-9", title: "save 1 KiB, 9 clients", clients: 9, job: saves},
+	{name: "save-64", title: "save 1 KiB, 64 clients", clients: 64, job: saves},
+	{name: "save-256", title: "save 1 KiB, 256 clients", clients: 256, job: saves},
+	{name: "save-1024", title: "save 1 KiB, 1,024 clients", clients: 1024, job: saves},
+	{name: "save-open", title: "save 1 KiB, 1,000 begin each second", clients: 1024, rate: 1000, job: saves},
+	{name: "restore-64", title: "restore 1 KiB, 64 clients", clients: 64, job: restores},
+	{name: "both-16", title: "save 1 KiB of two agents together, 16 clients", clients: 16, job: pairs},
+	{name: "transfer-16", title: "transfer in one transaction, 16 clients", clients: 16, job: transfers},
+	{name: "two-phase-16", title: "transfer by two-phase commit, 16 clients", clients: 16, job: twoPhaseTransfers},
+	{name: "histories-9", title: "histories of 9 agents", clients: 9, job: histories},
+	{name: "histories-64", title: "histories of 64 agents", clients: 64, job: histories},
+	{name: "leader-killed", title: "gap in writes when the leader is killed", fault: syscall.SIGKILL},
+	{name: "leader-frozen", title: "gap in writes when the leader is frozen", fault: syscall.SIGSTOP},
 }
 
 const stateSize = 1024
@@ -65,34 +82,79 @@ func states(clients int) func(client int) []byte {
 	}
 }
 
-func saves(st store, clients int) job {
-	state := states(clients)
-	save := func(ctx context.Context, client, _ int) error {
-		return st.save(ctx, client, fmt.Sprint("saves/", client), state(client))
+// checkState verifies the newest state of an agent.
+func checkState(ctx context.Context, st store, client int, agent string, want []byte) error {
+	got, err := st.load(ctx, client, agent)
+	if err == nil && !bytes.Equal(got, want) {
+		return fmt.Errorf("%w: the state of %s differs from its last acknowledged save", errWrongResult, agent)
 	}
-	return job{call: save}
+	return err
 }
 
-func restores(st store, clients int) job {
-	state := states(clients)
-	name := func(client int) string { return fmt.Sprint("restores/", client) }
+// stateFunc saves or checks a state of a client.
+type stateFunc func(ctx context.Context, client int, state []byte) error
+
+// randomSaves returns a job that saves random states, and checks the last state of each client.
+func randomSaves(clients int, save, check stateFunc) job {
+	next := states(clients)
+	saved := make([][]byte, clients)
 	return job{
-		prepare: func(ctx context.Context, client int) error { return st.save(ctx, client, name(client), state(client)) },
 		call: func(ctx context.Context, client, _ int) error {
-			size, err := st.load(ctx, client, name(client))
-			if err == nil && size != stateSize {
-				err = fmt.Errorf("restored %d bytes of %d", size, stateSize)
+			saved[client] = nil
+			state := next(client)
+			if err := save(ctx, client, state); err != nil {
+				return err
 			}
-			return err
+			saved[client] = state
+			return nil
+		},
+		check: func(ctx context.Context, client int) error {
+			if saved[client] == nil { // the client made no save, or its last save failed and has an unknown outcome
+				return nil
+			}
+			return check(ctx, client, saved[client])
 		},
 	}
 }
 
+func saves(st store, clients int) job {
+	name := func(client int) string { return fmt.Sprint("saves/", client) }
+	save := func(ctx context.Context, client int, state []byte) error {
+		return st.save(ctx, client, name(client), state)
+	}
+	return randomSaves(clients, save, func(ctx context.Context, client int, state []byte) error {
+		return checkState(ctx, st, client, name(client), state)
+	})
+}
+
+func restores(st store, clients int) job {
+	next := states(clients)
+	saved := make([][]byte, clients)
+	name := func(client int) string { return fmt.Sprint("restores/", client) }
+	restore := func(ctx context.Context, client int) error {
+		return checkState(ctx, st, client, name(client), saved[client])
+	}
+	return job{
+		prepare: func(ctx context.Context, client int) error {
+			saved[client] = next(client)
+			return st.save(ctx, client, name(client), saved[client])
+		},
+		call:  func(ctx context.Context, client, _ int) error { return restore(ctx, client) },
+		check: restore,
+	}
+}
+
 func pairs(st store, clients int) job {
-	state := states(clients)
-	return job{call: func(ctx context.Context, client, _ int) error {
-		return st.saveBoth(ctx, client, [2]string{fmt.Sprint("pairs/", client, "/a"), fmt.Sprint("pairs/", client, "/b")}, state(client))
-	}}
+	agentsOf := func(client int) [2]string {
+		return [2]string{fmt.Sprint("pairs/", client, "/a"), fmt.Sprint("pairs/", client, "/b")}
+	}
+	save := func(ctx context.Context, client int, state []byte) error {
+		return st.saveBoth(ctx, client, agentsOf(client), state)
+	}
+	return randomSaves(clients, save, func(ctx context.Context, client int, state []byte) error {
+		agents := agentsOf(client)
+		return errors.Join(checkState(ctx, st, client, agents[0], state), checkState(ctx, st, client, agents[1], state))
+	})
 }
 
 const (
@@ -118,13 +180,20 @@ var madeHistories = sync.OnceValue(func() [][][]byte {
 func histories(st store, agents int) job {
 	made := madeHistories()
 	steps := min(stepsAtMost, historySaves/agents)
-	save := func(ctx context.Context, agent, n int) error {
+	name := func(agent int) string { return fmt.Sprintf("histories-%d/%d", agents, agent) }
+	state := func(agent, n int) []byte {
 		first := agent * 7 % (historySteps - steps)
-		return st.save(ctx, agent, fmt.Sprintf("histories-%d/%d", agents, agent), made[agent%historyCount][first+n])
+		return made[agent%historyCount][first+n]
+	}
+	save := func(ctx context.Context, agent, n int) error {
+		return st.save(ctx, agent, name(agent), state(agent, n))
 	}
 	return job{
 		prepare: func(ctx context.Context, agent int) error { return save(ctx, agent, 0) },
 		call:    func(ctx context.Context, agent, n int) error { return save(ctx, agent, n+1) },
 		calls:   steps - 1,
+		check: func(ctx context.Context, agent int) error {
+			return checkState(ctx, st, agent, name(agent), state(agent, steps-1))
+		},
 	}
 }
