@@ -19,6 +19,7 @@ from wait import until
 
 from hawserdb import Hawser
 from hawserdb.langgraph import HawserStore
+from hawserdb.langgraph.server._project.defaults import common_id
 
 COMMITS = sorted({"0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*/{ARCHIVE}"))})
 
@@ -125,6 +126,14 @@ def test_a_default_assistant_keeps_its_id(old):
     old.ada.runs.join(thread, started["run_id"])
     old.ada.threads.delete(thread)
     assert started["assistant_id"] == assistant_id
+
+
+def test_the_common_id_of_a_default_assistant_means_its_old_id(old):
+    [run] = old.responses[f"/threads/{old.ids['failed']}/runs"]
+    found = old.ada.threads.search(metadata={"assistant_id": common_id("chat")})
+    assert old.ids["failed"] in [each["thread_id"] for each in found]
+    started = old.ada.runs.create(None, common_id("chat"), input=say("by the common id"))
+    assert started["assistant_id"] == run["assistant_id"] != common_id("chat")
 
 
 def test_a_breakpoint_takes_its_approval(old):

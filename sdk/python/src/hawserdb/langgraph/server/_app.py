@@ -38,7 +38,7 @@ from ._graph.deferral import ignore_other_formats
 from ._graph.exits import catch_exits_of_tasks
 from ._project.loader import Project
 from ._resources.backend import Backend
-from ._startup import log_notes, record_project
+from ._startup import has_common_ids, log_notes, record_project
 from ._storage.retention import set_missing_policies
 from ._worker.sweeper import sweep
 from ._worker.worker import work
@@ -215,6 +215,7 @@ async def _lifespan(backend: Backend, local: LocalApp, worker: bool) -> AsyncIte
     _log_hidden_routes(backend.project)
     async with backend.hawser:
         await set_missing_policies(backend.hawser)
+        backend.project.assistants.shows_common_ids = await has_common_ids(backend.records)
         await record_project(backend.records, backend.project)
         async with (
             background(_run_until_drained(backend, worker)) as running,

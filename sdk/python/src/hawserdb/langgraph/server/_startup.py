@@ -11,14 +11,14 @@ import os
 import sys
 from typing import Any
 
-from ...errors import Fenced, OwnershipLost
+from ...errors import Conflict, Fenced, OwnershipLost
 from .._recovery import unless_full
 from ._common.log import log
 from ._project.config import AEGRA_FILE
 from ._project.imports import imports_of_other_servers
 from ._project.loader import Project
 from ._resources.state import OWN_TIMEOUT
-from ._storage.records import ServerRecords
+from ._storage.records import ASSISTANT_IDS, PREFIX, ServerRecords
 from .compat import handler_of, has_handlers
 
 RESOURCES = {  # the actions that return or change the data of a user
@@ -110,6 +110,28 @@ def _log_differences_from_aegra(project: Project) -> None:
         "but Hawser isolates them only through the filters of @auth.on handlers. %s",
         advice,
     )
+
+
+async def has_common_ids(records: ServerRecords) -> bool:
+    """Report whether the namespace shows the common ids of default assistants.
+
+    The first start in an unused namespace saves a mark, so call this before any other save. The
+    mark has its own agent, because release 0.5.0 overwrites ``server/project``.
+    """
+    # The listing comes first: if it has a record of a concurrent start, the mark exists too.
+    is_used = await _is_used(records)
+    mark: Any = records.agent(ASSISTANT_IDS)
+    if not is_used:
+        with unless_full(), contextlib.suppress(Conflict):
+            await mark.save({"common": True})
+    return bool((await mark.load(default={})).get("common"))
+
+
+async def _is_used(records: ServerRecords) -> bool:
+    async for info in records.hawser.agents(PREFIX):
+        if info.version:
+            return True
+    return False
 
 
 async def record_project(records: ServerRecords, project: Project) -> None:

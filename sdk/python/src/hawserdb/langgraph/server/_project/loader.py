@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import os
 import pathlib
-import uuid
 from collections.abc import Iterator
 from typing import Any
 
@@ -25,14 +24,12 @@ from ....errors import Invalid
 from ...saver import HawserSaver
 from ...store import HawserStore
 from .._access.auth import check_auth
-from .._schema.assistant import StoredAssistant
 from .config import CannotStart, Findings, read_config
+from .defaults import DefaultAssistants
 from .embedder import AsyncEmbedder, is_async
 from .factory import Factory
 from .imports import Importer, extend_path, load_environment
 
-ASSISTANTS = uuid.uuid5(uuid.NAMESPACE_URL, "https://github.com/hawserdb/hawser/assistants")
-EPOCH = "1970-01-01T00:00:00.000000+00:00"
 ENCRYPTION_KEY = "LANGGRAPH_AES_KEY"
 # The server replaces a graph's saver and store of these classes without a note.
 REPLACEABLE = (InMemorySaver, InMemoryStore, HawserSaver, HawserStore)
@@ -61,11 +58,9 @@ class Project:
         self.graphs: dict[str, Pregel[Any, Any, Any, Any] | Factory] = {}
         self.paths = {name: entry.path for name, entry in config.graphs.items()}
         """The path of each graph, as the file has it."""
-        self.assistants = {
-            name: assistant_of_graph(name, entry.description)
-            for name, entry in config.graphs.items()
-        }
-        """The default assistant of each graph, by the graph's name."""
+        self.assistants = DefaultAssistants(
+            {name: entry.description for name, entry in config.graphs.items()}
+        )
         self._importer = Importer(self.folder)
         self._keys_by_problem: dict[str, list[str]] = {}
         self._load()
@@ -170,26 +165,3 @@ class Project:
                     f"Hawser replaces the {type(own).__name__} of the graph {name!r}, "
                     "whose data is not visible"
                 )
-
-    def default_assistant(self, name: str) -> StoredAssistant | None:
-        """Return the default assistant with an id or with the name of its graph."""
-        if name in self.assistants:
-            return self.assistants[name]
-        with_id = (each for each in self.assistants.values() if each["assistant_id"] == name)
-        return next(with_id, None)
-
-
-def assistant_of_graph(name: str, description: str | None = None) -> StoredAssistant:
-    """Return the default assistant of a graph. Its id is the same in every process."""
-    return {
-        "assistant_id": str(uuid.uuid5(ASSISTANTS, name)),
-        "graph_id": name,
-        "name": name,
-        "description": description,
-        "config": {},
-        "context": {},
-        "metadata": {"created_by": "system"},
-        "version": 1,
-        "created_at": EPOCH,
-        "updated_at": EPOCH,
-    }

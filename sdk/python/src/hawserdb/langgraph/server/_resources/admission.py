@@ -17,7 +17,6 @@ from .._common.wire import Fields, Json, checked, exact, listed, new_id, pick
 from .._graph.changes import GraphChanged
 from .._graph.lifecycle import LIFECYCLE, check_lifecycle
 from .._project.headers import merge_headers, split_headers
-from .._project.loader import assistant_of_graph
 from .._schema.assistant import StoredAssistant
 from .._schema.cron import StoredCron
 from .._schema.run import (
@@ -267,7 +266,8 @@ class Admission:
         if not self._cron:
             return await assistants.for_run(self._backend, self._caller, self._options)
         _, cron = self._cron
-        default = assistant_of_graph(cron.get("graph_id", self._options["assistant_id"]))
+        graph = cron.get("graph_id", self._options["assistant_id"])
+        default = self._backend.project.assistants.of_graph(graph)
         if default["assistant_id"] == cron["assistant_id"]:
             return default
         assistant = await assistants.for_run(self._backend, self._caller, self._options)

@@ -35,6 +35,7 @@ from .._common.wire import (
     selection,
     unsupported,
 )
+from .._project.defaults import common_id, old_id
 from .._schema.assistant import AssistantVersion, StoredAssistant
 from .._storage.records import retried
 from .._storage.search import contains, count_of, matches, page_of
@@ -64,8 +65,27 @@ FOR_RUNS = ("graph_id", "config", "context")  # the settings that determine what
 MAX_VERSIONS = 1000
 
 
-def _id(backend: Backend, name: str) -> str:
-    if default := backend.project.default_assistant(name):
+async def find_default(backend: Backend, name: str) -> StoredAssistant | None:
+    """Return the default assistant that an id or the name of a graph means, or None."""
+    defaults = backend.project.assistants
+    default = defaults.find(name)
+    if not default or defaults.is_reserved(name):
+        return default
+    _, stored = await backend.records.find_assistant(name)
+    return None if stored else default
+
+
+async def equivalent_ids(backend: Backend, key: str) -> list[str]:
+    """Return all ids that mean the same assistant as an id, which searches treat alike."""
+    default = await find_default(backend, key)
+    if not default or key == default["graph_id"]:
+        return [key]
+    both = common_id(default["graph_id"]), old_id(default["graph_id"])
+    return [each for each in both if await find_default(backend, each)]
+
+
+async def _id(backend: Backend, name: str) -> str:
+    if default := await find_default(backend, name):
         return default["assistant_id"]
     try:
         return id_of(name, "assistant_id")
@@ -77,9 +97,9 @@ def _id(backend: Backend, name: str) -> str:
 
 
 async def _load(backend: Backend, caller: Caller, name: str) -> StoredAssistant:
-    key = _id(backend, name)
+    key = await _id(backend, name)
     allowed = await caller.authorize("assistants.read", {"assistant_id": key, "metadata": {}})
-    default = backend.project.default_assistant(key)
+    default = await find_default(backend, key)
     if default and allowed.allows(default):
         return default
     _, assistant = await backend.records.get_assistant(key, allowed)
@@ -94,7 +114,7 @@ async def for_run(backend: Backend, caller: Caller, options: Mapping[str, Any]) 
     if "assistant_id" not in options:
         raise HTTPException(422, "assistant_id is required")
     name = options["assistant_id"]
-    return backend.project.default_assistant(name) or await _load(backend, caller, name)
+    return await find_default(backend, name) or await _load(backend, caller, name)
 
 
 async def _in_path(call: ApiCall) -> StoredAssistant:
@@ -102,9 +122,9 @@ async def _in_path(call: ApiCall) -> StoredAssistant:
 
 
 async def _authorize_change(call: ApiCall, value: Json) -> tuple[str, AuthFilter]:
-    key = value["assistant_id"] = _id(call.backend, call.request.path_params["assistant_id"])
+    key = value["assistant_id"] = await _id(call.backend, call.request.path_params["assistant_id"])
     allowed = await call.authorize(value)
-    if call.backend.project.default_assistant(key):
+    if await find_default(call.backend, key):
         raise HTTPException(
             409, "the default assistant of a graph cannot be changed; create another assistant"
         )
@@ -153,7 +173,7 @@ async def create(call: ApiCall) -> Json:
 
     async def change() -> StoredAssistant:
         agent, existing = await call.records.find_assistant(key)
-        if existing or call.backend.project.default_assistant(key):
+        if existing or call.backend.project.assistants.is_reserved(key):
             if call.options.get("if_exists") != "do_nothing":
                 raise HTTPException(409, f"assistant {key} already exists")
             return await _load(call.backend, call.caller, key)
@@ -239,7 +259,7 @@ async def _scan(call: ApiCall) -> Iterator[StoredAssistant]:
     options = {"metadata": {}, **call.options}
     allowed = await call.authorize(options)
     stored = await call.records.scan("assistants", allowed, options)
-    all_defaults = call.backend.project.assistants.values()
+    all_defaults = call.backend.project.assistants
     defaults = (each for each in all_defaults if matches(each, allowed, options))
     name = call.options.get("name", "").casefold()
     return (each for each in itertools.chain(stored, defaults) if name in each["name"].casefold())

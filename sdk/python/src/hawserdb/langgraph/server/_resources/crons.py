@@ -143,6 +143,9 @@ async def _set_payload(call: ApiCall, cron: StoredCron, value: Json) -> None:
     config = checked(payload.get("config", {}), assistants.CONFIG, within="config")
     _replace_thread_tags(cron, thread_tags(config))
     assistant = await assistants.for_run(call.backend, call.caller, payload)
+    if payload["assistant_id"] != assistant["graph_id"]:
+        # A process of 0.5.0 knows only one of the ids of a default assistant.
+        payload["assistant_id"] = assistant["assistant_id"]
     cron["metadata"] = metadata
     cron["payload"] = payload
     cron["assistant_id"] = assistant["assistant_id"]
@@ -246,12 +249,18 @@ async def delete(call: ApiCall) -> None:
 
 async def _scan(call: ApiCall) -> Iterator[StoredCron]:
     options = {"metadata": {}, **call.options}
-    if default := call.backend.project.default_assistant(call.options.get("assistant_id", "")):
+    if default := await assistants.find_default(call.backend, call.options.get("assistant_id", "")):
         options["assistant_id"] = default["assistant_id"]
     for name in ("assistant_id", "thread_id"):
         if name in options:
             options[name] = id_of(options[name], name)
-    return await call.records.scan("crons", await call.authorize(options), plain(options))
+    allowed = await call.authorize(options)
+    conditions = plain(options)
+    if "assistant_id" not in conditions:
+        return await call.records.scan("crons", allowed, conditions)
+    ids = await assistants.equivalent_ids(call.backend, conditions.pop("assistant_id"))
+    crons = await call.records.scan("crons", allowed, conditions)
+    return (cron for cron in crons if cron["assistant_id"] in ids)
 
 
 async def search(call: ApiCall) -> list[Json]:

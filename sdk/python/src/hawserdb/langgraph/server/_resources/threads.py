@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import heapq
 from collections.abc import Iterator, Mapping, Sequence
 from typing import cast
 
@@ -34,6 +35,7 @@ from .._schema.thread import StoredThread, ThreadOverrides, ThreadStatus, has_gr
 from .._storage.records import retried, thread_due
 from .._storage.search import count_of, is_visible, matches, page_of
 from . import restored
+from .assistants import equivalent_ids
 from .backend import ApiCall, Backend
 from .forks import inherit_from_origins
 from .state import OWN_TIMEOUT, own_idle, snapshot, snapshots, status_of
@@ -250,15 +252,29 @@ async def _with_ids(call: ApiCall, allowed: AuthFilter, options: Json) -> Iterat
     return iter(sorted(found, key=lambda thread: thread["updated_at"], reverse=True))
 
 
+async def _matching(call: ApiCall, allowed: AuthFilter, options: Json) -> Iterator[StoredThread]:
+    if "ids" in options:
+        return await _with_ids(call, allowed, options)
+    return await call.records.scan("threads", allowed, options)
+
+
+async def _scan(call: ApiCall, options: Json) -> Iterator[StoredThread]:
+    """Authorize a search, and return its threads, last updated first."""
+    allowed = await call.authorize(options)
+    metadata = options.get("metadata", {})
+    if not isinstance(metadata.get("assistant_id"), str):
+        return await _matching(call, allowed, options)
+    scans = [
+        await _matching(call, allowed, {**options, "metadata": {**metadata, "assistant_id": each}})
+        for each in await equivalent_ids(call.backend, metadata["assistant_id"])
+    ]
+    return heapq.merge(*scans, key=lambda thread: thread["updated_at"], reverse=True)
+
+
 async def search(call: ApiCall) -> ListResponse:
     """Return a page of threads."""
     options = {"metadata": {}, **call.options}
-    allowed = await call.authorize(options)
-    if "ids" in options:
-        found = await _with_ids(call, allowed, options)
-    else:
-        found = await call.records.scan("threads", allowed, options)
-    page = await page_of(found, options)
+    page = await page_of(await _scan(call, options), options)
     with_state = [thread for thread in page if await _shows_state(call, thread)]
     states = await snapshots(call.backend, with_state, call.caller)
     return ListResponse(
@@ -269,8 +285,7 @@ async def search(call: ApiCall) -> ListResponse:
 async def count(call: ApiCall) -> int:
     """Count threads."""
     options = {"metadata": {}, **call.options}
-    allowed = await call.authorize(options)
-    return await count_of(await call.records.scan("threads", allowed, options))
+    return await count_of(await _scan(call, options))
 
 
 def _copied_fields(source: StoredThread, status: ThreadStatus) -> ThreadOverrides:

@@ -50,6 +50,7 @@ T = TypeVar("T")
 PREFIX = "server"
 LISTED = "listed:"  # with the kind, the tag of each record that a search can return
 DUE = "due"  # the tag of a timer, and the folder of the timers' agents
+ASSISTANT_IDS = "assistant-ids"  # the agent that marks a namespace with the common ids
 STATELESS = "stateless"  # the tag of the temporary thread of a stateless run
 IDLE = "stateless:idle"  # the additional tag of such a thread without an open run
 # With the status, the tag of such a thread for the console. A search by status must not find it.

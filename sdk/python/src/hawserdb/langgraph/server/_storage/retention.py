@@ -16,12 +16,13 @@ from ....aio import AsyncHawser
 from ....errors import HawserError
 from .._common.log import log
 from .._common.wire import Json
-from .records import DUE, PREFIX
+from .records import ASSISTANT_IDS, DUE, PREFIX
 
 KEEP_LARGE = datetime.timedelta(hours=25)  # a stream keeps its events for 24 hours
 POLICIES: dict[str, Json] = {
     f"{PREFIX}/large": {"keep_within": KEEP_LARGE, "expire_after": KEEP_LARGE},
     **{f"{PREFIX}/{kind}": {"keep_last": 1} for kind in ("runs", "work", "crons", DUE)},
+    f"{PREFIX}/{ASSISTANT_IDS}": {"keep_last": 1},  # a wider policy must not let it expire
 }
 
 
