@@ -498,6 +498,14 @@ def test_sync_nodes_of_many_runs_execute_concurrently(sdk):
     assert [texts(sdk.runs.join(run["thread_id"], run["run_id"])) for run in runs] == [["hi"]] * 40
 
 
+def test_the_requests_of_an_older_sync_client(server, sdk, thread):
+    body = {"assistant_id": "chat", "input": say("a"), "raise_error": True}
+    assert texts(server.http.post(f"/threads/{thread}/runs/wait", json=body).json()) == turns("a")
+    [run] = sdk.runs.list(thread)
+    path = f"/threads/{thread}/runs/{run['run_id']}/join"
+    assert texts(server.http.request("GET", path, content="null").json()) == turns("a")
+
+
 def test_a_full_stream_fails_no_run(server, sdk, thread):
     *_, gap, last = sdk.runs.stream(
         thread, "flood", input=say("a"), stream_mode=["custom", "values"]

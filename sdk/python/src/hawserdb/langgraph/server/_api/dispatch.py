@@ -79,6 +79,8 @@ async def identify(backend: Backend, request: Request) -> tuple[Caller, object]:
         body = decode(await _body(request) or b"{}")
     except ValueError as error:
         body = error
+    if body is None:  # Python's sync client before 0.4.10 sends null instead of no body
+        body = {}
     offered = None if isinstance(body, ValueError) else body
     known = request.scope.get(CALLER) or request.scope.get(AUTHENTICATED)
     return known or await authenticate(backend.project.auth, request, offered), body

@@ -69,7 +69,7 @@ ROUTES = (
         THREAD + "/runs/wait",
         "threads.create_run",
         run_protocol.wait,
-        run_protocol.ATTACHED,
+        run_protocol.WAIT,
     ),
     Row("POST", THREAD + "/runs", "threads.create_run", run_protocol.create, admission.CREATE),
     Row(
@@ -102,7 +102,7 @@ ROUTES = (
     Row("POST", RUN + "/cancel", "threads.update", run_protocol.cancel, run_protocol.CANCEL),
     Row("DELETE", RUN, "threads.delete", runs.delete),
     Row("POST", "/runs/stream", "threads.create_run", run_protocol.stream, run_protocol.ATTACHED),
-    Row("POST", "/runs/wait", "threads.create_run", run_protocol.wait, run_protocol.ATTACHED),
+    Row("POST", "/runs/wait", "threads.create_run", run_protocol.wait, run_protocol.WAIT),
     Row("POST", "/runs", "threads.create_run", run_protocol.create, admission.CREATE),
     Row(
         "GET",

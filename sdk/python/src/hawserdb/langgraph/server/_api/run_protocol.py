@@ -26,6 +26,8 @@ from .._storage.events import END, GAP, START, UNTRACKED, RunEvent, gap, is_take
 from .._worker.run_parts import COMMAND
 
 ATTACHED: Fields = {**CREATE, "on_disconnect": {"cancel", "continue"}}
+# Python's sync client before 0.4.10 sends raise_error. A failed run's result always has its error.
+WAIT: Fields = {**ATTACHED, "raise_error": bool}
 JOIN: Fields = {"cancel_on_disconnect": bool}
 # The React hook sends checkpoint_id as a hint that earlier events are needless. The protocol
 # permits a complete replay.

@@ -226,7 +226,7 @@ async def update(call: ApiCall) -> Json:
 
     async def change() -> Json:
         agent, cron = await call.records.get_cron(call.id("cron_id"), allowed)
-        if "end_time" in body:
+        if body and "end_time" in body:
             cron["end_time"] = body["end_time"]
         is_creator = _is_creator(call, cron)
         if is_creator:  # the user's fields may have changed
