@@ -17,6 +17,7 @@ from wheels import release_version
 PLACES = {
     "deploy/hawser/Chart.yaml": [r"^version: ", r'^appVersion: "'],
     "sdk/python/pyproject.toml": [r'^version = "', r"hawserdb-server=="],
+    "sdk/python/server/pyproject.toml": [r'^version = "'],
     "sdk/python/src/hawserdb/__init__.py": [r'^__version__ = "'],
     "*/package*.json": [
         r'"name": "(?:hawserdb|@hawserdb/[\w-]+|hawser-console)",\s+"version": "',

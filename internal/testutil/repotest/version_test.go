@@ -28,6 +28,7 @@ func TestVersion_SameInManifests(t *testing.T) {
 	for file, lines := range map[string][]string{
 		"deploy/hawser/Chart.yaml":            {"version: X.Y.Z\n", `appVersion: "X.Y.Z"`},
 		"sdk/python/pyproject.toml":           {`version = "X.Y.Z"`, `server = ["hawserdb-server==X.Y.Z"]`},
+		"sdk/python/server/pyproject.toml":    {`version = "X.Y.Z"`},
 		"sdk/python/src/hawserdb/__init__.py": {`__version__ = "X.Y.Z"`},
 	} {
 		for _, line := range lines {
