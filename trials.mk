@@ -97,11 +97,11 @@ projects: build ## serve public LangGraph projects through a kill and a SIGTERM;
 	PYTHONPATH=src PROJECTS_GIT='$(abspath $(PROJECTS_GIT))' HAWSER_BINARY='$(CURDIR)/bin/hawser' \
 		"$$tools/bin/python" tests/projects/run.py '$(CACHE)hawser-projects' $(ONLY)
 
-server-oldest: build ## test the LangGraph server with LangGraph 1.2
+server-oldest: build ## test the LangGraph server with the oldest releases that its extra allows
 	cd sdk/python && source ../../.ci/pythons && \
-	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" requirements-dev.txt tests/frameworks/requirements-langgraph-1.2.txt) && \
+	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" tests/frameworks/requirements-oldest.txt) && \
 	PYTHONPATH=src HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" -m pytest -p no:cacheprovider \
-		tests/frameworks/test_server_{api,factories,faults,results}.py
+		tests/test_cron.py tests/frameworks/test_server_{api,auth,deploys,factories,faults,projects,results,safety,webapp}.py
 
 # Runs Python for examples/clusters, whose tests use the harness of the benchmarks.
 CLUSTERS_PYTHON = source .ci/pythons && \

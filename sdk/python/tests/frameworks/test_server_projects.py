@@ -101,7 +101,7 @@ def test_an_untested_minor_release_of_langgraph_is_refused(monkeypatch):
         lambda name: "1.4.0" if name == "langgraph" else version(name),
     )
     assert CLEAR_ERROR.fullmatch(error := error_of_import(monkeypatch, "langgraph.server"))
-    assert "langgraph>=1.2.25,<1.4" in error
+    assert "langgraph>=1.2.21,<1.4" in error
 
 
 @pytest.mark.parametrize("name", ["langgraph.stream", "langgraph.runtime.RunControl"])

@@ -16,6 +16,7 @@ from collections.abc import Iterator, Mapping
 from types import CodeType
 
 from .._base.extra import UnsupportedRelease
+from .._base.installer import install_command
 
 log = logging.getLogger("hawserdb")
 
@@ -102,10 +103,8 @@ class Release:
             return None
 
     def _advice(self) -> str:
-        return (
-            "upgrade hawserdb, or install the tested release: "
-            f"pip install {self.distribution}=={self.tested}"
-        )
+        command = install_command(f"{self.distribution}=={self.tested}")
+        return f"upgrade hawserdb, or install the tested release: {command}"
 
     def _unsupported(self, problem: object) -> UnsupportedRelease:
         major, minor = _minor(self.tested)

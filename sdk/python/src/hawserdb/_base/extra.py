@@ -9,6 +9,8 @@ import contextlib
 import importlib.metadata
 from collections.abc import Iterator
 
+from .installer import checkout_advice
+
 
 class UnsupportedRelease(ImportError):
     """A library is installed, but lacks a part that an adapter needs.
@@ -28,10 +30,8 @@ def extra(name: str) -> Iterator[None]:
     except UnsupportedRelease:
         raise
     except ImportError as error:
-        error.msg = (
-            f"{error.msg}. This module requires {_requirements(name)}: "
-            f"pip install './sdk/python[{name}]' in a checkout of Hawser"
-        )
+        advice = checkout_advice(f"sdk/python[{name}]")
+        error.msg = f"{error.msg}. This module requires {_requirements(name)}: {advice}"
         raise
 
 

@@ -10,6 +10,7 @@ import os
 import shutil
 
 from .errors import HawserError
+from .installer import checkout_advice
 
 
 def find_program() -> str:
@@ -21,8 +22,7 @@ def find_program() -> str:
     if not path:
         raise HawserError(
             "the hawser program is not installed; "
-            "run `pip install ./sdk/python/server` in a checkout of Hawser, "
-            "or set $HAWSER_BINARY",
+            f"{checkout_advice('sdk/python/server')}, or set $HAWSER_BINARY",
             code="not_found",
         )
     return path

@@ -21,6 +21,7 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 
 from .._base.errors import HawserError, Invalid, NotFound, Unavailable
 from .._base.extra import extra
+from .._base.installer import install_command
 from ._migrate import Report, copy_threads, verify_threads
 from .compat import postgres_cursor
 from .saver import HawserSaver
@@ -241,10 +242,10 @@ def source(address: str) -> contextlib.AbstractContextManager[BaseCheckpointSave
     return sqlite(pathlib.Path(address))
 
 
-def missing(package: str) -> HawserError:
+def missing(*packages: str) -> HawserError:
     """Return the error for a package that is not installed."""
     return HawserError(
-        f"the source requires a package that is not installed: pip install {package}"
+        f"the source requires a package that is not installed: {install_command(*packages)}"
     )
 
 
@@ -270,7 +271,7 @@ def postgres(address: str) -> Iterator[BaseCheckpointSaver[Any]]:
         import psycopg
         from langgraph.checkpoint.postgres import PostgresSaver
     except ImportError:
-        raise missing("langgraph-checkpoint-postgres 'psycopg[binary]'") from None
+        raise missing("langgraph-checkpoint-postgres", "psycopg[binary]") from None
     try:
         with PostgresSaver.from_conn_string(address) as saver:
             with postgres_cursor(saver) as cursor:

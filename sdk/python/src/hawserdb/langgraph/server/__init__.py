@@ -6,6 +6,10 @@
 from ..._base.extra import extra
 
 with extra("langgraph-server"):
+    from .. import _requirements
+
+    _requirements.refuse_old_packages()
+
     from . import compat
 
     with compat.LANGGRAPH.checked({}):

@@ -112,6 +112,11 @@ class Importer:
         self._folder = folder
         self._failures: dict[str, str] = {}
 
+    @property
+    def has_failed(self) -> bool:
+        """Whether a module has raised an error at its import."""
+        return bool(self._failures)
+
     def load(self, path: str) -> Any:
         """Return the object at ``./file.py:name`` or ``module:name``.
 

@@ -21,6 +21,7 @@ from langgraph_sdk import Auth
 from starlette.applications import Starlette
 
 from ....errors import Invalid
+from ..._requirements import describe_conflicts
 from ...saver import HawserSaver
 from ...store import HawserStore
 from .._access.auth import check_auth
@@ -67,6 +68,8 @@ class Project:
         problems = [
             f"{', '.join(keys)}: {problem}" for problem, keys in self._keys_by_problem.items()
         ]
+        if self._importer.has_failed and (conflicts := describe_conflicts()):
+            problems.append(conflicts)
         if findings.obstacles or problems:
             raise CannotStart.of([*findings.obstacles, *problems])
 
