@@ -65,6 +65,9 @@ def configure_deer_flow(root: pathlib.Path) -> None:
     (root / "config.yaml").write_text(
         (root / "config.example.yaml").read_text().replace("\nmodels:\n", DEER_FLOW_MODEL)
     )
+    # uv cannot change the lock while the index lacks the package of this unused extra.
+    harness = root / "backend/packages/harness/pyproject.toml"
+    harness.write_text(harness.read_text().replace('["tenki-sandbox>=0.4.0"]', "[]"))
 
 
 PROJECTS = (

@@ -16,7 +16,6 @@ import contextlib
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -31,76 +30,23 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-import tomllib
-from catalog import PROJECTS, USER, Case, Project
+from catalog import PROJECTS, USER, Case
+from installation import Installation
 from mock_apis import Json, MockApis
 
 from hawserdb import testing
 
 HERE = Path(__file__).resolve().parent
-SDK = HERE.parents[1]
-UV = Path(sys.executable).with_name("uv")
-# The licence of LangGraph's own server forbids its use here, and no graph needs a notebook.
-NOT_INSTALLED = (
-    "langgraph-api",
-    "langgraph-runtime-inmem",
-    "langgraph-cli",
-    "jupyter",
-    "notebook",
-    "ipykernel",
-)
 TIMEOUT = 600  # seconds
 # Seconds; on a busy machine, a live process could lose a shorter claim, and repeat a call.
 TTL = "15"
 PERIOD = 1.0  # seconds between two checks
 
 
-def check_out(project: Project, target: Path) -> None:
-    shutil.rmtree(target, ignore_errors=True)
-    target.mkdir(parents=True)
-    with tempfile.TemporaryDirectory() as work:
-        if folder := os.environ.get("PROJECTS_GIT"):
-            git = ["git", "-C", Path(folder, project.name)]
-        else:
-            git = ["git", "-C", work]
-            subprocess.run([*git, "init", "-q", "--bare"], check=True)
-            subprocess.run(
-                [
-                    *git,
-                    "fetch",
-                    "-q",
-                    "--depth=1",
-                    f"https://github.com/{project.repository}",
-                    project.commit,
-                ],
-                check=True,
-            )
-        subprocess.run(
-            [*git, "archive", "-o", f"{work}/tree.tar", f"{project.commit}:{project.tree}"],
-            check=True,
-        )
-        subprocess.run(["tar", "-xf", f"{work}/tree.tar", "-C", target], check=True)
-    project.prepare(target)
-
-
-def install(project: Project, cache: Path) -> None:
-    """Install the newest releases that both the project and the server's extra allow."""
-    folder, env = cache / project.name, {**os.environ, "UV_CACHE_DIR": str(cache / "uv")}
-    check_out(project, folder / "source")
-    extra = tomllib.loads((SDK / "pyproject.toml").read_text())["project"]["optional-dependencies"][
-        "langgraph-server"
-    ]
-    (excludes := folder / "excludes.txt").write_text("\n".join(NOT_INSTALLED))
-    requirements = folder / "source" / project.requirements
-    subprocess.run(
-        [UV, "venv", "-q", "--allow-existing", "--python", sys.executable, folder / "env"],
-        env=env,
-        check=True,
-    )
-    options = ["--upgrade", "--python", folder / "env", "--excludes", excludes, "-r", requirements]
-    subprocess.run(
-        [UV, "pip", "install", "-q", *options, *extra], cwd=requirements.parent, env=env, check=True
-    )
+def kill_group(process: subprocess.Popen[bytes]) -> None:
+    """Kill a server. With ``uv run``, it is a child of the process."""
+    if process.poll() is None:
+        os.killpg(process.pid, signal.SIGKILL)
 
 
 class Trial(contextlib.ExitStack):
@@ -109,21 +55,20 @@ class Trial(contextlib.ExitStack):
     process: subprocess.Popen[bytes]
     url: str
 
-    def __init__(self, folder: Path, case: Case, node_url: str) -> None:
+    def __init__(self, installation: Installation, case: Case, node_url: str) -> None:
         super().__init__()
-        self.case, self.log, self._folder = (
-            case,
-            folder / "source" / case.folder / "hawser-server.log",
-            folder,
-        )
+        self.case = case
+        self.log = installation.source / case.folder / "hawser-server.log"
+        self._command = [*installation.serve_command(), "--port", "0", "--ttl", TTL]
         self.mock = self.enter_context(MockApis(case.tools, case.values))
         threading.Thread(target=self.mock.serve_forever, daemon=True).start()
         self.callback(self.mock.shutdown)
         self.callback(self.mock.release)
         self._env = {
-            "PATH": os.environ["PATH"],
+            **installation.variables,
+            "UV_OFFLINE": "1",
             "HOME": self.enter_context(tempfile.TemporaryDirectory()),
-            "PYTHONPATH": f"{SDK / 'src'}{os.pathsep}{HERE / 'stubs'}",
+            "PYTHONPATH": str(HERE / "stubs"),
             "HAWSER_URL": node_url,
             "HAWSER_NAMESPACE": f"project-{uuid.uuid4().hex[:8]}",
             **self.mock.environment(),
@@ -131,23 +76,17 @@ class Trial(contextlib.ExitStack):
         }
 
     def spawn(self, *flags: str) -> None:
-        command = [
-            self._folder / "env/bin/python",
-            "-m",
-            "hawserdb.langgraph",
-            "serve",
-            "--port",
-            "0",
-            "--ttl",
-            TTL,
-            *flags,
-        ]
         with self.log.open("w") as log:
-            folder = self._folder / "source" / self.case.folder
-            self.process = self.enter_context(
-                subprocess.Popen(command, cwd=folder, env=self._env, stdout=log, stderr=log)
+            process = subprocess.Popen(
+                [*self._command, *flags],
+                cwd=self.log.parent,
+                env=self._env,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
             )
-        self.callback(self.process.kill)
+        self.process = self.enter_context(process)
+        self.callback(kill_group, process)
 
     def start(self) -> None:
         self.spawn(*self.case.flags)
@@ -178,7 +117,7 @@ class Trial(contextlib.ExitStack):
         return json.loads(text) if status == 200 else text
 
     def kill(self) -> None:
-        self.process.kill()
+        kill_group(self.process)
         self.process.wait()
         self.mock.release()
         self.start()
@@ -268,16 +207,13 @@ class Trial(contextlib.ExitStack):
         return f"model calls: {calls}, repeated after kill -9: {repeated}"
 
 
-def serve(project: Project, cache: Path, node_url: str) -> bool:
+def serve(installation: Installation, node_url: str) -> bool:
     """Play the cases of an installed project, and report whether all have passed."""
-    folder, has_passed = cache / project.name, True
-    [release] = re.findall(
-        r"langgraph-([\d.]+)\.dist-info",
-        " ".join(map(str, folder.glob("env/lib/*/site-packages/langgraph-*"))),
-    )
+    project, has_passed = installation.project, True
+    setup = f"{installation.tool}, LangGraph {installation.release_of('langgraph')}"
     for case in project.cases:
-        title = f"{Path(project.name, case.folder)}, graph {case.graph}, LangGraph {release}"
-        with Trial(folder, case, node_url) as trial:
+        title = f"{Path(project.name, case.folder)}, graph {case.graph}, {setup}"
+        with Trial(installation, case, node_url) as trial:
             try:
                 print(f"ok    {title}: {trial.play()}", flush=True)
             except (AssertionError, OSError, subprocess.SubprocessError):
@@ -297,10 +233,11 @@ def main() -> None:
             f"the projects are {', '.join(project.name for project in PROJECTS)}"
         )
     projects = [project for project in PROJECTS if project.name in names or not names]
-    for project in projects:
-        install(project, cache)
+    installations = [Installation(project, cache) for project in projects]
+    for installation in installations:
+        installation.install()
     with testing.server() as node:
-        results = [serve(project, cache, node.url) for project in projects]
+        results = [serve(installation, node.url) for installation in installations]
     sys.exit(0 if all(results) else 1)
 
 
