@@ -46,7 +46,8 @@ from .compat import allow_subgraphs_without_checkpoints, connect_local_clients
 
 FOLDER = "langgraph.hawser"
 THREADS = 500  # for sync nodes and searches; asyncio's default allows only a few runs at a time
-LAST_EVENTS = 0.5  # seconds in which readers receive the last events of a drained worker
+# Seconds in which readers receive the last events of a drained worker, and busy clients move away.
+LAST_EVENTS = 0.5
 
 
 class _Route(Route):
@@ -248,8 +249,8 @@ async def _run_until_drained(backend: Backend, worker: bool) -> None:
             backend.store.start_ttl_sweeper()
             async with background(sweep(backend)):
                 await work(backend)
-            await asyncio.sleep(LAST_EVENTS)
         await backend.draining.wait()
+        await asyncio.sleep(LAST_EVENTS)
     except HawserError as error:
         log.error("the worker has stopped: %s", error)
     finally:

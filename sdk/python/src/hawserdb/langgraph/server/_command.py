@@ -29,6 +29,7 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from ..._base.program import find_program
 from ...errors import HawserError, Invalid
+from ._api.draining import closing_connections, hide_cut_streams
 from ._api.guard import is_loopback
 from ._api.try_page import page_address
 from ._app import FOLDER, create_app
@@ -100,6 +101,7 @@ class _Server(uvicorn.Server):
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Drain before the port closes, because a node may call the server."""
+        hide_cut_streams(self._backend.drained)
         self._backend.draining.set()
         logging.getLogger("uvicorn.error").info(
             "Shutting down after the current steps, within %g s", self._grace
@@ -275,7 +277,7 @@ def listen(
     backend: Backend = app.state.backend
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
     config = uvicorn.Config(
-        _with_fresh_contexts(app),
+        _with_fresh_contexts(closing_connections(app, backend.draining)),
         host,
         port,
         loop="auto" if uvloop else "asyncio",
