@@ -50,8 +50,11 @@ def go_build(program: Path, module: Path, package: str) -> Path:
     return program
 
 
-def write_agent(archive: Path) -> None:
-    """Write the image of saver.py, with the Python package and a copy of the running Python."""
+def copy_python(*others: Path) -> tuple[dict[str, Path], list[str]]:
+    """Return the files and the variables of an image with a copy of the running Python.
+
+    The files include the shared libraries that the binaries in `others` need.
+    """
     python, library = Path(sys.executable).resolve(), Path(sysconfig.get_path("stdlib"))
     modules = [
         file
@@ -59,17 +62,24 @@ def write_agent(archive: Path) -> None:
         if file.suffix in (".py", ".so")
         and UNUSED_MODULES.isdisjoint(file.relative_to(library).parts)
     ]
-    binaries = [python, *(file for file in modules if file.suffix == ".so")]
+    binaries = [python, *others, *(file for file in modules if file.suffix == ".so")]
     linked = subprocess.run(
         ["ldd", *binaries], stdout=subprocess.PIPE, text=True, check=True
     ).stdout
     shared = {Path(name) for name in re.findall(r"(/\S+) \(0x", linked)}
     files = {os.path.normpath(file): file for file in (*modules, *shared)}
+    files["/usr/bin/python"] = python
+    search_path = ":".join(sorted({os.path.normpath(file.parent) for file in shared}))
+    return files, [f"PYTHONHOME={sys.base_prefix}", f"LD_LIBRARY_PATH={search_path}"]
+
+
+def write_agent(archive: Path) -> None:
+    """Write the image of saver.py, with the Python package and a copy of the running Python."""
+    files, env = copy_python()
     source = CHECKOUT / "sdk/python/src"
     files |= {f"/app/{file.relative_to(source)}": file for file in source.rglob("*.py")}
-    files |= {"/usr/bin/python": python, "/app/saver.py": Path(__file__).with_name("saver.py")}
-    search_path = ":".join(sorted({os.path.normpath(file.parent) for file in shared}))
-    env = [f"PYTHONHOME={sys.base_prefix}", f"LD_LIBRARY_PATH={search_path}", "PYTHONPATH=/app"]
+    files["/app/saver.py"] = Path(__file__).with_name("saver.py")
+    env.append("PYTHONPATH=/app")
     write_image(archive, f"{REGISTRY}/crew:1", files, ["python", "-u", "/app/saver.py"], env)
 
 

@@ -38,6 +38,12 @@ def delete_namespace(shell: Shell) -> None:
     shell.run(f"kubectl delete namespace {NAMESPACE} --ignore-not-found")
 
 
+@pytest.fixture
+def results() -> list[str]:
+    """Return the lines of the summary."""
+    return RESULTS
+
+
 @pytest.fixture(scope="session")
 def built() -> Path:
     """Return the output directory of build.py."""

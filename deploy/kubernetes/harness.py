@@ -21,6 +21,13 @@ from build import CHECKOUT
 NAMESPACE = "agents"
 # No step needs more than a few minutes on an idle host.
 COMMAND_TIMEOUT, SETTLE_TIMEOUT = 1200, 300
+RESTRICTED = {
+    "runAsNonRoot": True,
+    "seccompProfile": {"type": "RuntimeDefault"},
+    "allowPrivilegeEscalation": False,
+    "capabilities": {"drop": ["ALL"]},
+}
+"""The security context that the test's namespace requires of a container."""
 
 Save = tuple[str, int, str]
 """The agent, the version number and the SHA-256 of the state."""
@@ -30,7 +37,7 @@ def manual(heading: str) -> list[str]:
     """Return the shell blocks below a heading of the Kubernetes pages."""
     pages = "\n".join(
         (CHECKOUT / "docs" / page).read_text()
-        for page in ("kubernetes.md", "kubernetes-operations.md")
+        for page in ("kubernetes.md", "kubernetes-operations.md", "langgraph-production.md")
     )
     (section,) = re.findall(
         rf"^## {re.escape(heading)}\n(.*?)(?=^## |\Z)", pages, re.MULTILINE | re.DOTALL

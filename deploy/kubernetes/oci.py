@@ -37,6 +37,9 @@ def write_image(
     files: Mapping[str, Path],
     entrypoint: Sequence[str],
     env: Sequence[str] = (),
+    *,
+    user: str = "65532:65532",
+    directory: str = "/",
 ) -> None:
     """Write an image for this host's architecture.
 
@@ -46,7 +49,12 @@ def write_image(
     config = {
         "os": "linux",
         "architecture": ARCHITECTURES[platform.machine()],
-        "config": {"Entrypoint": entrypoint, "User": "65532:65532", "Env": ["PATH=/usr/bin", *env]},
+        "config": {
+            "Entrypoint": entrypoint,
+            "User": user,
+            "WorkingDir": directory,
+            "Env": ["PATH=/usr/bin", *env],
+        },
         "rootfs": {"type": "layers", "diff_ids": ["sha256:" + hashlib.sha256(layer).hexdigest()]},
     }
     manifest = [{"Config": "config.json", "RepoTags": [tag], "Layers": ["layer.tar"]}]

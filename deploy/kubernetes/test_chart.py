@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from langgraph_images import EXAMPLE
 
 HERE = Path(__file__).parent
 CHART = HERE.parent / "hawser"
@@ -137,6 +138,22 @@ def test_resources_match_the_schemas_of_kubernetes(values, tmp_path):
 
 def test_example_agents_match_the_schemas_of_kubernetes():
     validate(HERE.parent / "agents.yaml")
+
+
+def test_langgraph_servers_match_the_schemas_of_kubernetes():
+    validate(EXAMPLE / "kubernetes.yaml")
+
+
+def test_langgraph_servers_are_not_killed_within_their_grace_period():
+    def seconds_to_exit(arguments):
+        return int(arguments[arguments.index("--grace") + 1]) + 15
+
+    spec = pod(next(yaml.safe_load_all((EXAMPLE / "kubernetes.yaml").read_text())))
+    (server,) = spec["containers"]
+    pause = server["lifecycle"]["preStop"]["sleep"]["seconds"]
+    assert spec["terminationGracePeriodSeconds"] >= pause + seconds_to_exit(server["args"])
+    service = yaml.safe_load((EXAMPLE / "compose.yaml").read_text())["x-server"]
+    assert int(service["stop_grace_period"].rstrip("s")) >= seconds_to_exit(service["command"])
 
 
 def test_reuse_values_from_0_2_0(tmp_path):

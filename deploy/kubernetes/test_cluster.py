@@ -12,7 +12,9 @@ import ssl
 
 import pytest
 from build import PREVIOUS_VERSION, REGISTRY
-from harness import NAMESPACE, Release, eventually, manual
+from harness import NAMESPACE, RESTRICTED, Release, Shell, eventually, manual
+from langgraph_images import EXAMPLE
+from servers import Servers, Users
 
 POD_NAMES = [f"hawser-{i}.hawser-nodes.{NAMESPACE}.svc" for i in range(3)]
 
@@ -88,6 +90,30 @@ def test_example(site, watched):
             numbers += ask(5).split()
         assert numbers == [str(n) for n in range(1, 86)]
         site.shell.run("kubectl delete -f deploy/agents.yaml")
+
+
+def test_langgraph(site, watched, results, tmp_path):
+    shell = Shell(tmp_path, {**site.shell.env, "HAWSER": str(site.shell.directory)})
+    servers, users = Servers(shell), Users(shell)
+    # With a long TTL, a pause of a busy host repeats no step.
+    manifests = (EXAMPLE / "kubernetes.yaml").read_text()
+    (tmp_path / "kubernetes.yaml").write_text(manifests.replace("args: [", "args: [--ttl=30, "))
+    _push, start = manual("Start in Kubernetes")
+    with watched():
+        shell.type(*manual("Set the secrets"), start)
+        users.start()
+        old_logs = servers.replace(*manual("Deploy in Kubernetes"))
+        results.append(f"{'test_langgraph users':<42}{users.finish()}")
+
+        assert list(servers.restarts().values()) == [0, 0]
+        for log in old_logs:
+            assert "Finished server process" in log
+        logs = "".join(old_logs + servers.logs())
+        assert not re.findall(".*(?:WARNING|ERROR).*", logs)
+        # The servers have executed each step of the long run once.
+        steps = sorted(int(step) for step in re.findall(r"^step (-?\d+)$", logs, re.MULTILINE))
+        assert steps == list(range(steps[0], steps[-1] + 1))
+        shell.run("kubectl delete -f kubernetes.yaml && kubectl delete pod users")
 
 
 def test_restart(site, watched):
@@ -183,10 +209,8 @@ def test_enlarge(site, watched):
 
 def test_backup(site, watched):
     shell, copy = site.shell, Release(site.shell, "copy")
-    security = {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
-    security |= {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
     overrides = json.dumps(
-        {"spec": {"containers": [{"name": "bucket", "securityContext": security}]}}
+        {"spec": {"containers": [{"name": "bucket", "securityContext": RESTRICTED}]}}
     )
     shell.run(
         f"kubectl run bucket --image {REGISTRY}/bucket:1 --port 9000 --expose --override-type "
