@@ -16,11 +16,14 @@ import (
 
 type activityRequest struct {
 	space
-	Status  string            `query:"status" enum:"running,waiting,failed,crashed,cancelled,done" doc:"only items with this status"`
-	Since   time.Time         `query:"since" doc:"only items that were active since this time, such as 2026-01-31T08:00:00Z"`
-	Limit   uint64            `query:"limit" doc:"maximum number of items per page, up to 100; default: 100"`
-	Page    activity.Position `query:"page" doc:"page token: the next field of the previous page"`
-	Preview bool              `query:"preview" doc:"if true, a first page may be a preview instead of waiting for the node to scan a large namespace"`
+	Status   string            `query:"status" enum:"running,waiting,failed,crashed,cancelled,done" doc:"only items with this status"`
+	Since    time.Time         `query:"since" doc:"only items that were active since this time, such as 2026-01-31T08:00:00Z"`
+	Until    time.Time         `query:"until" doc:"only items whose last activity is before this time"`
+	ID       string            `query:"id" doc:"only items whose id contains this text, ignoring case, or whose root agent has this name"`
+	Workflow string            `query:"workflow" doc:"only runs whose workflow's name contains this text, ignoring case, and threads of the LangGraph server whose graph's name does"`
+	Limit    uint64            `query:"limit" doc:"maximum number of items per page, up to 100; default: 100"`
+	Page     activity.Position `query:"page" doc:"page token: the next field of the previous page"`
+	Preview  bool              `query:"preview" doc:"if true, a first page may be a preview instead of waiting for the node to scan a large namespace"`
 }
 
 type activityAnswer struct {
@@ -41,7 +44,10 @@ type activityItem struct {
 }
 
 func (s *Server) listActivity(ctx context.Context, in *activityRequest) (*activityAnswer, error) {
-	q := activity.Query{Status: activity.Status(in.Status), Since: in.Since, After: in.Page, AllowPreview: in.Preview}
+	q := activity.Query{
+		Status: activity.Status(in.Status), Since: in.Since, Until: in.Until, ID: in.ID, Workflow: in.Workflow,
+		After: in.Page, AllowPreview: in.Preview,
+	}
 	if q.Status != "" && !slices.Contains(activity.Statuses, q.Status) {
 		return nil, invalid("status", "must be running, waiting, failed, crashed, cancelled or done")
 	}

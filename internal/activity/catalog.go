@@ -19,6 +19,7 @@ type head struct {
 	kind     Kind
 	root     string // as identify returns it
 	status   Status
+	workflow string // as recordedWorkflow returns it
 	activeAt time.Time
 	// latest is the newest activeAt of a root and its parts. It is valid only within catalog.entries.
 	latest time.Time
@@ -102,7 +103,7 @@ func (cat *catalog) set(name string, a hawser.Agent) {
 		delete(cat.heads, name)
 		return
 	}
-	h := &head{kind: kind, root: root, status: recordedStatus(kind, a), activeAt: a.Version.CreatedAt}
+	h := &head{kind: kind, root: root, status: recordedStatus(kind, a), workflow: recordedWorkflow(kind, a.Version), activeAt: a.Version.CreatedAt}
 	if order := a.Version.Order; kind == Server && order > 0 { // a save that only renews the tags keeps the order
 		h.activeAt = time.UnixMicro(int64(order)) //nolint:gosec // an order is below 2^53
 	}
@@ -129,8 +130,9 @@ func (cat *catalog) rootOf(h *head) *head {
 // entry holds the fields by which a conversation or a run is selected and sorted.
 type entry struct {
 	Position
-	kind   Kind
-	status Status
+	kind     Kind
+	status   Status
+	workflow string
 }
 
 // entries returns an entry for each conversation and run, in no order.
@@ -152,7 +154,7 @@ func (cat *catalog) entries() []entry {
 	}
 	found := make([]entry, len(roots))
 	for i, h := range roots {
-		found[i] = entry{Position{h.root, h.latest}, h.kind, h.status}
+		found[i] = entry{Position{h.root, h.latest}, h.kind, h.status, h.workflow}
 	}
 	return found
 }

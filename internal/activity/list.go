@@ -61,21 +61,18 @@ type Query struct {
 	Status Status
 	// Since excludes the items whose last activity is earlier.
 	Since time.Time
+	// Until excludes the items whose last activity is not earlier, unless it is zero.
+	Until time.Time
+	// ID is a part of the required id in any case, or the whole name of the root.
+	ID string
+	// Workflow is a part of the name of the required workflow or graph, in any case.
+	Workflow string
 	// After is the end of the previous page, or zero.
 	After Position
 	// Limit is the maximum number of items, and must be positive.
 	Limit int
 	// AllowPreview lets a first page return only the server's threads instead of waiting for a long scan.
 	AllowPreview bool
-}
-
-// mayMatch reports whether an entry matches, or may match once [Reader.StatusOf] has checked it.
-func (q Query) mayMatch(e entry) bool {
-	mayHaveCrashed := q.Status == Crashed && e.kind == LangGraph && e.status == Running
-	lacksTag := e.kind == Server && e.status == ""
-	hasStatus := q.Status == "" || q.Status == e.status || mayHaveCrashed || lacksTag
-	isAfter := q.After.Name == "" || e.compare(q.After) > 0
-	return hasStatus && isAfter && !e.ActiveAt.Before(q.Since)
 }
 
 // Item is a conversation or a run.
@@ -135,7 +132,14 @@ func (l *Lister) List(ctx context.Context, c *client.Client, q Query) (Page, err
 		if err != nil {
 			return Page{}, err
 		}
-		if exists && (q.Status == "" || q.Status == item.Status) {
+		if !exists {
+			continue
+		}
+		isMatch, err := r.matches(ctx, q, item)
+		if err != nil {
+			return Page{}, err
+		}
+		if isMatch {
 			page.Items = append(page.Items, item)
 		}
 	}
