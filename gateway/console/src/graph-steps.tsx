@@ -21,7 +21,7 @@ import {
   type Subgraph,
   subgraphsOf,
 } from "./graph-history";
-import { type Task, type ToolCall, tokensOf } from "./graph-tasks";
+import { type Snapshot, type Task, type ToolCall, tokensOf } from "./graph-tasks";
 import { useLoad } from "./hooks";
 import { parentOf } from "./kinds";
 import { href } from "./route";
@@ -114,13 +114,22 @@ function HowToRun({ agent, history: { newest } }: { agent: string; history: Grap
   if (id === undefined || !newest) return null;
   // Without the checkpoint's id, LangGraph would reuse the stored results instead of running the step again.
   const isReplay = newest.tasks.some(({ state }) => state === "done");
-  const config = JSON.stringify({ configurable: { thread_id: id, ...(isReplay && { checkpoint_id: newest.id }) } });
   return (
     <>
       <p>The fork has not finished a step yet. Run it from your program:</p>
-      <Commands lines={[newest.isPython ? `graph.invoke(None, ${config})` : `await graph.invoke(null, ${config})`]} />
+      <Commands lines={[callOf(id, newest, isReplay)]} />
     </>
   );
+}
+
+function callOf(thread: string, { id, isPython, served }: Snapshot, isReplay: boolean): string {
+  const quote = JSON.stringify;
+  if (served) {
+    const checkpoint = isReplay ? `, checkpoint_id=${quote(id)}` : "";
+    return `client.runs.wait(${quote(thread)}, ${quote(served.assistant)}${checkpoint}, if_not_exists="create")`;
+  }
+  const config = quote({ configurable: { thread_id: thread, ...(isReplay && { checkpoint_id: id }) } });
+  return isPython ? `graph.invoke(None, ${config})` : `await graph.invoke(null, ${config})`;
 }
 
 /** Shows the steps that a fork's original has taken since the fork's checkpoint. */
@@ -284,7 +293,7 @@ function TaskRow({
         </p>
       )}
       <div class="actions">
-        {thread && <ForkStep namespace={scope.namespace} points={[thread, ...below]} />}
+        {thread && <ForkStep namespace={scope.namespace} served={step.before.served} points={[thread, ...below]} />}
         <a
           href={href("agent", step.first.agent, {
             at: String(step.first.version),

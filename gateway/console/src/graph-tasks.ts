@@ -41,6 +41,20 @@ export interface Task {
   usage: { id: string; input: number; output: number }[];
 }
 
+/** The run of the LangGraph server that has saved a checkpoint. */
+export interface Served {
+  graph: string;
+  assistant: string;
+  /** Whether the project's `auth` has identified a user. */
+  hasUser: boolean;
+}
+
+async function loadServed(checkpoint: Checkpoint): Promise<Served | undefined> {
+  const [metadata] = await checkpoint.read(checkpoint.parts.filter(({ about }) => about[0] === "metadata"));
+  const { graph_id: graph, assistant_id: assistant, langgraph_auth_user_id: user } = Object(metadata);
+  return word(graph) && word(assistant) ? { graph, assistant, hasUser: Boolean(user) } : undefined;
+}
+
 /** The data of a checkpoint that its step needs. */
 export interface Snapshot {
   id: string;
@@ -49,6 +63,7 @@ export interface Snapshot {
   /** The namespace of the subgraph, or "" for the thread's own graph. */
   ns: string;
   isPython: boolean;
+  served: Served | undefined;
   /** The time in milliseconds at which the program created the checkpoint, or NaN if it is unknown. */
   time: number;
   /** The version of each channel. */
@@ -98,6 +113,7 @@ export async function loadSnapshot(checkpoint: Checkpoint): Promise<Snapshot> {
   return {
     id: word(head.id),
     parent: word(head.parent),
+    served: await loadServed(checkpoint),
     thread: word(head.thread),
     ns: word(head.ns),
     isPython: !own[0]?.kind.startsWith("json"),
