@@ -55,6 +55,19 @@ export function loadActivity(query: NonNullable<Call["query"]>, signal: AbortSig
   return fetchJSON<Activity>("activity", { query: { ...query, preview: true }, signal });
 }
 
+const maxRequests = 40; // for one page
+
+/** Loads up to `limit` items. A filter can shorten or empty the node's pages, so this continues with the next ones. */
+export async function loadMatches(query: NonNullable<Call["query"]>, limit: number, signal: AbortSignal): Promise<Activity> {
+  let found = await loadActivity({ ...query, limit }, signal);
+  for (let requests = 1; found.next && found.items.length < limit && requests < maxRequests; requests++) {
+    const more = await loadActivity({ ...query, limit, page: found.next }, signal);
+    if (found.items.length + more.items.length > limit) break;
+    found = { ...more, items: [...found.items, ...more.items] };
+  }
+  return found;
+}
+
 /** Returns a phrase such as "Four conversations and two runs", or "" if there are none. */
 export function countActivity({ conversations, runs, complete }: Activity): string {
   const counts = [conversations > 0 && count(conversations, "conversation"), runs > 0 && count(runs, "run")].filter(Boolean);

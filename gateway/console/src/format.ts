@@ -75,6 +75,11 @@ export function formatTime(at: string | number, now = Date.now()): string {
   return `${date.toLocaleDateString("en-GB", { day: "numeric", month: "short", year: "numeric" })}, ${time}`;
 }
 
+/** Formats a time for a datetime-local input, in the user's time zone. */
+export function localTime(at: number): string {
+  return new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+}
+
 /**
  * Escapes bidirectional control characters. An unterminated control character would reverse the
  * text that follows, even in other elements.

@@ -3,11 +3,12 @@
 
 // The list of conversations and runs, with the most recent activity first.
 
-import { countActivity, loadActivity, statuses } from "../activity";
+import { type Activity, countActivity, loadMatches } from "../activity";
+import { ActivityFilter, filtersIn } from "../activity-filter";
 import { ActivityTable } from "../activity-table";
 import { LoadNotice, Pending, useCanReadAll } from "../components";
 import { useLoad } from "../hooks";
-import { change, go, href, type Place } from "../route";
+import { change, href, type Place } from "../route";
 
 const pageSize = 25;
 const pollInterval = 2000; // min ms between loads
@@ -15,14 +16,16 @@ const pollInterval = 2000; // min ms between loads
 /** The "Conversations and runs" screen. */
 export function ActivityScreen({ place }: { place: Place }) {
   const { ns: namespace, page } = place.query;
-  const status = statuses.find((known) => known === place.query.status);
+  const filters = filtersIn(place.query);
+  const selection = JSON.stringify([filters, page]);
   const { data, error } = useLoad(
-    async (signal) => ({ ...(await loadActivity({ namespace, status, page, limit: pageSize }, signal)), status, page }),
-    [status, page],
+    async (signal) => ({ ...(await loadMatches({ namespace, ...filters, page }, pageSize, signal)), selection }),
+    [selection],
     pollInterval,
   );
   const canReadAll = useCanReadAll(namespace, "");
-  const isCurrent = data !== undefined && data.status === status && data.page === page;
+  const isCurrent = data !== undefined && data.selection === selection;
+  const isFiltered = Object.values(filters).some(Boolean);
   const toTop = () => {
     document.querySelector<HTMLElement>("h1")?.focus({ preventScroll: true });
     scrollTo(0, 0);
@@ -41,23 +44,10 @@ export function ActivityScreen({ place }: { place: Place }) {
       {data?.complete === false && !data.preview && (
         <p class="failure">This namespace has more than a million agents. The list covers only the first million by name.</p>
       )}
-      <form class="filter" onSubmit={(event) => event.preventDefault()}>
-        <label>
-          Status{" "}
-          <select
-            value={status ?? ""}
-            onChange={(event) => go(change(place, { status: event.currentTarget.value, page: undefined }), true)}
-          >
-            <option value="">any</option>
-            {statuses.map((name) => (
-              <option key={name}>{name}</option>
-            ))}
-          </select>
-        </label>
-      </form>
+      <ActivityFilter query={place.query} />
       {!isCurrent && !error && <Pending error={undefined} />}
       {isCurrent && data.items.length > 0 && <ActivityTable namespace={namespace} items={data.items} />}
-      {isCurrent && data.items.length === 0 && status && <p>Nothing on this page has the status “{status}”.</p>}
+      {isCurrent && data.items.length === 0 && isFiltered && <p>{describeNoMatch(data, Boolean(page))}</p>}
       <nav class="pages" aria-label="Pages">
         {page && (
           <a href={change(place, { page: undefined })} onClick={toTop}>
@@ -76,4 +66,11 @@ export function ActivityScreen({ place }: { place: Place }) {
       </p>
     </>
   );
+}
+
+/** Describes an empty page. It claims that nothing matches only if the whole list was searched. */
+function describeNoMatch({ next, complete }: Activity, isLaterPage: boolean): string {
+  if (next) return "Nothing has matched so far. “Older” continues the search.";
+  if (!complete) return "Nothing matches in the part that the node has searched.";
+  return isLaterPage ? "Nothing older matches these filters." : "Nothing matches these filters.";
 }

@@ -7,7 +7,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { isForbidden } from "../api";
 import { load } from "../audit";
 import { Commands, Failure, Find, Name, Pending } from "../components";
-import { capitalize, command, digits, formatTime, targetArgs, zone } from "../format";
+import { capitalize, command, digits, formatTime, localTime, targetArgs, zone } from "../format";
 import { useLoad } from "../hooks";
 import { around, close, incidents, lanes, lastTime, type Moment, markdown, matching, summarize } from "../moments";
 import { change, go, href, type Place } from "../route";
@@ -173,18 +173,13 @@ function Bound({ title, name, time, isFixed }: BoundProps) {
   const input = useRef<HTMLInputElement>(null);
   // While the screen is live, do not overwrite the user's input.
   useEffect(() => {
-    if (input.current && time) input.current.defaultValue = input.current.value = local(time);
+    if (input.current && time) input.current.defaultValue = input.current.value = localTime(time);
   }, [isFixed ? time : time !== undefined, isFixed]);
   return (
     <label>
       {title} <input ref={input} type="datetime-local" name={name} step="1" />
     </label>
   );
-}
-
-/** Formats a time for a datetime-local input, in the user's time zone. */
-function local(at: number): string {
-  return new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }
 
 /** Returns a permanent link to a history entry. */
