@@ -3,8 +3,9 @@
 
 // node build.mjs FOLDER: writes the files that browsers get. With --tests, writes the tests.
 
-import { copyFile, mkdir, readdir, rm } from "node:fs/promises";
+import { copyFile, mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { build } from "esbuild";
+import { licencesOf } from "./licences.mjs";
 
 const tests = process.argv.includes("--tests");
 const folder = process.argv.at(-1);
@@ -25,12 +26,14 @@ if (tests) {
   const entryPoints = (await readdir("test")).filter((name) => /\.(test|long|run)\.ts$/.test(name)).map((name) => `test/${name}`);
   await build({ ...common, entryPoints, platform: "node", target: "node20", packages: "external", sourcemap: "inline" });
 } else {
-  await build({
+  const { metafile } = await build({
     ...common,
     entryPoints: { console: "src/main.tsx" },
     target: ["chrome123", "firefox121", "safari17.5"],
     minify: true,
+    metafile: true,
   });
+  await writeFile(`${folder}/licences.txt`, await licencesOf("console.js", metafile));
   await build({
     ...common,
     entryPoints: { console: "src/style.css" },

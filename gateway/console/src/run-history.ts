@@ -80,11 +80,11 @@ async function loadStates(namespace: string | undefined, versions: readonly Vers
 }
 
 /**
- * Extends the first lane of each child to the child's own end, because `run.spawn` does not wait for
- * it. Returns these ends.
+ * Ends the lane of each child at the child's own end, because a parent may wait for it later, or
+ * never. Returns these ends.
  */
 async function addChildren(namespace: string | undefined, lanes: readonly Lane[], signal: AbortSignal): Promise<number[]> {
-  const starters = new Map(lanes.toReversed().flatMap((lane) => (lane.child ? [[lane.child, lane] as const] : [])));
+  const starters = new Map(lanes.flatMap((lane) => (lane.child ? [[lane.child, lane] as const] : [])));
   const [one] = starters.keys();
   if (!one) return [];
   const query = { namespace, prefix: parentOf(one), limit: maxVersions };
@@ -96,7 +96,7 @@ async function addChildren(namespace: string | undefined, lanes: readonly Lane[]
     const { run } = child.version.labels;
     const savedAt = Date.parse(child.version.created_at);
     span.outcome = run === "cancelled" ? "cancelled" : hasFailed(child.version) ? "failed" : undefined;
-    if (run === "done" || span.outcome) span.to = Math.max(span.to, savedAt);
+    if (run === "done" || span.outcome) span.to = Math.max(span.from, savedAt);
     else delete span.to;
     ends.push(savedAt);
   }

@@ -8,10 +8,13 @@ import type { Version } from "./api";
 import { type Fields, word } from "./decode";
 import { oldQuestionKind } from "./old-texts";
 import { errorOf, numberOf, recordsOf } from "./run-records";
-import { close, type Lane, type Schedule, type Span } from "./spans";
+import { close, type Lane, queueLanes, type Schedule, type Span } from "./spans";
 
 /** The max ms by which a worker delays the save of a first attempt's start. */
 const startDelay = 400;
+
+/** The min ms between the end of a sleep and the next save that count as time in the queue. */
+const minLateness = 1000;
 
 /** The fields of a record that determine its spans. */
 interface Phase {
@@ -35,6 +38,8 @@ export interface Snapshot {
   version: Version;
   /** The phases of steps and questions, by the id of their lane. */
   phases: Map<string, Phase>;
+  /** Whether a worker has ever executed the run. */
+  hasStarted: boolean;
 }
 
 const idle: Phase = {
@@ -97,17 +102,22 @@ export function snapshotOf(version: Version, run: unknown): Snapshot {
   for (const [text, record] of Object.entries(Object(Object(run).questions))) {
     phases.set(`asks ${text}`, { ...idle, kind: "question", hasEnded: "answer" in Object(record) });
   }
-  return { version, phases };
+  return { version, phases, hasStarted: "starts" in Object(run) || phases.size > 0 };
 }
 
 const timeOf = ({ version }: Snapshot) => Date.parse(version.created_at);
 
+function hasNewAnswer({ phases }: Snapshot, before: Snapshot | undefined): boolean {
+  return [...phases].some(
+    ([id, { kind, hasEnded }]) => kind === "question" && hasEnded && before?.phases.get(id)?.hasEnded === false,
+  );
+}
+
 /** Reports whether a person, and not a worker, has probably saved a version: a start, an answer, a rollback or a cancel. */
-function isExternal({ version, phases }: Snapshot, before: Snapshot | undefined): boolean {
-  const isAnswer = ([id, phase]: [string, Phase]) =>
-    phase.kind === "question" && phase.hasEnded && before?.phases.get(id)?.hasEnded === false;
+function isExternal(snapshot: Snapshot, before: Snapshot | undefined): boolean {
+  const { version } = snapshot;
   const isCancel = version.labels.run === "cancelled" || "cancelling" in version.labels;
-  return version.version === 1 || version.epoch === 0 || Boolean(version.origin) || isCancel || [...phases].some(isAnswer);
+  return version.version === 1 || version.epoch === 0 || Boolean(version.origin) || isCancel || hasNewAnswer(snapshot, before);
 }
 
 /**
@@ -149,7 +159,43 @@ export function scheduleOf(snapshots: readonly Snapshot[]): Schedule {
   });
   const sorted = [...lanes.values()].sort((a, b) => (a.spans[0] as Span).from - (b.spans[0] as Span).from);
   const times = snapshots.map(timeOf);
-  return { lanes: sorted, takeovers, from: times[0] ?? 0, to: times.at(-1) ?? 0 };
+  return {
+    lanes: [...queueLanes(queueSpans(snapshots)), ...joinChildren(sorted)],
+    takeovers,
+    from: times[0] ?? 0,
+    to: times.at(-1) ?? 0,
+  };
+}
+
+/** Returns the waits for a worker: after the start, after an answer, and after the end of a sleep. */
+function queueSpans(snapshots: readonly Snapshot[]): Span[] {
+  return snapshots.flatMap((snapshot, i): Span[] => {
+    const [before, next] = [snapshots[i - 1], snapshots[i + 1]];
+    const { run, wake } = snapshot.version.labels;
+    if (run === "sleeping" && next) {
+      const from = Math.max(1000 * Number(wake), timeOf(snapshot));
+      return timeOf(next) - from >= minLateness ? [{ kind: "queue", from, to: timeOf(next) }] : [];
+    }
+    const isSameClaim = snapshot.version.epoch === next?.version.epoch; // a worker has saved a default answer
+    const isAnswered = before?.version.labels.run === "waiting" && hasNewAnswer(snapshot, before) && !isSameClaim;
+    const isQueued = run === "open" && (!snapshot.hasStarted || isAnswered);
+    return isQueued ? [{ kind: "queue", from: timeOf(snapshot), ...(next && { to: timeOf(next) }) }] : [];
+  });
+}
+
+/** Gives each child one lane. `run.spawn` and the wait for its result have separate records. */
+function joinChildren(lanes: readonly Lane[]): Lane[] {
+  const joined = new Map<string, Lane>();
+  for (const lane of lanes) {
+    const first = joined.get(lane.child ?? lane.id);
+    if (!first) {
+      joined.set(lane.child ?? lane.id, lane);
+      continue;
+    }
+    const { from } = first.spans.pop() as Span;
+    first.spans.push(...lane.spans.map((span, i) => (i === 0 ? { ...span, from } : span)));
+  }
+  return [...joined.values()];
 }
 
 function isOpenAttempt(span: Span | undefined): boolean {

@@ -5,7 +5,7 @@
 
 /** A period in which a step makes one attempt, or waits. */
 export interface Span {
-  kind: "attempt" | "backoff" | "sleep" | "message" | "question" | "child";
+  kind: "attempt" | "backoff" | "sleep" | "message" | "question" | "child" | "queue";
   from: number;
   /** The end, or undefined while the span is open. */
   to?: number;
@@ -48,16 +48,20 @@ export function countAttempts({ spans, recorded = 0 }: Lane): number {
   return Math.max(recorded, spans.filter(({ kind }) => kind === "attempt").length);
 }
 
+/** Returns the lane of the periods in which a run waits for a worker, unless there are none. */
+export function queueLanes(spans: Span[]): Lane[] {
+  return spans.length > 0 ? [{ id: "queue", name: "In the queue", spans }] : [];
+}
+
 /** Ends the open span of a lane, if there is one. */
 export function close(lane: Lane, at: number, outcome?: Span["outcome"], error?: string): void {
   const span = lane.spans.at(-1);
   if (span && span.to === undefined) Object.assign(span, { to: Math.max(at, span.from), outcome, error });
 }
 
-/** Converts between times and positions from 0 to 1. */
+/** Converts times to positions from 0 to 1. */
 export interface Scale {
   positionOf: (time: number) => number;
-  timeAt: (position: number) => number;
   /** The periods without an attempt that are drawn shorter than they were. */
   folds: { from: number; to: number }[];
 }
@@ -86,7 +90,6 @@ export function scaleOf(lanes: readonly Lane[], from: number, to: number): Scale
   const positions = offsets.map((offset) => offset / (width || 1));
   return {
     positionOf: (time) => interpolate(times, positions, time),
-    timeAt: (position) => interpolate(positions, times, position),
     folds,
   };
 }

@@ -3,23 +3,22 @@
 
 // The steps of a durable run, from its state. The Python package writes that state (durable/steps.py).
 
-import { useState } from "preact/hooks";
 import type { Version } from "./api";
 import { Name } from "./components";
 import { word } from "./decode";
-import { capitalize, count, digits, duration, formatTime } from "./format";
+import { capitalize, count, duration, formatTime } from "./format";
 import { useNow } from "./hooks";
 import { href } from "./route";
 import { errorOf, hasFailed, numberOf, recordsOf } from "./run-records";
 import { laneId, recordedAttempts } from "./run-schedule";
-import { countAttempts, type Lane } from "./spans";
-import { RunAxis, useRunHistory } from "./time-axis";
-import { Value } from "./value";
+import type { Lane } from "./spans";
+import { type Row, RunAxis, useRunHistory } from "./time-axis";
+import { NamedValues } from "./value";
 
 const listed = 100;
 const lineLength = 300; // max characters of an error message that are shown
 
-/** A step as the table shows it. */
+/** The facts in a step's record. */
 export interface Step {
   key: string;
   state:
@@ -39,19 +38,17 @@ export interface Step {
   /** The last error. */
   error: string;
   result: unknown;
+  /** The agent of the child run. */
+  child: string | undefined;
 }
 
-/**
- * Returns the steps in a durable run's state, which may be malformed. Unfinished steps come first,
- * followed by the finished steps in the order in which they ended. The lanes of the time axis add the
- * attempts that a record omits.
- */
-export function stepsOf(run: unknown, lanes: readonly Lane[] = []): Step[] {
-  const onAxis = new Map(lanes.map((lane) => [lane.id, countAttempts(lane)]));
+/** Returns the steps in a durable run's state, which may be malformed. */
+export function stepsOf(run: unknown): Step[] {
   const isCancelled = "cancelled" in Object(run);
-  const steps = [...recordsOf(run)].map(([key, record]): Step => {
-    const attempts = Math.max(recordedAttempts(key, record), onAxis.get(laneId(key)) ?? 0);
-    const step = { key, attempts, error: "", result: record.result };
+  return [...recordsOf(run)].map(([key, record]): Step => {
+    const child = word(record.child) ? `runs/${record.child}` : undefined;
+    const isSpawn = child !== undefined && record.result === record.child; // its result is only the child's id
+    const step = { key, attempts: recordedAttempts(key, record), error: "", result: isSpawn ? undefined : record.result, child };
     if ("result" in record) return { ...step, state: "done" };
     if ("error" in record) return { ...step, state: "failed", error: errorOf(record) };
     if ("unkept" in record) return { ...step, state: "is in doubt", error: word(record.unkept) };
@@ -62,8 +59,33 @@ export function stepsOf(run: unknown, lanes: readonly Lane[] = []): Step[] {
     const state = "receives" in record ? "waits for a message" : numberOf(record.failures) > 0 ? "retries" : "sleeps";
     return { ...waiting, state, next: 1000 * numberOf(record.next) };
   });
-  const hasEnded = ({ state }: Step) => Number(state === "done" || state === "failed");
-  return steps.sort((a, b) => hasEnded(a) - hasEnded(b));
+}
+
+/** Returns the steps by their child or their lane. The wait for a child's result replaces the step that has spawned the child. */
+function byRow(steps: readonly Step[]): Map<string, Step> {
+  return new Map(steps.map((step) => [step.child ?? laneId(step.key), step]));
+}
+
+/** Returns one row for each step, child and question. The steps without a lane come first. */
+function rowsOf(steps: ReadonlyMap<string, Step>, lanes: readonly Lane[], isNewest: boolean): Row[] {
+  const timed = new Set(lanes.map((lane) => lane.child ?? lane.id));
+  const untimed = [...steps]
+    .filter(([id]) => !timed.has(id))
+    .map(([, { key, attempts, child }]): Lane => ({ id: laneId(key), name: key, spans: [], recorded: attempts, child }));
+  return [...untimed, ...lanes].map((lane) => {
+    const step = steps.get(lane.child ?? lane.id);
+    if (!step) return lane;
+    const remark = step.state !== "done" && <Remark step={step} isNewest={isNewest} />;
+    return { ...lane, remark, details: <NamedValues values={{ Result: step.result ?? undefined }} /> };
+  });
+}
+
+/** Returns the arguments of a run by their positions and names, or its only argument. */
+function inputOf(run: unknown): unknown {
+  const { input, keywords } = Object(run);
+  const positional: unknown[] = Array.isArray(input) ? input : [];
+  if (Object.keys(Object(keywords)).length > 0) return { ...positional, ...keywords };
+  return positional.length > 1 ? positional : positional[0];
 }
 
 const statuses = new Map([
@@ -82,13 +104,12 @@ interface Props {
   isNewest: boolean;
 }
 
-/** Shows a run's status, its time axis and its steps. Only the newest version shows a countdown. */
+/** Shows a run's status, input, result and steps. Only the newest version shows a countdown. */
 export function Steps({ namespace, version, run, isNewest }: Props) {
   const { labels } = version;
   const history = useRunHistory(namespace, version, isNewest);
-  const [limit, setLimit] = useState(listed);
-  const steps = stepsOf(run, history.data?.lanes);
-  const done = steps.filter(({ state }) => state === "done").length;
+  const steps = byRow(stepsOf(run));
+  const done = [...steps.values()].filter(({ state }) => state === "done").length;
   const questions = Object.entries(Object(Object(run).questions)).filter(([, asked]) => !("answer" in Object(asked)));
   return (
     <>
@@ -102,58 +123,23 @@ export function Steps({ namespace, version, run, isNewest }: Props) {
             Question: <Name>{question}</Name> {isNewest && <a href={href("waiting", "runs")}>Answer</a>}
           </p>
         ))}
-      <RunAxis history={history} isNewest={isNewest} />
-      {steps.length > 0 && (
-        <table class="steps">
-          <thead>
-            <tr>
-              <th scope="col">Step</th>
-              <th scope="col">Attempts</th>
-              <th scope="col">Status</th>
-            </tr>
-          </thead>
-          <tbody>
-            {steps.slice(0, limit).map((step) => (
-              <Row key={step.key} step={step} isNewest={isNewest} />
-            ))}
-          </tbody>
-        </table>
-      )}
-      {steps.length > limit && (
-        <button type="button" onClick={() => setLimit(limit + 5 * listed)}>
-          {digits(steps.length - limit)} more
-        </button>
-      )}
+      <NamedValues look="run-values" values={{ Input: inputOf(run), Result: Object(run).result }} />
+      <RunAxis history={history} rows={rowsOf(steps, history.data?.lanes ?? [], isNewest)} isNewest={isNewest} />
     </>
   );
 }
 
-function Row({ step: { key, state, attempts, next, error, result }, isNewest }: { step: Step; isNewest: boolean }) {
-  const [isOpen, setOpen] = useState(false);
+function Remark({ step: { state, next, error }, isNewest }: { step: Step; isNewest: boolean }) {
   return (
-    <tr>
-      <th scope="row">
-        <Name>{key}</Name>
-      </th>
-      <td>{attempts > 0 && digits(attempts)}</td>
-      <td>
-        {result === undefined || result === null ? (
-          <span class={error ? "needed" : ""}>{state}</span>
-        ) : (
-          <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
-            <summary>done</summary>
-            {isOpen && <Value value={result} />}
-          </details>
-        )}
+    <>
+      <span class={error ? "needed" : "muted"}>
+        {capitalize(state)}
         {next ? ` ${state === "retries" ? "at" : "until"} ${formatTime(next)}` : ""}
         {next && isNewest ? <Countdown until={next} /> : ""}
-        {error && (
-          <div class="muted">
-            <Name>{error.slice(0, lineLength)}</Name>
-          </div>
-        )}
-      </td>
-    </tr>
+        {error && ": "}
+      </span>
+      {error && <Name>{error.slice(0, lineLength)}</Name>}
+    </>
   );
 }
 

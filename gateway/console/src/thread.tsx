@@ -5,6 +5,7 @@
 
 import { useState } from "preact/hooks";
 import { type Agent, fetchJSON, path } from "./api";
+import { type Action, actionsOf } from "./approval";
 import { type Interrupt, loadThread, type Thread } from "./checkpoint";
 import { Commands, Name, Pending } from "./components";
 import { Fields, SubmitOperation, TextField } from "./forms";
@@ -126,36 +127,11 @@ function parse(text: string): unknown {
   }
 }
 
-// A tool call for which LangChain's approval middleware needs a decision.
-
-interface Action {
-  name: string;
-  args: object;
-  /** The decisions that the graph accepts for this tool call, such as "approve" or "reject". */
-  decisions: string[];
-}
-
 const decisions: Record<string, string> = {
   approve: "Approve",
   reject: "Reject",
   respond: "Respond instead of the tool",
 };
-
-/** Returns the tool calls in an approval request, or undefined for any other question. */
-function actionsOf(value: unknown): Action[] | undefined {
-  const fields = Object(value); // LangChain for JavaScript uses camel case
-  const [requests, configs] = [fields.action_requests ?? fields.actionRequests, fields.review_configs ?? fields.reviewConfigs];
-  if (!Array.isArray(requests) || !Array.isArray(configs) || requests.length === 0) return undefined;
-  return requests.map((request) => {
-    const config = configs.find((each) => (each?.action_name ?? each?.actionName) === request?.name);
-    const allowed: unknown[] = [config?.allowed_decisions ?? config?.allowedDecisions].flat();
-    return {
-      name: String(request?.name),
-      args: Object(request?.args),
-      decisions: Object.keys(decisions).filter((decision) => allowed.includes(decision)),
-    };
-  });
-}
 
 function Approval({ one, thread, actions, done }: FormProps & { actions: readonly Action[] }) {
   const [made, setMade] = useState<{ type: string; message?: string }[]>(actions.map(() => ({ type: "" })));
@@ -181,12 +157,19 @@ function Approval({ one, thread, actions, done }: FormProps & { actions: readonl
               </div>
             ))}
           </dl>
-          {allowed.map((type) => (
-            <label key={type}>
-              <input type="radio" name={`${one.agent} ${i}`} checked={made[i]?.type === type} onChange={() => set(i, { type })} />{" "}
-              {decisions[type]}
-            </label>
-          ))}
+          {Object.keys(decisions)
+            .filter((type) => allowed.includes(type))
+            .map((type) => (
+              <label key={type}>
+                <input
+                  type="radio"
+                  name={`${one.agent} ${i}`}
+                  checked={made[i]?.type === type}
+                  onChange={() => set(i, { type })}
+                />{" "}
+                {decisions[type]}
+              </label>
+            ))}
           {made[i]?.type && made[i]?.type !== "approve" && (
             <TextField
               label={made[i]?.type === "reject" ? "Reason, sent to the agent" : "Response"}

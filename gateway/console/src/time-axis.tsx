@@ -3,6 +3,7 @@
 
 // Draws the steps of a run on a time axis. Each lane opens to the same facts as text.
 
+import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Version } from "./api";
 import { AgentLink, Failure, Name, Pending } from "./components";
@@ -11,13 +12,13 @@ import { type Loaded, useLoad, useNow } from "./hooks";
 import { loadRunHistory, type RunHistory } from "./run-history";
 import type { Snapshot } from "./run-schedule";
 import { countAttempts, type Lane, type Scale, type Schedule, type Span, scaleOf } from "./spans";
+import { ticksOf } from "./ticks";
 
 const listed = 50; // lanes that are shown at first
 const firstBudget = 16_000_000; // bytes of states that are loaded without asking the user
 const maxBudget = 256_000_000;
 const childInterval = 5000; // ms between loads while a child runs; its saves cause no event on this screen
 const lineLength = 300; // max characters of an error
-const ticks = [0, 0.25, 0.5, 0.75, 1];
 
 const waits: Record<Exclude<Span["kind"], "attempt">, string> = {
   backoff: "Wait for a retry",
@@ -25,9 +26,27 @@ const waits: Record<Exclude<Span["kind"], "attempt">, string> = {
   message: "Wait for a message",
   question: "Wait for an answer",
   child: "Child run",
+  queue: "Wait for a worker",
+};
+
+const legend = {
+  attempt: "attempt",
+  "attempt failed": "failed",
+  "attempt lost": "interrupted",
+  sleep: "wait",
+  queue: "in the queue",
+  child: "child run",
 };
 
 const outcomes = { failed: "failed", lost: "was interrupted", cancelled: "was cancelled" };
+
+/** A row of the axis. It has no spans if its step precedes the loaded versions. */
+export interface Row extends Lane {
+  /** A line about a step that has not succeeded. Such a row is shown even if many rows precede it. */
+  remark?: ComponentChildren;
+  /** The content that follows the spans in the open row. */
+  details?: ComponentChildren;
+}
 
 /** The history of a run while it loads. `loadEarlier` is undefined if no more may be loaded. */
 interface LoadedHistory extends Omit<Loaded<RunHistory>, "reload"> {
@@ -60,19 +79,20 @@ export function useRunHistory(namespace: string | undefined, version: Version, i
 }
 
 /** Shows the time axis of a durable run. */
-export function RunAxis({ history: { data, error, loadEarlier }, isNewest }: { history: LoadedHistory; isNewest: boolean }) {
-  if (!data) return <Pending error={error} />;
+export function RunAxis({ history, rows, isNewest }: { history: LoadedHistory; rows: Row[]; isNewest: boolean }) {
+  const { data, error, loadEarlier } = history;
+  if (!data && !error) return <Pending error={error} />;
   return (
     <>
       <Failure error={error} />
-      <TimeAxis schedule={data} isLive={isNewest} />
-      {data.hasGaps && <p class="muted">Some versions are not available, so steps may be missing or appear longer.</p>}
-      {data.hasEarlier && (
+      <TimeAxis schedule={{ takeovers: [], from: 0, to: 0, ...data, lanes: rows }} isLive={isNewest} />
+      {data?.hasGaps && <p class="muted">Some versions are not available, so steps may lack their times or appear longer.</p>}
+      {data?.hasEarlier && (
         <p class="muted">
-          The axis omits the steps before {formatTime(data.from)}.{" "}
+          The axis omits the times before {formatTime(data.from)}.{" "}
           {loadEarlier && (
             <button type="button" onClick={loadEarlier}>
-              Load earlier steps
+              Load earlier times
             </button>
           )}
         </p>
@@ -82,42 +102,43 @@ export function RunAxis({ history: { data, error, loadEarlier }, isNewest }: { h
 }
 
 /** Shows a schedule. With `isLive`, its open spans extend to the current time. */
-export function TimeAxis({ schedule: { lanes, takeovers, from, to }, isLive }: { schedule: Schedule; isLive: boolean }) {
+export function TimeAxis({ schedule, isLive }: { schedule: Schedule & { lanes: Row[] }; isLive: boolean }) {
+  const { takeovers, from, to } = schedule;
+  const lanes: Row[] = schedule.lanes;
   const [limit, setLimit] = useState(listed);
   const now = useNow();
   if (lanes.length === 0) return null;
-  const hasOpenSpan = lanes.some(({ spans }) => spans.at(-1)?.to === undefined);
+  const hasOpenSpan = lanes.some(({ spans }) => spans.some((span) => span.to === undefined));
   const end = isLive && hasOpenSpan ? Math.max(to, now) : to;
   const scale = scaleOf(lanes, from, end);
+  const remarked = new Set(lanes.filter(({ remark }) => remark).slice(0, limit));
+  const shown = lanes.filter((lane, i) => i < limit || remarked.has(lane));
   return (
     <section class="axis" aria-label="Steps in time">
       <div class="ruler" aria-hidden="true">
-        <span>{formatTime(from)}</span>
+        <span>{from > 0 && formatTime(from)}</span>
         <span class="track">
-          {ticks.map((tick) => (
-            <span key={tick} style={{ left: percent(tick) }}>
-              {tick === 0 ? "0" : length(scale.timeAt(tick) - from)}
+          {ticksOf(scale, from, end).map(({ position, label }) => (
+            <span key={position} style={{ left: percent(position) }}>
+              {label}
             </span>
           ))}
         </span>
       </div>
-      {lanes.slice(0, limit).map((lane) => (
+      {shown.map((lane) => (
         <LaneView key={lane.id} lane={lane} scale={scale} end={end} takeovers={takeovers} />
       ))}
-      {lanes.length > limit && (
+      {lanes.length > shown.length && (
         <button type="button" onClick={() => setLimit(limit + 5 * listed)}>
-          {digits(lanes.length - limit)} later steps
+          {digits(lanes.length - shown.length)} more steps
         </button>
       )}
       <p class="key" aria-hidden="true">
-        <i class="attempt" /> attempt <i class="attempt failed" /> failed <i class="attempt lost" /> interrupted{" "}
-        <i class="sleep" /> wait <i class="child" /> child run
-        {scale.folds.length > 0 && (
-          <>
-            {" "}
-            <i class="fold" /> long wait, shortened
-          </>
-        )}
+        {Object.entries({ ...legend, ...(scale.folds.length > 0 && { fold: "long wait, shortened" }) }).map(([kind, text]) => (
+          <span key={kind}>
+            <i class={kind} /> {text}
+          </span>
+        ))}
       </p>
       {takeovers.slice(-listed).map(({ at, from: lost, by }) => (
         <p key={at} class="takeover-note">
@@ -129,34 +150,34 @@ export function TimeAxis({ schedule: { lanes, takeovers, from, to }, isLive }: {
 }
 
 interface LaneProps {
-  lane: Lane;
+  lane: Row;
   scale: Scale;
   end: number;
   takeovers: Schedule["takeovers"];
 }
 
 function LaneView({ lane, scale, end, takeovers }: LaneProps) {
-  const { name, spans, child } = lane;
+  const { name, spans, child, remark, details } = lane;
   const [isOpen, setOpen] = useState(false);
   const place = (from: number, to: number) => ({
     left: percent(scale.positionOf(from)),
     width: percent(scale.positionOf(to) - scale.positionOf(from)),
   });
-  const [first, last] = [spans[0], spans.at(-1)] as [Span, Span];
+  const last = spans.at(-1);
   const attempts = spans.filter(({ kind }) => kind === "attempt");
   const total = countAttempts(lane);
   const numberOf = (attempt: Span) => total - attempts.length + attempts.indexOf(attempt) + 1;
   const facts = [
-    length((last.to ?? end) - first.from),
+    last && length(durationOf(spans, end)),
     total > 1 && count(total, "attempt"),
-    last.to === undefined ? "so far" : last.outcome && outcomes[last.outcome],
+    last && (last.to === undefined ? "so far" : last.outcome && outcomes[last.outcome]),
   ];
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>
         <span class="step">
           <Name>{name}</Name>{" "}
-          <span class={last.outcome === "failed" ? "needed" : "muted"}>{facts.filter(Boolean).join(", ")}</span>
+          <span class={last?.outcome === "failed" ? "needed" : "muted"}>{facts.filter(Boolean).join(", ")}</span>
         </span>
         <span class="track" aria-hidden="true">
           {scale.folds.map((fold) => (
@@ -169,6 +190,7 @@ function LaneView({ lane, scale, end, takeovers }: LaneProps) {
             <i key={at} class="takeover" style={place(at, at)} />
           ))}
         </span>
+        {remark && <span class="remark">{remark}</span>}
       </summary>
       {isOpen && (
         <ul>
@@ -184,10 +206,18 @@ function LaneView({ lane, scale, end, takeovers }: LaneProps) {
               <SpanFacts span={span} end={end} />
             </li>
           ))}
+          {!last && <li>The loaded versions do not have the times of this step. {child && <AgentLink name={child} />}</li>}
         </ul>
       )}
+      {isOpen && details}
     </details>
   );
+}
+
+/** Returns the time from the first span to the end of the last one. For the queue, it adds the separate waits. */
+function durationOf(spans: readonly Span[], end: number): number {
+  if (spans[0]?.kind === "queue") return spans.reduce((sum, { from, to = end }) => sum + to - from, 0);
+  return (spans.at(-1)?.to ?? end) - (spans[0]?.from ?? end);
 }
 
 function SpanFacts({ span: { from, to, instance, outcome, error }, end }: { span: Span; end: number }) {

@@ -79,3 +79,37 @@ function Items({ value, depth }: { value: object; depth: number }) {
     </details>
   );
 }
+
+const maxLine = 200; // characters
+
+/** Returns the JSON of a small list or object, which is easier to read than its tree. */
+function oneLine(value: unknown): string | undefined {
+  let isPlain = typeof value === "object";
+  const text = JSON.stringify(
+    value,
+    (_, item) => {
+      isPlain &&= !(item instanceof Exact || item instanceof Undecoded);
+      return item;
+    },
+    1,
+  ).replace(/\n */g, " ");
+  return isPlain && text.length <= maxLine ? text : undefined;
+}
+
+/** Shows values beside their names. It omits undefined values. */
+export function NamedValues({ values, look = "" }: { values: Record<string, unknown>; look?: string }) {
+  const entries = Object.entries(values).filter(([, value]) => value !== undefined);
+  if (entries.length === 0) return null;
+  return (
+    <dl class={`fields ${look}`}>
+      {entries.map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>
+            <Value value={oneLine(value) ?? value} depth={1} />
+          </dd>
+        </div>
+      ))}
+    </dl>
+  );
+}

@@ -16,11 +16,11 @@ import { useLoad } from "./hooks";
 import { contentKind } from "./kinds";
 import type { Preview } from "./preview";
 import { change, href, type Place } from "./route";
+import { Speech } from "./speech";
 import { Steps } from "./steps";
-import { TimeAxis } from "./time-axis";
 import { Value } from "./value";
 import { hasSteps, type Reading, read } from "./version-data";
-import { workflowScheduleOf } from "./workflow-schedule";
+import { WorkflowRun } from "./workflow-run";
 
 const turnsShown = 30;
 const turnsBesideSteps = 10;
@@ -91,7 +91,7 @@ export function VersionView({ place, chosen, head, isFollowing, hold, actions }:
   const wantMore = (bytes: number) => setWanted({ number: version.version, asked, bytes: Math.min(maxLoad, bytes) });
   const kind = contentKind(version);
   const isNewest = isFollowing || number === head;
-  const tabs = hasSteps(version) ? { steps: kind === "langgraph" ? "Overview" : "Steps", ...views } : views;
+  const tabs = hasSteps(version) ? { steps: "Overview", ...views } : views;
   const metadata = (
     <>
       <div class="top">
@@ -162,14 +162,7 @@ function Body({ namespace, reading, isNewest, more }: BodyProps) {
   if (show === "conversation") return <Conversation reading={reading} limit={turnsShown} />;
   if (show === "steps" && preview.value !== undefined) {
     if (kind !== "workflow-sdk") return <Steps namespace={namespace} version={version} run={preview.value} isNewest={isNewest} />;
-    return (
-      <>
-        <p>
-          The run's status is <Name>{version.labels.status ?? "unknown"}</Name>.
-        </p>
-        <TimeAxis schedule={workflowScheduleOf(preview.value)} isLive={isNewest} />
-      </>
-    );
+    return <WorkflowRun version={version} events={preview.value} isNewest={isNewest} />;
   }
   if (show === "steps" && preview.loaded < version.size) {
     if (version.size > maxLoad)
@@ -204,9 +197,10 @@ function Facts({ version }: { version: Version }) {
           <>
             {" "}
             It was derived from{" "}
-            {version.derived_from.map((source) => (
+            {version.derived_from.map((source, i, all) => (
               <span key={`${source.agent}@${source.version}`}>
-                <Source of={source} />{" "}
+                <Source of={source} />
+                {i < all.length - 1 ? ", " : "."}
               </span>
             ))}
           </>
@@ -364,7 +358,7 @@ function Conversation({ reading: { preview, fresh }, limit }: { reading: Reading
               </h3>
               {turn.pieces.map((part, place) =>
                 part.kind === "text" ? (
-                  <p key={place}>{part.text}</p>
+                  <Speech key={place} who={turn.who} text={part.text} />
                 ) : (
                   <details key={place}>
                     <summary>

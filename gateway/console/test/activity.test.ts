@@ -174,7 +174,7 @@ test("a run's time axis", async () => {
   await visit("agent/runs/order-17");
   await page.getByText(/^worker-2 took over from worker-1 at/).waitFor();
   const names = await page.locator(".axis .step > bdi").allTextContents();
-  assert.deepEqual(names, ["reserve", "pay", "(sleep 1)", "(call invoice)", "ship"]);
+  assert.deepEqual(names, ["In the queue", "reserve", "pay", "(sleep 1)", "(call invoice)", "ship"]);
   assert.deepEqual(await linesOf("pay"), [
     "Attempt 1 on worker-1 failed after: TimeoutError: the bank does not respond",
     "Wait for a retry took",
@@ -183,8 +183,9 @@ test("a run's time axis", async () => {
     "Attempt 3 on worker-1 took",
   ]);
   assert.deepEqual(await linesOf("ship"), ["Attempt 1 on worker-1 was interrupted after", "Attempt 2 on worker-2 took"]);
-  const attempts = await page.locator(".steps tbody td:nth-child(2)").allTextContents();
-  assert.deepEqual(attempts, ["1", "3", "", "", "2"]);
+  await lane("pay").getByText("receipt 4711").waitFor();
+  assert.equal(await page.locator(".run-values").textContent(), "Resultparcel 17");
+  assert.equal(await page.getByText("reserve", { exact: true }).count(), 1);
   const bar = async (name: string) =>
     (await lane(name).locator("i:not(.takeover)").last().boundingBox()) ?? assert.fail(`${name} has no bar`);
   const [pay, sleep] = [await bar("pay"), await bar("(sleep 1)")];
@@ -210,7 +211,7 @@ test("a run's time axis", async () => {
   await visit("agent/runs/survey-3");
   await page.getByText("Twelve steps are done.").waitFor();
   await lane("ask 11").waitFor();
-  assert.deepEqual([await page.locator(".axis details").count(), await page.locator(".steps tbody tr").count()], [12, 12]);
+  assert.equal(await page.locator(".axis details", { hasText: "ask" }).count(), 12);
   assert.deepEqual(faults, []);
 });
 
@@ -222,6 +223,8 @@ test("the data of 0.4.0", async (t) => {
   await page.getByRole("row", { name: /^finished wrun_\w+ Workflow SDK done/ }).waitFor();
   await page.getByRole("link", { name: "retry", exact: true }).click();
   await lane("busy").locator("i.attempt.failed + i.backoff").waitFor();
+  await lane("In the queue").getByText("11.4 s").waitFor();
+  assert.equal(await page.locator(".run-values").textContent(), "Input[]");
 
   const folder = mkdtempSync(`${tmpdir()}/activity-`);
   t.after(() => rmSync(folder, { recursive: true, maxRetries: 10 })); // a folder's node exits when its folder is gone
@@ -300,6 +303,47 @@ test("the requests of a page", async () => {
   await page.keyboard.press("Enter");
   await page.getByRole("link", { name: "Newest" }).waitFor();
   assert.equal(new Set([...first, ...(await ids())]).size, 50);
+});
+
+// Claim: the filters find a run behind several pages of threads, and the address keeps them.
+test("the filters", async () => {
+  const headers = { "Hawser-Label": "run=done,workflow=v4:shop:order" };
+  await hawser.call("PUT", "state/runs/oldest", { query: { namespace: "filtered" }, headers });
+  await copyThreads(hawser, "filtered", 0, 60);
+  await visit("activity?ns=filtered");
+  await page.getByRole("heading", { name: "60 conversations and one run." }).waitFor();
+  await page.getByLabel("Workflow or served graph").fill("Order");
+  await expectRows("shop:order|Durable run|done|");
+  for (const [label, excluding, including] of [
+    ["Id", "newest", "lde"],
+    ["Last active since", "2999-01-01T00:00", "2001-01-01T00:00"],
+    ["Last active before", "2002-01-01T00:00", "2999-01-01T00:00"],
+  ] as const) {
+    await page.getByLabel(label).fill(excluding);
+    await page.getByText("Nothing matches these filters.").waitFor();
+    await page.getByLabel(label).fill(including);
+    await expectRows("shop:order|Durable run|done|");
+  }
+  await page.reload();
+  await expectRows("shop:order|Durable run|done|");
+  assert.equal(await page.getByLabel("Last active since").inputValue(), "2001-01-01T00:00");
+});
+
+// Claim: an agent's Markdown becomes elements, except for HTML, images and links to other schemes.
+test("Markdown", async () => {
+  const literal = `<b>b</b> ![i](${hawser.url}/i.png) [j](javascript:alert(1)) [d](data:text/html,d) [r](/v1) setup.py`;
+  const content = `# Title\n\n3. **bold** [link](${hawser.url}/a)\n\n~~~\n${"wide ".repeat(99)}\n~~~\n\n${literal}`;
+  const messages = [
+    { role: "user", content: "*mine*" },
+    { role: "assistant", content },
+  ];
+  await new Hawser({ url: hawser.url, namespace: "markdown" }).agent("chats/1").save({ messages });
+  await visit("item/chats/1?ns=markdown");
+  await page.locator(".markdown").getByText(literal).waitFor();
+  const tags = await page.locator(".markdown *").evaluateAll((all) => all.map(({ localName }) => localName));
+  assert.deepEqual(tags, ["h4", "ol", "li", "strong", "a", "pre", "p"]);
+  await assertFitsPhone();
+  assert.deepEqual(faults, []);
 });
 
 // Claim: a new conversation appears without a reload, and its text stays text.

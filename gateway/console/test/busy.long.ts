@@ -122,16 +122,19 @@ test("the steps of a run", async () => {
   const save = (steps: object, status: string) =>
     hawser.call("PUT", "state/runs/order", {
       headers: { "Hawser-Label": `run=${status}` },
-      body: body({ workflow: "shop:order", input: [], questions: {}, steps }),
+      body: body({ workflow: "shop:order", input: ["order 17"], questions: {}, steps }),
     });
   const pay = { result: "receipt 4711", failures: 1 };
   await save({ pay, ship: { failures: 3, last: "TimeoutError: no parcel", next: Date.now() / 1000 + 36_000 } }, "sleeping");
   const { page, faults } = await openConsole(browser, hawser.url, "#/agent/runs/order");
-  await page.getByRole("row", { name: /^ship 3 retries at .*, in 10 h TimeoutError: no parcel$/ }).waitFor();
+  await page
+    .locator(".axis summary", { hasText: /^ship .*three attempts.*Retries at .*, in 10 h: TimeoutError: no parcel$/ })
+    .waitFor();
+  await page.locator(".run-values").getByText("order 17").waitFor();
   await page.getByText("The run is sleeping. One step is done.").waitFor();
   await save({ pay, ship: { began: "a1", failures: 3 } }, "open");
-  await page.getByRole("row", { name: "ship 4 begun" }).waitFor();
-  await page.getByRole("row", { name: "pay 2" }).getByText("done").click();
+  await page.locator(".axis summary", { hasText: /^ship .*four attempts.*Begun$/ }).waitFor();
+  await page.locator(".axis summary", { hasText: "pay two attempts" }).click();
   await page.getByText("receipt 4711").waitFor();
   assert.deepEqual(faults, []);
 });
@@ -144,11 +147,11 @@ test("all kinds of steps", () => {
   };
   const describe = (run: unknown) => stepsOf(run).map(({ key, state, attempts, error }) => [key, state, attempts, error].join());
   assert.deepEqual(describe({ steps }), [
+    "failed,failed,1,ValueError: no",
     "(sleep 1),sleeps,0,",
     "odd,is in doubt,2,a socket cannot be kept",
-    "failed,failed,1,ValueError: no",
   ]);
-  assert.equal(describe({ steps, cancelled: "" })[0], "(sleep 1),was cancelled,0,");
+  assert.equal(describe({ steps, cancelled: "" })[1], "(sleep 1),was cancelled,0,");
   assert.deepEqual(describe(null), []);
 });
 

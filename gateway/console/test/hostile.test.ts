@@ -78,6 +78,7 @@ function harm(page: Page): Promise<string[]> {
   return page.evaluate(() => {
     const foreign = [...document.querySelectorAll("img, script, style, iframe, object, a[href]")].filter((element) => {
       const target = element.getAttribute("href") ?? element.getAttribute("src") ?? "";
+      if (element.matches('.markdown a[rel="noopener noreferrer"]')) return !/^https?:\/\//.test(target);
       return !/^(#\/.*|icon\.svg|console\.js|https:\/\/github\.com\/hawserdb\/.*)$/.test(target);
     });
     // A bidirectional override also reverses the text after its element.

@@ -56,7 +56,7 @@ try {
       ready: ".changes dt",
       colorScheme: "dark" as const,
     },
-    { name: "run", address: "#/item/runs/order-17", ready: ".axis li", viewport: { width: 1180, height: 1000 } },
+    { name: "run", address: "#/item/runs/order-17", ready: ".axis li", viewport: { width: 1180, height: 900 } },
     { name: "phone", address: "#/activity", ready: "text=Where is my order?", viewport: { width: 390, height: 780 } },
     { name: "waiting", address: "#/waiting", ready: ".operation label", viewport: { width: 1180, height: 1090 } },
     // This screenshot kills the leader. It precedes the threads, whose forks would add events to the timeline.
