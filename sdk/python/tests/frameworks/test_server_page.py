@@ -20,9 +20,11 @@ PASSED = PlainTextResponse("passed on")
 TITLE = "<title>Try a graph</title>"
 
 
-def request(address, own_app=None, *, method="GET", peer="127.0.0.1", is_public=False, **headers):
+def request(
+    address, own_app=None, *, method="GET", peer="127.0.0.1", is_public=False, app=PASSED, **headers
+):
     async def send():
-        transport = httpx.ASGITransport(TryPage(PASSED, own_app, is_public), client=(peer, 1))
+        transport = httpx.ASGITransport(TryPage(app, own_app, is_public), client=(peer, 1))
         async with httpx.AsyncClient(transport=transport, base_url="http://localhost") as client:
             return await client.request(method, address, headers=headers)
 
@@ -83,3 +85,16 @@ def test_another_machine_needs_the_flag(address, origin):
     assert refused.status_code == 403
     assert "--public-page" in refused.text
     assert request(address, is_public=True, **origin).status_code == 200
+
+
+@pytest.mark.parametrize("status", [401, 404])
+def test_the_root_leads_to_the_page_unless_the_project_serves_it(status):
+    refusal = PlainTextResponse("refused", status)
+    with_middleware = Starlette(middleware=[Middleware(GZipMiddleware)])
+    assert request("/", app=refusal).headers["location"] == "./try"
+    assert request("/", with_middleware, app=refusal).headers["location"] == "./ok?try"
+    assert request("/", with_middleware).text == "passed on"
+    for route in (Route("/", refusal), Mount("/", refusal)):
+        assert request("/", Starlette(routes=[route]), app=refusal).text == "refused"
+    assert request("/", app=refusal, peer="192.0.2.1").text == "refused"
+    assert request("/", app=refusal, method="POST").text == "refused"

@@ -16,9 +16,9 @@ import importlib.resources
 from starlette.applications import Starlette
 from starlette.datastructures import QueryParams
 from starlette.exceptions import HTTPException
-from starlette.responses import Response
+from starlette.responses import RedirectResponse, Response
 from starlette.routing import Host, Match
-from starlette.types import ASGIApp, Receive, Scope, Send
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from .._common.response import error_response
 from .dispatch import HEALTH, route_path
@@ -47,6 +47,7 @@ HEADERS = {
     "X-Content-Type-Options": "nosniff",
     "Cache-Control": "no-cache",
 }
+UNSERVED = (401, 403, 404)  # the statuses of a path without a route, with and without ``auth``
 ONLY_LOCAL = "the page for trying a graph is served only to localhost; see --public-page"
 
 
@@ -59,13 +60,18 @@ def _may_serve_path(own_app: Starlette | None) -> bool:
     """Report whether ``http.app`` may answer at the page's path. Middleware can answer anywhere."""
     if own_app is None:
         return False
-    if own_app.user_middleware or any(isinstance(route, Host) for route in own_app.routes):
+    # A router redirects the first path to the second.
+    return bool(own_app.user_middleware) or _has_route(own_app, PATH, f"{PATH}/")
+
+
+def _has_route(own_app: Starlette, *paths: str) -> bool:
+    if any(isinstance(route, Host) for route in own_app.routes):
         return True
     request = {"type": "http", "method": "GET", "root_path": "", "headers": [], "query_string": b""}
     return any(
         route.matches({**request, "path": path})[0] is not Match.NONE
         for route in own_app.routes
-        for path in (PATH, f"{PATH}/")  # a router redirects the first path to the second
+        for path in paths
     )
 
 
@@ -82,12 +88,37 @@ class TryPage:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Serve a file, or pass a request on."""
-        app = self._response(scope) if self._is_for_page(scope) else self._app
-        await app(scope, receive, send)
+        is_read = scope["type"] == "http" and scope["method"] in ("GET", "HEAD")
+        if is_read and self._is_for_page(scope):
+            await self._response(scope)(scope, receive, send)
+        elif is_read and self._is_for_free_root(scope):
+            await self._redirect_unless_served(scope, receive, send)
+        else:
+            await self._app(scope, receive, send)
+
+    def _is_for_free_root(self, scope: Scope) -> bool:
+        if route_path(scope) not in ("", "/") or not (self._is_public or is_local(scope)):
+            return False
+        return self._own_app is None or not _has_route(self._own_app, "/")
+
+    async def _redirect_unless_served(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Redirect to the page, unless the project's middleware or error handler answers."""
+        # The address is relative, because a proxy may have removed a prefix.
+        last_segment = scope["path"].rpartition("/")[2]
+        redirect = RedirectResponse(f"./{last_segment}".rstrip("/") + page_address(self._own_app))
+        is_unserved = False
+
+        async def send_if_served(message: Message) -> None:
+            nonlocal is_unserved
+            is_unserved = is_unserved or message.get("status") in UNSERVED
+            if not is_unserved:
+                await send(message)
+
+        await self._app(scope, receive, send_if_served)
+        if is_unserved:
+            await redirect(scope, receive, send)
 
     def _is_for_page(self, scope: Scope) -> bool:
-        if scope["type"] != "http" or scope["method"] not in ("GET", "HEAD"):
-            return False
         if route_path(scope) == HEALTH:
             return FILE in QueryParams(scope["query_string"])
         return route_path(scope) == PATH and not _may_serve_path(self._own_app)
