@@ -15,7 +15,12 @@ export function readAddress(): Address {
   return { graph: fields.get("graph") ?? "", thread: fields.get("thread") ?? "" };
 }
 
+/** Returns the link to an address. */
+export function linkTo({ graph, thread }: Address): string {
+  return `#${new URLSearchParams(thread ? { graph, thread } : { graph })}`;
+}
+
 /** Changes the address. It causes no `hashchange` event. */
-export function writeAddress({ graph, thread }: Address, method: "pushState" | "replaceState"): void {
-  history[method](null, "", `#${new URLSearchParams(thread ? { graph, thread } : { graph })}`);
+export function writeAddress(address: Address, method: "pushState" | "replaceState"): void {
+  history[method](null, "", linkTo(address));
 }

@@ -9,6 +9,9 @@ import { display } from "./json";
 const timeoutMs = 60_000;
 const retryDelayMs = 1000;
 
+/** The reason for which the page has not sent a request. */
+export class Declined extends Error {}
+
 /** Returns a client for the server that has served the page, also below a prefix. It retries nothing by itself. */
 export function connect(defaultHeaders: Record<string, string>): Client {
   const apiUrl = new URL(".", location.href).href;
@@ -22,7 +25,7 @@ export function statusOf(error: unknown): number | undefined {
 
 /** Reports whether the server or its cluster was unavailable. */
 export function isOutage(error: unknown): boolean {
-  return [undefined, 502, 503, 504].includes(statusOf(error));
+  return !(error instanceof Declined) && [undefined, 502, 503, 504].includes(statusOf(error));
 }
 
 /** Reports whether the project's `auth` has refused a request. A record outside of a filter gets 404. */
@@ -32,6 +35,7 @@ export function isRefusal(error: unknown): boolean {
 
 /** Returns the message for a failed request. */
 export function describe(error: unknown): string {
+  if (error instanceof Declined) return error.message;
   const status = statusOf(error);
   if (status === undefined) return "The server did not respond.";
   const remedy = status === 401 || status === 403 ? " Enter a token or a header under Settings." : "";

@@ -9,10 +9,12 @@ import { describe, isOutage, outlastOutage, statusOf } from "./api";
 import { byId, setText } from "./dom";
 import type { Drawing } from "./drawing";
 import { editor } from "./editor";
-import { isObject, templateOf } from "./json";
+import { arrivalOf } from "./history";
+import { isObject } from "./json";
 import { questionElement } from "./questions";
+import { optionalOf, templateOf, variantsOf } from "./schema";
 import { contextOf, loadSettings } from "./settings";
-import { emptyView, follow, type Start, startRun, type View } from "./thread";
+import { answering, checkUnchanged, continuing, emptyView, follow, type Start, type Stop, startRun, type View } from "./thread";
 import { showMessages } from "./transcript";
 
 export const reconnecting = "The server is unavailable. Reconnecting…";
@@ -48,14 +50,13 @@ export class Conversation {
 
   /** Shows the form for a graph's input, whose schema may be unknown, and loads the thread. */
   open(inputSchema: unknown): void {
-    const properties = isObject(inputSchema) ? inputSchema.properties : undefined;
+    const properties = variantsOf(inputSchema)[0]?.properties;
     const takesMessages = !isObject(inputSchema) || (isObject(properties) && "messages" in properties);
     const form = editor({
       label: takesMessages ? "Message" : "Input",
       button: "Send",
       fromText: takesMessages ? (content) => ({ messages: [{ role: "user", content }] }) : undefined,
-      prefersJson: false,
-      template: templateOf(inputSchema),
+      json: { template: templateOf(inputSchema) ?? {}, optional: optionalOf(inputSchema) },
       send: (input) => this.#start({ input }),
     });
     byId("composer").replaceChildren(form);
@@ -97,6 +98,21 @@ export class Conversation {
     });
   }
 
+  /** Starts a run that depends on the state that the tab shows, unless that state is out of date. */
+  async #startAt(plan: (stop: Stop) => Start | Promise<Start>): Promise<boolean> {
+    const { stop } = this.#view;
+    if (!stop || this.#isBusy()) return false;
+    return this.#send(async () => {
+      const start = await plan(stop);
+      await checkUnchanged(this.client, stop, this.signal);
+      await startRun(this.client, this.address.thread, this.address.graph, start, contextOf(loadSettings()));
+    });
+  }
+
+  #runAgain(index: number): void {
+    void this.#startAt(async ({ state }) => ({ checkpointId: await arrivalOf(this.client, state, index, this.signal) }));
+  }
+
   /** Makes a request that changes the thread, and then reads the thread. It never repeats the request, which may have arrived. */
   async #send(request: () => Promise<unknown>): Promise<boolean> {
     this.#isSending = true;
@@ -132,7 +148,7 @@ export class Conversation {
 
   #render(): void {
     const { progress, openRun, next, questions, failure } = this.#view;
-    showMessages(byId("messages"), progress.messages());
+    showMessages(byId("messages"), progress.messages(), (index) => this.#runAgain(index));
     setText(byId("values"), progress.otherValues);
     byId("state").hidden = !progress.otherValues;
     setText(byId("status"), this.#notice || statusText(this.#view));
@@ -143,21 +159,24 @@ export class Conversation {
     byId("composer").hidden = questions.length > 0 && !failure;
     this.#renderAction();
     this.#renderQuestions();
-    for (const button of document.querySelectorAll("main .primary")) button.ariaDisabled = String(this.#isBusy());
+    for (const button of document.querySelectorAll("main :is(.primary, .again, .decisions > *)"))
+      button.ariaDisabled = String(this.#isBusy());
     this.#restoreFocus();
   }
 
   #renderAction(): void {
-    const { openRun, next, questions, failure } = this.#view;
+    const { openRun, next, questions, failure, stop } = this.#view;
+    byId("ask-again").hidden = this.#isBusy() || !stop?.askedAt;
+    byId("ask-again").onclick = () => this.#startAt(({ askedAt }) => ({ checkpointId: askedAt }));
     const button = byId<HTMLButtonElement>("action");
-    const canContinue = next.length > 0 && (questions.length === 0 || failure !== "");
+    const canContinue = next.length > 0 && (questions.length === 0 || Boolean(stop?.askedAt));
     button.hidden = this.#notice !== "" || !(openRun || canContinue);
     if (openRun) {
       setText(button, "Stop");
       button.onclick = () => this.#send(() => this.client.runs.cancel(openRun.thread_id, openRun.run_id));
     } else {
       setText(button, failure ? "Retry" : "Continue");
-      button.onclick = () => this.#start({});
+      button.onclick = () => this.#startAt(continuing);
     }
   }
 
@@ -166,7 +185,8 @@ export class Conversation {
       const id = question.id ?? "";
       const key = JSON.stringify([id, question.value]);
       const shown =
-        this.#questions.get(key) ?? questionElement(question, (answer) => this.#start({ command: { resume: { [id]: answer } } }));
+        this.#questions.get(key) ??
+        questionElement(question, (answer) => this.#startAt((stop) => answering(stop, { [id]: answer })));
       this.#questions.set(key, shown);
       return shown;
     });
@@ -179,7 +199,10 @@ export class Conversation {
   #restoreFocus(): void {
     const focused = document.activeElement;
     const isLost = !focused || focused === document.body || focused.closest("[hidden]") !== null;
-    const field = document.querySelector<HTMLElement>("#questions textarea, #composer:not([hidden]) textarea");
+    // An approval gets the focus as a whole, so that a second Enter decides nothing.
+    const field = document.querySelector<HTMLElement>(
+      ".question > .editor textarea, .question:not(:has(> .editor)), #composer:not([hidden]) textarea",
+    );
     if (isLost && document.getSelection()?.type !== "Range") field?.focus();
   }
 }

@@ -33,3 +33,19 @@ export function shape(tag: string, attributes: Record<string, string | number>, 
 export function setText(target: HTMLElement, text: string): void {
   if (target.textContent !== text) target.textContent = text;
 }
+
+/** Returns a closed section with a summary. */
+export function folded(summary: string, ...children: Child[]): HTMLElement {
+  return element("details", {}, element("summary", {}, summary), ...children);
+}
+
+const maxUnfolded = { characters: 400, lines: 6 };
+
+/** Returns preformatted text. A long text is folded below its size and its beginning. */
+export function excerpt(text: string): HTMLElement {
+  const whole = element("pre", { dir: "auto" }, text);
+  if (text.length <= maxUnfolded.characters && text.split("\n").length <= maxUnfolded.lines) return whole;
+  const section = folded(`${text.length.toLocaleString("en")} characters · ${text.slice(0, 120)}`, whole);
+  section.className = "excerpt";
+  return section;
+}

@@ -31,13 +31,12 @@ export function parse(text: string): unknown {
   }
 }
 
-const emptyValues: Record<string, unknown> = { string: "", integer: 0, number: 0, boolean: false, array: [], object: {} };
-
-/** Returns a value to edit for a JSON schema. An object gets the properties that the schema requires. */
-export function templateOf(schema: unknown): unknown {
-  const emptyValue = (each: unknown) => (isObject(each) ? (emptyValues[String(each.type)] ?? null) : null);
-  if (!isObject(schema)) return {};
-  if (!isObject(schema.properties)) return emptyValue(schema) ?? {};
-  const required = Object.entries(schema.properties).filter(([name]) => itemsOf(schema.required).includes(name));
-  return Object.fromEntries(required.map(([name, property]) => [name, emptyValue(property)]));
+/** Returns the value that a typed answer means: the value of its JSON, also in Python's spelling, or else the text. */
+export function answerOf(text: string): unknown {
+  const trimmed = text.trim();
+  if (/^(true|false|null)$/i.test(trimmed)) return JSON.parse(trimmed.toLowerCase());
+  if (trimmed === "None") return null;
+  // Malformed JSON is an error, because a node would take the text {"approved": False} as a true value.
+  const isJson = /^([[{].*|"[^"]*"|-?(0|[1-9]\d*)(\.\d+)?)$/s.test(trimmed);
+  return isJson ? parse(trimmed) : text;
 }

@@ -10,6 +10,7 @@ import { Conversation, reconnecting } from "./conversation";
 import { byId, element, setText } from "./dom";
 import { Drawing } from "./drawing";
 import { headersOf, loadSettings, saveSettings } from "./settings";
+import { threadList } from "./thread-list";
 
 const maxGraphs = 1000;
 const graphList = byId<HTMLSelectElement>("graphs");
@@ -66,7 +67,8 @@ async function open(): Promise<void> {
   opened = new AbortController();
   const { signal } = opened;
   for (const id of ["drawing", "messages", "questions", "problem", "composer"]) byId(id).replaceChildren();
-  byId("state").hidden = byId("action").hidden = true;
+  byId("state").hidden = byId("action").hidden = byId("ask-again").hidden = true;
+  showThreads(false);
   setText(byId("status"), "Loading…");
   const client = connect(headersOf(loadSettings()));
   const persist = <T>(read: () => Promise<T>) => outlastOutage(read, signal, () => setText(byId("status"), reconnecting));
@@ -95,6 +97,12 @@ function openNew(graph: string): void {
   void open();
 }
 
+function showThreads(isShown: boolean): void {
+  byId("threads").hidden = !isShown;
+  byId("show-threads").ariaExpanded = String(isShown);
+  byId("threads").replaceChildren(isShown ? threadList(connect(headersOf(loadSettings())), readAddress(), opened.signal) : "");
+}
+
 function showSettings(isShown: boolean): void {
   byId("settings").hidden = !isShown;
   byId("show-settings").ariaExpanded = String(isShown);
@@ -115,6 +123,7 @@ byId("settings").onsubmit = (event) => {
   void open();
 };
 byId("show-settings").onclick = () => showSettings(Boolean(byId("settings").hidden));
+byId("show-threads").onclick = () => showThreads(Boolean(byId("threads").hidden));
 byId("chooser").onsubmit = (event) => event.preventDefault();
 byId("new").onclick = () => {
   byId("new").blur(); // the conversation then focuses its field

@@ -73,3 +73,8 @@ export function appended(message: Message, chunk: Message): Message {
   }
   return { ...message, text: message.text + chunk.text, calls };
 }
+
+/** Returns the messages in the values of a state. */
+export function messagesIn(values: unknown): Message[] {
+  return itemsOf(isObject(values) && values.messages).map(messageOf);
+}

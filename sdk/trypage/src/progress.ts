@@ -4,7 +4,7 @@
 // Combines a thread's saved state with the events of its open run.
 
 import { display, isObject, itemsOf } from "./json";
-import { appended, isChunk, type Message, messageOf } from "./messages";
+import { appended, isChunk, type Message, messageOf, messagesIn } from "./messages";
 
 /** The messages, the other values and the running nodes of a thread. */
 export class Progress {
@@ -47,8 +47,7 @@ export class Progress {
 
   /** Adds the messages in the state of an unfinished subgraph. Only ids distinguish them from its parent's messages. */
   addSubgraph(values: unknown): void {
-    const messages = itemsOf(isObject(values) && values.messages).map(messageOf);
-    for (const message of messages) if (message.id) this.#drafts.set(message.id, message);
+    for (const message of messagesIn(values)) if (message.id) this.#drafts.set(message.id, message);
   }
 
   /** Handles the end of a step, whose state determines which of the drafts count. */

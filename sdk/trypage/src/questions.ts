@@ -4,42 +4,38 @@
 // Shows a question of a graph, with a form for its answer.
 
 import type { Interrupt } from "@langchain/langgraph-sdk";
-import { element } from "./dom";
-import { editor } from "./editor";
-import { display, isObject, itemsOf, templateOf } from "./json";
-
-type Send = (answer: unknown) => Promise<boolean>;
-
-/** Returns buttons that decide all tool calls in a request of LangChain's `HumanInTheLoopMiddleware`. */
-function decisionButtons(request: unknown, send: Send): HTMLElement[] {
-  if (!isObject(request)) return [];
-  const [actions, reviews] = [itemsOf(request.action_requests), itemsOf(request.review_configs)];
-  const isAllowed = (type: string) =>
-    reviews.length > 0 && reviews.every((review) => isObject(review) && itemsOf(review.allowed_decisions).includes(type));
-  return Object.entries({ approve: "Approve", reject: "Reject" })
-    .filter(([type]) => isAllowed(type))
-    .map(([type, label]) => {
-      const onclick = () => send({ decisions: actions.map(() => ({ type })) });
-      return element("button", { type: "button", onclick }, actions.length > 1 ? `${label} all` : label);
-    });
-}
+import { approvalElements } from "./approval";
+import { element, folded } from "./dom";
+import { editor, type Send } from "./editor";
+import { answerOf, display } from "./json";
+import { choicesOf, optionalOf, templateOf, variantsOf } from "./schema";
 
 /** Returns the element of a question. */
-export function questionElement({ value, response_schema: schema }: Interrupt, send: Send): HTMLElement {
-  const buttons = decisionButtons(value, send);
-  const form = editor({
-    label: "Answer",
-    button: "Answer",
-    fromText: (text) => text,
-    prefersJson: buttons.length > 0 || (isObject(schema) && schema.type !== "string"),
-    template: buttons.length > 0 ? { decisions: [] } : templateOf(schema),
-    send,
-  });
-  const asked = element(typeof value === "string" ? "p" : "pre", {}, display(value));
-  const question = element("section", { className: "question", ariaLabel: "Question" }, element("h2", {}, "Question"), asked);
-  if (schema)
-    question.append(element("details", {}, element("summary", {}, "Expected form"), element("pre", {}, display(schema))));
-  if (buttons.length > 0) question.append(element("div", { className: "decisions" }, ...buttons));
-  question.append(form);
-  return question;
+export function questionElement(question: Interrupt, send: Send): HTMLElement {
+  const { value, response_schema: schema } = question;
+  const content = approvalElements(question, send) ?? [
+    element("h2", {}, "Question"),
+    element(typeof value === "string" ? "p" : "pre", {}, display(value)),
+    schema ? folded("Expected form", element("pre", {}, display(schema))) : "",
+    answerForm(schema, send),
+  ];
+  return element("section", { className: "question", ariaLabel: "Question", tabIndex: -1 }, ...content);
+}
+
+function answerForm(schema: unknown, send: Send): HTMLElement {
+  const buttons = choicesOf(schema).map((choice) =>
+    element("button", { type: "button", onclick: () => send(choice) }, display(choice)),
+  );
+  if (buttons.length > 0) return element("div", { className: "decisions" }, ...buttons);
+  const common = { label: "Answer", button: "Answer", send };
+  const types = variantsOf(schema).map(({ type }) => type);
+  if (types.length === 0) return editor({ ...common, fromText: answerOf, json: { template: undefined }, explain });
+  if (types.every((type) => type === "string")) return editor({ ...common, fromText: (text) => text });
+  return editor({ ...common, json: { template: templateOf(schema), optional: optionalOf(schema) } });
+}
+
+function explain(answer: unknown): string {
+  if (typeof answer === "string") return "The graph gets a text. If it tests for yes or no, type true or false.";
+  if (typeof answer === "object" && answer !== null) return "The graph gets this JSON value.";
+  return `The graph gets the value ${answer}. To send a text, put it in double quotes.`;
 }

@@ -46,6 +46,34 @@ test("a token or a header signs a user in, who sees only what auth allows", asyn
   await press(bob, "New conversation");
   await say(bob, "I am Bob");
   await shows(bob, { status: "Ready", messages: whole("I am Bob") });
+  await press(bob, "History");
+  await bob.getByRole("link", { name: "I am Bob" }).waitFor();
+  assert.equal(await bob.locator("#threads a").count(), 1);
+});
+
+test("the prefix leads to the page", async () => {
+  for (const path of ["/api", "/api/"]) assert.equal((await fetch(new URL(path, stage.link))).url, stage.link.split("#")[0]);
+});
+
+test("the console forks a user's thread only into a thread that the server has created", async () => {
+  const ann = await stage.open(stage.link);
+  await signIn(ann, "Token", "secret-of-ann");
+  await say(ann, "fork");
+  await shows(ann, { status: "Ready", messages: whole("fork") });
+  const steps = await stage.openInConsole(ann);
+  const call = async (name: string) =>
+    stage.call(await steps.getByText(name).innerText(), { Authorization: "Bearer secret-of-ann" });
+  await steps.locator(".task > summary", { hasText: "model" }).click();
+  await press(steps, "Fork before this step");
+  const id = await steps.getByLabel("Id of the new thread").inputValue();
+  await press(steps.getByRole("dialog"), "Fork before this step");
+  await steps.getByText("The server has no thread with this id").waitFor();
+  await call("client.threads.create");
+  await press(steps.getByRole("dialog"), "Fork before this step");
+  await call("client.runs.wait");
+  const fork = await stage.open(`${stage.link}#graph=support&thread=${id}`);
+  await signIn(fork, "Token", "secret-of-ann");
+  await shows(fork, { status: "Ready", messages: whole("fork") });
 });
 
 test("only --public-page serves the page to another machine, or under another name", async () => {

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
-import { partial, press, Stage, say, shows, whole } from "./stage";
+import { answer, partial, press, Stage, say, shows, whole } from "./stage";
 
 const stage = new Stage();
 before(() => stage.serve());
@@ -84,11 +84,44 @@ test("markup stays text in messages, tool calls, the state, questions, errors an
   await say(page, markup);
   await shows(page, {
     current: ["constructor"],
-    messages: [markup, `${markup}[image_url]`, `${markup}(${JSON.stringify({ text: markup })})`, markup],
+    messages: [markup, `${markup.replace("&amp;", "&")}[image_url]`, `${markup}(${JSON.stringify({ text: markup })})`, markup],
     state: { note: markup },
     status: "Waiting for your answer",
   });
   assert.equal(await page.locator(".question p").textContent(), markup);
   assert.equal(await page.locator(".edge text").textContent(), "<b>label</b>");
   await assertNoMarkup();
+});
+
+test("an approval shows its tool and arguments on a phone, and offers only valid answers", async () => {
+  const page = await stage.open(`${stage.link}#graph=refunds`, { viewport: { width: 360, height: 640 } });
+  await say(page, "Refund 17");
+  await page.getByRole("heading", { name: "Approve refund?" }).waitFor();
+  const question = page.locator(".question");
+  assert.deepEqual(await question.locator("dt, dd").allTextContents(), ["order", "17", "amount", "42"]);
+  assert.deepEqual(await question.getByRole("button").allTextContents(), ["Approve", "Reject"]);
+  const [inner, outer] = [await question.boundingBox(), await page.locator("#log").boundingBox()];
+  assert.ok(inner && outer && inner.y >= outer.y && inner.y + inner.height <= outer.y + outer.height);
+  await press(page, "Approve");
+  await page.getByText("Refunded 42 for order 17.").waitFor();
+  await shows(page, { status: "Ready" });
+});
+
+test("a failed answer is asked again, an outdated tab answers nothing, and false declines", async () => {
+  const page = await stage.open(`${stage.link}#graph=payment`);
+  await say(page, "Pay");
+  await answer(page, "How much?", "much");
+  await shows(page, { status: "Failed" });
+  assert.equal(await page.locator(".question").count(), 0);
+  await press(page, "Ask again");
+  await shows(page, { status: "Waiting for your answer", problem: "" });
+
+  const outdated = await stage.open(page.url());
+  await outdated.getByText("How much?").waitFor();
+  await answer(page, "How much?", "5");
+  await page.getByText("Pay?").waitFor();
+  await answer(outdated, "How much?", "7");
+  await outdated.getByText("The conversation has changed elsewhere").waitFor();
+  await answer(outdated, "Pay?", "false");
+  await shows(outdated, { status: "Ready", messages: ["Pay", "Cancelled."] });
 });

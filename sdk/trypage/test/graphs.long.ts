@@ -98,6 +98,88 @@ test("the address of a deleted thread names the remedy", async () => {
   await shows(page, { status: "Ready", problem: "", messages: whole("hello") });
 });
 
+test("Continue passes only the breakpoint that the tab shows, repeats no node, and answers no question", async () => {
+  const page = await stage.open(`${stage.link}#graph=pauses`);
+  await press(page, "Add topic");
+  await press(page, "Send");
+  await shows(page, { status: "Paused before inner", state: { topic: "" } });
+  const outdated = await stage.open(page.url());
+  await shows(outdated, { status: "Paused before inner" });
+  const started = page.waitForResponse((response) => response.request().method() === "POST");
+  await press(page, "Continue");
+  assert.match((await started).request().postDataJSON().checkpoint_id, /^[\da-f-]{36}$/);
+  await press(outdated, "Continue");
+  await outdated.getByText("The conversation has changed elsewhere").waitFor();
+  await press(outdated, "Continue");
+  await press(outdated, "false");
+  await shows(outdated, { status: "Ready", state: { topic: "", drafts: 1, is_sent: false } });
+});
+
+test("each of several tool calls gets its own decision", async () => {
+  for (const graph of ["refunds", "refunds_per_call"]) {
+    const page = await stage.open(`${stage.link}#graph=${graph}`);
+    await say(page, "Refund 17 and 18");
+    const call = (order: string) => page.locator(".call", { has: page.locator("dd", { hasText: order }) });
+    await call("17").getByText("Other answers").click();
+    await call("17").getByLabel("Arguments").fill('{"order": 17, "amount": 5}');
+    await press(call("17"), "Approve edit");
+    if (graph === "refunds") assert.ok(await page.getByRole("button", { name: "Send the decisions" }).isDisabled());
+    else await call("17").waitFor({ state: "detached" });
+    await press(call("18"), "Reject");
+    if (graph === "refunds") await press(page, "Send the decisions");
+    await shows(page, { status: "Ready", problem: "" });
+    assert.deepEqual((await page.locator("#messages").textContent())?.match(/Refunded .*?\./g), ["Refunded 5 for order 17."]);
+  }
+});
+
+test("an answer is Markdown, and a long result of a tool is folded", async () => {
+  const page = await stage.open(`${stage.link}#graph=refunds`);
+  await say(page, "My *orders*");
+  await page.getByRole("cell", { name: "Two fenders" }).waitFor();
+  await shows(page, { status: "Ready" });
+  await page.getByText("My *orders*").waitFor();
+  const result = page.locator("[data-role=tool] pre");
+  assert.ok(await result.isHidden());
+  await page.getByText(/^\d+ characters/).click();
+  await result.waitFor();
+});
+
+test("a user reopens a thread, and runs again from its messages", async () => {
+  const page = await stage.open(new URL("/#graph=nested", stage.link).href);
+  const texts = ["first", "same", "same"];
+  const showsTurns = (count: number) =>
+    shows(page, { status: "Ready", problem: "", messages: texts.slice(0, count).flatMap(whole) });
+  for (const [i, text] of texts.entries()) {
+    await say(page, text);
+    await showsTurns(i + 1);
+  }
+  await press(page, "New conversation");
+  await press(page, "History");
+  await page.getByRole("link", { name: "first" }).click();
+  await showsTurns(3);
+  for (const turn of [1, 0]) {
+    await page.getByRole("button", { name: "Run again" }).nth(turn).click();
+    await showsTurns(turn + 1);
+  }
+});
+
+test("the server runs a fork from the console", async () => {
+  const page = await stage.open(`${stage.link}#graph=support`);
+  await say(page, "fork");
+  await shows(page, { status: "Ready", messages: whole("fork") });
+  const steps = await stage.openInConsole(page);
+  await steps.locator(".task > summary", { hasText: "model" }).click();
+  await press(steps, "Fork before this step");
+  const field = steps.getByLabel("Id of the new thread");
+  const id = await field.inputValue();
+  await field.fill("thrifty");
+  await steps.getByRole("button", { name: "Fork before this step", disabled: true }).waitFor();
+  await field.fill(id);
+  await press(steps.getByRole("dialog"), "Fork before this step");
+  await stage.call(await steps.getByText("client.runs.wait").innerText());
+  await shows(await stage.open(`${stage.link}#graph=support&thread=${id}`), { status: "Ready", messages: whole("fork") });
+});
+
 test("a message keeps its text while the server is down", async () => {
   const page = await stage.open(`${stage.link}#graph=support`);
   await shows(page, { status: "Ready" });

@@ -3,15 +3,16 @@
 
 // Takes the picture of docs/langgraph-server.md: make screenshots.
 
-import { Stage, say, shows, whole } from "./stage";
+import { Stage, say, shows } from "./stage";
 
 const stage = new Stage();
 try {
   await stage.serve();
-  const page = await stage.open(`${stage.link}#graph=support`, { viewport: { width: 1100, height: 640 } });
-  await say(page, "Hello");
-  await shows(page, { status: "Ready", messages: whole("Hello") });
-  await say(page, "Refund my order 17, please");
+  const page = await stage.open(`${stage.link}#graph=refunds`, { viewport: { width: 1180, height: 900 } });
+  await say(page, "Which of my orders are open?");
+  await page.getByRole("table").waitFor();
+  await shows(page, { status: "Ready" });
+  await say(page, "Please refund order 17");
   await shows(page, { status: "Waiting for your answer" });
   await page.screenshot({ path: "../../docs/console/try.png" });
   await stage.closePages();

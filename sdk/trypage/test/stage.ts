@@ -4,19 +4,20 @@
 // Runs a node, the LangGraph server for test/project, and Chromium.
 
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { isDeepStrictEqual } from "node:util";
-import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import { isDeepStrictEqual, promisify } from "node:util";
+import type { Browser, BrowserContextOptions, Locator, Page } from "playwright-core";
 import { openBrowser, openConsole, type Watched } from "../../../gateway/console/test/browser";
 import { startServer } from "../../typescript/src/testing";
 
 const timeout = 180_000;
+const python = process.env.HAWSER_PYTHON ?? "python3";
 const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta.url));
 
 /** The processes that the tests of one file share. */
@@ -36,7 +37,7 @@ export class Stage {
     const port = this.link ? new URL(this.link).port : "0";
     const command = ["-m", "hawserdb.langgraph", "serve", "--port", port, ...flags];
     const env = { ...process.env, PYTHONPATH: pathOf("../../python/src"), HAWSER_URL: this.#node.url, GATES: this.#gates };
-    const server = spawn(process.env.HAWSER_PYTHON ?? "python3", command, {
+    const server = spawn(python, command, {
       env,
       cwd: pathOf("../test/project"),
       stdio: ["ignore", "ignore", "pipe"],
@@ -50,6 +51,19 @@ export class Stage {
         if (line.startsWith("Try:")) resolve(line.slice("Try:".length).trim());
       });
     });
+  }
+
+  /** Opens the node's console at the thread that a page shows. */
+  openInConsole(page: Page): Promise<Page> {
+    const thread = new URLSearchParams(new URL(page.url()).hash).get("thread");
+    return this.open(`${this.#node?.url}/#/item/langgraph/${thread}`);
+  }
+
+  /** Runs a call of LangGraph's Python client, as the console prints it. */
+  async call(code: string, headers: Record<string, string> = {}): Promise<void> {
+    const options = `url="${new URL(".", this.link)}", headers=${JSON.stringify(headers)}`;
+    const program = `import langgraph_sdk\nclient = langgraph_sdk.get_sync_client(${options})\n${code}`;
+    await promisify(execFile)(python, ["-c", program]);
   }
 
   /** Ends the server as `kill -9` does. */
@@ -102,8 +116,8 @@ function readPage(): Shown {
   return {
     status: texts("#status").join(),
     problem: texts("#problem").join(),
-    messages: texts("article > :not(h2)"),
-    current: texts("[aria-current]"),
+    messages: texts("article > :not(h2, button)"),
+    current: texts("#drawing [aria-current]"),
     state: JSON.parse(texts("#values").join() || "{}"),
   };
 }
@@ -123,7 +137,13 @@ export async function say(page: Page, text: string): Promise<void> {
   await press(page, "Send");
 }
 
-export async function press(page: Page, name: string): Promise<void> {
+/** Types an answer, and sends it. */
+export async function answer(page: Page, question: string, text: string): Promise<void> {
+  await page.locator(".question", { hasText: question }).getByRole("textbox").fill(text);
+  await press(page, "Answer");
+}
+
+export async function press(page: Page | Locator, name: string): Promise<void> {
   await page.getByRole("button", { name, exact: true }).click();
 }
 
