@@ -65,7 +65,7 @@ func fillTxnLog(b *testing.B, dir string, entries int) {
 		tx := table.NewTx(db, table.NewRowCache(1), batch, table.State{Level: table.Level7, Time: now})
 		log, err := txnlog.Open(tx, hawser.DefaultNamespace)
 		for n := first; n < first+batchSize && err == nil; n++ {
-			err = log.Add(sampleCommit(uint64(n), now, hashes))
+			log.Append(sampleCommit(uint64(n), now, hashes))
 		}
 		if err = errors.Join(err, tx.Finish(), batch.Commit()); err != nil {
 			b.Fatal(err)
