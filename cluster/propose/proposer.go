@@ -40,6 +40,7 @@ type Proposer struct {
 	encoded [][]byte
 	votes   voteTracker
 	groups  groupTracker
+	reserve reserve
 	// bulkSlots is a semaphore that limits the bulk commands, such as parts of large states, that
 	// are in Submit at once.
 	bulkSlots chan struct{}
@@ -111,7 +112,7 @@ func New(cfg Config) *Proposer {
 // [hawser.CodeTooLarge], [hawser.CodeDeadline] and [hawser.CodeCanceled].
 func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	traits := fsm.TraitsOf(c)
-	if err := p.admit(ctx, traits.Bytes, traits.Grows); err != nil {
+	if err := p.admit(ctx, c, traits.Bytes, traits.Grows); err != nil {
 		return fsm.Result{}, err
 	}
 	if traits.Bulk {
@@ -179,7 +180,7 @@ func (p *Proposer) delayOf(ctx context.Context, c fsm.Command) time.Duration {
 
 // admit returns an error if the Proposer must reject a command. It performs only the checks that do
 // not need the encoded command.
-func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
+func (p *Proposer) admit(ctx context.Context, c fsm.Command, size int, grows bool) error {
 	if err := ctx.Err(); err != nil {
 		return withdrawnError(err)
 	}
@@ -191,10 +192,13 @@ func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 			return err
 		}
 	}
+	save, isSave := c.(*history.Save)
 	switch {
 	case size > maxCommandBytes:
 		return tooLarge(size)
-	case grows && p.cfg.StorageFull != nil && p.cfg.StorageFull():
+	case p.cfg.StorageFull == nil || !p.cfg.StorageFull():
+		p.reserve.refill()
+	case grows, isSave && save.Shrinks && !p.reserve.take(size):
 		return hawser.Errorf(hawser.CodeStorageFull, op, "", "too few nodes have free disk space; delete data or add disk space")
 	}
 	return nil

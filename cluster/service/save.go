@@ -71,13 +71,18 @@ func (b *Backend) checkSaveLevel(command *history.Save) error {
 // labelRemoval marks a save that only removes data from a state. Full storage accepts such a save.
 const labelRemoval = "hawser.removal"
 
+// isRemoval reports whether a save has the mark, and stores nothing beside its version.
+func isRemoval(s *history.Save) bool {
+	return s.Labels[labelRemoval] != "" && len(s.Effects) == 0 && len(s.DerivedFrom) == 0
+}
+
 // save submits command on this node. If vote is not nil, save submits the vote instead.
 func (b *Backend) save(ctx context.Context, command *history.Save, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
 	if vote != nil {
 		return b.stageVote(ctx, vote)
 	}
 	result, err := b.submit(ctx, command)
-	if hawser.CodeOf(err) == hawser.CodeStorageFull && command.Labels[labelRemoval] != "" && b.Machine.Info().Level >= table.Level7 {
+	if hawser.CodeOf(err) == hawser.CodeStorageFull && isRemoval(command) && b.Machine.Info().Level >= table.Level7 {
 		removal := *command
 		removal.Shrinks = true
 		result, err = b.submit(ctx, &removal)
