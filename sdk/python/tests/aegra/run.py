@@ -91,7 +91,7 @@ DIFFERENCES = {
         "assistant_id_collision",
         "update_thread_not_found",
     ],
-    "Aegra derives the ids of default assistants differently, and merges equal assistants.": [
+    "Aegra gives default assistants its own descriptions, and merges equal assistants.": [
         "default_assistant_description",
         "create_by_graph_and_config",
     ],
