@@ -16,6 +16,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import signal
 import stat
@@ -152,6 +153,17 @@ def test_python_from_a_git_url(project, python):
     run(*PIP, "--python", python, "install", program)
     assert list(project.glob("venv/lib/*/site-packages/hawserdb/py.typed"))
     assert_python_works(project, python)
+
+
+@pytest.mark.full
+def test_the_git_form_of_the_readme_with_pip_23(python):
+    readme = (CHECKOUT / "README.md").read_text()
+    [command] = re.findall(r"`(pip install [^`]*\$URL[^`]*)`", readme)
+    [url] = re.findall(r"`URL=(\S+)/path/to/hawser`", readme)
+    run(*PIP, "--python", python, "install", "--no-compile", "pip==23.2.1")
+    run(python, "-m", *shlex.split(command.replace("$URL", f"{url}{CHECKOUT}")), "--no-deps")
+    assert run(python.with_name("hawser"), "version").startswith(f"hawser {__version__} ")
+    run(python, "-c", "import hawserdb")
 
 
 def test_python_from_wheels(project, python, tmp_path):
