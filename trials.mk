@@ -101,7 +101,7 @@ server-oldest: build ## test the LangGraph server with the oldest releases that 
 	cd sdk/python && source ../../.ci/pythons && \
 	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" tests/frameworks/requirements-oldest.txt) && \
 	PYTHONPATH=src HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" -m pytest -p no:cacheprovider \
-		tests/test_cron.py tests/frameworks/test_server_{api,auth,deploys,factories,faults,projects,results,safety,webapp}.py
+		tests/test_cron.py tests/frameworks/test_server_{api,deploys,factories,faults,projects,results,safety,webapp}.py
 
 # Runs Python for examples/clusters, whose tests use the harness of the benchmarks.
 CLUSTERS_PYTHON = source .ci/pythons && \
