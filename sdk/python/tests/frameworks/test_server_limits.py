@@ -95,15 +95,15 @@ def test_full_storage_accepts_every_deletion(node, deployment, limit):
         assert (sdk.threads.get_state(pruned), sdk.crons.count()) == (state, 1)
 
 
-def test_a_full_store_deletes_the_namespaces_whose_items_have_all_expired(node, deployment):
+def test_a_full_store_deletes_its_expired_items(node, deployment):
     store = HawserStore(deployment.hawser)
     store.put(("a",), "kept", {})
     for namespace in "ab":
         store.put((namespace,), "expired", {}, ttl=1)
     node.advance(HOUR)
     fill(node, deployment.hawser, "versions")
-    with pytest.raises(HawserError, match="versions"):
-        HawserStore(deployment.hawser).sweep_ttl()
+    assert HawserStore(deployment.hawser).sweep_ttl() == 2
+    assert list(deployment.hawser.agent("langgraph-store/a").load()) == ["kept"]
     assert agents_of(deployment.hawser, "langgraph-store") == ["langgraph-store/a"]
 
 
