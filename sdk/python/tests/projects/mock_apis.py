@@ -94,6 +94,8 @@ class MockApis(ThreadingHTTPServer):
             self.is_holding.set()
             is_released.wait()
         wanted = [name for name in self.tools if name in tools and name not in called]
+        if "task" in called:  # a subagent has called the tools, and a file can be written only once
+            wanted = []
         if name := next(iter(wanted or (tools if is_forced else ())), None):
             return Reply(json.dumps(self._example(tools[name], tools[name])), name)
         return Reply(json.dumps(self._example(schema, schema)) if schema else ANSWER)
