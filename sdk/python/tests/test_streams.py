@@ -244,6 +244,28 @@ def test_a_lost_response_repeats_no_chunk(hawser, agent):
     assert trace(read(agent, "commit")) == ["once", "<commit>"]
 
 
+def test_on_stored_reports_only_stored_values_in_their_order(db, appends, caplog):
+    stored = []
+
+    def step(turn):
+        def stream(value):
+            turn.stream(value, on_stored=lambda: stored.append(value))
+
+        turn.stream("exit", on_stored=sys.exit)
+        stream("turn")
+        turn.effect("draw", lambda: stream("effect"))
+        with turn._stream.saving():
+            stream("deferred")
+        turn.save()
+        appends.insert(0, HawserError("the stream is full", code="storage_full"))
+        stream("refused")
+
+    with pytest.raises(HawserError, match="the stream is full"):
+        db.run("confirmed", step, start={}, transient=lambda _: False)
+    assert stored == ["turn", "effect", "deferred"]
+    assert "on_stored callback" in caplog.text
+
+
 def test_a_former_owner_cannot_stream(agent):
     with agent.claim(ttl=60) as own:
         own.save({})

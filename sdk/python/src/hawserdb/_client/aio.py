@@ -592,12 +592,12 @@ class AsyncTurn(Generic[S]):
         with self.sync._waiting("an answer"):
             return await _poll(self.sync._questions.ask(agent, question, timeout))
 
-    async def stream(self, value: Any) -> None:
+    async def stream(self, value: Any, *, on_stored: Callable[[], object] | None = None) -> None:
         """Append a value to the agent's output stream.
 
         See :meth:`Turn.stream` for parameters and errors.
         """
-        await _throttle(self.sync._stream.add(value))
+        await _throttle(self.sync._stream.add(value, on_stored))
 
     async def save(self) -> None:
         """Save the state in the middle of the step.

@@ -36,6 +36,8 @@ RETRY_DELAY = 0.1  # seconds between two requests that have each used up the cli
 VALUES, RESET, COMMIT = "values", "reset", "commit"
 _SURROGATE = re.compile("[\ud800-\udfff]")
 
+OnStored = Callable[[], object] | None
+
 log = logging.getLogger("hawserdb")
 
 
@@ -116,12 +118,12 @@ class Output:
         self.is_dropped = False
         """Whether the stream was full, so that readers have none of the attempt's chunks."""
 
-    def add(self, data: bytes) -> None:
+    def add(self, data: bytes, on_stored: OnStored = None) -> None:
         """Queue an encoded value without waiting.
 
         The value is dropped if an earlier value has failed.
         """
-        self.writer._queue(self, VALUES, data)
+        self.writer._queue(self, VALUES, data, on_stored)
 
     def check(self) -> None:
         """Raise the error of an earlier value, if there is one."""
@@ -141,6 +143,7 @@ class _Item(NamedTuple):
     output: Output
     kind: str
     data: bytes
+    on_stored: OnStored = None
 
 
 class _Append(NamedTuple):
@@ -188,13 +191,13 @@ class StreamWriter:
         self._urgent = 0  # the items up to this number are sent without a pause
         self._is_sending = False  # whether an append is scheduled or in flight
 
-    def _queue(self, output: Output, kind: str, data: bytes) -> None:
+    def _queue(self, output: Output, kind: str, data: bytes, on_stored: OnStored = None) -> None:
         with self._lock:
             if kind != VALUES:
                 output.is_closed = True
             elif output.is_closed or output.error or output.is_dropped:
                 return
-            self._items.append(_Item(output, kind, data))
+            self._items.append(_Item(output, kind, data, on_stored))
             self._unsent += len(data)
             self._queued += 1
             is_urgent = kind != VALUES or not output.has_chunks or self._unsent > MAX_BATCH
@@ -269,6 +272,7 @@ class StreamWriter:
     def _finish(self, batch: list[_Item]) -> None:
         """Count a batch as done, and schedule the next one."""
         self._append = _NO_APPEND
+        _report_stored(batch)  # before the next batch can begin, which keeps the calls in order
         with self._lock:
             self._done += len(batch)
             self._unsent -= sum(len(item.data) for item in batch)
@@ -365,6 +369,16 @@ def _is_discarded(item: _Item) -> bool:
     if item.output.is_dropped:
         return item.kind != RESET
     return item.kind == VALUES and bool(item.output.error)
+
+
+def _report_stored(batch: list[_Item]) -> None:
+    """Call the callbacks of the stored values in a finished batch."""
+    for item in batch:
+        if item.on_stored and not _is_discarded(item):
+            try:
+                item.on_stored()
+            except BaseException:  # not even sys.exit() may stop the client's other streams
+                log.exception("the on_stored callback of a streamed value failed")
 
 
 def _entries(batch: list[_Item]) -> list[bytes]:

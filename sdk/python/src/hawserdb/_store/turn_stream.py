@@ -12,7 +12,7 @@ from typing import Any
 
 from .agent import Owned
 from .effect_stream import current_effect
-from .stream_writer import Halves, Output, StreamWriter, encode_chunk
+from .stream_writer import Halves, OnStored, Output, StreamWriter, encode_chunk
 
 STREAMED = "hawser.streamed"  # the label with which a save commits the turn of an attempt
 
@@ -30,7 +30,7 @@ class TurnStream:
         # An effect that runs this whole agent; the turn's chunks do not belong to it.
         self._outer_effect = current_effect.get()
         # The values that were streamed during the save in flight.
-        self._deferred: list[bytes] | None = None
+        self._deferred: list[tuple[bytes, OnStored]] | None = None
         self._is_closed = False
         self.drops_if_full = False
         """Whether the turn continues without its chunks if the stream is full."""
@@ -40,7 +40,7 @@ class TurnStream:
         """Whether the turn has streamed since its last save."""
         return bool(self._output or self._effects)
 
-    def add(self, value: Any) -> StreamWriter:
+    def add(self, value: Any, on_stored: OnStored = None) -> StreamWriter:
         """Queue a value without waiting, and return the writer that sends it."""
         own, effect = self._own, current_effect.get()
         if effect and (effect is self._outer_effect or effect.has_returned):
@@ -55,14 +55,14 @@ class TurnStream:
                     effect.output = Output(writer, effect.name, drops_if_full=self.drops_if_full)
                     self._effects.append(effect.output)
                 # This raises no error, because an error would leave the effect's outcome unknown.
-                effect.output.add(data)
+                effect.output.add(data, on_stored)
             elif self._deferred is not None:
-                self._deferred.append(data)
+                self._deferred.append((data, on_stored))
             else:
                 own.check()
                 self._output = self._output or Output(writer, drops_if_full=self.drops_if_full)
                 self._output.check()
-                self._output.add(data)
+                self._output.add(data, on_stored)
         return writer
 
     async def flush(self) -> None:
@@ -90,8 +90,8 @@ class TurnStream:
                 writer = self._own._writer
                 if deferred and writer:
                     self._output = self._output or Output(writer, drops_if_full=self.drops_if_full)
-                    for data in deferred:
-                        self._output.add(data)
+                    for data, on_stored in deferred:
+                        self._output.add(data, on_stored)
 
     def labels(self) -> dict[str, str]:
         """Return the labels with which a save commits the turn."""
