@@ -44,7 +44,7 @@ class Store:
         self.large_events, self.now, self.check = {}, time.time, lambda: None
         self.may_save, self.saved, self.chunks = asyncio.Event(), [], []
         self.has_large, self.opened = False, []
-        self._error = error
+        self._error, self.tails = error, {}
 
     async def open_large(self, *_, may_create=True):
         self.opened.append(may_create)
@@ -59,7 +59,7 @@ class Store:
         self.saved.append(data)
         return types.SimpleNamespace(number=len(self.saved))
 
-    async def stream(self, chunk):
+    async def stream(self, chunk, on_stored):
         self.chunks.append(chunk)
 
 

@@ -99,6 +99,22 @@ def test_a_paused_worker_writes_nothing(front, workers, thread):
     assert written() == before
 
 
+def test_the_reader_at_a_paused_worker_gets_the_events_of_the_next_worker(front, workers, thread):
+    hold = front.deployment.hold()
+    run = front.sdk.runs.create(thread, "chat", input=say(hold.text), stream_mode="messages-tuple")
+    paused = workers[hold.await_workers()[0]]
+    events = paused.sdk.runs.join_stream(thread, run["run_id"])
+    first = [next(events), next(events)]
+    paused.send_signal(signal.SIGSTOP)
+    hold.await_workers(2)
+    paused.send_signal(signal.SIGCONT)
+    second = [next(events), next(events)]
+    hold.release()
+    seen = [*first, *second, *events]
+    assert [part.event for part in seen[:4]] == ["metadata", "messages", "gap", "messages"]
+    assert hold.text in [part.data[0]["content"] for part in seen if part.event == "messages"]
+
+
 @pytest.mark.parametrize("graph", ["chat", "research"])
 def test_sigterm_finishes_the_step_of_the_root_graph_and_hands_over_the_run(
     front, workers, thread, graph

@@ -16,12 +16,12 @@ from typing import Any
 
 from starlette.exceptions import HTTPException
 
-from ....errors import HawserError
 from .._access.auth import AuthFilter
 from .._common.tasks import background
 from .._common.wire import encode, seconds_of
 from .._schema.run import RunOutcome, StoredRun
 from .._schema.thread import EndedEntry, RunEntry, StoredThread, entry_of
+from .._storage.chunk_reader import ChunkReader
 from .._storage.events import END, END_NUMBER, SPAN, EventChunk, EventDecoder, RunEvent, gap
 from .._storage.records import ServerRecords
 from .awaited import note_request
@@ -225,14 +225,10 @@ class Feed:
             reading.result()
 
     async def _read(self, position: str, queue: asyncio.Queue[EventChunk | None]) -> None:
-        work = self._call.records.agent("work", self._thread_id)
-        try:
-            async with work.follow_stream(after=position) as reader:
-                async for event in reader:
-                    if event.type == "chunk":
-                        await queue.put(event.value)
-        except HawserError as error:
-            if error.code != "compacted" or not position:
-                raise
-            await self._load_thread()  # the stream may belong to a new owner of the id
-            await self._read("", queue)
+        reader = ChunkReader(self._call.records, self._thread_id, self._only, queue.put)
+        while not await reader.read(position):
+            try:
+                await self._load_thread()  # the stream may belong to a new owner of the id
+            except HTTPException:
+                return
+            position = ""

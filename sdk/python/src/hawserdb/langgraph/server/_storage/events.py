@@ -28,6 +28,7 @@ from .._common.wire import Json, encode
 from .._schema.run import RunProtocol, StoredRun, stream_modes
 from .periods import periods
 from .records import LargeEvents, ServerRecords, retried
+from .tails import Tail
 
 START, END = "start", "end"  # the modes of an attempt's first event, and of a run's last event
 VALUES = "values"  # the mode of the events that contain the whole state
@@ -148,6 +149,7 @@ class EventWriter:
         self._previous: dict[str, str] = {}  # the JSON of the last event, by mode
         self._ends = 0, 0  # the last common prefix and suffix, which most tokens repeat
         self._large = records.large_events[run["run_id"], attempt] = LargeEvents()
+        self._tail = records.tails[run["run_id"]] = Tail[EventChunk]()
         self._large_agents: dict[str, AsyncAgent] = {}  # by mode
         self._has_values = run["protocol"] != "run" or VALUES in stream_modes(run["request"])
         self._opening: asyncio.Task[None] | None = None  # opens the large agent of VALUES
@@ -269,7 +271,7 @@ class EventWriter:
             "events": batch,
         }
         try:
-            await self._turn.stream(chunk)
+            await self._turn.stream(chunk, on_stored=self._tail.add(chunk))
         except HawserError as error:
             self._fail(error)
 

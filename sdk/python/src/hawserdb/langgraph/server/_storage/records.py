@@ -45,6 +45,7 @@ from .index import (
 from .reindex import reindex
 from .run_tags import run_tags
 from .search import Searchable, SearchableT, is_visible, matches
+from .tails import Tail
 
 T = TypeVar("T")
 PREFIX = "server"
@@ -135,6 +136,8 @@ class ServerRecords:
 
         An entry lives as long as its writer.
         """
+        self.tails = weakref.WeakValueDictionary[str, Tail[Any]]()
+        """The newest chunks of the runs that this process executes, by run id."""
 
     def timestamp(self) -> str:
         """Return the cluster's time as a timestamp."""
