@@ -28,9 +28,21 @@ function ignoreMissing(error: unknown): undefined {
   if (statusOf(error) !== 404) throw error;
 }
 
-/** Returns the id of the checkpoint at which the graph has asked its last question since the last input, or "". */
+function toolResultsOf(values: unknown): unknown[] {
+  return messagesIn(values)
+    .filter(({ role }) => role === "tool")
+    .map(({ id, text }) => id || text);
+}
+
+/**
+ * Returns the id of the checkpoint at which the graph has asked its last question since the last input, or "".
+ * It also returns "" if a tool has returned since, because a second approval would call that tool again.
+ */
 export async function lastQuestion(client: Client, newest: ThreadState, signal: AbortSignal): Promise<string> {
-  for await (const { tasks, checkpoint, metadata } of ancestors(client, newest, maxStepsAfterAnswer, signal)) {
+  const results = toolResultsOf(newest.values);
+  for await (const { tasks, checkpoint, metadata, values } of ancestors(client, newest, maxStepsAfterAnswer, signal)) {
+    const earlier = new Set(toolResultsOf(values));
+    if (!results.every((result) => earlier.has(result))) break;
     if (tasks.some(({ interrupts }) => interrupts.length > 0)) return checkpoint.checkpoint_id ?? "";
     if (metadata?.source === "input") break;
   }

@@ -18,11 +18,17 @@ export function display(value: unknown): string {
   return typeof value === "string" ? value : (JSON.stringify(value, null, 2) ?? "");
 }
 
+/** Reports whether a value contains a number that JavaScript may have rounded. */
+export function mayBeRounded(value: unknown): boolean {
+  if (typeof value === "number") return Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  return typeof value === "object" && value !== null && Object.values(value).some(mayBeRounded);
+}
+
 /** Parses a user's JSON. It rejects a number that JavaScript would round. */
 export function parse(text: string): unknown {
   try {
     return JSON.parse(text, (_, value) => {
-      if (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER)
+      if (typeof value === "number" && mayBeRounded(value))
         throw new RangeError("A browser cannot send a number beyond 2^53 exactly. Write it as a string.");
       return value;
     });

@@ -7,8 +7,10 @@ import type { Interrupt } from "@langchain/langgraph-sdk";
 import { approvalElements } from "./approval";
 import { element, folded } from "./dom";
 import { editor, type Send } from "./editor";
-import { answerOf, display } from "./json";
+import { answerOf, display, mayBeRounded } from "./json";
 import { choicesOf, optionalOf, templateOf, variantsOf } from "./schema";
+
+const rounding = "The browser rounds numbers beyond 2^53, so the graph may use other last digits than you see here.";
 
 /** Returns the element of a question. */
 export function questionElement(question: Interrupt, send: Send): HTMLElement {
@@ -19,7 +21,8 @@ export function questionElement(question: Interrupt, send: Send): HTMLElement {
     schema ? folded("Expected form", element("pre", {}, display(schema))) : "",
     answerForm(schema, send),
   ];
-  return element("section", { className: "question", ariaLabel: "Question", tabIndex: -1 }, ...content);
+  const warning = mayBeRounded(value) ? element("p", { role: "alert" }, rounding) : "";
+  return element("section", { className: "question", ariaLabel: "Question", tabIndex: -1 }, warning, ...content);
 }
 
 function answerForm(schema: unknown, send: Send): HTMLElement {

@@ -132,6 +132,22 @@ test("each of several tool calls gets its own decision", async () => {
   }
 });
 
+test("a failure after an approved tool has returned offers no second approval", async () => {
+  const page = await stage.open(`${stage.link}#graph=refunds`);
+  await say(page, "Refund 429");
+  await press(page, "Approve");
+  await shows(page, { status: "Failed" });
+  assert.ok(await page.locator("#ask-again").isHidden());
+  await press(page, "Retry");
+  await shows(page, { status: "Ready", problem: "" });
+});
+
+test("an approval warns of a rounded argument", async () => {
+  const page = await stage.open(`${stage.link}#graph=refunds`);
+  await say(page, "Refund 1234567890123456789");
+  await page.locator(".question").getByText("The browser rounds numbers").waitFor();
+});
+
 test("an answer is Markdown, and a long result of a tool is folded", async () => {
   const page = await stage.open(`${stage.link}#graph=refunds`);
   await say(page, "My *orders*");

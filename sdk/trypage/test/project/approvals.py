@@ -21,7 +21,12 @@ ORDERS = """You have **two open orders**:
 """
 
 
+failures = {"Refunded 42 for order 429.": RuntimeError("rate limit")}  # each is raised once
+
+
 def reply_to(message):
+    if failure := failures.pop(message.text, None):
+        raise failure
     if message.type == "tool":
         return AIMessage(ORDERS if message.name == "list_orders" else "Done.")
     orders = [int(word) for word in message.text.split() if word.isdigit()]
