@@ -4,7 +4,7 @@
 """A replay that stops waiting for a branch does not act without that branch's records."""
 
 import pytest
-from test_durable_divergence import LEFT, NEXT, PAY, _first_execution, deploy
+from test_durable_divergence import LEFT, NEXT, PAY, _first_execution, deploy, world
 from test_durable_rules import calls, program
 
 __all__ = ["_first_execution", "program"]
@@ -87,3 +87,109 @@ def test_as_completed_may_yield_another_future_before_an_answer(program):
     program.monkeypatch.setattr("hawserdb.durable._driver.replay.GRACE", 120)
     deploy(program, *GUARD, *lines)
     assert (program.answer("yes"), calls) == (None, ["other", "yes"])
+
+
+def decide_by(box, wait):
+    """Return a function that gets its answer through a container, and then joins the guard."""
+    return (
+        *GUARD,
+        f"box, loop = {box}, asyncio.get_running_loop()",
+        "def review(): box.put(guard())",
+        "async def relay(): box.put_nowait(await asyncio.to_thread(guard))",
+        "async def decide():",
+        "    if isinstance(box, asyncio.Queue): task = asyncio.create_task(relay())",
+        "    else: task = loop.run_in_executor(None, contextvars.copy_context().run, review)",
+        "    first and await asyncio.wait([task])",
+        f"    try: return {wait}",
+        "    except (asyncio.TimeoutError, queue.Empty): return 'yes'",
+        "    finally: gate.set(), await asyncio.wait([task]), task.exception()",
+    )
+
+
+@pytest.mark.parametrize("call", CALLS)
+@pytest.mark.parametrize(
+    ("box", "wait"),
+    [
+        ("queue.Queue()", "box.get(timeout=0.01)"),
+        ("asyncio.Queue()", "await asyncio.wait_for(box.get(), 0.01)"),
+    ],
+)
+def test_the_timeout_of_a_queue_passes_no_refusal(program, box, wait, call):
+    deploy(program, *decide_by(box, wait), f"if await {call} == 'yes': {PAY}")
+    assert (LEFT in program.answer("no"), LEFT in program.go(), calls) == (True, True, [])
+    assert (program.answer("continue"), calls) == (None, ["pay"])
+
+
+def test_a_workflow_may_poll_for_an_answer(program):
+    lines = (
+        "task = asyncio.create_task(asyncio.to_thread(guard))",
+        "while not (await asyncio.wait([task], timeout=120 if gate.is_set() else limit))[0]:",
+        "    gate.set()",
+    )
+    deploy(program, *GUARD, *lines, "await task", PAY)
+    assert (program.answer("yes"), calls) == (None, ["pay"])
+
+
+def cancel_review(*review):
+    """Return a workflow that cancels a step with a question when that step calls ``hang``."""
+    return (
+        "async def hang(): first or (task.cancel(), await asyncio.Event().wait())",
+        f"async def review(): {'; '.join(review)}",
+        "task = asyncio.create_task(run.step('review', review))",
+        "await asyncio.wait([task])",
+        "task.cancelled() or task.result()",
+    )
+
+
+ASK, HANG = "await run.ask('Allow?')", "await hang()"
+
+
+@pytest.mark.parametrize("rest", [PAY, "return 'approved'"])
+@pytest.mark.parametrize(
+    "review", [(HANG, ASK), (ASK, HANG), ("await run.step('ask', run.ask, 'Allow?')", HANG)]
+)
+def test_a_cancelled_step_passes_no_refusal(program, review, rest):
+    again = "world['first'] is None and asyncio.get_running_loop().call_later(0, task.cancel)"
+    lines = cancel_review(*review)
+    deploy(program, *lines[:3], again, *lines[3:], rest)
+    assert (LEFT in program.answer("no"), calls) == (True, [])
+    world["first"] = None  # a cancelled step is not called again, so it cannot cancel itself
+    assert (LEFT in program.go(), calls) == (True, [])
+    assert program.answer("continue") in (None, "approved")
+
+
+def test_a_step_may_be_cancelled_after_it_has_acted_on_its_answer(program):
+    deploy(program, *cancel_review(ASK, "await run.step('log', int)", HANG), PAY)
+    assert (program.answer("yes"), calls) == (None, ["pay"])
+
+
+def test_a_timeout_passes_no_refusal_that_its_branch_still_holds(program):
+    lines = (
+        "asked = asyncio.Event()",
+        "async def review():",
+        f"    try: {ASK}",
+        "    finally: asked.set()",
+        "    await asyncio.Event().wait()",
+        "task = asyncio.create_task(review())",
+        "await asked.wait(), await asyncio.wait([task], timeout=0.01)",
+    )
+    deploy(program, *lines, f"task.result() if task.done() else {PAY}")
+    assert (LEFT in program.answer("no"), calls) == (True, [])
+
+
+FAILING = "def review(): 1 / world['first']; return run.sync.ask('Allow?')"
+
+
+@pytest.mark.parametrize("call", ["review", "lambda: run.sync.step('inner', review)"])
+def test_a_step_that_fails_before_its_answer_passes_no_refusal(program, call):
+    deploy(program, FAILING, f"try: await run.step('a', {call})", f"except Exception: {PAY}")
+    assert (LEFT in program.answer("no"), LEFT in program.go(), calls) == (True, True, [])
+    assert (program.answer("continue"), calls) == (None, ["pay"])
+
+
+def test_a_step_that_fails_before_its_answer_can_be_retried(program):
+    deploy(program, FAILING, "return await run.step('a', review)")
+    with pytest.raises(ZeroDivisionError):
+        program.answer("no")
+    world["first"] = True
+    assert program.answer("again") == "no"

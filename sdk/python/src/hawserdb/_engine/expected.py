@@ -17,7 +17,15 @@ from typing import NamedTuple
 
 from . import kinds
 from .commands import Ask
-from .journal import MAX_SHOWN, JournalView, add_fields, is_answered, name_of_question, short_digest
+from .journal import (
+    MAX_SHOWN,
+    JournalView,
+    add_fields,
+    drop_fields,
+    is_answered,
+    name_of_question,
+    short_digest,
+)
 from .labels import ANY, MAIN, UNNUMBERED, Branch, label_of
 from .operation import Operation
 from .program import TaskView
@@ -25,10 +33,14 @@ from .records import (
     AgentPlace,
     Location,
     Records,
+    StepRecord,
     has_child,
+    has_failed,
     has_message,
+    has_outcome,
     is_once,
     is_optional,
+    is_unseen,
     was_cancelled,
 )
 from .revision import NO_REVISION
@@ -74,6 +86,10 @@ class Expected:
         for name, missed in (self._answers | self._steps).items():
             for label in filter(None, missed.lineage):
                 self._by_branch[label][name] = missed
+        # The expected answers and the steps that contain one, including the reached ones.
+        self._decisions = self._answers | {
+            key: missed for key, missed in self._steps.items() if missed.contains_answer
+        }
 
     def _expected_steps(self, keys: Iterable[str]) -> dict[str, Missed]:
         scope = self._scope
@@ -100,7 +116,9 @@ class Expected:
             while key in scope.records and key not in self._records:
                 key = scope.records[key].get("in", "")
             record = self._records.get(key)
-            if not record or was_cancelled(record) or is_optional(record):
+            if not record or is_optional(record):
+                continue
+            if was_cancelled(record) and not _has_lost_answer(record):
                 continue
             if any(is_answered(scope.journal, text) for text in texts.values()):
                 found.add(key)
@@ -122,8 +140,47 @@ class Expected:
 
     def discard(self, name: str) -> None:
         """Stop expecting the record with a key, or the question with a short name."""
-        self._steps.pop(name, None)
         self._answers.pop(name, None)
+        if name in self._steps and not _has_lost_answer(self._scope.journal.step(name) or {}):
+            del self._steps[name]
+
+    def undelivered(self, waiter: Branch) -> list[str]:
+        """Return the answers, and the steps with answers, that may still be passed to a branch."""
+        return [
+            name
+            for name, missed in self._decisions.items()
+            if self._is_undelivered(name, missed, waiter)
+        ]
+
+    def _is_undelivered(self, name: str, missed: Missed, waiter: Branch) -> bool:
+        shared = self._scope.shared
+        if label_of(missed.location) != UNNUMBERED and missed.keeper(waiter) in waiter.lineage:
+            return False  # no other running branch holds the answer
+        if name in self._answers or name in self._steps:
+            return True
+        if missed.contains_answer and _undelivered_inside(shared, name):
+            return True
+        asker = shared.unused.get(self._scope.outer, {}).get(missed.name)
+        return asker is not None and asker.name in waiter.running and waiter.name in asker.lineage
+
+    def note_answer(self, name: str, branch: Branch) -> None:
+        """Record that a branch gets an answer, or the outcome of a step that contains one."""
+        self._scope.shared.unused.setdefault(self._scope.outer, {})[name] = branch
+
+    def note_operation(self, branch: Branch) -> None:
+        """Record that a branch has reached an operation, and so has acted on its answers."""
+        unused = self._scope.shared.unused.get(self._scope.outer, {})
+        for text, asker in [*unused.items()]:
+            if asker.name in branch.lineage or asker.name not in branch.running:
+                del unused[text]
+
+    def note_cancelled(self, step: StepState) -> None:
+        """Expect a step again if its cancellation discards a person's answer."""
+        if step.key not in self._decisions or was_cancelled(step.record):
+            return
+        if texts := _undelivered_inside(self._scope.shared, step.key):
+            add_fields(self._scope.journal, step.key, {"skipped": texts})
+            self._steps[step.key] = self._decisions[step.key]
 
     def is_late(self, name: str, caller: Branch) -> bool:
         """Report whether a branch has stopped waiting for the answer that ``caller`` reaches."""
@@ -140,6 +197,10 @@ class Expected:
 
     def note_released(self, step: StepState) -> None:
         """Record that an operation has started or ended."""
+        if step.key in self._decisions and not (step.flow or step.is_cancelled):
+            self.note_answer(step.key, step.op.branch)
+            if _has_lost_answer(step.record):
+                self._steps[step.key] = self._decisions[step.key]
         if step in self._newcomers:
             self._newcomers.remove(step)
             self._astray.subtract(step.op.branch.lineage)
@@ -159,10 +220,12 @@ class Expected:
                 yield missed
 
     def _records_of(self, abandoned: Iterable[str]) -> dict[str, Missed]:
-        """Return the expected records of the pool calls whose results a timeout has discarded."""
+        """Return the expected records whose results a timeout has discarded."""
         found: dict[str, Missed] = {}
         for label in sorted(abandoned):
             found |= self._by_branch.get(label, {})
+            if label in self._decisions:
+                found[label] = self._decisions[label]
         return found
 
     def _may_overtake(self, op: Operation, missed: Missed, tasks: TaskView | None) -> bool:
@@ -247,9 +310,47 @@ class Expected:
         """Record that a person lets the run continue without reaching some records."""
         for each in missed:
             name = name_of_question(each.name) if each.is_answer else each.name
+            if _has_lost_answer(self._scope.journal.step(name) or {}):
+                drop_fields(self._scope.journal, name, "skipped")
             self.discard(name)
+            self._decisions.pop(name, None)
             self._allow_timeout(name, each)
             waive(self._scope.journal, name)
+
+
+def _has_lost_answer(record: StepRecord) -> bool:
+    """Report whether a step has failed or was cancelled before it acted on a person's answer."""
+    return "skipped" in record and (was_cancelled(record) or has_failed(record))
+
+
+def _is_inside(outer: str, key: str) -> bool:
+    return outer == key or outer.startswith(f"{key} / ")
+
+
+def _is_open(record: StepRecord) -> bool:
+    """Report whether the caller of a step still awaits its outcome."""
+    return not was_cancelled(record) and (is_unseen(record) or not has_outcome(record))
+
+
+def unreached_inside(shared: Shared, key: str) -> list[str]:
+    """Return the answers that an unfinished step, or a step inside it, has not reached."""
+    texts: list[str] = []
+    for outer in (each for each in shared.recorded_questions if _is_inside(each, key)):
+        record = shared.journal.step(outer) or {}
+        if _has_lost_answer(record):
+            texts += record["skipped"]
+        elif _is_open(record):
+            texts += [each.name for each in missed_answers(shared, outer).values()]
+    return texts
+
+
+def _undelivered_inside(shared: Shared, key: str) -> list[str]:
+    """Return the answers on which an unfinished step, or a step inside it, has yet to act."""
+    texts = unreached_inside(shared, key)
+    for outer, unused in shared.unused.items():
+        if _is_inside(outer, key) and _is_open(shared.journal.step(outer) or {}):
+            texts += unused
+    return texts
 
 
 def _is_in_same_agent(missed: Missed, step: StepState) -> bool:

@@ -33,8 +33,10 @@ class Branch(NamedTuple):
     within: tuple[str, ...] = ()  # as in Location.within
     follows: str = ""  # the key of the scope's last outcome when this task or thread was started
     input: str = ""  # as in Location.input
-    # The labels of the pool calls without whose results this branch continues after a timeout.
+    # The labels of the pool calls, and the names of the answers, without which this branch
+    # continues after a timeout.
     abandoned: frozenset[str] = frozenset()
+    items: tuple[str, ...] = ()  # as in Location.items
 
     @property
     def label(self) -> str:
@@ -51,13 +53,22 @@ class Branch(NamedTuple):
         return self.label == label_of(location) != UNNUMBERED
 
     def is_displaced(self, location: Location, equals: Iterable[Location]) -> bool:
-        """Report whether this branch's input belongs to one of ``equals``, and not to a record.
+        """Report whether this branch's input or item belongs to one of ``equals``, not a record.
 
         The record is then another item's, even if it has the label of this branch.
         """
-        if not self.input or location.get("input", self.input) == self.input:
+        has_other_input = self.input and location.get("input", self.input) != self.input
+        new_items = set(self.items).difference(location.get("items", self.items))
+        if not (has_other_input or new_items):
             return False
-        return any(each.get("input") == self.input for each in equals)
+        own_items: set[str] = set()
+        foreign_items: set[str] = set()
+        for each in equals:
+            if has_other_input and each.get("input") == self.input:
+                return True
+            items = own_items if each.get("branch") == self.name else foreign_items
+            items.update(each.get("items", ()))
+        return bool(new_items & (foreign_items - own_items))
 
     def must_relabel(self, location: Location) -> bool:
         """Report whether a record that this task or thread uses must be updated with its label."""

@@ -114,6 +114,7 @@ class Matcher(Scope):
         self._awaiting_cancel: dict[StepState, None] = {}
 
     def identify(self, step: StepState) -> None:
+        self._expected.note_operation(step.op.branch)
         if not self._identities.identify(step):
             self.take(step, f"{self.prefix}{step.op.name} (unmatched {self.shared.count})")
             self._unmatched[step] = None
@@ -126,6 +127,10 @@ class Matcher(Scope):
     def next_record(self, step: AgentStep) -> StepRecord:
         key = self._agents.next_key(step)
         return (self.journal.step(key) or {}) if key else {}
+
+    def has_nested_outcome(self, step: AgentStep) -> bool:
+        key = self._agents.next_key(step)
+        return bool(key) and any(map(has_outcome, self.journal.steps_inside(key).values()))
 
     def place_of_approval(self, step: AgentStep) -> AgentPlace:
         return self._agents.place_of_approval(step)
@@ -155,6 +160,8 @@ class Matcher(Scope):
                 self._expected.supersede(entry["agent"])
             elif asked.branch.input:
                 entry["input"] = asked.branch.input
+            if asked.branch.items:
+                entry["items"] = [*asked.branch.items]
             if self.outer:
                 entry["step"] = self.outer
             if not self._expected.is_missed_by(asked.branch):
@@ -170,6 +177,7 @@ class Matcher(Scope):
         is_same = self.shared.revision.has_reached(recorded) and has_same_asker(recorded, asked)
         if not (is_same and self._expected.is_late(name, asked.branch)):
             self._expected.discard(name)
+        self._expected.note_answer(asked.question, asked.branch)
         self._expected.rejoin_at_question(recorded, asked.branch)
         self.completions.note_taker(recorded, asked.branch, asked.agent)
         fields: AskedEntry = {**recorded, **self._stamp(recorded, asked.modules)}
@@ -183,6 +191,17 @@ class Matcher(Scope):
     def _stamp(self, location: Location, modules: Collection[str]) -> Location:
         """Return the fields that record the code and the futures that have led to a location."""
         return self.shared.revision.stamp(location, modules) | self.completions.stamp(location)
+
+    def undelivered(self, waiter: Branch) -> list[str]:
+        for step in itertools.chain(self.held, self.attempting):
+            branch = step.op.branch
+            expects_timeout = was_cancelled(step.record) and waiter.name in branch.lineage
+            if expects_timeout or branch.name == waiter.name:
+                return []  # the timeout cancels this step; see on_recorded_cancel
+        return self._expected.undelivered(waiter)
+
+    def on_recorded_cancel(self, step: StepState) -> None:
+        self._expected.note_cancelled(step)
 
     def on_return(self, returned: Returned) -> Ask | None:
         missed = self._expected.before_return(returned.abandoned)
@@ -554,7 +573,7 @@ class Matcher(Scope):
             self._exchanges.allowed.update(keys)
         yield ask_to_continue(question)
         for key in keys:
-            drop_fields(self.journal, key, "input")
+            drop_fields(self.journal, key, "input", "items")
             label = label_of(self.journal.step(key) or {})
             if key == step.key or not (
                 label in step.op.branch.running or label in step.op.branch.ended

@@ -58,6 +58,7 @@ class Location(TypedDict, total=False):
     # of an operation. It is absent if it equals the anchor.
     follows: str
     input: str  # a digest of the arguments with which that branch and its ancestors were started
+    items: list[str]  # digests of that branch's local variables, which may hold its item of work
     agent: AgentPlace
     revision: int  # the last revision of the code that has reached this position; absent for 0
     sources: Sources  # the files that have first called an operation here
@@ -141,7 +142,7 @@ class StepRecord(_Nesting, Location, Result, total=False):
     inner: list[str]  # the nested steps whose errors caused this step's error
     streamed: int  # how many values the workflow had streamed outside of steps before the error
     unkept: str  # the step has succeeded, and this text explains why its result was not stored
-    skipped: list[str]  # the answered questions that the step's last attempt has not reached
+    skipped: list[str]  # the answers that the step's last attempt has missed, or lost to a cancel
     sent: float  # when the message of a receive arrived, in the cluster's time; absent before 0.4.0
     timed_out: bool  # the receive ended without a message, so the result is its default
     # The step's changes to the context object that an agent framework passes to its tools. A replay
@@ -188,7 +189,7 @@ Field = Literal[
     "attached", "cancelled", "unseen", "after", "at", "timers", "optional", "bypassed", "lent",
     "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children",
     "equal_request", "within", "follows", "revision", "sources", "collected", "skipped", "agent",
-    "shifted", "input",
+    "shifted", "input", "items",
 ]  # fmt: skip
 
 Records = Mapping[str, StepRecord]

@@ -51,6 +51,8 @@ class Shared:
     cancelled: set[str] = field(default_factory=set)
     # The questions that the workflow has reached, by their texts.
     asked: dict[str, Asked] = field(default_factory=dict)
+    # The branches with answers that no operation has followed, by enclosing step and Missed.name.
+    unused: dict[str, dict[str, Branch]] = field(default_factory=dict)
     # For each step whose function has just returned, the answers that the function has missed.
     skipped: dict[str, list[str]] = field(default_factory=dict)
     # The paused steps that Scope.wake has woken. The engine resumes them after the current event.
@@ -194,9 +196,17 @@ class Scope(abc.ABC):
         """Update the bookkeeping of waiting steps, just before a step's cancellation is saved."""
         self.agenda.remove(step)
 
+    def on_recorded_cancel(self, step: StepState) -> None:
+        """Note a cancellation that later replays will expect, just before it is recorded."""
+        return
+
     def on_question(self, asked: Asked) -> None:
         """Record that the workflow has reached a question."""
         self.reach(name_of_question(asked.question), self.lead(), is_handler=asked.is_handler)
+
+    def undelivered(self, waiter: Branch) -> list[str]:
+        """Return the names of the answers that a branch would miss if its wait timed out now."""
+        return []
 
     def on_return(self, returned: Returned) -> Ask | None:
         """Return a question that a person must answer before the run may succeed, if any."""
@@ -275,6 +285,10 @@ class Scope(abc.ABC):
         key = self.prefix + step.key
         count, _ = self.seen.get(key, (0, ""))
         return self.journal.step(numbered(key, count + 1)) or {}
+
+    def has_nested_outcome(self, step: AgentStep) -> bool:
+        """Report whether an operation inside of an agent's next step has a recorded outcome."""
+        return False
 
     def place_of_approval(self, step: AgentStep) -> AgentPlace | None:
         """Return the field "agent" for the approval of a tool call. Old formats have none."""

@@ -35,7 +35,7 @@ from .events import (
     Seen,
     Time,
 )
-from .expected import divergence_question, missed_answers
+from .expected import divergence_question, missed_answers, unreached_inside
 from .journal import JournalView, drop_fields, in_doubt, recorded_with
 from .operation import Kind
 from .records import (
@@ -96,7 +96,10 @@ def _flow(step: StepState) -> Flow[None]:
         yield from _WORK[step.op.kind](step)
         if not step.is_cancelled and has_lost_result(step.record):
             yield Ask(kinds.UNKNOWN_OUTCOME, _doubt(step), refusal=step.record["unkept"])
-    if "skipped" in step.record and not (step.is_cancelled or step.scope.is_unwinding):
+    # An error is delivered, so that it can fail the run. Expected stops a workflow that handles it.
+    if "skipped" in step.record and not (
+        has_failed(step.record) or step.is_cancelled or step.scope.is_unwinding
+    ):
         journal = step.scope.journal
         yield divergence_question(journal, f"the end of step {step.key!r}", step.record["skipped"])
         drop_fields(journal, step.key, "skipped")
@@ -412,6 +415,8 @@ def ended(step: StepState, outcome: StepRecord, began: StepRecord | None = None)
         record["once"] = True
     if began and has_result(outcome) and (skipped := _skipped_answers(step)):
         record["skipped"] = skipped
+    if began and has_failed(outcome) and (skipped := unreached_inside(step.scope.shared, step.key)):
+        record["skipped"] = skipped
     if began and has_lost_result(outcome):
         return began | record
     return record
@@ -435,6 +440,8 @@ def _after(step: StepState) -> StepRecord:
 def _save(step: StepState, record: StepRecord, attempt: str = "") -> Save:
     """Put a step's new record into the journal, and return the command that stores the journal."""
     has_ended = has_outcome(record)
+    if step.is_cancelled:  # a person may have allowed the cancellation meanwhile
+        record = without(record, "skipped") | only(step.record, "skipped")
     step.scope.journal.put(step.key, record, last=step.moves_to_end and has_ended)
     if step.moves_to_end and has_ended:
         step.scope.last_ended = step.key
@@ -508,6 +515,7 @@ def cancel(step: StepState, event: Cancelled) -> None:
 def _record_cancellation(step: StepState, stamp: StepRecord) -> None:
     scope = step.scope
     scope.last_cancelled.append(step.key)
+    scope.on_recorded_cancel(step)
     if not was_cancelled(step.record):
         mark: StepRecord = {"cancelled": math.ceil(scope.elapsed()), **stamp}
         step.base |= mark

@@ -26,7 +26,7 @@ from ..._engine.labels import MAIN
 from .._concurrency.tasks import branch_of_caller
 from .._driver.branch_labels import BranchLabels, task_or_thread
 from .._driver.execution import Attempt, Execution, inside, setting
-from .._driver.inputs import arguments_of
+from .._driver.inputs import arguments_of, arguments_of_call
 from . import timeouts
 from .completions import SortedTasks, Sorter
 
@@ -126,6 +126,12 @@ def _caller() -> tuple[BranchLabels, str] | None:
     if not scope:
         return None
     return scope.labels, scope.labels.of_caller(is_side=branch_of_caller() != scope.branch)
+
+
+def begin_timed_wait() -> Callable[[], bool]:
+    """Note that the caller begins a wait with a timeout, and return its ``TimedWait.expire``."""
+    scope = _scope_in(context_of_run())
+    return timeouts.TimedWait(scope).expire if scope else lambda: False
 
 
 def _parent_in(context: contextvars.Context | None) -> _Parent | None:
@@ -296,13 +302,19 @@ def _wrap_queue() -> None:
     """Wrap ``Queue.get``, so that a pool's thread gets a new temporary label with each item.
 
     The thread's own label cannot identify the steps that it calls for an item, because a replay may
-    hand the item to another thread.
+    hand the item to another thread. The wrapper also notices a timeout.
     """
     get: Callable[..., Any] = queue.Queue.get
 
     @functools.wraps(get)
-    def get_in_run(self: Any, *args: Any, **kwargs: Any) -> Any:
-        item = get(self, *args, **kwargs)
+    def get_in_run(self: Any, block: bool = True, timeout: float | None = None) -> Any:
+        expire = begin_timed_wait() if block and timeout else None
+        try:
+            item = get(self, block, timeout)
+        except queue.Empty:
+            if expire:
+                expire()
+            raise
         # urllib3 pools its connections in a LifoQueue, and a connection is no item of work.
         scope = None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())
         if scope:
@@ -364,7 +376,7 @@ def _has_own_interpreters(pool: object) -> bool:
     return isinstance(pool, getattr(module, "InterpreterPoolExecutor", ()))
 
 
-def _unwrap_call(function: Any, args: tuple[Any, ...]) -> tuple[str, tuple[Any, ...]]:
+def _unwrap_call(function: Any, args: tuple[Any, ...]) -> tuple[str, Sequence[object]]:
     """Return the name and the arguments of a function that is submitted to a pool.
 
     ``asyncio.to_thread`` submits ``Context.run``, with the real function as its first argument.
@@ -373,4 +385,4 @@ def _unwrap_call(function: Any, args: tuple[Any, ...]) -> tuple[str, tuple[Any, 
         return _unwrap_call(function.func, (*function.args, *args, function.keywords))
     if args and isinstance(getattr(function, "__self__", None), contextvars.Context):
         return _unwrap_call(args[0], args[1:])
-    return str(getattr(function, "__name__", "")), args
+    return str(getattr(function, "__name__", "")), arguments_of_call(function, args)

@@ -24,6 +24,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from .._driver.execution import Execution, inside, previous
+from .branching import begin_timed_wait
 
 BLOCK = 0.5  # seconds for which the loop must be unresponsive to count as blocked
 # Seconds by which timers that expired while the loop was blocked are delayed afterwards.
@@ -118,12 +119,20 @@ class BaseLoop(_PlatformLoop):
         context = contextvars.copy_context() if context is None else context
         tenant = context.get(current_tenant)
         records_timers = tenant and tenant.execution.journal.format >= TIMERS_FORMAT
-        if not (tenant and records_timers and tenant.is_outside_of_steps()):
+        if not (tenant and records_timers):
             return self._set_timer(when, callback, *args, context=context)
         call_at = functools.partial(self._set_timer, context=context)
-        return tenant.execution.timers.schedule(
-            call_at, self.time, when, lambda: callback(*args), previous.get() or ""
-        )
+        expire = begin_timed_wait()
+        if tenant.is_outside_of_steps():
+            return tenant.execution.timers.schedule(
+                call_at, self.time, when, lambda: callback(*args), previous.get() or "", expire
+            )
+
+        def fire() -> None:
+            expire()
+            callback(*args)
+
+        return call_at(when, fire)
 
     def _set_timer(
         self, when: float, callback: Callable[..., object], *args: Any, context: contextvars.Context

@@ -51,6 +51,7 @@ class _Timer:
     callback: Callable[[], object]
     call_later: Callable[[float, Callable[[], None]], asyncio.TimerHandle]
     number: int  # the timer's sequence number within the execution
+    expire: Callable[[], bool]  # see Timers.schedule
     handle: asyncio.TimerHandle | None = None  # the handle that the timer's owner may cancel
     early: asyncio.TimerHandle | None = None  # fires the timer at its recorded time
     is_kept: bool = False  # the timer is to be recorded when it fires, or when the run is suspended
@@ -119,10 +120,12 @@ class Timers:
         when: float,
         callback: Callable[[], object],
         follows: str,
+        expire: Callable[[], bool],
     ) -> asyncio.TimerHandle:
         """Set an asyncio timer for the workflow, and reuse its recorded firing time in a replay.
 
         ``follows`` is the key of the last step or question that the current task has completed.
+        ``expire`` is called if the timer fires without a record, and reports whether to record it.
         """
         self._counts[follows] += 1
         name = f"{short_digest(follows)} {self._counts[follows]}"
@@ -135,6 +138,7 @@ class Timers:
             callback,
             lambda seconds, call: call_at(loop_time() + seconds, call),
             self._number,
+            expire,
         )
         timer.is_kept = self._counts[follows] <= self._spent.get(follows, 0) + MAX_RECORDED
         timer.handle = call_at(when, lambda: self._expire(timer))
@@ -310,7 +314,7 @@ class Timers:
         if timer.is_pending:
             timer.has_fired = True
             self.fired += self._outlasts(timer)
-            if timer.is_kept and not timer.is_recorded:
+            if not timer.is_recorded and timer.expire() and timer.is_kept:
                 self._record(timer, self.now())
             timer.callback()
 

@@ -76,6 +76,8 @@ class BranchLabels:
         self._starts: dict[str, _Start] = {}
         self._abandoned: dict[str, frozenset[str]] = {}  # Branch.abandoned, by label
         self._abandoning = threading.Lock()
+        # For each label, the answers that its timeouts have missed, by the source line of the wait.
+        self._missed: dict[str, dict[str, Sequence[str]]] = {}
         self._sizes: collections.Counter[str] = collections.Counter()  # branches begun per group
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
@@ -105,15 +107,17 @@ class BranchLabels:
         within = (parent, *self._starts[parent].within[1 - MAX_ANCESTORS :]) if parent else ()
         digest = digest_of_input(self._starts.get(parent, _UNKNOWN_START).input, arguments)
         self._starts[label] = _Start(within, follows, self.call_site(parent), digest)
-        self.abandon(label, self._abandoned.get(parent, ()))
+        self.abandon(label, self._abandoned_by(parent))
         self._running.add(label)
         return label
 
     def end(self, label: str, error: BaseException | None = None) -> None:
         """Record that the task or thread pool call with this label has ended."""
         self.note_error(label, error)
-        if abandoned := self._abandoned.pop(label, None):  # the parent gets this branch's result
+        if abandoned := self._abandoned_by(label):  # the parent gets this branch's result
             self.abandon(self.branch(label).lineage[1], abandoned)
+        self._abandoned.pop(label, None)
+        self._missed.pop(label, None)
         self._running.discard(label)
         self.ended.add(label)
 
@@ -136,10 +140,19 @@ class BranchLabels:
                 for label, abandoned in self._abandoned.copy().items():
                     self._abandoned[label] = abandoned - collected
 
+    def set_missed(self, label: str, where: str, answers: Sequence[str]) -> None:
+        """Record the answers that a branch's last wait in the source line ``where`` has missed."""
+        self._missed[label] = self._missed.get(label, {}) | {where: answers}
+
+    def _abandoned_by(self, label: str) -> frozenset[str]:
+        calls = self._abandoned.get(label, frozenset())
+        missed = self._missed.get(label)
+        return calls.union(*missed.values()) if missed else calls
+
     def branch(self, label: str) -> Branch:
         """Describe the task or thread with a label for the replay engine."""
         start = self._starts.get(label, _UNKNOWN_START)
-        abandoned = self._abandoned.get(label, frozenset())
+        abandoned = self._abandoned_by(label)
         return Branch(label, self, self.ended, start.within, start.follows, start.input, abandoned)
 
     def call_site(self, label: str) -> CallSite:

@@ -13,6 +13,7 @@ import importlib.util
 import pathlib
 import sys
 import types
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from ..._base.names import module_of
@@ -46,6 +47,15 @@ def call_site(parent: CallSite) -> CallSite:
                 own_line = own_line or f"{file}:{frame.f_lineno}"
         frame = frame.f_back
     return CallSite(modules, own_line or parent.where or library_line)
+
+
+def application_frames() -> Iterator[types.FrameType]:
+    """Yield the frames of the application's code in the current branch, innermost first."""
+    frame: types.FrameType | None = sys._getframe(1)
+    while frame and (name := frame.f_globals.get("__name__")) not in _BOUNDARIES:
+        if _application_module(name):
+            yield frame
+        frame = frame.f_back
 
 
 @functools.lru_cache(maxsize=1000)
