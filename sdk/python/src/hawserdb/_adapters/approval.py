@@ -49,7 +49,7 @@ class Recorded(enum.Enum):
     QUESTION = enum.auto()
     """The call needs an approval."""
     OUTCOME = enum.auto()
-    """The call has run without an approval, and needs none."""
+    """The call has run, wholly or in part, without an approval, and needs none."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -235,7 +235,15 @@ class Approvals:
         return call.agent is None and text is not None and self._answer_to(text) == NO
 
     def _has_run(self, call: ToolCall) -> bool:
-        return any(has_outcome(self.next_record(step)) for step in call.steps)
+        """Report whether a call has ended, or has done recorded work without a question.
+
+        A refusal would report to the model that none of that work has happened.
+        """
+        if any(has_outcome(self.next_record(step)) for step in call.steps):
+            return True
+        return any(map(self._scope.has_nested_outcome, call.steps)) and not any(
+            self._belongs_to(text, call) for text in self._journal.questions
+        )
 
     def _repeats(self, call: ToolCall) -> int:
         return sum(self._uses_of(step.key) for step in call.steps)
