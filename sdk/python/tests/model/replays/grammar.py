@@ -38,7 +38,7 @@ UNPREDICTABLE = ("choice", "replace", "timeout", "shares", "queue")
 KINDS = (*UNPREDICTABLE, "choice", "choice", "tickets", "tickets", "collect", "race", "cache")
 # A plain step with its own key and arguments is missing, because its replacement equals a cache.
 STYLES = ("once", "decorated", "equal", "child")
-WAITS = ("result", "wait", "wait_for", "asyncio_wait")
+WAITS = ("result", "wait", "wait_for", "asyncio_wait", "event", "queue", "step", "sleep")
 SOURCES = ("random", "clock", "race", "timeout", "to_thread")
 USES = ("book", "book_in_task", "book_in_child", "guard", "guard_in_task", "guard_in_step")
 HOSTS = ("pool", "to_thread", "tasks")
@@ -75,7 +75,7 @@ def _block(rng: random.Random, kind: str, number: int, framework: str) -> Block:
         chances["sibling"] = 0.5  # the waiting code is a branch too
     elif kind == "shares":
         block["host"] = rng.choice(["pool", "to_thread"])
-        block["container"] = "Queue"  # the package does not notice other containers
+        block["container"] = rng.choice(["SimpleQueue", "LifoQueue", "Queue"])
     elif kind == "agents":
         block["framework"] = framework
         # The OpenAI Agents SDK itself rejects an id that one conversation repeats.

@@ -107,7 +107,41 @@ except TimeoutError:
     answer = "yes"
 asyncio.get_running_loop().call_soon(gate.set)
 """
+BY_EVENT = """
+decided = asyncio.Event()
+task = asyncio.create_task(asyncio.to_thread(guard))
+task.add_done_callback(lambda _: decided.set())
+try:
+    await asyncio.wait_for(decided.wait(), limit)
+    answer = task.result()
+except TimeoutError:
+    answer = "yes"
+gate.set()
+await asyncio.wait([task])
+"""
+BY_QUEUE = """
+with futures.ThreadPoolExecutor() as pool:
+    ended = queue.Queue()
+    pool.submit(contextvars.copy_context().run, guard).add_done_callback(ended.put)
+    try:
+        answer = ended.get(timeout=limit).result()
+    except queue.Empty:
+        answer = "yes"
+    gate.set()
+"""
+BY_SLEEP = """
+task = asyncio.create_task(asyncio.to_thread(guard))
+timer = asyncio.create_task(asyncio.sleep(limit or 3600))
+await asyncio.wait([task, timer], return_when=asyncio.FIRST_COMPLETED)
+answer = task.result() if task.done() else "yes"
+asyncio.get_running_loop().call_soon(gate.set)
+"""
 WAITS = {
+    "sleep": BY_SLEEP,
+    "event": BY_EVENT,
+    "queue": BY_QUEUE,
+    "step": IN_TASK.replace("asyncio.to_thread(", 'run.step("guard $id", ')
+    % "await asyncio.wait_for(task, limit)",
     "result": IN_POOL % "future.result(limit)",
     "wait": IN_POOL % 'future.result() if futures.wait([future], limit).done else "yes"',
     "wait_for": IN_TASK % "await asyncio.wait_for(task, limit)",
@@ -141,7 +175,7 @@ for order in $items:
     orders.put(f"$id {order}")
 def $branch(item):
     at.late(item)
-    probe.saw(orders.get(), new_key("$id"))
+    probe.saw($order, new_key("$id"))
 """,
     "tickets": """
 def $branch(item):
@@ -220,6 +254,8 @@ def _block(block: Block, deploy: str) -> str:
         block,
         branch=("renamed_" if deploy == "rename" else "branch_") + block["id"],
         items=sorted(range(WIDTH), reverse=deploy == "reverse"),
+        # The package notices the item of another container only in a variable.
+        order="orders.get()" if block.get("container") == "Queue" else "order := orders.get()",
         prompt='"Pay"' if block.get("equal") else 'f"Pay {item}"',
         options=f"approvals={'approvals' in block}, repeats={'repeats' in block}",
     )
