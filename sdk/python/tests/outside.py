@@ -108,3 +108,11 @@ def working(
     finally:
         worker.stop()
         thread.join()
+
+
+def captured_stderr() -> str:
+    """Return the standard error so far, in a test with the fixture ``capfd``.
+
+    ``capfd.readouterr`` truncates its file, and so loses a line that a process writes meanwhile.
+    """
+    return os.pread(2, os.fstat(2).st_size, 0).decode(errors="replace")

@@ -16,7 +16,7 @@ from typing import Any
 
 import orders
 import pytest
-from outside import Outside, command, output, python, working
+from outside import Outside, captured_stderr, command, output, python, working
 from seed import chosen_seed
 from wait import until
 
@@ -88,7 +88,7 @@ def test_a_stopped_worker_ends_its_step(
 ) -> None:
     def stop(_: str) -> None:
         os.kill(outside.caller, signal.SIGTERM)
-        until(lambda: "accepting no new runs" in capfd.readouterr().err)
+        until(lambda: "accepting no new runs" in captured_stderr())
 
     outside.hook = stop
     with command("work", "orders", "--ttl", "30") as worker:

@@ -14,7 +14,7 @@ import threading
 from concurrent.futures import Future
 
 import pytest
-from outside import command, output, python, working
+from outside import captured_stderr, command, output, python, working
 from runs import idle_in
 from wait import until
 
@@ -120,7 +120,7 @@ def test_a_stopped_worker_records_its_running_steps_and_begins_no_others(jobs, c
     with jobs.worker() as worker:
         until(jobs.calls)
         worker.terminate()
-        until(lambda: "accepting no new runs" in capfd.readouterr().err)
+        until(lambda: "accepting no new runs" in captured_stderr())
         jobs.allow()
         assert worker.wait(120) == 0
     status = durable.status("a")
