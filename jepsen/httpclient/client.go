@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -42,10 +43,18 @@ type Client struct {
 	answers         atomic.Uint32 // counts responses to writes with a key
 }
 
+// idlePerNode limits the idle connections to one node.
+const idlePerNode = 4
+
 // New returns a client that saves as instance. nodes lists the HTTP addresses, and the client
 // starts with the first. token is empty for a cluster without access control.
 func New(instance, token string, nodes []string) *Client {
-	return &Client{instance: instance, token: token, nodes: nodes, http: http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}}}
+	return &Client{instance: instance, token: token, nodes: nodes, http: http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: idlePerNode}}}
+}
+
+// DialWith replaces the network of a client that has sent no request yet.
+func (c *Client) DialWith(dial func(ctx context.Context, network, address string) (net.Conn, error)) {
+	c.http.Transport = &http.Transport{MaxIdleConnsPerHost: idlePerNode, DialContext: dial}
 }
 
 // Close closes idle connections.

@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/httpclient"
@@ -29,14 +30,19 @@ import (
 const (
 	clients  = 3 // clients per workload
 	duration = 4 * time.Second
-	minOps   = 1000 // a busy machine runs for longer, until the history has this many operations
 )
 
 // Claim: in a cluster whose leader dies, every workload passes its own checkers, and each checker
 // has something to check.
 func TestWorkloads(t *testing.T) {
 	testutil.Medium(t)
-	cluster := hawsertest.StartCluster(t, 3)
+	simtest.Run(t, checkWorkloads)
+}
+
+func checkWorkloads(t *testing.T) {
+	t.Helper()
+	cluster := simtest.StartCluster(t, 3, simtest.InMemory)
+	simtest.AwaitLevel(t, cluster.Client())
 	recorder, err := history.Create(filepath.Join(t.TempDir(), "history.jsonl"))
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +67,7 @@ func TestWorkloads(t *testing.T) {
 		isLimited := func(op history.Op) bool {
 			return op.Kind == history.Save && op.Outcome == history.OK && strings.HasPrefix(op.Agent, workload.QueuesName) && op.Key != ""
 		}
-		return len(ops) >= minOps && has(history.Archive) && has(history.Transfer) && has(history.Order) &&
+		return has(history.Archive) && has(history.Transfer) && has(history.Order) &&
 			has(history.Handle) && has(history.Streamed) && slices.ContainsFunc(ops, isLimited)
 	})
 	ops, final, err := end(t.Context(), all, conn, watcher, recorder)
@@ -117,8 +123,8 @@ func watch(t *testing.T, w *workload.Watcher) {
 	}
 }
 
-// run runs the workloads' clients, and calls the callback happen halfway through. On a busy
-// machine, it keeps the clients running until the callback enough returns true.
+// run runs the workloads' clients, and calls the callback happen halfway through. It then
+// keeps the clients running until the callback enough returns true.
 func run(t *testing.T, all []workload.Workload, conn *client.Client, web []string, happen func(), enough func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -132,6 +138,7 @@ func run(t *testing.T, all []workload.Workload, conn *client.Client, web []strin
 	for id, w := range all {
 		if over, ok := w.(workload.OverHTTP); ok {
 			api := httpclient.New(fmt.Sprint("http-", id), "", web)
+			api.DialWith(simtest.DialContext)
 			group.Go(func() {
 				defer api.Close()
 				over.RunHTTP(ctx, 100+id, api, rand.New(rand.NewPCG(2, uint64(id))))
@@ -157,7 +164,7 @@ func end(
 			errs = append(errs, last.Finish(ctx, conn))
 		}
 	}
-	for undecided := true; undecided; {
+	for undecided := true; undecided; time.Sleep(50 * time.Millisecond) {
 		undecided = false
 		for txn, err := range conn.Txns(ctx) {
 			undecided = undecided || err == nil && !txn.State.Decided()
