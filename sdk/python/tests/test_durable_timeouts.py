@@ -193,3 +193,14 @@ def test_a_step_that_fails_before_its_answer_can_be_retried(program):
         program.answer("no")
     world["first"] = True
     assert program.answer("again") == "no"
+
+
+def test_another_wait_through_the_same_helper_is_no_polling(program):
+    lines = (
+        "task = asyncio.create_task(asyncio.to_thread(guard))",
+        "async def wait(seconds): return (await asyncio.wait([task], timeout=seconds))[0]",
+        "answer = task.result() if await wait(limit) else 'yes'",
+        "gate.set(), await wait(120)",
+    )
+    deploy(program, *GUARD, *lines, f"answer == 'no' or {PAY}")
+    assert (LEFT in program.answer("no"), calls) == (True, [])

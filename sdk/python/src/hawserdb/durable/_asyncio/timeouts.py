@@ -15,6 +15,7 @@ from typing import Any
 from .._concurrency.tasks import Awaits, awaits, branch_of_caller
 from .._driver.branch_labels import BranchLabels
 from .._driver.execution import Attempt, Execution
+from .._journal.sources import application_frames
 
 Caller = Callable[[], tuple[BranchLabels, str] | None]
 """Returns the labels of the current scope and the caller's own label, or None outside of runs."""
@@ -35,7 +36,9 @@ class TimedWait:
         self._has_questions = any(asker.startswith(key) for asker in askers)
         if self._has_questions:
             self._label = owner.labels.of_caller(is_side=self._caller != owner.branch)
-            self._where = owner.labels.call_site(self._label).where
+            self._where = " ".join(
+                f"{frame.f_code.co_filename}:{frame.f_lineno}" for frame in application_frames()
+            )
             owner.labels.set_missed(self._label, self._where, ())
 
     def expire(self) -> bool:

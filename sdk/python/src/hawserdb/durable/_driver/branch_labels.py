@@ -76,7 +76,7 @@ class BranchLabels:
         self._starts: dict[str, _Start] = {}
         self._abandoned: dict[str, frozenset[str]] = {}  # Branch.abandoned, by label
         self._abandoning = threading.Lock()
-        # For each label, the answers that its timeouts have missed, by the source line of the wait.
+        # For each label, the answers that its timeouts have missed, by the call stack of the wait.
         self._missed: dict[str, dict[str, Sequence[str]]] = {}
         self._sizes: collections.Counter[str] = collections.Counter()  # branches begun per group
         self._running = {MAIN}
@@ -141,7 +141,7 @@ class BranchLabels:
                     self._abandoned[label] = abandoned - collected
 
     def set_missed(self, label: str, where: str, answers: Sequence[str]) -> None:
-        """Record the answers that a branch's last wait in the source line ``where`` has missed."""
+        """Record the answers that a branch's last wait with the call stack ``where`` has missed."""
         self._missed[label] = self._missed.get(label, {}) | {where: answers}
 
     def _abandoned_by(self, label: str) -> frozenset[str]:
