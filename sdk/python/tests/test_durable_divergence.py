@@ -427,6 +427,12 @@ def test_a_branch_leaves_equal_answers_to_the_branches_that_asked(program):
     assert (program.answer("yes"), ["a", "yes"] in calls) == ("Allow? #3", False)
 
 
+def test_a_branch_records_no_digest_of_a_password(program, db):
+    work = "async def work(): order, password = 'ab'; await run.step('a', int)"
+    deploy(program, work, "await asyncio.gather(work())", NEXT)
+    assert len(db.agent("runs/a").load()["steps"]["a"]["items"]) == 1
+
+
 def test_the_fixture_fails_a_test_whose_replay_leaves_its_record(kit):
     executions = itertools.count()
 

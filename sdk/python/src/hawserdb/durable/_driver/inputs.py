@@ -16,6 +16,7 @@ import uuid
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
+from ..._base.scrub import SECRET_NAME
 from ..._engine.journal import short_digest
 from ..._engine.labels import MAIN, UNNUMBERED, Branch
 from .._journal.sources import application_frames
@@ -71,7 +72,7 @@ def with_items(branch: Branch) -> Branch:
     digests = (
         digest
         for name, value in itertools.islice(_variables(), MAX_VALUES)
-        if (digest := digest_of_input(name, [value])) != name
+        if not SECRET_NAME.search(name) and (digest := digest_of_input(name, [value])) != name
     )
     return branch._replace(items=tuple(itertools.islice(digests, MAX_ITEMS)))
 
