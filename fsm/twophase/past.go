@@ -96,9 +96,6 @@ func (c Txns) Past(id hawser.TxnID) (hawser.TxnInfo, error) {
 
 // remembered returns the remembered commit with an ID, or nil.
 func (c Txns) remembered(id hawser.TxnID) (*table.TxnRecord, error) {
-	if tally, err := c.counters(id.Namespace); err != nil || tally.past == 0 { // the counters are cached, unlike a missing key
-		return nil, err
-	}
 	value, err := c.Get(pastKey(id))
 	if err != nil || value == nil {
 		return nil, err
