@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/backupclient"
+	"github.com/hawserdb/hawser/internal/app/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/storage/encryption"

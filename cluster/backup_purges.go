@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/backup"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/backupstore"
-	"github.com/hawserdb/hawser/internal/thread/layout"
+	"github.com/hawserdb/hawser/internal/layout"
 )
 
 // purges implements the field Purges of [backup.Config].

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 type accessRequest struct {

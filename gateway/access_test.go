@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/gateway"
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
-	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 const (

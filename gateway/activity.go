@@ -10,8 +10,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/activity"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/activity"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 type activityRequest struct {

@@ -12,9 +12,9 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	runner "github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
-	"github.com/hawserdb/hawser/internal/thread"
-	"github.com/hawserdb/hawser/internal/thread/layout"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/layout"
 )
 
 // space holds the namespace parameter. The request types of routes that take a namespace embed it.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/config/strictjson"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // partsType is the media type of a body with several states. Each part is a line of JSON followed

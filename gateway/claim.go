@@ -10,8 +10,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/async"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 

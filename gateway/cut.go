@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 type cutName struct {

@@ -14,7 +14,7 @@
 // and a method that receives the decoded struct and returns the response. openapi.json is generated
 // from the struct's tags, and a test checks that the file is current. A struct that embeds space or
 // named comes with a client for the caller's namespace. A response that the command line also
-// prints belongs in internal/rpc/jsonview.
+// prints belongs in internal/app/jsonview.
 //
 // # Access checks
 //

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
 // sdk/python and sdk/typescript-langgraph store a LangGraph thread as one JSON header line followed

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 var writeReference = flag.Bool("reference.write", false, "write openapi.json from the routes")

@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/flowcontrol/connlimit"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // route is one line of the table of routes.

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 // description is the OpenAPI document. "make reference" generates it from the routes.

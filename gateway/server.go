@@ -26,7 +26,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	clienttracing "github.com/hawserdb/hawser/client/tracing"
 	"github.com/hawserdb/hawser/gateway/console"
-	"github.com/hawserdb/hawser/internal/activity"
+	"github.com/hawserdb/hawser/internal/app/activity"
 	"github.com/hawserdb/hawser/internal/rpc/feed"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 	"github.com/hawserdb/hawser/internal/rpc/wire"

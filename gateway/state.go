@@ -14,8 +14,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/codec/delta"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 type saveRequest struct {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/config/strictjson"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // maxStreamParts limits the appends of one request.

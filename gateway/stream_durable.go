@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/rpc/feed"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // This file serves the read path of the Durable Streams protocol. Each event is one message of a

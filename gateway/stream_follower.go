@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/rpc/feed"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const (

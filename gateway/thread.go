@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/erasure"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
-	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
 type threadAnswer struct {

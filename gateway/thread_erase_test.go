@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
-	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 // Claim: an erasure of a part fails and names the rest, also when it is repeated. An erasure of the root

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
-	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 // Claim: a program can purge the agents of a conversation one by one, and each answer reports the rest.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 type decisionsRequest struct {

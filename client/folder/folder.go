@@ -19,9 +19,9 @@ import (
 	"path/filepath"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/app/folder"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/config/fileurl"
-	"github.com/hawserdb/hawser/internal/folder"
 )
 
 // Dial returns a client for url.

@@ -16,9 +16,9 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
-	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 // startRun stores a run as the Workflow SDK does, and returns the names of its other agents in the order

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/testutil"
-	"github.com/hawserdb/hawser/internal/thread"
 )
 
 // Claim: an erasure by tag asks first, includes deleted agents and subgraphs, never touches an agent

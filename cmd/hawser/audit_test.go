@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 // Claim: one command shows who removed a version, from which address and as which instance. This

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 // Claim: "cluster test" passes if gRPC and HTTP reach one cluster, fails if they do not, and leaves

@@ -10,7 +10,7 @@
 // This package holds the command tree (app.go), argument parsing, help and shell completion. The
 // commands are in the packages below cmd/hawser/internal, one for each noun, such as agentcmd and
 // statecmd. Package cmdutil contains their shared flags, connections, output and exit codes.
-// Package internal/rpc/jsonview defines the JSON forms that the HTTP API also uses.
+// Package internal/app/jsonview defines the JSON forms that the HTTP API also uses.
 //
 // Tests that run whole command lines are in this package.
 package main

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/thread/layout"
+	"github.com/hawserdb/hawser/internal/layout"
 )
 
 // fate is the state of a generated agent before the erasure.

@@ -25,7 +25,7 @@ import (
 	clientfolder "github.com/hawserdb/hawser/client/folder"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/folder"
+	"github.com/hawserdb/hawser/internal/app/folder"
 )
 
 // testFolder is a folder whose node is killed when the test ends.

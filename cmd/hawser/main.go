@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/foldercmd"
-	"github.com/hawserdb/hawser/internal/folder"
+	"github.com/hawserdb/hawser/internal/app/folder"
 )
 
 func main() {

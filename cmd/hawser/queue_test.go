@@ -6,7 +6,7 @@ package main
 import (
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 // Claim: "queue list" counts the due and the sleeping agents of a queue.

@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/statecmd"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 // Claim: JSON results match the golden file, because scripts depend on their form: snake_case keys,

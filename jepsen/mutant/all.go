@@ -340,7 +340,7 @@ func All() []Mutant {
 		{
 			Name: "restore-compared-with-itself", Defect: "a restore checks its result by comparing the cluster with itself",
 			Test: "TestRestore_DetectsEveryMissingItem",
-			File: "internal/backupclient/compare.go", Change: []string{"sent.differences(stored)", "stored.differences(stored)"},
+			File: "internal/app/backupclient/compare.go", Change: []string{"sent.differences(stored)", "stored.differences(stored)"},
 		},
 		{
 			Name: "chain-copies-its-archive", Defect: "reading a chain needs temporary space for the full archive too",

@@ -101,7 +101,7 @@ func ofBackups() []Mutant {
 		{
 			Name: "plaintext-beside-encrypted", Defect: "a manual backup without a key writes plaintext among encrypted backups",
 			By:   []string{"backups stay encrypted"},
-			File: "internal/backupclient/backup.go", Change: []string{
+			File: "internal/app/backupclient/backup.go", Change: []string{
 				"b.checkKey(ctx, status.BackupEvery != 0); err != nil {", "b.checkKey(ctx, status.BackupEvery != 0); err != nil && len(o.Secrets) > 0 {",
 			},
 			Workloads: light, Faults: []string{"backup-now"},
@@ -109,7 +109,7 @@ func ofBackups() []Mutant {
 		{
 			Name: "tokens-omitted", Defect: "a manual backup with the role operate omits the tokens and rules",
 			By:   []string{equal},
-			File: "internal/backupclient/backup.go", Change: []string{"needsAccess: true", "needsAccess: false"},
+			File: "internal/app/backupclient/backup.go", Change: []string{"needsAccess: true", "needsAccess: false"},
 			Workloads: light, Faults: []string{"backup-now"},
 		},
 		{

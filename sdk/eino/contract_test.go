@@ -9,9 +9,9 @@ import (
 
 	"github.com/hawserdb/hawser/client/erasure"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/activity"
+	"github.com/hawserdb/hawser/internal/app/activity"
+	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
-	"github.com/hawserdb/hawser/internal/thread"
 	"github.com/hawserdb/hawser/sdk/eino"
 )
 

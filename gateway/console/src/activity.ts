@@ -6,7 +6,7 @@
 import { type Call, fetchJSON, type Version } from "./api";
 import { capitalize, count } from "./format";
 
-/** The statuses of conversations and runs. The node derives them, in internal/activity. */
+/** The statuses of conversations and runs. The node derives them, in internal/app/activity. */
 export const statuses = ["running", "waiting", "failed", "crashed", "cancelled", "done"] as const;
 
 export type Status = (typeof statuses)[number];

@@ -66,7 +66,7 @@ var arrows = []struct {
 		"github.com/hashicorp", "github.com/cockroachdb", "go.etcd.io", "github.com/urfave", "github.com/prometheus")},
 	{name: "gateway", forbidden: append(ours("cluster", "fsm", "gossip", "snapshot", "internal/storage/engine", "cluster/peer/peerpb", "internal/halt", "cmd", "hawsertest"),
 		"github.com/hashicorp", "github.com/cockroachdb", "go.etcd.io", "github.com/urfave", "github.com/prometheus")},
-	{name: "internal/rpc/jsonview", forbidden: append(ours("cluster", "fsm", "gateway", "snapshot", "cmd"), "github.com/urfave")},
+	{name: "internal/app/jsonview", forbidden: append(ours("cluster", "fsm", "gateway", "snapshot", "cmd"), "github.com/urfave")},
 	{name: "gateway/console", forbidden: append(ours("api", "client", "cluster", "fsm", "gateway", "internal"), servers...)},
 	{name: "cluster", forbidden: append(ours("client", "gateway", "cmd", "hawsertest", "jepsen"), "github.com/urfave", "github.com/aws")},
 	{name: "cluster/datadir", forbidden: append(ours("api", "client", "cluster", "fsm", "gossip", "snapshot", "txn", "internal/rpc"), "github.com/hashicorp", "google.golang.org/grpc")},

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/backupclient"
+	"github.com/hawserdb/hawser/internal/app/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/jepsen/sim/bucket"
 	"github.com/hawserdb/hawser/jepsen/sim/reference"

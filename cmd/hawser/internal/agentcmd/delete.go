@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
 const flagPurge = "purge"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
 // forksOf returns the forks of a selected agent's thread, except those that the tags select too.

@@ -16,10 +16,10 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/activity"
+	"github.com/hawserdb/hawser/internal/app/activity"
+	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
-	"github.com/hawserdb/hawser/internal/thread"
-	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/thread"
-	"github.com/hawserdb/hawser/internal/thread/layout"
+	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/layout"
 )
 
 // leftovers describes what a delete, purge or undelete has not reached. It is part of the JSON output.

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
 // ForkCommand returns the "hawser agent fork" command.

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/auth"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const flagEverywhere = "everywhere"

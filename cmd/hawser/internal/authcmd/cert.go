@@ -21,10 +21,10 @@ import (
 	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/gateway"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/auth"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const (

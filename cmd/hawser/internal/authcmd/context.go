@@ -14,10 +14,10 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/folder"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/config/contexts"
 	"github.com/hawserdb/hawser/internal/config/fileurl"
-	"github.com/hawserdb/hawser/internal/folder"
 )
 
 const flagURL = "url"

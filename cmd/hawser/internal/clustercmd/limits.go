@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 const flagIdentity = "identity"

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/config"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // MembersCommand returns the "hawser cluster members" command.

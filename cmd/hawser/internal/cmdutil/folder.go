@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser/internal/folder"
+	"github.com/hawserdb/hawser/internal/app/folder"
 )
 
 // These keys of cli.App.Metadata hold the *folder.Folder that the command uses, and the HTTP

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 // RowsPerBatch is the number of rows of a long table that are laid out together.

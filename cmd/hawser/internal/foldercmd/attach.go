@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/app/folder"
 	"github.com/hawserdb/hawser/internal/async"
-	"github.com/hawserdb/hawser/internal/folder"
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
+	"github.com/hawserdb/hawser/internal/app/folder"
 	"github.com/hawserdb/hawser/internal/backupstore"
-	"github.com/hawserdb/hawser/internal/folder"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 

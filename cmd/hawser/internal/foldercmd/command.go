@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/folder"
+	"github.com/hawserdb/hawser/internal/app/folder"
 )
 
 // defaultIdle is the time for which a node outlives its last client.

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package foldercmd runs a node on a folder, for clients with a file: URL. Package internal/folder
+// Package foldercmd runs a node on a folder, for clients with a file: URL. Package internal/app/folder
 // describes the protocol of these clients. A folder contains:
 //
 //	hawser-folder  marks the folder, holds its format, and is locked during an attach

@@ -15,8 +15,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/datadir"
+	"github.com/hawserdb/hawser/internal/app/folder"
 	"github.com/hawserdb/hawser/internal/auth"
-	"github.com/hawserdb/hawser/internal/folder"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 	"github.com/hawserdb/hawser/internal/storage/disk"

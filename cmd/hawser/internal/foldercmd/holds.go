@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/app/folder"
 	"github.com/hawserdb/hawser/internal/async"
-	"github.com/hawserdb/hawser/internal/folder"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/app/folder"
 	"github.com/hawserdb/hawser/internal/async"
-	"github.com/hawserdb/hawser/internal/folder"
 	"github.com/hawserdb/hawser/internal/storage/exclusive"
 )
 

@@ -21,8 +21,8 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/app/folder"
 	"github.com/hawserdb/hawser/internal/async"
-	"github.com/hawserdb/hawser/internal/folder"
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/archiveview"
+	"github.com/hawserdb/hawser/internal/app/archiveview"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/increment"

@@ -9,7 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/backupclient"
+	"github.com/hawserdb/hawser/internal/app/backupclient"
 )
 
 // displayOptions returns options that show progress bars and notes on stderr.

@@ -16,10 +16,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
-	"github.com/hawserdb/hawser/internal/thread"
 	"github.com/hawserdb/hawser/snapshot"
 )
 

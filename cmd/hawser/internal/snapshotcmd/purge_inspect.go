@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
-	"github.com/hawserdb/hawser/internal/thread"
-	"github.com/hawserdb/hawser/internal/thread/layout"
 	"github.com/hawserdb/hawser/snapshot"
 )
 

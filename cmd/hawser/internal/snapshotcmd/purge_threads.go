@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/thread"
-	"github.com/hawserdb/hawser/internal/thread/layout"
+	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/layout"
 )
 
 // purgeSet selects the agents that a purge removes from backups: the named agents with their threads.

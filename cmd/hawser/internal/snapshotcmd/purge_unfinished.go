@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
-	"github.com/hawserdb/hawser/internal/thread"
 )
 
 // unfinishedIn returns the names of the unfinished files of a cluster, or of all clusters if cluster is empty.

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/agentcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/statecmd"
-	"github.com/hawserdb/hawser/internal/archiveview"
+	"github.com/hawserdb/hawser/internal/app/archiveview"
 )
 
 const flagDeleted = "deleted"

@@ -12,9 +12,9 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/txncmd"
-	"github.com/hawserdb/hawser/internal/archiveview"
+	"github.com/hawserdb/hawser/internal/app/archiveview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/increment"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 func txnCommands(env *cmdutil.Env) *cli.Command {

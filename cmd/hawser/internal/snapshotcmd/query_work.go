@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/effectcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/messagecmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/txncmd"
-	"github.com/hawserdb/hawser/internal/archiveview"
-	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/app/archiveview"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 const flagOpen = "open"

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/thread"
-	"github.com/hawserdb/hawser/internal/thread/layout"
+	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/snapshot"
 )
 

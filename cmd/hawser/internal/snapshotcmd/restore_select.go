@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/thread"
-	"github.com/hawserdb/hawser/internal/thread/layout"
+	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/versiontime"
 	"github.com/hawserdb/hawser/snapshot"
 )

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Attaches to the node of a `file:` URL. The Go package internal/folder describes the protocol.
+// Attaches to the node of a `file:` URL. The Go package internal/app/folder describes the protocol.
 
 import type { Socket } from "node:net";
 import { HawserError, invalid, type Problem } from "../base/errors.js";

@@ -3,7 +3,7 @@
 
 """Attaches to the node of a ``file:`` URL.
 
-The Go package internal/folder describes the protocol.
+The Go package internal/app/folder describes the protocol.
 """
 
 from __future__ import annotations

@@ -1,0 +1,220 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package thread
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/layout"
+)
+
+// Undeletion is the checked result of [Undelete].
+type Undeletion struct {
+	// Head is the newest version of the named agent, or of the root if the thread has no such agent.
+	Head hawser.Version
+	// IsServed is set if the agent belongs to a thread of the server.
+	IsServed bool
+	// Deleted names the agents of the conversation that are still in the trash.
+	Deleted []string
+	// Lost names the agents that the conversation needs, and that are not even in the trash.
+	Lost []string
+}
+
+// Undelete undeletes an agent. If the agent's name means a whole conversation, Undelete includes the agents
+// that were deleted with the conversation. Without force, it fails as [CheckNotReused] does.
+func Undelete(ctx context.Context, c *client.Client, a *client.Agent, force bool) (u Undeletion, _ error) {
+	name := a.ID().Name
+	t, ok, err := resolve(ctx, c, name)
+	u.IsServed = ok && t.Kind == layout.Server
+	if err == nil && !force {
+		err = CheckNotReused(ctx, c, name)
+	}
+	isWhole := ok && t.IsNamedBy(name)
+	if err == nil && !force && !isWhole {
+		err = CheckPart(ctx, c, name)
+	}
+	switch {
+	case err != nil:
+	case isWhole:
+		u.Head, err = undeleteThread(ctx, c, t, a, force && u.IsServed)
+	default:
+		u.Head, err = undeleteWithCompanions(ctx, c, a)
+	}
+	if err != nil {
+		return u, err
+	}
+	if u.IsServed {
+		Wake(ctx, c, name)
+	}
+	if err := u.check(ctx, c); err != nil && !isHidden(err) {
+		return u, fmt.Errorf("%s is undeleted, but the check of its conversation has failed; repeat the operation: %w", name, err)
+	}
+	return u, nil
+}
+
+// check finds the agents that the conversation lacks after the undelete.
+func (u *Undeletion) check(ctx context.Context, c *client.Client) error {
+	if !u.IsServed && u.Head.ContentType != ContentType && !mayHaveNeighbors(u.Head) {
+		return nil
+	}
+	members, err := Members(ctx, c, u.Head.Agent.Name)
+	if err == nil && len(members) == 0 {
+		members, err = neighborsOf(ctx, c, u.Head)
+	}
+	for _, m := range members {
+		if m.Live == nil && !IsBelow(m.Name, layout.Timers) { // the server renews its timers
+			u.Deleted = append(u.Deleted, m.Name)
+		}
+	}
+	if t, _ := layout.Of(u.Head.Agent.Name); err == nil && u.IsServed {
+		u.Lost, err = lostAgents(ctx, c, t, Names(members))
+	}
+	return err
+}
+
+// lostAgents returns the record of the server's thread if it is not among the stored agents, or the
+// checkpoints if they are not although the thread has runs.
+func lostAgents(ctx context.Context, c *client.Client, t layout.Thread, stored []string) ([]string, error) {
+	if !slices.Contains(stored, t.Root()) {
+		return []string{t.Root()}, nil
+	}
+	hasRuns := slices.ContainsFunc(stored, func(name string) bool { return IsBelow(name, layout.Runs) })
+	if !hasRuns || slices.Contains(stored, t.Checkpoints()) {
+		return nil, nil
+	}
+	tombstone, err := show(ctx, c.Agent(t.Checkpoints()))
+	if tombstone.Head == 0 { // no run has saved a checkpoint
+		return nil, err
+	}
+	return []string{t.Checkpoints()}, nil
+}
+
+// neighborsOf returns the other agents of a conversation that [layout.Of] does not recognize, given the
+// newest version of one of its agents.
+func neighborsOf(ctx context.Context, c *client.Client, head hawser.Version) ([]Member, error) {
+	if !mayHaveNeighbors(head) {
+		return nil, nil
+	}
+	rest, err := RestOf(ctx, c, head.Agent.Name)
+	if err != nil {
+		return nil, err
+	}
+	configs, _, err := pushConfigs(ctx, c, []string{head.Agent.Name})
+	return sortedByName(append(rest, configs...)), err
+}
+
+func mayHaveNeighbors(head hawser.Version) bool {
+	return head.ContentType == layout.LinesType || head.Labels[layout.A2ATaskLabel] != ""
+}
+
+// undeleteWithCompanions undeletes an agent, and the parts of its conversation that were deleted after it.
+func undeleteWithCompanions(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Version, error) {
+	self, _, err := inTrash(ctx, c, a.ID().Name)
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	head, err := undeleteCheckpoints(ctx, c, a)
+	if _, isPart := layout.RootOfPart(a.ID().Name); err != nil || isPart || self.ID.IsZero() || self.Recreated {
+		return head, err
+	}
+	parts, err := neighborsOf(ctx, c, head)
+	if err != nil {
+		return head, err
+	}
+	parts = slices.DeleteFunc(parts, func(m Member) bool { return m.Live != nil || m.Deleted.DeletedAt.Before(self.DeletedAt) })
+	return head, undeleteAll(ctx, c, Names(parts))
+}
+
+// undeleteThread undeletes a thread that agent a names. If the root is live, it undeletes only a, unless
+// merge is set.
+func undeleteThread(ctx context.Context, c *client.Client, t layout.Thread, a *client.Agent, merge bool) (hawser.Version, error) {
+	members, err := membersOf(ctx, c, t, withTrash)
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	root := memberNamed(members, t.Root())
+	if root.Deleted == nil || root.Live != nil && !merge {
+		if !merge {
+			if err := CheckPart(ctx, c, a.ID().Name); err != nil {
+				return hawser.Version{}, err
+			}
+		}
+		return undeleteCheckpoints(ctx, c, a)
+	}
+	since, err := deletionStart(ctx, c, t, *root.Deleted)
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	hasNewCheckpoints := root.Live != nil && memberNamed(members, t.Checkpoints()).Live != nil
+	if hasNewCheckpoints { // the old subgraphs must not become part of the new thread's state
+		if _, err := undeleteCheckpoints(ctx, c, c.Agent(t.Checkpoints())); err != nil {
+			return hawser.Version{}, err
+		}
+	}
+	var parts, timers []string
+	for _, m := range members[1:] {
+		switch {
+		case m.Live != nil || m.Deleted.DeletedAt.Before(since):
+		case hasNewCheckpoints && IsBelow(m.Name, t.Checkpoints()):
+		case IsBelow(m.Name, layout.Timers): // the server would discard a timer while the root is missing
+			timers = append(timers, m.Name)
+		default:
+			parts = append(parts, m.Name)
+		}
+	}
+	hasCheckpoints := slices.Contains(parts, t.Checkpoints()) || memberNamed(members, t.Checkpoints()).Live != nil
+	if hasCheckpoints && !merge {
+		if err := checkOneConversation(ctx, c, t, t.Checkpoints()); err != nil {
+			return hawser.Version{}, err
+		}
+	}
+	if err := undeleteAll(ctx, c, parts); err != nil {
+		return hawser.Version{}, err
+	}
+	head, err := c.Agent(t.Root()).Undelete(ctx)
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	named, err := show(ctx, a)
+	if named.Version != nil {
+		head = *named.Version
+	}
+	return head, errors.Join(err, undeleteAll(ctx, c, timers))
+}
+
+// undeleteAll undeletes the parts of a conversation.
+func undeleteAll(ctx context.Context, c *client.Client, parts []string) error {
+	return each(ctx, parts, func(ctx context.Context, name string) error {
+		if _, err := c.Agent(name).Undelete(ctx); err != nil {
+			return fmt.Errorf("undelete the part %s: %w", name, err)
+		}
+		return nil
+	})
+}
+
+// deletionStart returns the time at which the deletion of a thread began. Parts that were deleted earlier
+// were deleted on their own. [Delete] begins with the root, but the server first saves a mark in it.
+func deletionStart(ctx context.Context, c *client.Client, t layout.Thread, root hawser.DeletedAgent) (time.Time, error) {
+	if t.Kind != layout.Server {
+		return root.DeletedAt, nil
+	}
+	last, err := c.Agent(t.Root()).RestoreDeleted(ctx)
+	if errors.Is(err, hawser.ErrNotFound) { // a node before 0.5.0 cannot read the trash, so include all parts
+		return time.Time{}, nil
+	}
+	var record struct {
+		IsDeleted bool `json:"is_deleted"`
+	}
+	if json.Unmarshal(last.State, &record) == nil && record.IsDeleted {
+		return last.Version.CreatedAt, nil
+	}
+	return root.DeletedAt, err
+}
