@@ -31,11 +31,13 @@ const (
 var arrows = []struct {
 	name      string // the package's path relative to the module; "" means only the root package
 	forbidden []string
-	except    string // the prefix of packages below name that are exempt
+	except    []string // the prefixes of packages below name that are exempt
 }{
 	{name: "", forbidden: ours("")},
 	{name: "txn", forbidden: append(ours("api", "client", "cluster", "fsm", "gossip", "snapshot", "internal"), servers...)},
 	{name: "snapshot", forbidden: append(ours("api", "client", "cluster", "fsm", "gossip", "txn", "internal/storage/engine", "internal/rpc/wire"), servers...)},
+	{name: "internal", except: ours("internal/app", "internal/testutil"), forbidden: ours("client", "cluster", "fsm", "gateway", "gossip", "internal/app")},
+	{name: "internal/app", forbidden: ours("cluster", "cmd", "gateway", "gossip")},
 	{name: "internal/auth", forbidden: append(ours("api", "client", "cluster", "fsm", "gossip", "snapshot", "txn", "internal/storage/engine", "internal/rpc/wire"), servers...)},
 	{name: "internal/codec/zframe", forbidden: append(ours("api", "client", "cluster", "fsm", "gossip", "snapshot", "txn", "internal/codec/delta", "internal/storage/engine", "internal/codec/record", "internal/rpc/wire"), servers...)},
 	{name: "client/internal/diff", forbidden: append(ours("api", "client", "cluster", "fsm", "gossip", "snapshot", "txn", "internal"), servers...)},
@@ -68,14 +70,14 @@ var arrows = []struct {
 		"github.com/hashicorp", "github.com/cockroachdb", "go.etcd.io", "github.com/urfave", "github.com/prometheus")},
 	{name: "internal/app/jsonview", forbidden: append(ours("cluster", "fsm", "gateway", "snapshot", "cmd"), "github.com/urfave")},
 	{name: "gateway/console", forbidden: append(ours("api", "client", "cluster", "fsm", "gateway", "internal"), servers...)},
-	{name: "cluster", forbidden: append(ours("client", "gateway", "cmd", "hawsertest", "jepsen"), "github.com/urfave", "github.com/aws")},
+	{name: "cluster", forbidden: append(ours("client", "gateway", "cmd", "hawsertest", "jepsen", "internal/app"), "github.com/urfave", "github.com/aws")},
 	{name: "cluster/datadir", forbidden: append(ours("api", "client", "cluster", "fsm", "gossip", "snapshot", "txn", "internal/rpc"), "github.com/hashicorp", "google.golang.org/grpc")},
 	{name: "cluster/scrub", forbidden: append(ours("client", "gossip", "cluster/service", "cluster/consensus", "cluster/membership", "cluster/datadir"), "github.com/hashicorp")},
-	{name: "cluster/leader", except: "cluster/leader/", forbidden: append(ours("api", "client", "cluster", "gossip", "internal/rpc/wire", "cluster/peer/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
+	{name: "cluster/leader", except: ours("cluster/leader/"), forbidden: append(ours("api", "client", "cluster", "gossip", "internal/rpc/wire", "cluster/peer/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
 	{name: "cluster/leader/gc", forbidden: append(ours("api", "client", "gossip", "internal/rpc/wire", "cluster/peer/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
 	{name: "cluster/authz", forbidden: ours("client", "gossip", "cluster/service", "cluster/peer", "cluster/consensus")},
 	{name: "cluster/catchup", forbidden: ours("client", "gossip", "cluster/service", "cluster/membership", "cluster/datadir", "cluster/leader/gc", "cluster/scrub")},
-	{name: "jepsen", except: "jepsen/sim", forbidden: ours("cluster", "fsm", "gossip", "internal/storage/engine", "cluster/peer/peerpb")},
+	{name: "jepsen", except: ours("jepsen/sim"), forbidden: ours("cluster", "fsm", "gossip", "internal/storage/engine", "cluster/peer/peerpb")},
 }
 
 // machine lists the packages of the state machine from the top down, as ARCHITECTURE.md does.
@@ -126,7 +128,7 @@ func TestDependencies_FollowTheArrows(t *testing.T) {
 			t.Errorf("package %s does not exist: the arrows check nothing", a.name)
 		}
 		for _, p := range packages {
-			if a.except != "" && hasPrefix(p, module+"/"+a.except) {
+			if slices.ContainsFunc(a.except, func(exempt string) bool { return hasPrefix(p, exempt) }) {
 				continue
 			}
 			for _, bad := range a.forbidden {
