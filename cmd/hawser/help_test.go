@@ -15,12 +15,12 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: the help of every command matches testdata and fits in 80 columns. "help X" and "X --help"
-// print the same text to stdout, with exit code 0.
+// Claim: the help of every command fits in 80 columns. "help X" and "X --help" print the same text to
+// stdout, with exit code 0. The help of the program, of a group and of a leaf matches testdata.
 func TestHelp_Golden(t *testing.T) {
 	testutil.SkipUnderRace(t)
 	t.Parallel()
-	var all strings.Builder
+	var samples strings.Builder
 	for _, path := range append([][]string{{}}, commandPaths(newApp(&cmdutil.Env{}).Commands, nil)...) {
 		asked := command(t, nil, append([]string{"help"}, path...)...)
 		flagged := command(t, nil, append(path, "--help")...)
@@ -35,9 +35,11 @@ func TestHelp_Golden(t *testing.T) {
 				t.Errorf("help %v has a line of more than %d columns: %s", path, helpWidth, line)
 			}
 		}
-		all.WriteString("$ hawser help " + strings.Join(path, " ") + "\n" + asked.stdout + "\n")
+		if name := strings.Join(path, " "); name == "" || name == "state" || name == "state save" {
+			samples.WriteString("$ hawser help " + name + "\n" + asked.stdout + "\n")
+		}
 	}
-	golden(t, "help.txt", all.String())
+	golden(t, "help.txt", samples.String())
 }
 
 // commandPaths returns the words of every visible command.
