@@ -63,8 +63,8 @@ type Member struct {
 // meaningful estimate.
 const probeWindow, minProbes = 10, 5
 
-// A member that returns within briefDeath keeps its estimate. The time for which it was dead counts
-// as missed probes.
+// briefDeath is how long a member can be dead without a reset of Answered. If it returns sooner, the
+// probes that it has missed meanwhile count against it.
 const briefDeath = probeWindow * probeInterval
 
 const (

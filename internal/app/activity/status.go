@@ -71,7 +71,8 @@ func (r *Reader) StatusOf(ctx context.Context, a hawser.Agent) (Status, error) {
 	return status, nil
 }
 
-// checkpointStatus completes the recorded status of a LangGraph checkpoint from the other agents.
+// checkpointStatus returns the status of an agent with LangGraph checkpoints, whose labels say recorded.
+// A subgraph has no status, a served thread has that of its record, and a running thread may have crashed.
 func (r *Reader) checkpointStatus(ctx context.Context, a hawser.Agent, recorded Status) (Status, error) {
 	name := a.ID.Name
 	if parent := layout.Parent(name); strings.Contains(parent, "/") { // a thread's name has a prefix

@@ -38,8 +38,8 @@ func warnAboutAgentsBelow(ctx context.Context, env *cmdutil.Env, conn *client.Cl
 	}
 }
 
-// threadOfTagged returns the server's thread that a tag on the named agent selects. The tags of a timer
-// describe only the timer.
+// threadOfTagged returns the served thread to which an agent belongs. It reports whether a delete by that
+// agent's tag takes the whole thread, which holds for every part except a timer.
 func threadOfTagged(name string) (layout.Thread, bool) {
 	t, ok := layout.Of(name)
 	return t, ok && t.Kind == layout.Server && !strings.HasPrefix(name, layout.Timers+"/")
