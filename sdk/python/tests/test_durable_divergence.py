@@ -21,7 +21,7 @@ LEFT = "the replay has left its record"
 NEXT = "await run.ask('Next?')"
 PAY = "await run.step('pay', note, 'pay')"
 TOP = """
-import collections, contextvars, queue, threading
+import contextvars, queue, threading
 from concurrent import futures
 from test_durable_divergence import world
 fetch = durable.step(note)
@@ -371,52 +371,6 @@ def test_threads_that_share_a_queue_ask_about_equal_calls(program, get):
     assert "each other's results" in program.answer("yes")
 
 
-def share(container, take, leader):
-    """Return a workflow whose two threads each take an order, the thread ``leader`` first."""
-    return (
-        f"items, turn = [dict(name=name) for name in 'ab'], threading.Event(); {container}",
-        "def work(number):",
-        f"    number == {leader} or turn.wait(120)",
-        f"    order, nonce = {take}, random.getrandbits(64)",
-        "    turn.set()",
-        "    return order['name'], run.sync.step('key', random.random)",
-        "note(dict(in_pool(work, range(2))))",
-        NEXT,
-    )
-
-
-ITERATOR = "orders = iter(items)", "next(orders)"
-
-
-@pytest.mark.parametrize(
-    ("container", "take"),
-    [
-        ("orders = queue.SimpleQueue(); [*map(orders.put, items)]", "orders.get()"),
-        ("orders = collections.deque(items)", "orders.popleft()"),
-        ITERATOR,
-    ],
-)
-def test_threads_that_get_each_others_items_ask(program, container, take):
-    deploy(program, *share(container, take, "first"))
-    assert ("each other's results" in program.answer("yes"), len(calls)) == (True, 1)
-    assert program.answer("continue") is None
-
-
-def test_threads_that_get_their_own_items_do_not_ask(program):
-    deploy(program, *share(*ITERATOR, "0"))
-    assert (program.answer("yes"), calls[0]) == (None, calls[1])
-
-
-def test_tasks_that_get_each_others_items_do_not_get_their_answers(program):
-    lines = (
-        "orders = iter('ab' if first else 'ba')",
-        "async def work(): order = next(orders); return order, await run.ask('Allow?')",
-    )
-    deploy(program, *lines, "note(await asyncio.gather(work(), work()))")
-    durable.answer("a", "no", question="Allow? #2")
-    assert ("each other's results" in program.answer("yes"), calls) == (True, [])
-
-
 def test_a_branch_leaves_equal_answers_to_the_branches_that_asked(program):
     lines = (
         "async def work(name):",
@@ -425,12 +379,6 @@ def test_a_branch_leaves_equal_answers_to_the_branches_that_asked(program):
     deploy(program, *lines, "await asyncio.gather(*map(work, 'abc'))")
     durable.answer("a", "yes", question="Allow? #2")
     assert (program.answer("yes"), ["a", "yes"] in calls) == ("Allow? #3", False)
-
-
-def test_a_branch_records_no_digest_of_a_password(program, db):
-    work = "async def work(): order, password = 'ab'; await run.step('a', int)"
-    deploy(program, work, "await asyncio.gather(work())", NEXT)
-    assert len(db.agent("runs/a").load()["steps"]["a"]["items"]) == 1
 
 
 def test_the_fixture_fails_a_test_whose_replay_leaves_its_record(kit):

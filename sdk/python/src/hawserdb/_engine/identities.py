@@ -130,8 +130,6 @@ class Identities:
         owner = op.agent.call.branch if op.agent else op.branch
         if owner.input:
             base["input"] = owner.input
-        if owner.items:
-            base["items"] = [*owner.items]
         if self._is_replay:
             self.calls.note_reached(op)
         if op.is_wait:

@@ -36,7 +36,6 @@ class Branch(NamedTuple):
     # The labels of the pool calls, and the names of the answers, without which this branch
     # continues after a timeout.
     abandoned: frozenset[str] = frozenset()
-    items: tuple[str, ...] = ()  # as in Location.items
 
     @property
     def label(self) -> str:
@@ -53,22 +52,13 @@ class Branch(NamedTuple):
         return self.label == label_of(location) != UNNUMBERED
 
     def is_displaced(self, location: Location, equals: Iterable[Location]) -> bool:
-        """Report whether this branch's input or item belongs to one of ``equals``, not a record.
+        """Report whether this branch's input belongs to one of ``equals``, and not to a record.
 
         The record is then another item's, even if it has the label of this branch.
         """
-        has_other_input = self.input and location.get("input", self.input) != self.input
-        new_items = set(self.items).difference(location.get("items", self.items))
-        if not (has_other_input or new_items):
+        if not self.input or location.get("input", self.input) == self.input:
             return False
-        own_items: set[str] = set()
-        foreign_items: set[str] = set()
-        for each in equals:
-            if has_other_input and each.get("input") == self.input:
-                return True
-            items = own_items if each.get("branch") == self.name else foreign_items
-            items.update(each.get("items", ()))
-        return bool(new_items & (foreign_items - own_items))
+        return any(each.get("input") == self.input for each in equals)
 
     def must_relabel(self, location: Location) -> bool:
         """Report whether a record that this task or thread uses must be updated with its label."""

@@ -160,8 +160,6 @@ class Matcher(Scope):
                 self._expected.supersede(entry["agent"])
             elif asked.branch.input:
                 entry["input"] = asked.branch.input
-            if asked.branch.items:
-                entry["items"] = [*asked.branch.items]
             if self.outer:
                 entry["step"] = self.outer
             if not self._expected.is_missed_by(asked.branch):
@@ -573,7 +571,7 @@ class Matcher(Scope):
             self._exchanges.allowed.update(keys)
         yield ask_to_continue(question)
         for key in keys:
-            drop_fields(self.journal, key, "input", "items")
+            drop_fields(self.journal, key, "input")
             label = label_of(self.journal.step(key) or {})
             if key == step.key or not (
                 label in step.op.branch.running or label in step.op.branch.ended

@@ -86,8 +86,6 @@ class Repeats:
                 self._journal.note_asked(name, {"branch": ANY})
             if "input" in each:
                 self._journal.note_asked(name, {"input": ""})
-            if "items" in each:
-                self._journal.note_asked(name, {"items": []})
         self._entries.clear()
         return ""
 

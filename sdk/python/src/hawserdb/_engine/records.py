@@ -58,7 +58,6 @@ class Location(TypedDict, total=False):
     # of an operation. It is absent if it equals the anchor.
     follows: str
     input: str  # a digest of the arguments with which that branch and its ancestors were started
-    items: list[str]  # digests of that branch's local variables, which may hold its item of work
     agent: AgentPlace
     revision: int  # the last revision of the code that has reached this position; absent for 0
     sources: Sources  # the files that have first called an operation here
@@ -189,7 +188,7 @@ Field = Literal[
     "attached", "cancelled", "unseen", "after", "at", "timers", "optional", "bypassed", "lent",
     "shared", "reordered", "origin", "sleep", "not_of", "replaced", "page", "children",
     "equal_request", "within", "follows", "revision", "sources", "collected", "skipped", "agent",
-    "shifted", "input", "items",
+    "shifted", "input",
 ]  # fmt: skip
 
 Records = Mapping[str, StepRecord]

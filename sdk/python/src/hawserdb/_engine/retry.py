@@ -15,7 +15,7 @@ from .state import has_streamed
 KEPT_FOR_RETRY: tuple[Field, ...] = (
     "args", "lead", "in", "origin", "fn", "call", "repeat", "state", "portable", "others", "code",
     "anchor", "place", "side", "branch", "wait", "line", "child", "started", "equal_request",
-    "within", "follows", "revision", "sources", "collected", "shifted", "agent", "input", "items",
+    "within", "follows", "revision", "sources", "collected", "shifted", "agent", "input",
 )  # fmt: skip
 
 

@@ -31,7 +31,6 @@ from ._driver import announce, stream
 from ._driver.callee import Callee
 from ._driver.children import ChildCall, ChildStart, ChildWait
 from ._driver.execution import Execution, previous
-from ._driver.inputs import with_items
 from ._driver.policy import PAUSE, Policy
 from ._driver.steps import Step, StepCall, flatten
 from ._journal.claim import log
@@ -254,7 +253,7 @@ class Run:
             )
         if branch.label == UNNUMBERED or not agent:  # a framework may ask from another task
             with execution.journal.changing:
-                doubt = scope.doubt_about_question(str(question), with_items(branch))
+                doubt = scope.doubt_about_question(str(question), branch)
             if doubt:
                 execution.ask(kinds.CHANGED, doubt, ["continue"])
         with execution.journal.changing:
@@ -276,7 +275,6 @@ class Run:
         with execution.journal.changing:
             question = text_in_step(execution.journal, question, scope.outer)
             branch = execution.branch_of(is_side=is_side)
-            branch = branch if agent else with_items(branch)
             handles_error = bool(execution.errors.handled())
             modules = execution.labels_of_caller().call_site(branch.name).modules
             asked = Asked(

@@ -75,7 +75,7 @@ def _block(rng: random.Random, kind: str, number: int, framework: str) -> Block:
         chances["sibling"] = 0.5  # the waiting code is a branch too
     elif kind == "shares":
         block["host"] = rng.choice(["pool", "to_thread"])
-        block["container"] = rng.choice(["SimpleQueue", "LifoQueue", "Queue"])
+        block["container"] = "Queue"  # the package does not notice other containers
     elif kind == "agents":
         block["framework"] = framework
         # The OpenAI Agents SDK itself rejects an id that one conversation repeats.

@@ -175,7 +175,7 @@ for order in $items:
     orders.put(f"$id {order}")
 def $branch(item):
     at.late(item)
-    probe.saw($order, new_key("$id"))
+    probe.saw(orders.get(), new_key("$id"))
 """,
     "tickets": """
 def $branch(item):
@@ -254,8 +254,6 @@ def _block(block: Block, deploy: str) -> str:
         block,
         branch=("renamed_" if deploy == "rename" else "branch_") + block["id"],
         items=sorted(range(WIDTH), reverse=deploy == "reverse"),
-        # The package notices the item of another container only in a variable.
-        order="orders.get()" if block.get("container") == "Queue" else "order := orders.get()",
         prompt='"Pay"' if block.get("equal") else 'f"Pay {item}"',
         options=f"approvals={'approvals' in block}, repeats={'repeats' in block}",
     )

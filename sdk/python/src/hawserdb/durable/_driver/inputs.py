@@ -1,29 +1,24 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Digests of the data of a branch, with which a replay notices that it has another's item."""
+"""The digest of the arguments of a branch, with which a replay notices reordered branches."""
 
 from __future__ import annotations
 
 import datetime
 import decimal
 import enum
-import inspect
 import itertools
 import pathlib
 import types
 import uuid
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
-from ..._base.scrub import SECRET_NAME
 from ..._engine.journal import short_digest
-from ..._engine.labels import MAIN, UNNUMBERED, Branch
-from .._journal.sources import application_frames
 from .._journal.traits import closure_of
 
 MAX_VALUES = 64  # the max number of values and containers that are examined
-MAX_ITEMS = 12  # the max number of local variables that an operation records
 MAX_TEXT = 1000  # the max length of a string that is examined
 
 _SCALARS = (float, uuid.UUID, decimal.Decimal, datetime.date, pathlib.PurePath)
@@ -60,36 +55,6 @@ def arguments_of_call(function: object, arguments: Sequence[object]) -> Sequence
     if type(function) is not types.FunctionType or digest_of_input("", arguments):
         return arguments
     return [*(function.__defaults__ or ()), *filter(_text_of, closure_of(function))]
-
-
-def with_items(branch: Branch) -> Branch:
-    """Add the digests of its local variables to the current branch, if it has a number.
-
-    A branch that takes an item from a shared container of any kind usually keeps it in a variable.
-    """
-    if branch.label in (MAIN, UNNUMBERED):
-        return branch
-    digests = (
-        digest
-        for name, value in itertools.islice(_variables(), MAX_VALUES)
-        if not SECRET_NAME.search(name) and (digest := digest_of_input(name, [value])) != name
-    )
-    return branch._replace(items=tuple(itertools.islice(digests, MAX_ITEMS)))
-
-
-def _variables() -> Iterator[tuple[str, object]]:
-    """Yield the names and values of the variables that may hold an item, outermost first."""
-    for depth, frame in enumerate(reversed([*application_frames()])):
-        code = frame.f_code
-        if not code.co_flags & inspect.CO_NEWLOCALS:
-            continue
-        parameters = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
-        for name, value in [*frame.f_locals.items()]:
-            # The branch's own arguments are its input, and a passed container may be shared.
-            is_passed = name in parameters and not (depth and _text_of(value))
-            is_measurement = type(value) in (bool, float)
-            if not (is_passed or is_measurement or name in code.co_freevars):
-                yield f"{code.co_name} {name}", value
 
 
 def _text_of(value: Any) -> str:

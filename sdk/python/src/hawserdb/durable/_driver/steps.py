@@ -45,7 +45,6 @@ from .children import ChildWait, cancel_abandoned
 from .clock import TICK
 from .execution import LIMIT, Attempt, Execution, inside, previous
 from .idle import ProgramView
-from .inputs import with_items
 from .late import record_outcome
 from .mailbox import MESSAGES, SourceWait
 from .pauses import Pause
@@ -158,8 +157,6 @@ class Step:
             if functions.LAMBDA in function:
                 portable = Spelling(functions.name_of(call.function, is_portable=True))
         branch = execution.branch_of(is_side=is_side)
-        if is_side and not call.is_exclusive and call.kind is not Kind.SLEEP:
-            branch = with_items(branch)
         site = execution.labels_of_caller().call_site(branch.name)
         return Operation(
             kind=call.kind,
