@@ -27,7 +27,7 @@ from outages import Outages
 
 from hawserdb import Busy, Fenced, HawserError, testing
 from hawserdb.langgraph import ConcurrentRun, HawserSaver
-from hawserdb.langgraph._thread import CheckpointLog
+from hawserdb.langgraph._checkpoints.thread import CheckpointLog
 
 EXAMPLE = pathlib.Path(__file__).parents[2] / "examples/langgraph_agent.py"
 

@@ -27,7 +27,10 @@ from langgraph.types import Command, Send, interrupt
 from test_durable_releases import release, released_package  # noqa: F401  # fixtures
 
 from hawserdb import Fenced, Hawser
-from hawserdb.langgraph import HawserSaver, _run, _scope, _thread
+from hawserdb.langgraph import HawserSaver
+from hawserdb.langgraph._checkpoints import thread as _thread
+from hawserdb.langgraph._runs import run as _run
+from hawserdb.langgraph._runs import scope as _scope
 
 THREAD, INPUT = at("t"), {"log": []}
 RESULTS = [[], [{"log": ["b"]}], [{"log": ["a"]}], [INPUT]]  # of the tasks in the history of a line

@@ -23,7 +23,8 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from langgraph.graph import START, MessagesState, StateGraph
 
-from hawserdb.langgraph import HawserSaver, _messages
+from hawserdb.langgraph import HawserSaver
+from hawserdb.langgraph._common import messages as _messages
 from hawserdb.langgraph.values import dump, load
 
 

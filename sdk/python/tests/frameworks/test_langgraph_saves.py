@@ -16,7 +16,8 @@ from wait import until
 from hawserdb import Fenced
 from hawserdb._codec import delta as _delta
 from hawserdb._tasks.scheduler import MAX_WORKERS
-from hawserdb.langgraph import HawserSaver, _thread
+from hawserdb.langgraph import HawserSaver
+from hawserdb.langgraph._checkpoints import thread as _thread
 
 THREAD = {"configurable": {"thread_id": "t", "checkpoint_ns": ""}}
 FIRST = {"configurable": {**THREAD["configurable"], "checkpoint_id": "1"}}

@@ -27,8 +27,8 @@ from streaming import Scripted
 
 from hawserdb import Hawser, Unavailable
 from hawserdb.langgraph import HawserSaver
-from hawserdb.langgraph._reconcile import Reconciler
-from hawserdb.langgraph._shown import Shown
+from hawserdb.langgraph._checkpoints.shown import Shown
+from hawserdb.langgraph._streams.reconcile import Reconciler
 from model.node import Node
 
 QUESTION = {"messages": [("user", "Write!")]}

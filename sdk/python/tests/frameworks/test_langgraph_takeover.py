@@ -261,7 +261,7 @@ def test_an_unread_stream_releases_its_lock(saver, tmp_path, is_async):
 
 
 def test_below_level_4_nothing_is_labelled(hawser, monkeypatch):
-    monkeypatch.setattr("hawserdb.langgraph._monitor.QUEUE_LEVEL", 99)
+    monkeypatch.setattr("hawserdb.langgraph._runs.monitor.QUEUE_LEVEL", 99)
     saver = HawserSaver(hawser, prefix=f"takeover-{uuid.uuid4()}", ttl=11)
     assert echo(saver).invoke({"messages": []}, at())["messages"] == ["answer"]
     assert not any(

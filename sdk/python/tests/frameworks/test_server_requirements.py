@@ -17,7 +17,7 @@ from test_server_projects import GRAPH, load  # noqa: F401  # a fixture
 
 from hawserdb import Invalid
 from hawserdb._base.installer import install_command
-from hawserdb.langgraph._requirements import refuse_old_packages
+from hawserdb.langgraph._common.requirements import refuse_old_packages
 from hawserdb.langgraph.compat import CHECKPOINT
 from hawserdb.langgraph.server.compat import LANGGRAPH, SDK
 

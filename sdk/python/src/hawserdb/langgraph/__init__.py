@@ -15,7 +15,7 @@ try:
         import langgraph as _  # noqa: F401  # a missing framework needs other advice than an unsupported release
 
         if _is_serve_command:  # the saver's check would name only one package
-            from ._requirements import refuse_old_packages as _refuse_old_packages
+            from ._common.requirements import refuse_old_packages as _refuse_old_packages
 
             _refuse_old_packages()
 

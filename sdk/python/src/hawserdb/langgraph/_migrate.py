@@ -17,8 +17,8 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
 from .._base.errors import HawserError
-from ._interrupts import with_question
-from ._thread import ID, Change, CheckpointLog, _versions
+from ._checkpoints.interrupts import with_question
+from ._checkpoints.thread import ID, Change, CheckpointLog, _versions
 from .place import Place, many
 from .record import Record, Write
 from .saver import HawserSaver

@@ -21,8 +21,8 @@ from .._tasks.calls import in_thread
 from .._workers.crashes import Isolation
 from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import Claimer, Grant, Topic, checked_grace, postpone
-from ._run import topics_of
-from ._takeover import CRASH_RULE, RETRY, Saver, Takeover
+from ._runs.run import topics_of
+from ._runs.takeover import CRASH_RULE, RETRY, Saver, Takeover
 from .compat import check_release
 from .errors import CannotResume, ConcurrentRun
 

@@ -45,19 +45,19 @@ from .._leases.hold import TTL, Hold, checked_ttl
 from .._store.agent import Agent, Owned, time_for
 from .._store.several import LazyStates, load_all
 from .._tasks.calls import in_thread
-from ._answers import MESSAGES
-from ._connection import Connection, Ready, connect
-from ._interrupts import ANSWERED, ASKS, with_question
-from ._monitor import RunMonitor, monitor_of
-from ._ownership import Ownership
-from ._reconcile import Reconciler
-from ._request import Request
-from ._run import Run, run_of, topics_of
-from ._scope import BREAKPOINT, REQUEST, Scope, scope_of
-from ._status import DONE, STATUS, WAITING
-from ._stream import GraphStream
-from ._takeover import current_takeover, decline, takeovers
-from ._thread import Change, CheckpointLog, HeldWrites, RecordVersion, newest_first
+from ._checkpoints.interrupts import ANSWERED, ASKS, with_question
+from ._checkpoints.status import DONE, STATUS, WAITING
+from ._checkpoints.thread import Change, CheckpointLog, HeldWrites, RecordVersion, newest_first
+from ._common.connection import Connection, Ready, connect
+from ._runs.monitor import RunMonitor, monitor_of
+from ._runs.ownership import Ownership
+from ._runs.request import Request
+from ._runs.run import Run, run_of, topics_of
+from ._runs.scope import BREAKPOINT, REQUEST, Scope, scope_of
+from ._runs.takeover import current_takeover, decline, takeovers
+from ._streams.answers import MESSAGES
+from ._streams.reconcile import Reconciler
+from ._streams.stream import GraphStream
 from .compat import REPLAYS, Loop, is_walking, read, starting_run, tasks_after, updated_channels
 from .errors import CannotResume
 from .errors import CheckpointGone as CheckpointGone

@@ -44,8 +44,9 @@ from .._base.version import Version
 from .._client.aio import _call
 from .._client.client import Hawser, client_of
 from .._store.several import load_all
-from ._connection import Connection, Ready, connect
-from ._namespace import (
+from ._common.connection import Connection, Ready, connect
+from ._common.recovery import is_expiry_paused, unless_full
+from ._memory.namespace import (
     EXPIRES,
     NamespaceItems,
     Stored,
@@ -53,8 +54,7 @@ from ._namespace import (
     is_stale,
     may_have_expired,
 )
-from ._recovery import is_expiry_paused, unless_full
-from ._vectors import Vector, pack, score, texts_of, unit
+from ._memory.vectors import Vector, pack, score, texts_of, unit
 from .items import fits, matches, plain, plain_filter, sanitize
 
 if TYPE_CHECKING:

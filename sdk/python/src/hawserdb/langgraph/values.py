@@ -13,7 +13,7 @@ from langgraph.checkpoint.serde.base import CipherProtocol, SerializerProtocol
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 
 from .._base.errors import Corrupt
-from ._messages import dumps_typed, loads_typed
+from ._common.messages import dumps_typed, loads_typed
 from .record import Value
 
 # An encrypted value is split into pieces. An unchanged piece keeps its ciphertext, and a new piece

@@ -6,7 +6,7 @@
 from ..._base.extra import extra
 
 with extra("langgraph-server"):
-    from .. import _requirements
+    from .._common import requirements as _requirements
 
     _requirements.refuse_old_packages()
 

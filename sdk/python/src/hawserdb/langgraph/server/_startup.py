@@ -12,7 +12,7 @@ import sys
 from typing import Any
 
 from ...errors import Conflict, Fenced, OwnershipLost
-from .._recovery import unless_full
+from .._common.recovery import unless_full
 from ._common.log import log
 from ._project.config import AEGRA_FILE
 from ._project.imports import imports_of_other_servers

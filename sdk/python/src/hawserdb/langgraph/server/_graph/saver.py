@@ -24,11 +24,11 @@ from langgraph.types import Command, Send
 
 from ....agent import Agent, Owned
 from ....errors import NotFound
-from ..._interrupts import ASKS, SERVED
-from ..._origin import origins_in
-from ..._request import RESUMED_ID, Request, is_storable, without_unstored
-from ..._request import is_by_id as is_by_id
-from ..._scope import scope_of
+from ..._checkpoints.interrupts import ASKS, SERVED
+from ..._checkpoints.origin import origins_in
+from ..._runs.request import RESUMED_ID, Request, is_storable, without_unstored
+from ..._runs.request import is_by_id as is_by_id
+from ..._runs.scope import scope_of
 from ...compat import NULL_TASK, Loop, starting_run
 from ...place import place_of
 from ...store import HawserStore

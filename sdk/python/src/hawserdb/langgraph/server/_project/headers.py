@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 from starlette.datastructures import Headers
 
-from ..._request import UNSTORED
+from ..._runs.request import UNSTORED
 from .._common.wire import Json, listed
 from .._schema.run import RunRequest
 

@@ -21,7 +21,7 @@ from langgraph_sdk import Auth
 from starlette.applications import Starlette
 
 from ....errors import Invalid
-from ..._requirements import describe_conflicts
+from ..._common.requirements import describe_conflicts
 from ...saver import HawserSaver
 from ...store import HawserStore
 from .._access.auth import check_auth

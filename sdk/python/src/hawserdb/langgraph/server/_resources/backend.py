@@ -18,7 +18,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from ....aio import AsyncHawser
-from ..._request import UNSTORED
+from ..._runs.request import UNSTORED
 from ...compat import PRIVATE_PREFIX
 from .._access.auth import AuthFilter, Caller
 from .._access.user import user_for_graphs

@@ -14,7 +14,7 @@ import contextlib
 
 from ....aio import AsyncAgent
 from ....errors import NotFound
-from ..._recovery import is_expiry_paused, unless_full
+from ..._common.recovery import is_expiry_paused, unless_full
 from .._access.auth import ANY, AuthFilter
 from .._common.wire import Fields, Json, seconds_of
 from .._project.config import STRATEGIES

@@ -15,8 +15,8 @@ import contextlib
 from langgraph.types import StateSnapshot
 
 from ....errors import HawserError, NotFound
-from ..._interrupts import ASKS
-from ..._recovery import is_restored
+from ..._checkpoints.interrupts import ASKS
+from ..._common.recovery import is_restored
 from .._access.auth import SERVER, Caller
 from .._common.log import log
 from .._common.wire import pick

@@ -23,7 +23,7 @@ from starlette.exceptions import HTTPException
 from ...._base.version import AgentInfo
 from ....aio import AsyncAgent, AsyncHawser
 from ....errors import Conflict, NotFound, TooLarge
-from ..._recovery import is_undeleted
+from ..._common.recovery import is_undeleted
 from .._access.auth import ANY, AuthFilter
 from .._common.wire import MAX_SCAN, Json, seconds_of, timestamp_of
 from .._schema.assistant import StoredAssistant

@@ -13,7 +13,7 @@ import contextlib
 import enum
 
 from ....errors import Conflict, HawserError, NotFound
-from ..._recovery import is_expiry_paused, unless_full
+from ..._common.recovery import is_expiry_paused, unless_full
 from .._common.log import log
 from .._common.tasks import background
 from .._resources import crons, deletion, restored

@@ -8,9 +8,9 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from .._base.errors import HawserError
-from .._base.version import AgentInfo
-from .._client.client import Hawser
+from ..._base.errors import HawserError
+from ..._base.version import AgentInfo
+from ..._client.client import Hawser
 
 FROM_ARCHIVE = "hawser.archive"  # the label of a restored version
 

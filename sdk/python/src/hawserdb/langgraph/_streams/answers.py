@@ -16,11 +16,11 @@ from langgraph.channels.delta import DeltaChannel
 from langgraph.checkpoint.base import DeltaChannelHistory
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
-from ._shown import digest_of
-from .compat import empty_channel
-from .place import Place
-from .record import Record, Value
-from .transcript import is_transcript, load_transcript
+from .._checkpoints.shown import digest_of
+from ..compat import empty_channel
+from ..place import Place
+from ..record import Record, Value
+from ..transcript import is_transcript, load_transcript
 
 MESSAGES = "messages"
 

@@ -18,15 +18,12 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, TASKS
 from langgraph.types import Command
 
-from .._base.errors import Busy, HawserError
-from .._client.aio import _call
-from .._leases.hold import Hold
-from .._store.agent import Owned
-from ._decisions import Decisions
-from ._interrupts import ANSWERED
-from ._monitor import RunMonitor
-from ._request import RESUMED_ID, Request, is_by_id
-from ._status import (
+from ..._base.errors import Busy, HawserError
+from ..._client.aio import _call
+from ..._leases.hold import Hold
+from ..._store.agent import Owned
+from .._checkpoints.interrupts import ANSWERED
+from .._checkpoints.status import (
     CANCELLED,
     DONE,
     DRAINED,
@@ -37,13 +34,16 @@ from ._status import (
     WAITING,
     running_labels,
 )
-from ._stream import GraphStream
-from ._takeover import Takeover, decline
-from ._thread import CheckpointLog
-from .compat import NULL_TASK, Loop
-from .errors import CannotResume, ConcurrentRun
-from .labels import label_of
-from .record import Record, Value
+from .._checkpoints.thread import CheckpointLog
+from .._streams.stream import GraphStream
+from ..compat import NULL_TASK, Loop
+from ..errors import CannotResume, ConcurrentRun
+from ..labels import label_of
+from ..record import Record, Value
+from .decisions import Decisions
+from .monitor import RunMonitor
+from .request import RESUMED_ID, Request, is_by_id
+from .takeover import Takeover, decline
 
 IDLE_POLLS = 4  # consecutive polls without a read after which a stream counts as abandoned
 DEFAULT_NAME = "LangGraph"  # the name of a graph that was compiled without one

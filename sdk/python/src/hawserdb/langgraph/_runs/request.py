@@ -22,10 +22,10 @@ from langgraph.checkpoint.base import EXCLUDED_METADATA_KEYS, PendingWrite
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
 
-from .compat import DURABILITY, ERROR_PREFIX, NULL_TASK, PRIVATE_PREFIX, Loop
-from .errors import CannotResume
-from .record import Record, Value
-from .values import dump, load
+from ..compat import DURABILITY, ERROR_PREFIX, NULL_TASK, PRIVATE_PREFIX, Loop
+from ..errors import CannotResume
+from ..record import Record, Value
+from ..values import dump, load
 
 RESUMED_ID = "__hawser_request"  # in the config of a resumed run: the id of its request
 # The key in ``configurable`` that lists the keys that checkpoints must not contain, not even by

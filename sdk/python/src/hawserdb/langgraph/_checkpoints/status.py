@@ -16,10 +16,10 @@ from typing import Protocol
 
 from langgraph.checkpoint.base import Checkpoint
 
-from .._base.wake import QUEUE
-from .._leases.hold import Hold
-from .._workers.queue import TOPIC
-from .record import Value
+from ..._base.wake import QUEUE
+from ..._leases.hold import Hold
+from ..._workers.queue import TOPIC
+from ..record import Value
 
 LEASE = "hawser.lease"  # the lease of the process that runs the thread
 CRASHED = "hawser.crashed"  # the number of crashes after which the thread is no longer resumed
@@ -37,7 +37,7 @@ NO_LEASE = "0" * 32  # the id of a lease that is never open
 
 
 class ThreadRun(Protocol):
-    """A run, as its thread uses it. ``Run`` in ``_run.py`` implements and documents the members."""
+    """A run, as its thread uses it. ``Run`` in ``_runs`` implements and documents the members."""
 
     hold: Hold | None
     stored: Value | None

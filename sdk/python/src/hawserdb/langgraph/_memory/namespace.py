@@ -16,12 +16,12 @@ import threading
 from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
-from .._base.errors import Conflict, HawserError, NotFound
-from .._client.client import Hawser
-from .._codec.state import JSON
-from .._store.agent import Unchanged
-from ._recovery import is_expiry_paused
-from ._thread import MAX_CONFLICTS
+from ..._base.errors import Conflict, HawserError, NotFound
+from ..._client.client import Hawser
+from ..._codec.state import JSON
+from ..._store.agent import Unchanged
+from .._checkpoints.thread import MAX_CONFLICTS
+from .._common.recovery import is_expiry_paused
 
 EXPIRES = "expires"  # the label with the time at which the first item expires
 REMOVAL = {"hawser.removal": "true"}  # full storage accepts a smaller state with this label

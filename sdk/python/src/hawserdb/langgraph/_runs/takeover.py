@@ -13,21 +13,21 @@ from typing import Any, Protocol
 
 from langchain_core.runnables import RunnableConfig
 
-from .._adapters.cache import LRUCache
-from .._base.monotonic import now
-from .._client.client import Hawser
-from .._leases.hold import LONG_POLL, Hold
-from .._workers.crashes import CrashRule
-from .._workers.queue import Claimer, Grant, Topic, postpone
-from ._answers import Reader
-from ._monitor import has_queues
-from ._request import Request
-from ._status import CRASHED, DECLINED, FAILED, LEASE, RESUMES, STATUS, UNSAVED
-from ._thread import CheckpointLog
-from .compat import check_release
-from .errors import CannotResume, ConcurrentRun
-from .place import place_at
-from .record import CONTENT_TYPE
+from ..._adapters.cache import LRUCache
+from ..._base.monotonic import now
+from ..._client.client import Hawser
+from ..._leases.hold import LONG_POLL, Hold
+from ..._workers.crashes import CrashRule
+from ..._workers.queue import Claimer, Grant, Topic, postpone
+from .._checkpoints.status import CRASHED, DECLINED, FAILED, LEASE, RESUMES, STATUS, UNSAVED
+from .._checkpoints.thread import CheckpointLog
+from .._streams.answers import Reader
+from ..compat import check_release
+from ..errors import CannotResume, ConcurrentRun
+from ..place import place_at
+from ..record import CONTENT_TYPE
+from .monitor import has_queues
+from .request import Request
 
 CRASH_RULE = CrashRule(max_crashes=4)  # at one checkpoint: the run itself, and three takeovers
 MAX_REASON = 512  # bytes of a label

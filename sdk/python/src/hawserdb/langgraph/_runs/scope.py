@@ -19,11 +19,11 @@ from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde.types import RESUME
 
-from ._run import Run
-from ._thread import HeldWrites
-from .compat import NULL_TASK, PRIVATE_PREFIX, RESUME_MAP, Loop, Progress
-from .place import Place
-from .record import Record
+from .._checkpoints.thread import HeldWrites
+from ..compat import NULL_TASK, PRIVATE_PREFIX, RESUME_MAP, Loop, Progress
+from ..place import Place
+from ..record import Record
+from .run import Run
 
 SCOPE = PRIVATE_PREFIX + "hawser_scope"  # the key in a run's config
 # The label "ID/TURN/STEP": the request that has saved a checkpoint, and the last step of its graph.

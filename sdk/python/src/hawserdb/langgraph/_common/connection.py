@@ -9,9 +9,9 @@ import re
 from collections.abc import Callable, Generator
 from typing import Any, Generic, TypeVar
 
-from .._base.errors import Invalid
-from .._client.aio import _call
-from .._client.client import Hawser
+from ..._base.errors import Invalid
+from ..._client.aio import _call
+from ..._client.client import Hawser
 
 T = TypeVar("T")
 

@@ -12,18 +12,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple, TypeVar
 
-from .._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable, VersionGone
-from .._base.tags import Tagging
-from .._base.version import Version
-from .._store.agent import Agent, Client, Unchanged, time_for
-from .._tasks.waits import Wait
-from ._interrupts import ASKS, SERVED, without_question
-from ._origin import origins_in, with_origin, without_origins
-from ._shown import Shown
-from ._status import LEASE, ThreadRun, ThreadStatus
-from .errors import CheckpointGone
-from .place import Place
-from .record import (
+from ..._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable, VersionGone
+from ..._base.tags import Tagging
+from ..._base.version import Version
+from ..._store.agent import Agent, Client, Unchanged, time_for
+from ..._tasks.waits import Wait
+from ..errors import CheckpointGone
+from ..place import Place
+from ..record import (
     CARRIES,
     CONTENT_TYPE,
     Record,
@@ -34,6 +30,10 @@ from .record import (
     pack,
     unpack,
 )
+from .interrupts import ASKS, SERVED, without_question
+from .origin import origins_in, with_origin, without_origins
+from .shown import Shown
+from .status import LEASE, ThreadRun, ThreadStatus
 
 T = TypeVar("T")
 ID = "checkpoint"  # the label with the id of a version's record

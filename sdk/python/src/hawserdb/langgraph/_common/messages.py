@@ -23,7 +23,7 @@ import ormsgpack
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, SystemMessage, ToolMessage
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
-from .compat import extra_of, is_plain_message, is_standard, new_messages
+from ..compat import extra_of, is_plain_message, is_standard, new_messages
 
 T = TypeVar("T")
 

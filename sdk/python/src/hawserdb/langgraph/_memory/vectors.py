@@ -17,7 +17,7 @@ from collections.abc import Callable, Sequence
 from langgraph.store.base import IndexConfig, PutOp
 from langgraph.store.base.embed import get_text_at_path
 
-from .._base.errors import Invalid
+from ..._base.errors import Invalid
 
 Vector = Sequence[float]
 

@@ -14,10 +14,10 @@ import time
 import weakref
 from typing import Protocol
 
-from .._base.errors import HawserError
-from .._base.monotonic import now
-from .._client.client import Hawser
-from .._leases.hold import Hold
+from ..._base.errors import HawserError
+from ..._base.monotonic import now
+from ..._client.client import Hawser
+from ..._leases.hold import Hold
 
 QUEUE_LEVEL = 4
 POLL = 0.5  # seconds between two checks of the runs

@@ -15,8 +15,8 @@ from typing import Any, NamedTuple
 
 from langgraph.checkpoint.serde.types import RESUME
 
-from ._thread import Change, CheckpointLog
-from .compat import NULL_TASK
+from .._checkpoints.thread import Change, CheckpointLog
+from ..compat import NULL_TASK
 
 # The seconds after which a submitted decision counts as dropped, such as by a wrapper of the saver.
 QUEUE_WAIT = 30

@@ -9,11 +9,11 @@ import contextlib
 from collections.abc import AsyncIterator, Iterator
 from types import TracebackType
 
-from .._client.aio import AsyncOwned, _held
-from .._leases.hold import Hold, held
-from .._store.agent import Owned
-from ._takeover import current_takeover, end_runs_under
-from ._thread import CheckpointLog
+from ..._client.aio import AsyncOwned, _held
+from ..._leases.hold import Hold, held
+from ..._store.agent import Owned
+from .._checkpoints.thread import CheckpointLog
+from .takeover import current_takeover, end_runs_under
 
 
 class Ownership:

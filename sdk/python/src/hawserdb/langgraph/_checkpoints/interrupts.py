@@ -11,7 +11,7 @@ from typing import Any
 
 from langgraph.checkpoint.serde.types import INTERRUPT, RESUME
 
-from .labels import is_refused
+from ..labels import is_refused
 
 # The label that marks an agent as waiting for a person; its value is the question.
 ASKS = "hawser.asks"

@@ -11,9 +11,9 @@ import threading
 from collections.abc import Mapping
 from typing import Any
 
-from .._base.errors import HawserError
-from .._store.agent import Agent
-from .._store.stream_writer import well_formed
+from ..._base.errors import HawserError
+from ..._store.agent import Agent
+from ..._store.stream_writer import well_formed
 
 # Begins the name of a step that no task has streamed; LangGraph forbids a colon in the name of a
 # node.

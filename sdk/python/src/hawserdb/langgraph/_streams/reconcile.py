@@ -17,15 +17,15 @@ import logging
 import math
 from collections.abc import Callable, Iterator, Sequence
 
-from .._adapters.text_stream import TextStream
-from .._base.errors import Fenced, HawserError, OwnershipLost
-from .._store.stream_writer import Output, StreamWriter
-from .._tasks.waits import block
-from ._answers import Answer, Reader, answers_in, load_messages
-from ._shown import MESSAGE, Step
-from ._thread import CheckpointLog
-from .errors import ConcurrentRun
-from .record import Record
+from ..._adapters.text_stream import TextStream
+from ..._base.errors import Fenced, HawserError, OwnershipLost
+from ..._store.stream_writer import Output, StreamWriter
+from ..._tasks.waits import block
+from .._checkpoints.shown import MESSAGE, Step
+from .._checkpoints.thread import CheckpointLog
+from ..errors import ConcurrentRun
+from ..record import Record
+from .answers import Answer, Reader, answers_in, load_messages
 
 LINGER = 30.0  # seconds for which an append is retried during an outage
 MAX_ROUNDS = 5  # comparisons after which a stream is left to the writer that keeps changing it

@@ -17,18 +17,18 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langgraph.errors import GraphBubbleUp, GraphInterrupt, GraphRecursionError, ParentCommand
 from langgraph.types import Command
 
-from .._adapters.langchain_tokens import ModelCalls, TokenHandler
-from .._base.monotonic import now
-from .._store.agent import Agent
-from .._store.stream_writer import Output, StreamWriter
-from .._tasks.scheduler import blocking
-from .._tasks.waits import block
-from ._reconcile import LINGER, NamedText, Reconciler
-from ._shown import digest_of
-from ._status import DONE, LEASE, STATUS, WAITING, ThreadRun
-from ._thread import CheckpointLog
-from .compat import NULL_TASK, Loop, tasks_after
-from .record import Record
+from ..._adapters.langchain_tokens import ModelCalls, TokenHandler
+from ..._base.monotonic import now
+from ..._store.agent import Agent
+from ..._store.stream_writer import Output, StreamWriter
+from ..._tasks.scheduler import blocking
+from ..._tasks.waits import block
+from .._checkpoints.shown import digest_of
+from .._checkpoints.status import DONE, LEASE, STATUS, WAITING, ThreadRun
+from .._checkpoints.thread import CheckpointLog
+from ..compat import NULL_TASK, Loop, tasks_after
+from ..record import Record
+from .reconcile import LINGER, NamedText, Reconciler
 
 NAMESPACE = "langgraph_checkpoint_ns"  # the key in a call's metadata that identifies its task
 # Seconds for which chunks wait for the first checkpoint of a thread, and between two checks.

@@ -16,8 +16,8 @@ from packaging.requirements import InvalidRequirement, Requirement
 from packaging.utils import canonicalize_name
 from packaging.version import InvalidVersion, Version
 
-from .._base.extra import UnsupportedRelease
-from .._base.installer import install_command
+from ..._base.extra import UnsupportedRelease
+from ..._base.installer import install_command
 
 EXTRA = "langgraph-server"
 MAX_SHOWN = 8  # conflicts in one message

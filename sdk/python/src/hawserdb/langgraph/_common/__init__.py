@@ -1,0 +1,4 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Helpers that know nothing of threads or runs."""

@@ -1,0 +1,4 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The storage and the semantic search of ``HawserStore``."""
