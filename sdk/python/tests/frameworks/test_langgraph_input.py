@@ -17,7 +17,7 @@ from langgraph.types import Command, interrupt
 from hawserdb import Hawser, Invalid, Unavailable, testing
 from hawserdb._adapters.jsonl import Lines, name_of
 from hawserdb.langgraph import HawserSaver, HawserStore
-from hawserdb.langgraph import saver as module
+from hawserdb.langgraph._checkpoints import listing
 
 
 @pytest.fixture
@@ -127,9 +127,9 @@ def test_lists_the_threads_of_a_user_without_reading_others(
             {"messages": ["hello"]},
             at(f"t{number}", user=f"u{number % 3}", team=number % 2, share=number / 2),
         )
-    read, load_all, call = set(), module.load_all, saver.hawser.call  # type: ignore[attr-defined]
+    read, load_all, call = set(), listing.load_all, saver.hawser.call  # type: ignore[attr-defined]
     monkeypatch.setattr(
-        module,
+        listing,
         "load_all",
         lambda db, wanted, _: read.update(name for name, _ in wanted) or load_all(db, wanted),
     )

@@ -18,7 +18,7 @@ from langgraph.graph import START, MessagesState, StateGraph
 
 from hawserdb import testing
 from hawserdb.langgraph import HawserSaver
-from hawserdb.langgraph import saver as module
+from hawserdb.langgraph._checkpoints import channel_versions
 
 
 class InServer(HawserSaver):
@@ -45,7 +45,7 @@ def test_continues_threads_of_programs(
     for who in ("released", "server", "program", "released", "program", "server"):
         with monkeypatch.context() as patch:
             if who == "released":
-                patch.setattr(module, "DIGITS", 10)
+                patch.setattr(channel_versions, "DIGITS", 10)
             saver = (InServer if who == "server" else HawserSaver)(hawser, prefix=prefix)
             expected += [who, "answer"]
             assert echo(saver).invoke({"messages": [who]}, at())["messages"] == expected

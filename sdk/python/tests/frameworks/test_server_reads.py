@@ -17,7 +17,7 @@ from starlette.exceptions import HTTPException
 
 from hawserdb._store import several as _several
 from hawserdb.errors import Unavailable
-from hawserdb.langgraph import saver as _saver
+from hawserdb.langgraph._checkpoints import listing as _listing
 from hawserdb.langgraph.server._common import response as _response
 from hawserdb.langgraph.server._common.response import ListResponse
 from hawserdb.langgraph.server._graph.saver import ServerSaver
@@ -121,15 +121,15 @@ def test_a_stepwise_history_equals_that_of_langgraph(thread):
 
 
 def test_a_history_loads_large_checkpoints_one_at_a_time(thread, monkeypatch):
-    loaded, load = [], ServerSaver._states
+    loaded, load = [], _listing.load_states
 
-    def counted(self, wanted, carried):
+    def counted(hawser, wanted, carried):
         loaded.extend(wanted)
-        return load(self, wanted, carried)
+        return load(hawser, wanted, carried)
 
-    monkeypatch.setattr(ServerSaver, "_states", counted)
-    monkeypatch.setattr(_saver, "BATCH_SIZE", 1)
-    monkeypatch.setattr(_saver, "BATCH_STATES", 0)
+    monkeypatch.setattr("hawserdb.langgraph.saver.load_states", counted)
+    monkeypatch.setattr(_listing, "BATCH_SIZE", 1)
+    monkeypatch.setattr(_listing, "BATCH_STATES", 0)
 
     async def read():
         return [len(loaded) async for states in states_of(history_of(*thread, limit=4)) if states]
@@ -151,7 +151,7 @@ def test_a_listing_loads_similar_large_checkpoints_as_deltas(hawser, monkeypatch
         return parts(body, count)
 
     monkeypatch.setattr(_several, "_parts", measured)
-    monkeypatch.setattr(_saver, "BATCH_SIZE", 1)
+    monkeypatch.setattr(_listing, "BATCH_SIZE", 1)
     assert list(saver.list(root, limit=10)) == expected
     assert len(expected) == 10
     assert len(responses) == 1

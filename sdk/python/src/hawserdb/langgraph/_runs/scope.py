@@ -19,7 +19,7 @@ from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde.types import RESUME
 
-from .._checkpoints.thread import HeldWrites
+from .._checkpoints.thread import CheckpointLog, HeldWrites
 from ..compat import NULL_TASK, PRIVATE_PREFIX, RESUME_MAP, Loop, Progress
 from ..place import Place
 from ..record import Record
@@ -118,3 +118,23 @@ class Scope:
 def scope_of(config: RunnableConfig) -> Scope | None:
     """Return the scope of the innermost graph that has passed on a config."""
     return cast("Scope | None", config.get("configurable", {}).get(SCOPE))
+
+
+def scope_on(config: RunnableConfig, log: CheckpointLog) -> Scope | None:
+    """Return the scope in a config, unless a node has passed it to another thread or saver."""
+    scope = scope_of(config)
+    return scope if scope and scope.run.is_on(log) else None
+
+
+def enter_scope(loop: Loop | None, log: CheckpointLog, run: Run | None) -> Scope | None:
+    """Create the scope of a graph at its first read.
+
+    ``run`` is None for a subgraph, which belongs to the run of its parent.
+    """
+    if not loop:
+        return None
+    outer = scope_on(loop.config, log)
+    if outer and outer.progress.ref() is loop.ref():
+        return None
+    run = run or (outer.run if outer else None)
+    return Scope(run, log.place, loop) if run else None

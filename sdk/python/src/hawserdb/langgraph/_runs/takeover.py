@@ -19,6 +19,7 @@ from ..._client.client import Hawser
 from ..._leases.hold import LONG_POLL, Hold
 from ..._workers.crashes import CrashRule
 from ..._workers.queue import Claimer, Grant, Topic, postpone
+from .._checkpoints.decode import decode_value
 from .._checkpoints.status import CRASHED, DECLINED, FAILED, LEASE, RESUMES, STATUS, UNSAVED
 from .._checkpoints.thread import CheckpointLog
 from .._streams.answers import Reader
@@ -122,7 +123,7 @@ class Takeover:
         except CannotResume as error:
             decline(thread, version.number, error)
             return False
-        self.channels = saver._load(record.checkpoint).get("updated_channels") or []
+        self.channels = decode_value(saver.serde, record.checkpoint).get("updated_channels") or []
         return True
 
     def is_outdated(self, head: int) -> bool:

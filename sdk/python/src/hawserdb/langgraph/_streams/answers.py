@@ -16,10 +16,11 @@ from langgraph.channels.delta import DeltaChannel
 from langgraph.checkpoint.base import DeltaChannelHistory
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
+from .._checkpoints.decode import decode_value
 from .._checkpoints.shown import digest_of
 from ..compat import empty_channel
 from ..place import Place
-from ..record import Record, Value
+from ..record import Record
 from ..transcript import is_transcript, load_transcript
 
 MESSAGES = "messages"
@@ -30,7 +31,6 @@ class Reader(Protocol):
 
     serde: SerializerProtocol
 
-    def _load(self, value: Value | None) -> Any: ...
     def get_delta_channel_history(
         self, *, config: RunnableConfig, channels: Sequence[str]
     ) -> Mapping[str, DeltaChannelHistory]: ...
@@ -86,7 +86,7 @@ def load_messages(
         return None
     if MESSAGES in record.channels:
         stored = record.channels[MESSAGES][1]
-        value = saver._load(stored)
+        value = decode_value(saver.serde, stored)
         channel = spec.from_checkpoint(
             load_transcript(saver.serde, value, [stored]) if is_transcript(value) else value
         )
@@ -100,7 +100,9 @@ def load_messages(
         channel = empty_channel(spec)
     value = channel.get() if channel.is_available() else None
     finished = record.writes if with_writes else ()
-    writes = [saver._load(write.value) for write in finished if write.channel == MESSAGES]
+    writes = [
+        decode_value(saver.serde, write.value) for write in finished if write.channel == MESSAGES
+    ]
     if writes:
         # Writes that the reducer rejects fail the run, and never join the thread.
         with contextlib.suppress(Exception):

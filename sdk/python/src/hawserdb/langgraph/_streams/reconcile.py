@@ -21,6 +21,7 @@ from ..._adapters.text_stream import TextStream
 from ..._base.errors import Fenced, HawserError, OwnershipLost
 from ..._store.stream_writer import Output, StreamWriter
 from ..._tasks.waits import block
+from .._checkpoints.decode import decode_value
 from .._checkpoints.shown import MESSAGE, Step
 from .._checkpoints.thread import CheckpointLog
 from ..errors import ConcurrentRun
@@ -142,7 +143,7 @@ class Reconciler:
         that readers have not seen, because another run has saved it, and may have withheld it.
         """
         metadata, answers = (
-            self._saver._load(record.metadata),
+            decode_value(self._saver.serde, record.metadata),
             self._answers(record, with_writes=with_writes),
         )
         number, steps = metadata.get("step", -1), [*self._shown.steps.values()]

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from langgraph.checkpoint.serde.types import INTERRUPT, TASKS
 from langgraph.constants import START
 
+from ..._checkpoints.decode import decode_checkpoint, decode_value
 from ...place import Place
 from ...record import Record
 from ...saver import HawserSaver
@@ -52,12 +53,12 @@ class StepsSaver(HawserSaver):
             for name, value in record.channels.items()
             if is_trigger(name) or name in (START, TASKS)
         }
-        checkpoint = self._checkpoint(dataclasses.replace(record, channels=needed))
+        checkpoint = decode_checkpoint(self.serde, dataclasses.replace(record, channels=needed))
         writes = []
         for write in record.writes:
-            value = self._load(write.value) if write.channel in DECODED else None
+            value = decode_value(self.serde, write.value) if write.channel in DECODED else None
             writes.append(SavedWrite(write.task, write.path, write.channel, value))
-        return PendingStep(namespace, checkpoint, self._load(record.metadata), writes)
+        return PendingStep(namespace, checkpoint, decode_value(self.serde, record.metadata), writes)
 
     def closed_questions(self, thread_id: str, step: PendingStep) -> set[str]:
         """Return the ids of the questions of unfinished tasks that can receive no answer.
