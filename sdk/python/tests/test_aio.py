@@ -41,10 +41,8 @@ def test_has_all_methods() -> None:
         for name, method in inspect.getmembers(of, inspect.isfunction):
             if not name.startswith("_") and name != "call":
                 assert hasattr(twin, name), f"{twin.__name__} lacks {name}"
-                assert (
-                    inspect.signature(getattr(twin, name)).parameters.keys()
-                    == inspect.signature(method).parameters.keys()
-                )
+                of_twin = inspect.signature(getattr(twin, name)).parameters.keys()
+                assert of_twin == inspect.signature(method).parameters.keys()
 
 
 def test_the_same_awaited(hawser: testing.Server, agent: Agent) -> None:

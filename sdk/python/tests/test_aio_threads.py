@@ -147,11 +147,9 @@ def test_waits_need_no_threads_and_end_when_cancelled(node, waiting, kind, agent
             held.enter_context(node.lock(f"held/{i}", ttl=TTL))
             held.enter_context(node.agent(f"held/{i}").claim(ttl=TTL)).save(0)
         asyncio.run(main())
-        assert (
-            node.call("GET", "claims/held/0").json()["waiters"]
-            == node.call("GET", "locks/held/0").json()["waiters"]
-            == []
-        )
+        of_claim = node.call("GET", "claims/held/0").json()
+        of_lock = node.call("GET", "locks/held/0").json()
+        assert of_claim["waiters"] == of_lock["waiters"] == []
     until(lambda: waiting_sockets() == 0)
     assert "waiting to claim the agent again" not in caplog.text
 

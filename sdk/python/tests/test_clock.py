@@ -254,11 +254,8 @@ def test_serve_sleeps_from_an_advance_during_its_step(node, client):
             node.advance(10 * DAY)
         until(lambda: agent.load() and not agent.show().owner)
         assert agent.load() == [False]
-        assert (
-            DAY - SLACK
-            < int(agent.show().version.labels["hawser.wake"]) / 1000 - node.now()
-            < DAY + 1
-        )
+        remaining = int(agent.show().version.labels["hawser.wake"]) / 1000 - node.now()
+        assert DAY - SLACK < remaining < DAY + 1
         node.advance(DAY)
         until(lambda: agent.load() == [False, True])
     finally:

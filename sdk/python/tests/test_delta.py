@@ -82,12 +82,8 @@ def test_common_prefix_finds_the_first_difference() -> None:
     base = BASE[:2100]
     for at in range(len(base)):
         other = base[:at] + bytes([base[at] ^ (1 << at % 8)]) + base[at + 1 :]
-        assert (
-            common_prefix(base, other)
-            == common_prefix(base, base[:at])
-            == common_prefix(base[:at], base)
-            == at
-        )
+        with_other = common_prefix(base, other)
+        assert with_other == common_prefix(base, base[:at]) == common_prefix(base[:at], base) == at
 
 
 def test_wrong_hints_do_not_change_the_result() -> None:

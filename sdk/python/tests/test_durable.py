@@ -174,19 +174,15 @@ def test_a_changed_program_asks(hawser: testing.Server) -> None:
 
     build.start("build", hawser=hawser)
     assert asked() == "Is oak 1 good?"
-    assert (
-        asked(wood="pine")
-        == "Step 'hull' was recorded with other arguments. Keep its result, or run it again?"
-    )
+    expected = "Step 'hull' was recorded with other arguments. Keep its result, or run it again?"
+    assert asked(wood="pine") == expected
     durable.answer("build", "keep", question="Step", hawser=hawser)
     assert asked() == "Is oak 1 good?"
     assert asked(wood="elm").startswith("Step 'hull'")
     durable.answer("build", "again", question="Step", hawser=hawser)
     assert asked() == "Is elm 2 good?"
-    assert (
-        asked(key="body")
-        == "The program has changed: it runs step 'body', and has not come to 'hull'. Continue?"
-    )
+    expected = "The program has changed: it runs step 'body', and has not come to 'hull'. Continue?"
+    assert asked(key="body") == expected
     durable.answer("build", "continue", question="The program", hawser=hawser)
     assert asked() == "Is elm 3 good?"
     assert made == ["oak", "elm", "elm"]

@@ -84,9 +84,10 @@ def test_a_lost_response_saves_nothing_twice(db, monkeypatch, recovers):
         return send()
 
     for save in save_together(db, monkeypatch, [db.agent(name) for name in "ab"], intercept):
-        assert (
-            save.result().number == 1 if recovers else isinstance(save.exception(), OutcomeUnknown)
-        )
+        if recovers:
+            assert save.result().number == 1
+        else:
+            assert isinstance(save.exception(), OutcomeUnknown)
     assert [db.agent(name).show().head for name in "ab"] == [1, 1]
 
 

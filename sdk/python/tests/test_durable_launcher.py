@@ -75,6 +75,5 @@ execute()
 
 
 def test_monitors_start_after_a_late_patch_by_gevent():
-    assert (
-        subprocess.run([sys.executable, "-c", LATE_PATCH], timeout=120, check=False).returncode == 0
-    )
+    ended = subprocess.run([sys.executable, "-c", LATE_PATCH], timeout=120, check=False)
+    assert ended.returncode == 0

@@ -98,10 +98,10 @@ def test_a_timeout_keeps_its_first_deadline(db):
     assert advance(db, chat, "a", 3).wakes_at is None
     durable.send("a", "late")
     assert advance(db, chat, "a") == ["nobody", "late"]
-    assert (
-        durable.workflow(lambda run: run.receive(timeout=DAY, default=7)).run("b", skip_time=True)
-        == 7
+    received = durable.workflow(lambda run: run.receive(timeout=DAY, default=7)).run(
+        "b", skip_time=True
     )
+    assert received == 7
 
 
 def test_a_lost_response_neither_repeats_nor_loses_a_message(db, monkeypatch):

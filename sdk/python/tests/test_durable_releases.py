@@ -193,10 +193,10 @@ def test_old_commands_work_with_a_new_run(db, releases, release):
     for number in range(3):
         advance(db, releases.order, "a")
         if number == 0:
-            assert (
-                releases.old("print(durable.status('a').questions); durable.answer('a', 'yes')")
-                == "{'Continue?': []}"
+            printed = releases.old(
+                "print(durable.status('a').questions); durable.answer('a', 'yes')"
             )
+            assert printed == "{'Continue?': []}"
             if release.format < FORMAT:
                 head = db.agent("runs/a").show().head
                 assert release.refusal in releases.old("jobs.order.run('a')")

@@ -145,20 +145,16 @@ def test_a_moved_function_keeps_its_result(program, old):
 
 def test_a_removed_function_has_not_moved_to_a_namesake_that_existed_beside_it(program):
     program.deploy("stock.check(1)", "await run.step('pay', int)", WAIT, stock=CHECK, fraud=CHECK)
-    assert (
-        program.deploy("await run.step('pay', int)", "return fraud.check(1)", fraud=CHECK)
-        == "fraud"
-    )
+    result = program.deploy("await run.step('pay', int)", "return fraud.check(1)", fraud=CHECK)
+    assert result == "fraud"
 
 
 def test_a_renamed_function_keeps_its_result_under_its_old_name(program):
     program.deploy("stock.check(1)", WAIT, stock=CHECK)
-    assert (
-        program.deploy(
-            "return verify(1)", top="verify = durable.step(name='check')(lambda order: 'again')"
-        )
-        == "stock"
+    result = program.deploy(
+        "return verify(1)", top="verify = durable.step(name='check')(lambda order: 'again')"
     )
+    assert result == "stock"
 
 
 def test_a_function_that_may_have_moved_to_either_of_two_modules_needs_a_person(program):
@@ -263,12 +259,10 @@ def test_the_dataclass_of_a_method_may_gain_fields_with_defaults(program):
         "    kind: str\n    retries: int = 3\n    name: "
         "str = dataclasses.field(default_factory=lambda: 'new')\n"
     )
-    assert (
-        program.deploy(
-            "return Service('stock').check(1)", top=CHECKERS.replace("    kind: str\n", fields)
-        )
-        == "stock"
+    result = program.deploy(
+        "return Service('stock').check(1)", top=CHECKERS.replace("    kind: str\n", fields)
     )
+    assert result == "stock"
     assert calls == ["stock"]
 
 
@@ -283,11 +277,8 @@ def test_a_step_that_captures_its_run_keeps_its_result_in_another_process(progra
 @pytest.mark.parametrize("has_key", [False, True])
 def test_an_attribute_that_always_differs_needs_a_key_only_for_a_deploy(program, has_key):
     top = account("random.random()", "key=lambda self: self.name" * has_key)
-    assert (
-        program.deploy("await Account('anna').balance()", WAIT, top=top)
-        == program.go()
-        == "sleeping"
-    )
+    deployed = program.deploy("await Account('anna').balance()", WAIT, top=top)
+    assert deployed == program.go() == "sleeping"
     found = program.deploy("return await Account('anna').balance()", top=top)
     assert (found if has_key else program.answer("keep"), calls) == ("anna", ["anna"])
 
@@ -373,10 +364,10 @@ def test_a_race_keeps_its_winner_after_an_added_step(program):
 def test_a_step_may_be_added_before_a_recorded_cancellation(program):
     start = "task = asyncio.ensure_future(run.sleep(DAY)); await run.step('quote', int)"
     program.deploy(start, "task.cancel()", WAIT)
-    assert (
-        program.deploy(start, "await run.step('audit', note, 'audit')", "task.cancel()", WAIT)
-        == "sleeping"
+    deployed = program.deploy(
+        start, "await run.step('audit', note, 'audit')", "task.cancel()", WAIT
     )
+    assert deployed == "sleeping"
     assert calls == ["audit"]
 
 

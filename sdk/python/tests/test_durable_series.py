@@ -171,12 +171,10 @@ def test_a_second_workflow_is_refused_and_a_renamed_one_takes_over(
     assert runs == [
         ("jobs:old" if second < 25 else "jobs:new", second) for second in range(2, 50, 2)
     ]
-    assert (
-        caplog.text.count(
-            "series 'n' is already used by workflow 'jobs:old', so workflow 'jobs:new' does not run"
-        )
-        == 1
+    count = caplog.text.count(
+        "series 'n' is already used by workflow 'jobs:old', so workflow 'jobs:new' does not run"
     )
+    assert count == 1
 
 
 def test_workflows_that_share_a_name_at_different_times_both_run(
@@ -339,10 +337,10 @@ def test_a_decorator_may_add_arguments(db: Hawser) -> None:
     def order(run: durable.Run, number: int, shop: str) -> str:
         return f"{shop} {number}"
 
-    assert (
-        durable.workflow(functools.wraps(order)(lambda *args: order(*args, "shop"))).run("a", 17)
-        == "shop 17"
+    result = durable.workflow(functools.wraps(order)(lambda *args: order(*args, "shop"))).run(
+        "a", 17
     )
+    assert result == "shop 17"
 
 
 def test_a_repeated_start_tries_no_save(db: Hawser, monkeypatch: pytest.MonkeyPatch) -> None:

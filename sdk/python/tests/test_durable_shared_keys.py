@@ -72,14 +72,12 @@ def test_branches_that_repeat_a_key_get_their_own_results(program, expression, c
 
 def stagger(program, slots):
     bills = "(bill(run, order, bool(calls), slots) for order in 'ab')"
-    assert (
-        program.deploy(
-            f"slots = asyncio.Semaphore({slots})",
-            f"return await asyncio.gather(*{bills})",
-            top=STAGGERED,
-        )
-        == "sleeping"
+    deployed = program.deploy(
+        f"slots = asyncio.Semaphore({slots})",
+        f"return await asyncio.gather(*{bills})",
+        top=STAGGERED,
     )
+    assert deployed == "sleeping"
 
 
 def test_a_branch_without_a_record_leaves_the_key_to_its_owner(program):
@@ -250,11 +248,9 @@ def test_a_renamed_sleep_in_progress_keeps_its_end_also_after_a_rollback(program
     program.deploy("await run.sleep(10 * DAY, key='old')")
     assert "Keep its end" in program.deploy("await run.sleep(10 * DAY, key='new')", days=5)
     durable.answer("a", "keep")
-    assert (
-        program.go(5)
-        == program.deploy("await run.sleep(10 * DAY, key='old')", days=9)
-        == "sleeping"
-    )
+    before = program.go(5)
+    after = program.deploy("await run.sleep(10 * DAY, key='old')", days=9)
+    assert before == after == "sleeping"
     assert program.deploy("await run.sleep(10 * DAY, key='new')", days=10.1) is None
 
 

@@ -348,11 +348,9 @@ def test_a_value_that_cannot_be_kept_costs_no_second_call(bench: Bench) -> None:
         ):
             bench.workflow(order, amount).run(bench.id, amount, hawser=bench.hawser)
     bench.answer(b"receipt", "Step 'pay' has happened")
-    assert (
-        bench.go(order, amount)
-        == {amount, b"receipt"}
-        == bench.workflow(order, amount).result(bench.id, hawser=bench.hawser)
-    )
+    returned = bench.go(order, amount)
+    stored = bench.workflow(order, amount).result(bench.id, hawser=bench.hawser)
+    assert returned == {amount, b"receipt"} == stored
     assert bench.calls == ["pay"]
 
 
@@ -427,10 +425,10 @@ def test_a_renamed_outer_step_does_not_repeat_its_steps(
     assert bench.go(order) == "Ship it?"
     bench.answer("yes")
     key = "buy"
-    assert (
-        bench.go(order)
-        == "The program has changed: it runs step 'buy', and has not come to 'checkout'. Continue?"
+    expected = (
+        "The program has changed: it runs step 'buy', and has not come to 'checkout'. Continue?"
     )
+    assert bench.go(order) == expected
     key = "checkout"
     assert (bench.go(order), bench.calls) == ([1, "yes"], ["pay"])
 
@@ -479,10 +477,10 @@ def test_a_renamed_step_waits_for_an_answer(
     assert parallel.go(order) == "Ship it?"
     parallel.answer("yes")
     keys[1] = "charge"
-    assert (
-        parallel.go(order)
-        == "The program has changed: it runs step 'charge', and has not come to 'pay'. Continue?"
+    expected = (
+        "The program has changed: it runs step 'charge', and has not come to 'pay'. Continue?"
     )
+    assert parallel.go(order) == expected
     assert "charge" not in parallel.calls
     parallel.answer("continue")
     assert parallel.go(order) == "yes"
@@ -680,9 +678,9 @@ def test_a_step_that_hangs_with_the_interpreter_lock_loses_the_run(
     with python("-c", "import jobs; jobs.hang.run('hang', ttl=2)", folder=tmp_path) as first:
         try:
             until((tmp_path / "hung").exists)
-            assert (
-                output(python("-c", "import jobs; print(jobs.hang.run('hang'))", folder=tmp_path))
-                == "second\n"
+            printed = output(
+                python("-c", "import jobs; print(jobs.hang.run('hang'))", folder=tmp_path)
             )
+            assert printed == "second\n"
         finally:
             first.kill()

@@ -264,11 +264,9 @@ def test_cancel_ends_a_run_during_a_step_and_keeps_its_receipt(db: Hawser) -> No
             may_end.set()
         with pytest.raises(durable.RunCancelled):
             running.result(120)
-    assert (
-        durable.status("a").state,
-        db.agent("runs/a").load()["steps"]["pay"]["result"],
-        made,
-    ) == ("cancelled", "receipt", [])
+    assert durable.status("a").state == "cancelled"
+    assert db.agent("runs/a").load()["steps"]["pay"]["result"] == "receipt"
+    assert made == []
 
 
 def test_a_question_appears_beside_a_step_that_runs(db: Any) -> None:

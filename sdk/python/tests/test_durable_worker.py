@@ -155,11 +155,9 @@ def test_a_stopped_worker_releases_a_run_that_does_not_end(db, jobs, workflow, g
         until(jobs.calls)
         worker.terminate()
         assert worker.wait(120) == 0
-    assert (
-        durable.status("a").state,
-        durable.status("a").owner,
-        db.agent("runs/a").load()["starts"],
-    ) == ("open", "", 0)
+    assert durable.status("a").state == "open"
+    assert durable.status("a").owner == ""
+    assert db.agent("runs/a").load()["starts"] == 0
 
 
 def test_a_step_can_terminate_the_children_that_it_forks(jobs):

@@ -161,9 +161,8 @@ def test_a_beginning_whose_answer_was_lost_asks_nobody(
         with impatient(client), pytest.raises(HawserError):
             client.agent(agent.name).effect("pay", never)
         relay.heal(lost=1)
-        assert (
-            client.agent(agent.name).effect("pay", lambda: "receipt", on_unknown="ask") == "receipt"
-        )
+        result = client.agent(agent.name).effect("pay", lambda: "receipt", on_unknown="ask")
+        assert result == "receipt"
 
 
 def test_calls_of_one_client_wait_for_each_other(agent: Agent) -> None:

@@ -30,6 +30,5 @@ def test_says_how_to_install_a_framework(module: str) -> None:
         [sys.executable, "-c", program], capture_output=True, text=True, check=False
     )
     assert ended.returncode == 1
-    assert (
-        f"pip install './sdk/python[{module.replace('_', '-')}]'" in ended.stderr.splitlines()[-1]
-    )
+    advice = f"pip install './sdk/python[{module.replace('_', '-')}]'"
+    assert advice in ended.stderr.splitlines()[-1]

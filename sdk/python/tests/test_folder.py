@@ -207,10 +207,8 @@ def test_a_durable_worker_uses_the_folder(folder):
     with subprocess.Popen([sys.executable, "-m", "hawserdb.durable", "work", "jobs"]) as worker:
         try:
             code = "import jobs; print(jobs.double.start('r', 21).result())"
-            assert (
-                subprocess.check_output([sys.executable, "-c", code], text=True, timeout=120)
-                == "42\n"
-            )
+            printed = subprocess.check_output([sys.executable, "-c", code], text=True, timeout=120)
+            assert printed == "42\n"
         finally:
             worker.kill()
 

@@ -243,12 +243,10 @@ def test_sets_retention(hawser: testing.Server, agent: Agent) -> None:
     for step in range(5):
         agent.save(step)
     assert hawser.set_retention(agent.name, keep_last=2, dry_run=True) == 3
-    assert (
-        hawser.set_retention(
-            agent.name, keep_within=datetime.timedelta(1), expire_after=datetime.timedelta(90)
-        )
-        == 0
+    removed = hawser.set_retention(
+        agent.name, keep_within=datetime.timedelta(1), expire_after=datetime.timedelta(90)
     )
+    assert removed == 0
     rules = hawser.call("GET", "retention", query={"prefix": agent.name}).json()["rules"]
     assert (rules["keep_within"], rules["expire_after"]) == ("24h0m0s", "2160h0m0s")
     hawser.remove_retention(agent.name)

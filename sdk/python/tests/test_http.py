@@ -45,12 +45,8 @@ def test_repeats_a_lost_save_elsewhere_under_one_key(hawser: testing.Server, age
         one.faults, two.faults = ["lose"], ["page"]
         assert mine.save(2).number == 2
         first, second, third = [*one.requests[1:2], *two.requests, *one.requests[2:]]
-        assert (
-            first["Idempotency-Key"]
-            == second["Idempotency-Key"]
-            == third["Idempotency-Key"]
-            != one.requests[0]["Idempotency-Key"]
-        )
+        assert first["Idempotency-Key"] == second["Idempotency-Key"] == third["Idempotency-Key"]
+        assert third["Idempotency-Key"] != one.requests[0]["Idempotency-Key"]
         assert first["Hawser-Seen"] == second["Hawser-Seen"] == third["Hawser-Seen"]
         assert [r.get("Hawser-Attempt") for r in (first, second, third)] == [None, "2", "3"]
     assert [v.number for v in agent.versions()] == [2, 1]

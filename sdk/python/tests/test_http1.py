@@ -73,12 +73,13 @@ def test_agrees_with_the_standard_library_for_any_split():
     for _ in range(1000):
         data, method = generate(rng)
         got = parse(data, lambda: rng.choice([1, 2, 7, 1000]), method)
-        assert (
+        parsed = (
             got.status,
             message_of(got.lines).items(),
             got.take(),
             got.keeps_alive,
-        ) == parse_with_stdlib(data, method), data
+        )
+        assert parsed == parse_with_stdlib(data, method), data
         assert got.fields == {
             name.lower(): message_of(got.lines)[name] for name in message_of(got.lines)
         }

@@ -63,10 +63,8 @@ def test_a_question_is_asked_once_though_its_process_dies(
             end_lease(hawser, killed["lease"])
             assert next(second.stdout or iter(())) == "asking\n"
             assert hawser.run(researcher.name, answer_one, start={}) == {"answered": 2}
-            assert (
-                second.communicate(timeout=120)[0]
-                == "{'facts': ['1: What is a rope?', '2: What is a rope?']}\n"
-            )
+            printed = second.communicate(timeout=120)[0]
+            assert printed == "{'facts': ['1: What is a rope?', '2: What is a rope?']}\n"
     assert is_empty(agent)
     assert is_empty(researcher)
 

@@ -29,10 +29,8 @@ def test_a_gap_in_a_session_has_a_reason_code(db):
     [({}, "inbox_full"), ({"reason_code": ""}, ""), ({"reason_code": "new"}, "new")],
 )
 def test_only_the_text_of_an_old_node_counts(sent, expected):
-    assert (
-        from_problem({"code": "overloaded", "detail": "the inbox is full", **sent}).reason_code
-        == expected
-    )
+    error = from_problem({"code": "overloaded", "detail": "the inbox is full", **sent})
+    assert error.reason_code == expected
 
 
 def test_a_program_may_ask_in_the_words_of_a_failure(db):

@@ -217,10 +217,8 @@ def test_a_run_parses_only_the_changes(hawser, agent, monkeypatch):
         state["messages"].append((state["step"],))
         state["step"] += 1
 
-    assert (
-        len(hawser.run(agent.name, step, start={"step": 0, "messages": messages(100)})["messages"])
-        == 106
-    )
+    final = hawser.run(agent.name, step, start={"step": 0, "messages": messages(100)})
+    assert len(final["messages"]) == 106
 
 
 def test_a_change_by_another_thread_during_encoding_does_not_outlast_that_save(monkeypatch):

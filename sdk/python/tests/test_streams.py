@@ -470,10 +470,8 @@ crash.run("crash")
 @pytest.mark.parametrize("start", ["saved", "unsaved"])
 def test_a_crashed_step_is_reset(db, monkeypatch, start, text):
     monkeypatch.setenv("START", start)
-    assert (
-        subprocess.run([sys.executable, "-c", CRASH, "crash"], timeout=120, check=False).returncode
-        == 3
-    )
+    ended = subprocess.run([sys.executable, "-c", CRASH, "crash"], timeout=120, check=False)
+    assert ended.returncode == 3
     assert bool(db.agent("runs/crash").load()["steps"]) == (start == "saved")
     subprocess.run([sys.executable, "-c", CRASH, text], timeout=120, check=True)
     assert trace(read(db.agent("runs/crash"))) == [

@@ -199,16 +199,14 @@ def test_a_step_that_overwrites_a_transaction_runs_again(
             turn.state += turn.wait(earn)
         raise Done
 
-    assert (
-        hawser.run(
-            agent.name,
-            step,
-            start=start,
-            prepare=pay if start else lambda n, asked: n + asked.json(),
-            ttl=30,
-        )
-        == end
+    result = hawser.run(
+        agent.name,
+        step,
+        start=start,
+        prepare=pay if start else lambda n, asked: n + asked.json(),
+        ttl=30,
     )
+    assert result == end
 
 
 def test_a_question_is_not_asked_again_after_a_transaction(

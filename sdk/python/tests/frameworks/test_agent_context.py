@@ -206,10 +206,10 @@ def test_an_unrecordable_change_stops_the_run(hawser, framework):
             workflow._continue(own)
         [question] = durable.status(run, hawser=hawser).questions
         name = "deps" if framework == "pydantic_ai" else "context"
-        assert (
+        reason = (
             f"tool 'connect' changed {name}['db'] (a value of type lock), which cannot be recorded"
-            in question
         )
+        assert reason in question
         durable.answer(run, "again", hawser=hawser)
     assert calls == ["connect"]
 

@@ -275,12 +275,8 @@ def test_a_refused_patch_is_not_applied(hawser):
     )
     execute(hawser, workflow, run)
     durable.answer(run, "no", hawser=hawser)
-    assert (
-        finish(hawser, openai_workflow(item, lambda: agents.ApplyPatchTool(editor)), run=run)[
-            "status"
-        ]
-        == "failed"
-    )
+    outcome = finish(hawser, openai_workflow(item, lambda: agents.ApplyPatchTool(editor)), run=run)
+    assert outcome["status"] == "failed"
     assert calls == []
 
 

@@ -128,6 +128,5 @@ def test_the_guides_run(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
             names["model"] = example["Scripted"]()
         [program] = [found for found in programs if f"hawserdb.{framework}" in found]
         exec(program, names)
-        assert (
-            names["research"].run(framework, "What?") == "facts about ropes and facts about knots"
-        )
+        answer = names["research"].run(framework, "What?")
+        assert answer == "facts about ropes and facts about knots"

@@ -208,10 +208,8 @@ def test_a_step_of_other_middleware_is_retried_as_a_whole(hawser: testing.Server
     verdicts = iter(["?", "fine"])
 
     def judge() -> None:
-        assert (
-            Scripted(answer=lambda _: AIMessage(next(verdicts))).invoke("Is it fine?").text
-            == "fine"
-        )
+        verdict = Scripted(answer=lambda _: AIMessage(next(verdicts))).invoke("Is it fine?")
+        assert verdict.text == "fine"
 
     @durable.workflow
     def work(run: durable.Run) -> Any:

@@ -129,9 +129,8 @@ def test_a_pruned_thread_goes_on(saver: HawserSaver, hawser: testing.Server) -> 
         assert crew(reader).get_state(config()).values == before
         assert len(list(reader.list(config()))) == 1
         assert reader.get_tuple(first.config) is None
-    assert (
-        graph.invoke(Command(resume="yes"), config())["log"][: len(before["log"])] == before["log"]
-    )
+    resumed = graph.invoke(Command(resume="yes"), config())
+    assert resumed["log"][: len(before["log"])] == before["log"]
     assert hawser.agent(f"{saver._prefix}/thread").show().versions < 12
 
 

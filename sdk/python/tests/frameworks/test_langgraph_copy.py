@@ -174,9 +174,9 @@ def test_a_second_run_takes_what_is_new(address: str, target: HawserSaver) -> No
         assert any(
             "history of 'log'" in problem for problem in verify_threads(source, target).problems
         )
-        assert (
-            copy_threads(source, target).problems == verify_threads(source, target).problems == []
-        )
+        copied = copy_threads(source, target)
+        verified = verify_threads(source, target)
+        assert copied.problems == verified.problems == []
         saved = copies(target)
         assert copy_threads(source, target).checkpoints == 0
         assert copies(target) == saved
@@ -209,9 +209,9 @@ with __main__.source(sys.argv[1]) as saver:
     assert killed.returncode == -9
     assert 50 <= len(copies(target)) < 150
     with opened(address) as source:
-        assert (
-            copy_threads(source, target).problems == verify_threads(source, target).problems == []
-        )
+        copied = copy_threads(source, target)
+        verified = verify_threads(source, target)
+        assert copied.problems == verified.problems == []
     assert len(copies(target)) == len({*copies(target)}) == 150
 
 
@@ -264,11 +264,9 @@ def test_a_thread_that_went_on_in_both_is_left(address: str, target: HawserSaver
         for thread in ("mine", "other"):
             crew(source).invoke({"messages": ["first"]}, where(thread))
         for none in ([], [""]):
-            assert (
-                copy_threads(source, target, threads=none).threads
-                == verify_threads(source, target, threads=none).threads
-                == 0
-            )
+            copied = copy_threads(source, target, threads=none)
+            verified = verify_threads(source, target, threads=none)
+            assert copied.threads == verified.threads == 0
         copy_threads(source, target)
         crew(target).invoke(Command(resume="here"), where("mine"))
         assert copy_threads(source, target).problems == []  # nothing to copy
@@ -361,9 +359,9 @@ def test_other_serializers_and_keys(
         source.delete_thread("thread-0")
         fill(source, 1, 3)
         target = HawserSaver(target.hawser, prefix=f"copies-{next(numbers)}", serde=Pickle())
-        assert (
-            copy_threads(source, target).problems == verify_threads(source, target).problems == []
-        )
+        copied = copy_threads(source, target)
+        verified = verify_threads(source, target)
+        assert copied.problems == verified.problems == []
     assert target.get_tuple(where("thread-0")).checkpoint["channel_values"] == {
         "notes": ["note 0", "note 1"]
     }

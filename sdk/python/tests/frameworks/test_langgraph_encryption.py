@@ -25,9 +25,8 @@ def test_an_encrypted_thread_tells_the_same(hawser: testing.Server) -> None:
     assert story(saver, "async") == story(InMemorySaver(), "async")
     # A new saver, with an empty cache.
     graph = crew(HawserSaver(hawser, prefix="secret", serde=SERDE))
-    assert (
-        graph.get_state({"configurable": {"thread_id": "story"}}).values["messages"][0] == "turn 0"
-    )
+    state = graph.get_state({"configurable": {"thread_id": "story"}})
+    assert state.values["messages"][0] == "turn 0"
     for agent in hawser.agents("secret"):
         assert b"turn 0" not in hawser.agent(agent.name).load(as_=bytes)
 

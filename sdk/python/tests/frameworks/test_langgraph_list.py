@@ -82,16 +82,10 @@ def test_lists_what_single_reads_return(hawser: testing.Server, secret: bool) ->
     assert len(found) == 30
     assert found == [saver().get_tuple(one.config) for one in found]
     assert list(saver().list(where, limit=10)) == found[:10]
-    assert (
-        len(
-            {
-                one.parent_config["configurable"]["checkpoint_id"]
-                for one in found
-                if one.parent_config
-            }
-        )
-        < len(found) - 1
-    )
+    parents = {
+        one.parent_config["configurable"]["checkpoint_id"] for one in found if one.parent_config
+    }
+    assert len(parents) < len(found) - 1
 
 
 def test_lists_large_checkpoints_although_a_delta_is_damaged(

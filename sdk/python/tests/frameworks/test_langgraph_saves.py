@@ -76,14 +76,8 @@ def test_the_input_is_saved_while_a_slow_first_edge_runs(saver, monkeypatch):
 
 
 def test_a_run_with_one_thread_does_not_wait_for_itself(saver):
-    assert (
-        len(
-            chat(saver).invoke({"messages": ["question"]}, {**THREAD, "max_concurrency": 1})[
-                "messages"
-            ]
-        )
-        == 2
-    )
+    state = chat(saver).invoke({"messages": ["question"]}, {**THREAD, "max_concurrency": 1})
+    assert len(state["messages"]) == 2
 
 
 def test_more_early_writes_than_threads_share_the_save_of_their_checkpoint(saver):

@@ -85,10 +85,10 @@ def test_reads_delta_channels_whose_checkpoints_are_gone(hawser: testing.Server)
             "seeded": [*expected["seeded"], turn, "a"],
             "log": [*expected["log"], turn, "b"],
         }
-        assert (
-            graph.invoke({"seeded": [turn], "log": [turn]}, {**at(), "metadata": {"run_id": turn}})
-            == expected
+        state = graph.invoke(
+            {"seeded": [turn], "log": [turn]}, {**at(), "metadata": {"run_id": turn}}
         )
+        assert state == expected
         if turn in "14":
             saver.prune(["t"])
         if turn == "3":

@@ -177,11 +177,8 @@ def test_takes_values_that_json_lacks(store: HawserStore) -> None:
         "text": ["cut \ufffd"],
         "by year": {"2026": 1, "0.5": 2, "null": 3},
     }
-    assert (
-        [found.namespace for found in store.search(namespace)]
-        == store.list_namespaces(prefix=namespace)
-        == [("cut \ufffd",)]
-    )
+    searched = [found.namespace for found in store.search(namespace)]
+    assert searched == store.list_namespaces(prefix=namespace) == [("cut \ufffd",)]
 
 
 def test_a_batch_reads_before_it_writes(store: HawserStore) -> None:

@@ -136,12 +136,10 @@ def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_
     assert calls(tmp_path, "dies") == ALL
     assert list(saver.unfinished()) == []
 
-    assert (
-        supervisor(HawserSaver(saver.hawser, prefix=saver._prefix), tmp_path).invoke(
-            {}, at("dies")
-        )["rounds"]
-        == 8
+    state = supervisor(HawserSaver(saver.hawser, prefix=saver._prefix), tmp_path).invoke(
+        {}, at("dies")
     )
+    assert state["rounds"] == 8
     program = (
         "import graphs, sys; from hawserdb import Hawser; "
         "from hawserdb.langgraph import HawserSaver\n"

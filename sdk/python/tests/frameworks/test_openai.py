@@ -195,9 +195,8 @@ def test_passes_the_session_tests_of_the_sdk(hawser: testing.Server) -> None:
 def test_takes_any_id_and_any_text(hawser: testing.Server, name: str) -> None:
     odd: list[Any] = [{"role": "user", "content": "cut \ud83d \\\x00", "score": float("inf")}]
     asyncio.run(HawserSession(name, hawser).add_items(items(1) + odd))
-    assert (
-        asyncio.run(HawserSession(name, hawser, session_settings={"limit": 1}).get_items()) == odd
-    )
+    stored = asyncio.run(HawserSession(name, hawser, session_settings={"limit": 1}).get_items())
+    assert stored == odd
     assert asyncio.run(HawserSession(name + " ", hawser).get_items()) == []
 
 
@@ -246,12 +245,10 @@ def test_compacts_like_sqlite(hawser, limit):
     with contextlib.closing(SQLiteSession("chat", session_settings={"limit": limit})) as sqlite:
         expected = asyncio.run(turn(sqlite))
     assert expected[1][-1]["type"] == "compaction"
-    assert (
-        asyncio.run(
-            turn(HawserSession(f"compact-{limit}", hawser, session_settings={"limit": limit}))
-        )
-        == expected
+    stored = asyncio.run(
+        turn(HawserSession(f"compact-{limit}", hawser, session_settings={"limit": limit}))
     )
+    assert stored == expected
 
 
 def test_a_compaction_keeps_what_another_process_has_added(hawser):

@@ -187,10 +187,8 @@ def test_an_agent_that_is_a_tool_asks(hawser: testing.Server, answer: str, strea
             tools=[tool],
             model=calling(function_call("inner", {"input": "pay"}, call_id=name)),
         )
-    assert (
-        finish(hawser, workflow_of(agent), ("Agent 'clerk' wants to call pay", answer), GOOD)
-        == "done"
-    )
+    result = finish(hawser, workflow_of(agent), ("Agent 'clerk' wants to call pay", answer), GOOD)
+    assert result == "done"
     assert made == (["look", "pay"] if answer == "yes" else ["look"])
 
 
@@ -280,15 +278,13 @@ def test_no_kind_of_tool_runs_again(hawser: testing.Server) -> None:
     agent = Agent(
         name="a", tools=tools, model=model, mcp_servers=[type("Server", (MCPServer,), methods)()]
     )
-    assert (
-        finish(
-            hawser,
-            workflow_of(agent),
-            ("""Agent 'a' wants to call shell with {"commands": ["git push"]}""", "yes"),
-            GOOD,
-        )
-        == "done"
+    outcome = finish(
+        hawser,
+        workflow_of(agent),
+        ("""Agent 'a' wants to call shell with {"commands": ["git push"]}""", "yes"),
+        GOOD,
     )
+    assert outcome == "done"
     assert made == ["shell", "local", "note", "patch", "click", "screenshot", "remote", "hang"]
     assert {type(one) for one in disposed} == {computer}
 
@@ -375,9 +371,8 @@ def test_a_session_gets_each_item_once(hawser: testing.Server, has_added: bool) 
             session, [{"content": "Old", "role": "user"}, {"content": "Go!", "role": "user"}]
         )
     )
-    assert (
-        finish(hawser, workflow_of(Agent(name="a", model=model), session=session), GOOD) == "done"
-    )
+    result = finish(hawser, workflow_of(Agent(name="a", model=model), session=session), GOOD)
+    assert result == "done"
     assert [one["content"] for one in model.calls[0].input] == ["Go!", "Go!"]
     assert [one["role"] for one in asyncio.run(session.get_items(9))] == [
         "user",

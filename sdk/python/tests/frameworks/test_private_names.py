@@ -193,11 +193,9 @@ def test_older_releases_need_not_have_the_names_of_later_releases(monkeypatch):
     )
     remove(monkeypatch, "agents.memory.SessionABC._take_history_window")
     remove(monkeypatch, "langgraph.checkpoint.serde.types._TranscriptRef")
-    assert (
-        error_of_import(monkeypatch, "openai")
-        == error_of_import(monkeypatch, "langgraph")
-        == "no error"
-    )
+    of_openai = error_of_import(monkeypatch, "openai")
+    of_langgraph = error_of_import(monkeypatch, "langgraph")
+    assert of_openai == of_langgraph == "no error"
 
 
 def undeclared_names(source: str, parts: dict[str, str]) -> set[str]:
@@ -259,10 +257,10 @@ def is_in_subclass(tree: ast.AST, node: ast.AST) -> bool:
 
 @pytest.mark.parametrize("adapter", ADAPTERS)
 def test_each_private_name_is_declared(adapter):
-    assert (
-        undeclared_names(source_of(adapter), {**checked_parts(adapter), POSTGRES_CURSOR: ""})
-        <= NOT_NAMES
+    undeclared = undeclared_names(
+        source_of(adapter), {**checked_parts(adapter), POSTGRES_CURSOR: ""}
     )
+    assert undeclared <= NOT_NAMES
 
 
 @pytest.mark.parametrize(

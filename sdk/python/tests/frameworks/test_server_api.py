@@ -54,10 +54,8 @@ def test_a_stream_resumes_after_any_event(sdk, thread, text):
     parts = list(
         sdk.runs.stream(thread, "chat", input=say(text), stream_mode=["values", "messages-tuple"])
     )
-    assert (
-        "".join(part.data[0]["content"] for part in parts if part.event == "messages")
-        == f"re: {text}"
-    )
+    streamed = "".join(part.data[0]["content"] for part in parts if part.event == "messages")
+    assert streamed == f"re: {text}"
     assert parts[-1].data == sdk.threads.get_state(thread)["values"]
     for i, part in enumerate(parts):
         rest = list(sdk.runs.join_stream(thread, parts[0].data["run_id"], last_event_id=part.id))
@@ -137,10 +135,8 @@ def test_a_repeated_yes_is_refused(server, sdk, thread):
     ]
     sdk.runs.cancel(thread, sdk.runs.list(thread)[0]["run_id"], wait=True)
     both = [{"interrupt_id": key, "response": "yes"} for key in (first["id"], "0" * 32)]
-    assert (
-        command(server, thread, "input.respond", responses=both, strict_resume=True).status_code
-        == 409
-    )
+    response = command(server, thread, "input.respond", responses=both, strict_resume=True)
+    assert response.status_code == 409
     command(
         server,
         thread,
@@ -154,12 +150,8 @@ def test_a_repeated_yes_is_refused(server, sdk, thread):
         for event in subscribe(server, thread)
         if event["method"] == "input.requested"
     ] == ["second?"]
-    assert (
-        command(
-            server, thread, "input.respond", interrupt_id=first["id"], response="yes"
-        ).status_code
-        == 409
-    )
+    response = command(server, thread, "input.respond", interrupt_id=first["id"], response="yes")
+    assert response.status_code == 409
     assert sdk.runs.wait(thread, "approval", command={"resume": False})["answers"] == ["yes", False]
 
 
@@ -487,10 +479,8 @@ def test_a_thread_of_the_saver_is_adopted_with_its_question(server, sdk):
         say("hi"), {"configurable": {"thread_id": thread}}
     )
     assert sdk.threads.create(thread_id=thread, graph_id="approval")["status"] == "interrupted"
-    assert (
-        sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"][0]["value"]
-        == "second?"
-    )
+    resumed = sdk.runs.wait(thread, "approval", command={"resume": "yes"})
+    assert resumed["__interrupt__"][0]["value"] == "second?"
 
 
 def test_sync_nodes_of_many_runs_execute_concurrently(sdk):

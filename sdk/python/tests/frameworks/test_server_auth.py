@@ -168,12 +168,10 @@ def test_an_id_in_a_body_opens_no_record_of_another_user(server, ada, shared_ids
 
     ids, thread = shared_ids, shared_ids["thread_id"]
     assert post("/threads", thread_id=thread, if_exists="do_nothing").status_code == 409
-    assert (
-        post(
-            "/assistants", graph_id="chat", assistant_id=ids["assistant_id"], if_exists="do_nothing"
-        ).status_code
-        == 404
+    response = post(
+        "/assistants", graph_id="chat", assistant_id=ids["assistant_id"], if_exists="do_nothing"
     )
+    assert response.status_code == 404
     assert post("/runs", assistant_id=ids["assistant_id"]).status_code == 404
     assert post("/threads/search", ids=[thread]).json() == []
     config = {"configurable": {"thread_id": thread, "langgraph_auth_user": {"identity": "ada"}}}

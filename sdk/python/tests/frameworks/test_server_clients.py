@@ -227,14 +227,12 @@ def test_lost_events_give_a_gap(server, sdk, thread):
     work.undelete()
     _, lost = sdk.runs.join_stream(thread, first.data["run_id"], stream_mode="messages-tuple")
     assert (lost.event, lost.data) == ("gap", {"reason": "expired"})
-    assert (
-        list(
-            sdk.runs.join_stream(
-                thread, first.data["run_id"], stream_mode="messages-tuple", last_event_id=lost.id
-            )
+    rejoined = list(
+        sdk.runs.join_stream(
+            thread, first.data["run_id"], stream_mode="messages-tuple", last_event_id=lost.id
         )
-        == []
     )
+    assert rejoined == []
     sdk.runs.wait(thread, "chat", input=say("b"))
     parts = sdk.threads.join_stream(thread, last_event_id=first.id, stream_mode="lifecycle")
     assert events([next(parts), next(parts)]) == ["gap", "metadata"]
@@ -246,10 +244,8 @@ def test_lost_events_give_a_gap(server, sdk, thread):
         with server.http.stream(
             "POST", f"/threads/{thread}/stream/events", json={"channels": channels, "since": 0}
         ) as response:
-            assert (
-                next(line for line in response.iter_lines() if line.startswith("event:"))
-                == f"event: {expected}"
-            )
+            first_event = next(line for line in response.iter_lines() if line.startswith("event:"))
+            assert first_event == f"event: {expected}"
 
 
 def test_a_lost_large_event_gives_a_gap(server, sdk, thread):
@@ -309,10 +305,8 @@ def test_a_remote_graph_raises_the_command_for_its_parent(sdk):
         "billing",
         ["one moment"],
     )
-    assert (
-        sdk.runs.wait(None, "handoff", input=say("hi"), raise_error=False)["__error__"]["error"]
-        == "ParentCommand"
-    )
+    result = sdk.runs.wait(None, "handoff", input=say("hi"), raise_error=False)
+    assert result["__error__"]["error"] == "ParentCommand"
 
 
 def test_a_state_with_selected_keys(sdk, thread):

@@ -95,12 +95,10 @@ def test_the_context_replaces_only_the_configurable_of_the_assistant(server):
     ]
     assert seen(server, assistant)["model"] == 1
     assert seen(server, assistant, context={"model": "bb"})["model"] == 2
-    assert (
-        seen(server, assistant, context={"model": "bb"}, config={"configurable": {"model": "ccc"}})[
-            "model"
-        ]
-        == 3
+    settings = seen(
+        server, assistant, context={"model": "bb"}, config={"configurable": {"model": "ccc"}}
     )
+    assert settings["model"] == 3
 
 
 def test_get_store_in_a_factory_and_in_a_route(server):

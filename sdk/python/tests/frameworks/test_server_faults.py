@@ -142,9 +142,8 @@ def test_an_answer_after_an_edit_arrives_once_through_a_kill(
     checkpoint = None if is_root else front.sdk.threads.get_state(thread)["tasks"][0]["checkpoint"]
     front.sdk.threads.update_state(thread, {"tone": "dry"}, checkpoint=checkpoint)
     (front.deployment.folder / f"kill-{point}").touch()
-    assert (
-        len(front.sdk.runs.wait(thread, "edited", command={"resume": "yes"})["__interrupt__"]) == 1
-    )
+    resumed = front.sdk.runs.wait(thread, "edited", command={"resume": "yes"})
+    assert len(resumed["__interrupt__"]) == 1
     await_kill(workers)
     assert front.sdk.runs.wait(thread, "edited", command={"resume": "no"})["answers"] == [
         "yes",

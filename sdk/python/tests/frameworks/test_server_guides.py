@@ -111,12 +111,8 @@ def test_a_copied_thread_keeps_its_history_and_its_question(hawser, tmp_path):
         assert [
             state["checkpoint"]["checkpoint_id"] for state in sdk.threads.get_history(thread)
         ] == ids
-        assert (
-            sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"][0][
-                "value"
-            ]
-            == "second?"
-        )
+        resumed = sdk.runs.wait(thread, "approval", command={"resume": "yes"})
+        assert resumed["__interrupt__"][0]["value"] == "second?"
 
 
 def test_the_upgrade_copies_old_items_and_keeps_newer_ones(hawser, tmp_path):

@@ -84,19 +84,13 @@ def test_a_task_without_output_closes_its_question(server, thread):
 
 def test_a_malformed_message_leaves_its_thread_readable(server, thread):
     server.sdk.runs.wait(thread, "chat", input=say("a"))
-    assert (
-        server.http.post(f"/threads/{thread}/state", json={"values": {"messages": [3]}}).status_code
-        == 422
-    )
-    assert (
-        list(server.sdk.runs.stream(thread, "chat", input={"messages": [{"text": "b"}]}))[-1].event
-        == "error"
-    )
-    assert (
-        texts(server.sdk.threads.get(thread)["values"])
-        == texts(server.sdk.threads.get_state(thread)["values"])
-        == turns("a")
-    )
+    response = server.http.post(f"/threads/{thread}/state", json={"values": {"messages": [3]}})
+    assert response.status_code == 422
+    parts = list(server.sdk.runs.stream(thread, "chat", input={"messages": [{"text": "b"}]}))
+    assert parts[-1].event == "error"
+    in_thread = texts(server.sdk.threads.get(thread)["values"])
+    in_state = texts(server.sdk.threads.get_state(thread)["values"])
+    assert in_thread == in_state == turns("a")
     assert texts(server.sdk.runs.wait(thread, "chat", input=say("c"))) == turns("a", "c")
 
 
@@ -110,10 +104,8 @@ def test_a_failing_factory_fails_no_search(server, thread):
 def test_an_answer_counts_although_its_node_has_failed(server, thread):
     server.sdk.runs.wait(thread, "approval", input=say("hi"))
     (server.deployment.folder / "fail-yes").touch()
-    assert (
-        list(server.sdk.runs.stream(thread, "approval", command={"resume": "yes"}))[-1].event
-        == "error"
-    )
+    parts = list(server.sdk.runs.stream(thread, "approval", command={"resume": "yes"}))
+    assert parts[-1].event == "error"
     with pytest.raises(ConflictError, match="without input"):
         server.sdk.runs.create(thread, "approval", command={"resume": "no"})
     assert server.sdk.runs.wait(thread, "approval")["__interrupt__"][0]["value"] == "second?"

@@ -80,16 +80,14 @@ def test_the_metadata_of_one_user_does_not_enter_the_search_of_another(run, monk
     found, read = search(ben)
     # This search renews the outdated tags.
     assert (found, len(read)) == (["ben"], 1 if origin == "known key" else 6)
-    assert (
-        search(ben) == search(ben, metadata={"key19": "text"}, status="idle") == (["ben"], ["ben"])
-    )
+    unfiltered = search(ben)
+    filtered = search(ben, metadata={"key19": "text"}, status="idle")
+    assert unfiltered == filtered == (["ben"], ["ben"])
     assert search(ben, metadata={"key19": "other"})[0] == []
     monkeypatch.setattr(_records, "MAX_SCAN", 6)
-    assert (
-        len(search(ANY, metadata={"key19": "text"})[0])
-        == len(search(AuthFilter.of({"key18": "text"}))[0])
-        == 6
-    )
+    by_metadata = search(ANY, metadata={"key19": "text"})
+    by_auth = search(AuthFilter.of({"key18": "text"}))
+    assert len(by_metadata[0]) == len(by_auth[0]) == 6
 
 
 def test_a_start_with_other_graphs_warns(run, caplog):

@@ -151,10 +151,8 @@ def test_threads_take_the_next_message(old):
 
 
 def test_a_graph_finds_the_memories_of_its_user(old):
-    assert (
-        texts(old.bob.runs.wait(old.ids["other user"], "memory", input=say("milk")))[-1]
-        == "coffee, milk"
-    )
+    replies = texts(old.bob.runs.wait(old.ids["other user"], "memory", input=say("milk")))
+    assert replies[-1] == "coffee, milk"
 
 
 def test_a_cron_runs_as_its_user(old):

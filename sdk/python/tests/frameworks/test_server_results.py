@@ -66,11 +66,9 @@ class Chat:
     def read_everything(self):
         """Read the thread in every way, and return its messages."""
         threads = self.sdk.threads
-        assert (
-            threads.get(self.id)["values"]
-            == threads.search(ids=[self.id])[0]["values"]
-            == self.state()["values"]
-        )
+        fetched = threads.get(self.id)
+        searched = threads.search(ids=[self.id])
+        assert fetched["values"] == searched[0]["values"] == self.state()["values"]
         assert threads.get_history(self.id, limit=100)
         return texts(threads.copy(self.id)["values"])
 
@@ -264,11 +262,9 @@ def test_a_rejected_result_is_dropped(server, graph):
 def test_a_rejected_result_does_not_reopen_its_question(server):
     chat = Chat(server, "trip")
     [question] = chat.run(say("ask for a bad result"))["__interrupt__"]
-    assert (
-        error_of(chat.answer("yes"))
-        == error_of(chat.run({"budget": "plenty"}))
-        == "ValidationError"
-    )
+    of_answer = error_of(chat.answer("yes"))
+    of_input = error_of(chat.run({"budget": "plenty"}))
+    assert of_answer == of_input == "ValidationError"
     for answer in ("yes", {question["id"]: "yes"}):
         with pytest.raises(httpx.HTTPStatusError, match="409 Conflict"):
             chat.answer(answer)

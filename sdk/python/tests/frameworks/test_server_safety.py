@@ -127,12 +127,10 @@ def test_an_unused_answer_fails_a_run_that_saves_at_its_exit(server, graph):
     chat.ask()
     if graph == "nested":
         chat.edit_subgraph({"draft": "harmless"}, as_node="write")
-    assert (
-        error_of(
-            chat.run(command={"resume": "no", "update": {"draft": "harmless"}}, durability="exit")
-        )
-        == "UnusedAnswer"
+    error = error_of(
+        chat.run(command={"resume": "no", "update": {"draft": "harmless"}}, durability="exit")
     )
+    assert error == "UnusedAnswer"
 
 
 @pytest.mark.parametrize("graph", ["trip", "nested_trip", "delta_trip", "transcript_trip"])

@@ -79,12 +79,8 @@ def test_a_filter_never_matches_by_a_lost_value(value):
 
 def test_the_handler_of_a_run_cannot_read_a_changed_field(server):
     request = {"input": {"messages": []}, "raise_error": False}
-    assert (
-        "'object'"
-        in client(server, "ada object").runs.wait(None, "async_memory", **request)["__error__"][
-            "message"
-        ]
-    )
+    failed = client(server, "ada object").runs.wait(None, "async_memory", **request)
+    assert "'object'" in failed["__error__"]["message"]
     assert client(server, "ada uuid").runs.wait(None, "async_memory", **request)["found"] == {
         "keys": []
     }
@@ -105,11 +101,8 @@ def test_a_cron_acts_as_its_stored_user(server, field, runs):
     timer.save({"at": 1}, tags=["due"], order=due_order(1))
     until(lambda: timer.load() == future)
     assert sdk.threads.count(metadata=created["metadata"]) == runs
-    assert (
-        runs
-        or "in the handler for threads.create_run, the user's field 'object'"
-        in server.log.read_text()
-    )
+    warning = "in the handler for threads.create_run, the user's field 'object'"
+    assert runs or warning in server.log.read_text()
 
 
 class Role(enum.Enum):
@@ -187,14 +180,10 @@ def test_a_prefix_is_not_added_twice(server):
     namespace = ["users", "dee", "notes"]
     HawserStore(server.deployment.hawser).put(tuple(namespace), "old", {})
     request = {**say("new"), "namespace": namespace}
-    assert (
-        client(server, "dee").runs.wait(None, "sync_memory", input=request)["found"]["get"]
-        == namespace
-    )
-    assert (
-        client(server, "eve").runs.wait(None, "sync_memory", input=request)["found"]["get"]
-        == namespace
-    )
+    result = client(server, "dee").runs.wait(None, "sync_memory", input=request)
+    assert result["found"]["get"] == namespace
+    result = client(server, "eve").runs.wait(None, "sync_memory", input=request)
+    assert result["found"]["get"] == namespace
     assert sorted(
         client(server, "dee").runs.wait(None, "async_memory", input=say("hi"))["found"]["keys"]
     ) == ["new", "old"]
@@ -316,10 +305,8 @@ def test_the_client_of_a_route_acts_as_the_user_and_that_of_the_lifespan_as_the_
             "owner": name,
             "warm": ["a"],
         }
-    assert (
-        server.http.get("/new?as=service", headers={"Authorization": "ada"}).json()["owner"]
-        == "service"
-    )
+    created = server.http.get("/new?as=service", headers={"Authorization": "ada"}).json()
+    assert created["owner"] == "service"
 
 
 def test_a_route_builds_a_link_to_another_route(server):

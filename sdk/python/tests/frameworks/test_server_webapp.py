@@ -100,11 +100,9 @@ def test_own_routes_are_authenticated_by_default(api, path):
 
 def test_a_route_has_its_user_state_and_links(api):
     expected = {"user": "ada", "scopes": ["read"], "pool": "open", "link": "/files/a"}
-    assert (
-        api.http.get("/me", headers=ADA).json()
-        == api.http.get("/nested", headers=ADA).json()
-        == expected
-    )
+    direct = api.http.get("/me", headers=ADA).json()
+    nested = api.http.get("/nested", headers=ADA).json()
+    assert direct == nested == expected
     assert api.http.get("/files/a", headers=ADA).json() == "a"
 
 
@@ -161,10 +159,8 @@ def test_get_store_acts_as_the_user_in_a_route_and_as_the_server_in_the_lifespan
     ada, bob = (api.deployment.client(api, Authorization=name).store for name in ("ada", "bob"))
     assert ada.get_item(["notes"], "a")["value"] == {"text": "hi"}
     assert bob.get_item(["notes"], "a") is None
-    assert (
-        api.deployment.client(api, Authorization="site").store.search_items([])["items"][0]["key"]
-        == "started"
-    )
+    stored = api.deployment.client(api, Authorization="site").store.search_items([])
+    assert stored["items"][0]["key"] == "started"
 
 
 def test_a_graph_that_a_route_calls_keeps_its_own_store(api):
@@ -190,19 +186,13 @@ def test_the_cors_middleware_names_the_allowed_sites(api):
     response = api.http.post("/threads", headers={**ADA, "Origin": "https://app.example"})
     assert response.headers.get_list("access-control-allow-origin") == ["https://app.example"]
     assert "Content-Location" in response.headers["access-control-expose-headers"]
-    assert (
-        api.http.post("/threads", headers={**ADA, "Origin": "https://other.example"}).status_code
-        == 403
-    )
+    foreign = api.http.post("/threads", headers={**ADA, "Origin": "https://other.example"})
+    assert foreign.status_code == 403
 
 
 def test_the_size_limit_applies_before_the_middleware(api):
-    assert (
-        api.http.post(
-            "/threads", content=iter([b"{}".ljust(16 << 20), b" "]), headers=ADA
-        ).status_code
-        == 413
-    )
+    response = api.http.post("/threads", content=iter([b"{}".ljust(16 << 20), b" "]), headers=ADA)
+    assert response.status_code == 413
 
 
 def test_a_public_route_calls_the_server(site):
@@ -254,14 +244,10 @@ def test_the_prefix_and_disabled_routes(site):
     ],
 )
 def test_the_selection_of_headers(includes, excludes, expected):
-    assert (
-        list(
-            select_headers(
-                Headers({"X-A": "1", "x-api-key": "2", "cookie": "3"}), includes, excludes
-            )
-        )
-        == expected
+    selected = list(
+        select_headers(Headers({"X-A": "1", "x-api-key": "2", "cookie": "3"}), includes, excludes)
     )
+    assert selected == expected
 
 
 def test_a_header_cannot_set_or_hide_a_key_of_the_server(api):
@@ -271,10 +257,8 @@ def test_a_header_cannot_set_or_hide_a_key_of_the_server(api):
     # As RemoteGraph forwards headers.
     configurable = {"thread_id": "a", "__hawser_unstored": ["thread_id"]}
     body = {"assistant_id": "chat", "input": say("hi"), "config": {"configurable": configurable}}
-    assert (
-        api.http.post("/runs/wait", json=body, headers=ADA).json()["messages"][-1]["content"]
-        == "re: hi"
-    )
+    result = api.http.post("/runs/wait", json=body, headers=ADA).json()
+    assert result["messages"][-1]["content"] == "re: hi"
 
 
 def test_the_configuration_selects_the_headers(site):
