@@ -191,8 +191,11 @@ def test_the_cors_middleware_names_the_allowed_sites(api):
 
 
 def test_the_size_limit_applies_before_the_middleware(api):
-    response = api.http.post("/threads", content=iter([b"{}".ljust(16 << 20), b" "]), headers=ADA)
-    assert response.status_code == 413
+    largest, headers = b"{}".ljust(16 << 20), {**ADA, "blocked": "yes"}
+    at_limit = api.http.post("/threads", content=iter([largest]), headers=headers)
+    assert at_limit.status_code == 429
+    too_large = api.http.post("/threads", content=iter([largest, b" "]), headers=headers)
+    assert too_large.status_code == 413
 
 
 def test_a_public_route_calls_the_server(site):
