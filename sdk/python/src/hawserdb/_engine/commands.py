@@ -19,7 +19,7 @@ class Command:
 
 @dataclass(slots=True)
 class Ask(Command):
-    """Ask a person, and stop executing the workflow if there is no answer yet. Reply: Answer."""
+    """Ask a person, and stop executing the workflow if there is no answer yet. Reply: Answered."""
 
     kind: str  # a constant from kinds.py
     question: str
@@ -31,7 +31,7 @@ class Ask(Command):
 
 @dataclass(slots=True)
 class Start(Command):
-    """The operation has no recorded outcome, so its real work begins. Reply: Done.
+    """The operation has no recorded outcome, so its real work begins. Reply: Completed.
 
     The driver must execute the operation's further commands even if its caller is cancelled.
     """
@@ -39,7 +39,7 @@ class Start(Command):
 
 @dataclass(slots=True)
 class Save(Command):
-    """Store the journal. Reply: Done."""
+    """Store the journal. Reply: Completed."""
 
     record: StepRecord  # the operation's new record, which is already in the journal
     # The id of the attempt whose outcome the record contains, if any. The driver tries to store
@@ -49,9 +49,9 @@ class Save(Command):
 
 @dataclass(slots=True)
 class Begin(Command):
-    """Decide whether an attempt may begin before its record is saved. Reply: SaveWaived or Done.
+    """Decide whether an attempt may begin before its record is saved.
 
-    The journal must not change between the decision and the reply.
+    Reply: SaveWaived or Completed. The journal must not change between the decision and the reply.
     """
 
 
@@ -59,7 +59,7 @@ class Begin(Command):
 class Call(Command):
     """Call the step's function once.
 
-    Reply: Ended, AttemptFailed, or Done if a cancellation has stopped the call.
+    Reply: Ended, AttemptFailed, or Completed if a cancellation has stopped the call.
     """
 
     attempt: str  # the id of the attempt
@@ -73,7 +73,7 @@ class ReadClock(Command):
 
 @dataclass(slots=True)
 class SetTimer(Command):
-    """Wait until a time of the cluster, or until the caller is cancelled. Reply: Done."""
+    """Wait until a time of the cluster, or until the caller is cancelled. Reply: Completed."""
 
     due: float | None  # if None, the retry policy computes the pause from ``failures``
     failures: int = 0  # the number of failed attempts; a retry also waits for the run's rate limit
@@ -91,7 +91,7 @@ class Listen(Command):
 
 @dataclass(slots=True)
 class ReadInbox(Command):
-    """Move the messages that have arrived into the journal. Reply: Done."""
+    """Move the messages that have arrived into the journal. Reply: Completed."""
 
 
 @dataclass(slots=True)
@@ -103,27 +103,27 @@ class NameChild(Command):
 
 @dataclass(slots=True)
 class StartChild(Command):
-    """Start the child, unless it exists. Reply: Done or Ended."""
+    """Start the child, unless it exists. Reply: Completed or Ended."""
 
 
 @dataclass(slots=True)
 class AwaitChild(Command):
     """Wait until the child run reports its end, or until the caller is cancelled.
 
-    Reply: Ended if the child has ended, or else Done.
+    Reply: Ended if the child has ended, or else Completed.
     """
 
 
 @dataclass(slots=True)
 class CancelChild(Command):
-    """Cancel the child run, if the operation's record has the flag "abandoned". Reply: Done."""
+    """Cancel the child run if the operation's record has the flag "abandoned". Reply: Completed."""
 
 
 @dataclass(slots=True)
 class AdvanceTimers(Command):
     """Fire the recorded asyncio timers that are due by ``moment`` on the run's timer clock.
 
-    Reply: Done if the command is addressed to a step. If it is addressed to a Scope, which the
+    Reply: Completed if the command is addressed to a step. If it is addressed to a Scope, which the
     engine does when the workflow is idle, it needs no reply.
     """
 
@@ -132,7 +132,7 @@ class AdvanceTimers(Command):
 
 @dataclass(slots=True)
 class ExpectCancel(Command):
-    """Let asyncio cancel the step's calling coroutine at once. Reply: Done.
+    """Let asyncio cancel the step's calling coroutine at once. Reply: Completed.
 
     The driver otherwise defers a cancellation. Here the record shows that the step was cancelled in
     an earlier execution, and the replay waits for that to happen again.

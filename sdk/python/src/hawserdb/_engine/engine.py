@@ -8,7 +8,7 @@ from __future__ import annotations
 from . import events
 from . import step as steps
 from .commands import Command
-from .events import Event
+from .events import EngineEvent
 from .expected import waive
 from .journal import JournalView, add_fields, drop_fields, questions_by_step
 from .legacy import LegacyScope
@@ -64,7 +64,7 @@ class Engine:
         return rules(self.shared, records, outer)
 
     def apply(
-        self, subject: StepState | Scope, event: Event, now: float
+        self, subject: StepState | Scope, event: EngineEvent, now: float
     ) -> list[tuple[StepState | Scope, Command]]:
         """Apply an event at a monotonic time, and return commands, each with its step or scope.
 
@@ -84,7 +84,7 @@ class Engine:
         return commands
 
 
-def _apply_to_step(step: StepState, event: Event) -> Command | None:
+def _apply_to_step(step: StepState, event: EngineEvent) -> Command | None:
     match event:
         case events.Reply():
             return _continue(step, event)
@@ -104,7 +104,7 @@ def _apply_to_step(step: StepState, event: Event) -> Command | None:
     return None
 
 
-def _apply_to_scope(scope: Scope, event: Event) -> Command | None:
+def _apply_to_scope(scope: Scope, event: EngineEvent) -> Command | None:
     match event:
         case events.Asked():
             scope.shared.asked[event.question] = event

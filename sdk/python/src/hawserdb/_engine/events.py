@@ -25,7 +25,7 @@ command, so the code that receives a reply declares its type.
 """
 
 
-class Event:
+class EngineEvent:
     """A fact that comes from the workflow, the cluster or a clock."""
 
     __slots__ = ()
@@ -35,7 +35,7 @@ class Event:
 
 
 @dataclass(slots=True)
-class Idle(Event):
+class Idle(EngineEvent):
     """The workflow has reacted to all delivered outcomes.
 
     The driver repeats this event for as long as the engine keeps a step paused, so that the engine
@@ -46,7 +46,7 @@ class Idle(Event):
 
 
 @dataclass(slots=True)
-class Asked(Event):
+class Asked(EngineEvent):
     """The workflow has reached a question."""
 
     question: str
@@ -59,7 +59,7 @@ class Asked(Event):
 
 
 @dataclass(slots=True)
-class ScopeFailed(Event):
+class ScopeFailed(EngineEvent):
     """An error has ended the workflow's or a step's function, and caused the latest cancellations.
 
     A task group, for example, cancels its other tasks when one fails. The engine removes those
@@ -68,14 +68,14 @@ class ScopeFailed(Event):
 
 
 @dataclass(slots=True)
-class Excused(Event):
+class Excused(EngineEvent):
     """A person has allowed the run to continue without reaching the records with these keys."""
 
     keys: Sequence[str]
 
 
 @dataclass(slots=True)
-class Waited(Event):
+class Waited(EngineEvent):
     """An open question has stopped a branch that was waiting for the asking branch."""
 
     asked: Asked
@@ -83,7 +83,7 @@ class Waited(Event):
 
 
 @dataclass(slots=True)
-class Returned(Event):
+class Returned(EngineEvent):
     """A scope's function has returned. For a workflow, the engine may respond with an Ask."""
 
     abandoned: frozenset[str] = frozenset()  # as in Branch
@@ -91,14 +91,14 @@ class Returned(Event):
 
 
 @dataclass(slots=True)
-class HandlersFailed(Event):
+class HandlersFailed(EngineEvent):
     """An error has ended the workflow, so a retry may skip the handlers of that error."""
 
     keys: Sequence[str]  # the keys of their operations; their answers stay expected
 
 
 @dataclass(slots=True)
-class ChildCancelled(Event):
+class ChildCancelled(EngineEvent):
     """The child run of the cancelled operation with this key needs no further cancellation."""
 
     key: str
@@ -108,12 +108,12 @@ class ChildCancelled(Event):
 
 
 @dataclass(slots=True)
-class Reached(Event):
+class Reached(EngineEvent):
     """The workflow has reached the operation."""
 
 
 @dataclass(slots=True)
-class Cancelled(Event):
+class Cancelled(EngineEvent):
     """Asyncio has cancelled the coroutine that awaits the operation."""
 
     # Fields to add to the record: the time "at", if an asyncio timer could depend on that time.
@@ -124,30 +124,30 @@ class Cancelled(Event):
 
 
 @dataclass(slots=True)
-class Seen(Event):
+class Seen(EngineEvent):
     """The calling coroutine receives the operation's outcome now."""
 
     stamp: StepRecord  # the fields "at" and "timers", if the record needs them
 
 
 @dataclass(slots=True)
-class ResultTooLarge(Event):
+class ResultTooLarge(EngineEvent):
     """The cluster has rejected the save with the step's result, because the state is too large."""
 
 
 @dataclass(slots=True)
-class Left(Event):
+class Left(EngineEvent):
     """The driver executes no more commands of the operation."""
 
 
-class Reply(Event):
+class Reply(EngineEvent):
     """An event that reports the end of a step's current command."""
 
     __slots__ = ()
 
 
 @dataclass(slots=True)
-class Done(Reply):
+class Completed(Reply):
     """The command has ended, and has nothing to report."""
 
 
@@ -164,7 +164,7 @@ class Time(Reply):
 
 
 @dataclass(slots=True)
-class Answer(Reply):
+class Answered(Reply):
     """A person's answer to the question of the command Ask."""
 
     word: str  # the answer if it is a string, such as "keep" or "again"; otherwise empty

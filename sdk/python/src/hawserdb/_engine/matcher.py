@@ -16,7 +16,7 @@ from . import kinds
 from .branches import set_follows
 from .commands import AdvanceTimers, Ask, Command
 from .completions import Completions
-from .events import Answer, Asked, Flow, Returned
+from .events import Answered, Asked, Flow, Returned
 from .exchanges import EqualRequests, Exchanges, exchange_question
 from .expected import divergence_question
 from .identities import Identities
@@ -475,7 +475,7 @@ class Matcher(Scope):
             if doubt.difference and is_once(record) and not has_outcome(record):
                 is_kept = True  # no need to ask: a person is asked next about the unknown outcome
             else:
-                answer: Answer = yield ask
+                answer: Answered = yield ask
                 is_kept = answer.word == "keep"
             if is_kept:
                 self._identities.bind(step, key)

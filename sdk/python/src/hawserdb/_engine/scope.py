@@ -16,7 +16,7 @@ from . import kinds
 from .agenda import Agenda
 from .commands import Ask, Command
 from .completions import Completions
-from .events import Answer, Asked, Flow, Returned
+from .events import Answered, Asked, Flow, Returned
 from .journal import KEEP_OR_AGAIN, MAX_SHOWN, JournalView, name_of_question
 from .labels import Branch
 from .operation import AgentStep, Operation, Settings
@@ -108,7 +108,7 @@ def ask_to_keep(question: str) -> Flow[bool]:
 
     Report whether the answer is "keep".
     """
-    answer: Answer = yield Ask(kinds.MISMATCH, question, KEEP_OR_AGAIN)
+    answer: Answered = yield Ask(kinds.MISMATCH, question, KEEP_OR_AGAIN)
     return answer.word == "keep"
 
 

@@ -24,7 +24,7 @@ from . import commands, kinds
 from .agenda import SIMULTANEOUS
 from .commands import Ask, Save
 from .events import (
-    Answer,
+    Answered,
     AttemptFailed,
     Cancelled,
     ChildNamed,
@@ -154,7 +154,7 @@ def _ask_about_attempt(step: StepState, record: StepRecord) -> Flow[bool]:
     question = _doubt(step)
     if not question:
         return True
-    answer: Answer = yield Ask(kinds.UNKNOWN_OUTCOME, question, refusal=record.get("unkept", ""))
+    answer: Answered = yield Ask(kinds.UNKNOWN_OUTCOME, question, refusal=record.get("unkept", ""))
     if answer.word == "again":
         return True
     yield _save(step, ended(step, answer.outcome) | only(record, "attached"))

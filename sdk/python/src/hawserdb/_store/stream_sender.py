@@ -67,11 +67,11 @@ class Writer(Protocol):
     def stored(self) -> None:
         """Finish the append that ``part`` has returned."""
 
-    async def send_alone(self, call: Call) -> None:
+    async def send_alone(self, call: AppendCall) -> None:
         """Send the next append in a request of its own, and finish it."""
 
 
-class Call:
+class AppendCall:
     """The appends that a sender has started at one moment."""
 
     def __init__(self, sender: StreamSender) -> None:
@@ -99,8 +99,8 @@ class StreamSender:
         self._pausing: dict[Writer, None] = {}
         self._due: dict[Writer, None] = {}
         self._has_task = False  # whether a task waits for the next call
-        self._in_flight: Call | None = None  # the newest call, until its response
-        self._round: Call | None = None  # the call that began the newest round
+        self._in_flight: AppendCall | None = None  # the newest call, until its response
+        self._round: AppendCall | None = None  # the call that began the newest round
         self._pause = 0.0  # seconds from the start of one round to the next
 
     def add(self, writer: Writer) -> None:
@@ -158,10 +158,10 @@ class StreamSender:
         finally:
             self._end(call)
 
-    def _begin(self) -> tuple[Call, list[Writer]]:
+    def _begin(self) -> tuple[AppendCall, list[Writer]]:
         """Begin a call, and remove its writers from those that wait."""
         with self._lock:
-            call = self._in_flight = Call(self)
+            call = self._in_flight = AppendCall(self)
             if not self._pausing or call.began >= self._next_round():
                 self._due |= self._pausing
                 self._round, self._pausing = call, {}
@@ -171,19 +171,19 @@ class StreamSender:
             self._has_task = False
         return call, writers
 
-    def _answered(self, call: Call, pause: float) -> None:
+    def _answered(self, call: AppendCall, pause: float) -> None:
         with self._lock:
             if call is self._round:
                 self._pause = pause
         self._end(call)
 
-    def _end(self, call: Call) -> None:
+    def _end(self, call: AppendCall) -> None:
         with self._lock:
             if call is self._in_flight:
                 self._in_flight = None
         self._changed.notify()
 
-    async def _share(self, writers: list[Writer], call: Call) -> None:
+    async def _share(self, writers: list[Writer], call: AppendCall) -> None:
         """Send the appends of several writers, as many as possible in one request."""
         parts: dict[Writer, bytes] = {}
         for writer in writers:
@@ -198,7 +198,7 @@ class StreamSender:
             if writer in stored:
                 writer.stored()
 
-    async def _request(self, parts: dict[Writer, bytes], call: Call) -> set[Writer]:
+    async def _request(self, parts: dict[Writer, bytes], call: AppendCall) -> set[Writer]:
         """Send a shared request, and return the writers whose appends the node has stored."""
         db, body = next(iter(parts)).db, b"".join(parts.values())
         try:
@@ -224,7 +224,7 @@ class StreamSender:
         return self._has_shared and isinstance(error, HawserError) and error.retry != "never"
 
 
-def _send_each(writers: Iterable[Writer], call: Call) -> None:
+def _send_each(writers: Iterable[Writer], call: AppendCall) -> None:
     """Let each writer send its append from a task of its own."""
     for writer in writers:
         spawn_background(writer.send_alone(call), "hawserdb stream", is_scheduled=True)

@@ -24,7 +24,7 @@ from .._tasks.scheduler import blocking
 from .._tasks.waits import Notifier, Wait, block
 from .._transport.connection import Connection
 from .handle import Handle
-from .stream_sender import Call, Part, sender_of
+from .stream_sender import AppendCall, Part, sender_of
 
 MAX_VALUE = 64 << 10  # bytes of one value as JSON
 MAX_STEP = 512  # bytes of a step's name
@@ -257,7 +257,7 @@ class StreamWriter:
         """Finish the append that :meth:`part` has returned."""
         self._finish(self._append.batch)
 
-    async def send_alone(self, call: Call) -> None:
+    async def send_alone(self, call: AppendCall) -> None:
         """Send the next append in a request of its own, and finish it."""
         append = self._prepare(self._take()) if self._append is _NO_APPEND else self._append
         try:
@@ -281,7 +281,7 @@ class StreamWriter:
         if has_more:
             sender_of(self.db).add(self)
 
-    async def _send_or_drop(self, append: _Append, call: Call) -> None:
+    async def _send_or_drop(self, append: _Append, call: AppendCall) -> None:
         """Send a batch.
 
         If the stream is full, reset the attempts that continue without their chunks.
@@ -331,7 +331,7 @@ class StreamWriter:
         )
         return _Append(batch, fields)
 
-    async def _send(self, append: _Append, call: Call) -> None:
+    async def _send(self, append: _Append, call: AppendCall) -> None:
         if not append.fields:
             return
         end, has_warned = now() + self._linger, False

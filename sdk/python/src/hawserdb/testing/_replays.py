@@ -43,7 +43,9 @@ class ForcedReplay:
         execution.replay.intercept = self._intercept
         execution.closed.add_done_callback(self._compare_end)
 
-    def _intercept(self, step: StepState | Scope, event: events.Event, found: Commands) -> Commands:
+    def _intercept(
+        self, step: StepState | Scope, event: events.EngineEvent, found: Commands
+    ) -> Commands:
         execution = self._execution
         self._started |= {
             one.key: one

@@ -487,7 +487,7 @@ class Process:
             world.trace.append((op["id"], step.key, command))
             if isinstance(command, commands.Deliver):
                 return
-            self.feed(step, (yield from self.obey(step, op, command)) or events.Done())
+            self.feed(step, (yield from self.obey(step, op, command)) or events.Completed())
 
     def obey(self, step, op, command):
         world = self.world
@@ -553,7 +553,7 @@ class Process:
     def decide(self, op, command):
         if not command.choices and op.get("once") and not self.run.records[op["id"]].outcomes:
             self.run.repeats += 1
-            return events.Answer("again", {})
+            return events.Answered("again", {})
         if command.is_divergence or not self.run.may_ask_about_replay():
             raise self.run.violation(
                 Invariant.QUESTIONS, "needless", f"it asks: {command.question}"

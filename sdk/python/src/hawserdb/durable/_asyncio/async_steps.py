@@ -217,7 +217,7 @@ class AsyncStep(Step):
             with contextlib.nullcontext() if is_timed else self._execution.timers.paused():
                 await self._wait(woken, None)
 
-    async def _execute(self, command: commands.Command) -> events.Event | None:
+    async def _execute(self, command: commands.Command) -> events.EngineEvent | None:
         match command:
             case commands.AdvanceTimers():
                 self._defers = True

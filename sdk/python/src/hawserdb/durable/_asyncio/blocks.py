@@ -32,7 +32,7 @@ from typing import Any
 
 from ..._base.errors import HawserError
 from ..._tasks.calls import in_thread
-from .._concurrency.parking import Awaited, WorkerSlot, awaited_runs
+from .._concurrency.parking import AwaitedRun, WorkerSlot, awaited_runs
 from .._driver.execution import inside
 from .._journal.claim import log
 from .._journal.journal import child_prefix
@@ -164,7 +164,7 @@ class BlockMonitor:
         if call and self._outside == round(DEADLOCK / POLL) and deadlock_listeners:
             self._give_up(call)
 
-    def _blocking_waits(self, call: RunningCallback | None) -> list[Awaited]:
+    def _blocking_waits(self, call: RunningCallback | None) -> list[AwaitedRun]:
         """Return the waits for other runs that are blocking the loop.
 
         Such a wait is on the loop's thread, or on the helper thread of a synchronous step with a
@@ -178,7 +178,7 @@ class BlockMonitor:
             or (wait.thread and attempt and wait.context.get(inside) is attempt)
         ]
 
-    def _evict(self, run: MonitoredRun, waits: list[Awaited]) -> None:
+    def _evict(self, run: MonitoredRun, waits: list[AwaitedRun]) -> None:
         """Move a run that the blocking code waits for to a loop of its own.
 
         A coroutine cannot change loops, so a run that has already begun is released and replayed.
@@ -258,7 +258,7 @@ def _is_among(run_id: str, runs: set[str]) -> bool:
     return any(run_id == other or run_id.startswith(child_prefix(other)) for other in runs)
 
 
-def _needed_by(waits: list[Awaited]) -> set[str]:
+def _needed_by(waits: list[AwaitedRun]) -> set[str]:
     """Return the ids of the awaited runs, and of all runs that those await in this process."""
     needed: set[str] = set()
     while found := {wait.run_id for wait in waits} - needed:

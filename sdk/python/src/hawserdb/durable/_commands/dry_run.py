@@ -109,7 +109,7 @@ class DryRun:
         return [key for key in self._unfinished if key in outer]
 
     def _intercept(
-        self, subject: StepState | Scope, event: events.Event, found: Commands
+        self, subject: StepState | Scope, event: events.EngineEvent, found: Commands
     ) -> Commands:
         if isinstance(subject, StepState):
             self._track(subject, event)
@@ -126,7 +126,7 @@ class DryRun:
             (target, command) for target, command in found if not self._withhold(target, command)
         ]
 
-    def _track(self, step: StepState, event: events.Event) -> None:
+    def _track(self, step: StepState, event: events.EngineEvent) -> None:
         self._changed_at = now()
         if isinstance(event, events.Left):
             self._replaying.discard(step)
@@ -145,7 +145,7 @@ class DryRun:
                 # The engine asks whether an unfinished step has taken effect. The cause is that a
                 # worker is running the step or has died in it, and not the new code. So answer
                 # "again" instead of reporting the question.
-                self._execution.replay.feed(step, events.Answer("again", {}))
+                self._execution.replay.feed(step, events.Answered("again", {}))
                 return True
             if not self._execution.closed.done():
                 self.questions.append(command.question)

@@ -31,7 +31,7 @@ run_of_caller: contextvars.ContextVar[str] = contextvars.ContextVar("hawserdb ru
 
 
 @dataclass(eq=False)
-class Awaited:
+class AwaitedRun:
     """A call that is waiting for the result of a run."""
 
     run_id: str  # the id of the awaited run
@@ -41,7 +41,7 @@ class Awaited:
     refuse: Callable[[str], object]  # makes the wait fail with a reason
 
 
-awaited_runs: set[Awaited] = set()
+awaited_runs: set[AwaitedRun] = set()
 
 
 @contextlib.contextmanager
@@ -53,7 +53,7 @@ def awaiting(
     If this wait blocks an event loop, the loop's monitor finds the entry and moves the awaited run
     to another loop, which avoids a deadlock.
     """
-    wait = Awaited(
+    wait = AwaitedRun(
         run_id,
         run_of_caller.get(),
         threading.current_thread() if blocks else None,

@@ -11,7 +11,7 @@ from typing import Any
 
 from ..._engine.commands import Command
 from ..._engine.engine import Engine
-from ..._engine.events import Event
+from ..._engine.events import EngineEvent
 from ..._engine.operation import Settings
 from ..._engine.program import WORKFLOW
 from ..._engine.scope import Scope, StepState
@@ -65,7 +65,7 @@ class Replay:
         self._engine = Engine(journal, program, settings, nonce, clock())
         self.root = self._engine.root
         self.shared = self._engine.shared
-        self.intercept: Callable[[StepState | Scope, Event, Commands], Commands] | None = None
+        self.intercept: Callable[[StepState | Scope, EngineEvent, Commands], Commands] | None = None
         """An optional filter for the engine's commands after each event.
 
         It is set by ``hawserdb.testing``, and by the check whether new code can replay stored runs.
@@ -76,7 +76,7 @@ class Replay:
         with self._lock:
             return self._engine.open_scope(outer, self._clock())
 
-    def feed(self, subject: StepState | Scope, event: Event) -> Command | None:
+    def feed(self, subject: StepState | Scope, event: EngineEvent) -> Command | None:
         """Pass an event to the engine, and forward each resulting command to its step.
 
         If a command is addressed to a Scope instead of a step, return that command.

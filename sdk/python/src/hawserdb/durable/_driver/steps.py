@@ -53,7 +53,7 @@ from .suspension import intervals_of
 
 T = TypeVar("T")
 
-DONE = events.Done()
+COMPLETED = events.Completed()
 SAVE_WAIVED = events.SaveWaived()
 
 CallResult = tuple[Any, BaseException | None]
@@ -211,7 +211,7 @@ class Step:
         if woken := self._woken:
             fire(woken)
 
-    def _feed(self, event: events.Event) -> None:
+    def _feed(self, event: events.EngineEvent) -> None:
         self._execution.replay.feed(self._state, event)
 
     def leave(self) -> None:
@@ -234,7 +234,7 @@ class Step:
         record = self._state.record
         if self._call.kind is Kind.STEP and not has_due_time(record):
             stream.reset_earlier_attempt(self._journal, self.key, record)
-        self._feed(DONE)
+        self._feed(COMPLETED)
         await self._drive()
 
     async def _drive(self) -> commands.Command:
@@ -250,9 +250,9 @@ class Step:
                 return command
             if isinstance(command, commands.Begin):
                 with self._journal.changing:
-                    self._feed(SAVE_WAIVED if self._journal.waive_save(self.key) else DONE)
+                    self._feed(SAVE_WAIVED if self._journal.waive_save(self.key) else COMPLETED)
             else:
-                self._feed(await self._execute(command) or DONE)
+                self._feed(await self._execute(command) or COMPLETED)
 
     async def _await_command(self, woken: Future[None]) -> None:
         """Wait briefly for the step's next command, and tell the engine that the workflow is idle.
@@ -269,7 +269,7 @@ class Step:
         if not is_side and self._command is None:
             await self._wait(woken, TICK / 5)
 
-    async def _execute(self, command: commands.Command) -> events.Event | None:
+    async def _execute(self, command: commands.Command) -> events.EngineEvent | None:
         execution = self._execution
         match command:
             case commands.Save():
@@ -298,16 +298,16 @@ class Step:
                     return events.Ended(self._outcome_of(None, error))
         return None
 
-    def _ask_person(self, ask: commands.Ask) -> events.Answer:
+    def _ask_person(self, ask: commands.Ask) -> events.Answered:
         """Return a person's answer to the engine's question, or raise Stopped to wait for it."""
         answer = self._execution.ask_for_engine(ask)
         if ask.kind == kinds.UNKNOWN_OUTCOME and not (ask.refusal or self._journal.is_copy):
             # The interrupted attempt may have streamed only a part of its output.
             stream.reset_earlier_attempt(self._journal, self.key, self._state.record)
         word = answer if isinstance(answer, str) else ""
-        return events.Answer(word, self._outcome_of(answer, None))
+        return events.Answered(word, self._outcome_of(answer, None))
 
-    async def _use_source(self, command: commands.Command) -> events.Event | None:
+    async def _use_source(self, command: commands.Command) -> events.EngineEvent | None:
         """Execute a command for the inbox or a child. An error becomes the step's outcome."""
         mailbox, child = self._execution.mailbox, cast("ChildWait", self._call.child)
         match command:
@@ -398,7 +398,7 @@ class Step:
     async def _idle(self, seconds: float | None, until: Future[None]) -> None:
         await self._wait(until, seconds)
 
-    async def _call_once(self, call: commands.Call) -> events.Event | None:
+    async def _call_once(self, call: commands.Call) -> events.EngineEvent | None:
         """Make one attempt of any step, with or without ``once``.
 
         After an error, the retry policy decides whether the step has ended. That decision may wait
