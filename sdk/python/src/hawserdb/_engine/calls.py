@@ -73,7 +73,8 @@ class _Tables:
         # The recorded digests of object state (Origin.state), by (function, arguments) and by
         # (function, arguments, Origin.owner).
         self.states: dict[Index, set[str]] = collections.defaultdict(set)
-        # For each function, the digests of the functions that had its short name at the same time.
+        # By the full name of a recorded function, the digests of the other full names that ended in
+        # the same short name. If a.check and b.check both existed, a.check did not move to b.check.
         self.others: dict[str, set[str]] = collections.defaultdict(set)
         # The keys of all records, used or not, by previous step, function, arguments, and whether a
         # concurrent task or thread made the call.

@@ -48,7 +48,7 @@ def branch_of_caller() -> object:
 
 
 def awaits(task: asyncio.Task[Any]) -> Awaits:
-    """Classify the wait of a task."""
+    """Return whether a task waits for a lock, other tasks, asyncio.sleep or something else."""
     future = getattr(task, "_fut_waiter", None)
     if future is None or future.done():
         return Awaits.OUTSIDE

@@ -91,7 +91,9 @@ class Ending:
     is_waiting: bool = False  # the run waits for a person to answer a question
     # This process gave up the run while the workflow or a step was still running.
     is_abandoned: bool = False
-    is_to_replay: bool = False  # the workflow must be called again before a step is retried
+    # A step needs a retry, but its function can be called only once. The runner replays the
+    # workflow, which passes a new function to the step.
+    is_to_replay: bool = False
     wake: float = math.inf  # the cluster's time at which the suspended run continues
     # What the suspended run waits for: the ids of child runs, or "" for its messages. Each key maps
     # to the value of Mailbox.count at the last check. The run continues when that count changes.
