@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# `make help` lists the everyday targets, and `make trials` those in trials.mk.
+# `make help` lists the everyday targets, and `make trials` those in tests/trials/Makefile.
 # Targets with a single # here are steps of CI, or rarely needed.
 
 SHELL := /bin/bash
@@ -43,7 +43,7 @@ PROTOS := $(patsubst api/%,%,$(sort $(wildcard api/*/*/*.proto))) $(notdir $(sor
 GENERATED_DIRS := api cluster/peer/peerpb
 
 # No target is a file, although some have the name of a folder.
-.PHONY: $(shell grep -ohE '^[a-z-]+:' Makefile trials.mk | tr -d :)
+.PHONY: $(shell grep -ohE '^[a-z-]+:' Makefile tests/trials/Makefile | tr -d :)
 
 list = grep -hE '^[a-z-]+:.*\#\#' $(1) | sed -E 's/:.*\#\# /\t/' | awk -F'\t' '{printf "  make %-$(2)s %s\n", $$1, $$2}'
 
@@ -55,7 +55,7 @@ STAMP = $(shell commit=$$(git describe --always --dirty --abbrev=8 --exclude='*'
 	git log -1 --format="-X main.stampedCommit=$$commit -X main.stampedDate=%cs" 2>/dev/null)
 
 build: ## build bin/hawser
-	@bash .ci/build -ldflags '$(STAMP)' -o bin/
+	@bash scripts/build.sh -ldflags '$(STAMP)' -o bin/
 
 demo: build ## build, kill a leader, an owner and a coordinator, and inspect a snapshot (STATES=dir for real states)
 	bin/hawser demo $(if $(STATES),--states '$(STATES)')
@@ -67,20 +67,20 @@ chat-ai-sdk: build ## start the TypeScript chat example; needs Node.js 22
 	cd sdk/typescript-ai-sdk && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/examples/chat/main.js
 
 test: ## run the quick tests of every package
-	@bash .ci/test quick
+	@bash scripts/test-go.sh quick
 
 long: medium long-only ## run the medium and long tests too: half an hour
 
 race: ## run the quick tests of every package under the race detector (SIZE=medium runs the medium tests)
-	@bash .ci/race
+	@bash scripts/test-race.sh
 
 # $(value) keeps make from expanding a $ in the title of a test.
 stress: export STRESS_TEST := $(value TEST)
 stress: ## repeat the Go, Python or TypeScript test TEST under CPU load and pauses (COUNT, LOAD, PAUSE)
-	@bash .ci/stress '$(PYTHON_DIR)' "$$STRESS_TEST"
+	@bash scripts/stress.sh '$(PYTHON_DIR)' "$$STRESS_TEST"
 
 fuzz: ## run every fuzz target for FUZZ_TIME (30s)
-	bash .ci/fuzz $(FUZZ_TIME)
+	bash scripts/fuzz.sh $(FUZZ_TIME)
 
 jepsen: ## check the guarantees under faults, for DURATION (2m)
 	$(GO) run ./jepsen -duration $(or $(DURATION),2m)
@@ -97,26 +97,26 @@ fmt: $(LINT) ## format the code (gofumpt, gci)
 	@for module in $(MODULES); do (set -x; cd $$module && $(LINT) fmt --config '$(CURDIR)/.golangci.yml' ./...); done
 
 types: ## run the linter and the type checker on the Python code
-	bash .ci/types '$(PYTHON_DIR)'
+	bash scripts/lint-python.sh '$(PYTHON_DIR)'
 
 python: ## test the Python package
-	bash .ci/python '$(PYTHON_DIR)'
+	bash scripts/test-python.sh '$(PYTHON_DIR)'
 
 model: ## play the model test's saved cases against real workers, or generated plans for MINUTES
-	bash .ci/model '$(PYTHON_DIR)'
+	bash scripts/test-model.sh '$(PYTHON_DIR)'
 
 typescript: ## check and test the TypeScript package
-	bash .ci/typescript '$(CACHE)hawser-node'
+	bash scripts/test-typescript.sh '$(CACHE)hawser-node'
 
 frameworks: ## test the adapters for agent frameworks, also while leaders are killed (PART=server or NEWEST=1)
-	bash .ci/frameworks '$(PYTHON_DIR)'
+	bash scripts/test-frameworks.sh '$(PYTHON_DIR)'
 
 console: ## check the web console, and test it in Chromium
-	bash .ci/console
+	bash scripts/test-console.sh
 
 docs: ## build the manual's site into dist/site (needs Python and Node.js)
 	cd tools/site && npm ci --no-audit --no-fund
-	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" tools/site/requirements.txt); \
+	@source scripts/lib/python.sh; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" tools/site/requirements.txt); \
 	cd tools/site; "$$tools/bin/python" -B build.py
 
 # Without a PostgreSQL they fail, unless HAWSER_SKIP_POSTGRES=1. With -v, so that what
@@ -126,10 +126,10 @@ examples: ## test the example with PostgreSQL, and the benchmark
 	$(GO) -C examples/postgres test -v -parallel 4 -timeout $(TEST_TIMEOUT) ./...
 
 deploy: ## test the chart, the .deb and Compose under kills (Debian, as root)
-	bash .ci/deploy '$(PYTHON_DIR)'
+	bash deploy/test/deploy.sh '$(PYTHON_DIR)'
 
 kubernetes: ## operate the chart in a real Kubernetes: all SCENARIOS take half an hour (as root)
-	bash .ci/kubernetes '$(PYTHON_DIR)' '$(CACHE)hawser-kubernetes'
+	bash deploy/test/kubernetes.sh '$(PYTHON_DIR)' '$(CACHE)hawser-kubernetes'
 
 check: ## run what CI runs: the same tests and seeds for every commit
 	@bash .ci/check
@@ -156,24 +156,24 @@ packages: ## build every artefact of a release into dist/, for PLATFORMS (all)
 	$(PYTHON) deploy/packaging/release.py '$(DIST)' $(PLATFORMS)
 
 trials: ## list the trials and measurements
-	@$(call list,trials.mk,16)
+	@$(call list,tests/trials/Makefile,16)
 
 clean: ## remove what was built
 	rm -rf bin dist
 	$(GO) clean -testcache
 
-include trials.mk
+include tests/trials/Makefile
 
 # Steps of `make check`, `make full` and `make explore`.
 
 medium: # run the quick and the medium tests
-	@bash .ci/test medium
+	@bash scripts/test-go.sh medium
 
 long-only: # run the long tests, or those below FOLDERS, or those EXCEPT some
-	@bash .ci/test long
+	@bash scripts/test-go.sh long
 
 race-modules: # run the nested modules that start goroutines under the race detector
-	@bash .ci/race $(MODULES)
+	@bash scripts/test-race.sh $(MODULES)
 
 # The model SDKs have 250,000 lines of generated code, which take minutes to compile even without optimisation.
 sdk-errors: GOFLAGS += $(foreach owner,openai anthropics,'-gcflags=github.com/$(owner)/...=-N -l -dwarf=false')
@@ -186,26 +186,26 @@ bench-test: $(LINT) # lint the benchmark, and run it briefly with every system
 	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,nats-history,postgres,postgres-3,floor
 
 chats: # compare generated chats with the plain AI SDK: PLANS (12), or for MINUTES
-	PART=chats bash .ci/frameworks '$(PYTHON_DIR)'
+	PART=chats bash scripts/test-frameworks.sh '$(PYTHON_DIR)'
 
 workflows: # play generated programs of the Workflow SDK: PLANS (12), or for MINUTES
-	PART=workflows bash .ci/frameworks '$(PYTHON_DIR)'
+	PART=workflows bash scripts/test-frameworks.sh '$(PYTHON_DIR)'
 
 workflows-next: # run the Workflow SDK in a Next.js build, through a kill and a rolling deploy
-	PART=workflow-next bash .ci/frameworks '$(PYTHON_DIR)'
+	PART=workflow-next bash scripts/test-frameworks.sh '$(PYTHON_DIR)'
 
 client-model: # play generated programs against the Go client for DURATION (10m)
 	$(GO) test -count=1 -v -timeout 0 ./client/internal/model -model.programs 150 -model.time $(or $(DURATION),10m)
 
 # The test of the git URL installs the last commit. The variables apply the lock to the environments that the tests create.
 install-test: # install the packages outside the checkout, and run the quickstart's agent through a kill -9
-	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
+	@source scripts/lib/python.sh; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
 	lock=$$("$$tools/bin/python" -m pip config get global.constraint); export PIP_CONSTRAINT=$$lock PIP_BUILD_CONSTRAINT=$$lock; \
 	cd sdk/python; PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=src "$$tools/bin/python" -m pytest -p no:cacheprovider --durations 5 \
 		-m '$(or $(MARKER),not full)' tests/test_install.py
 
 extras: build # install each extra of the Python package with the newest releases that it allows, and run a program with it
-	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
+	@source scripts/lib/python.sh; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
 	cd sdk/python; PYTHONPATH=src HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" -m pytest -p no:cacheprovider -m full tests/extras
 
 jepsen-short: # run jepsen with the committed seed
@@ -253,19 +253,19 @@ costs: # record the costs of saves and restores for TestCosts, and update the ta
 	$(GO) -C tools test -count=1 -run '^TestPage$$' ./capacity -args -write
 
 locks: # write the locks of the Python environments from their requirements; NEWEST=1 also raises the indirect dependencies
-	bash .ci/locks '$(PYTHON_DIR)'
+	bash scripts/lock-python.sh '$(PYTHON_DIR)'
 
 console-build: # write the files of the web console that are embedded, from their source (needs Node.js)
 	cd gateway/console && npm ci --no-audit --no-fund && npm run build
 
 page-build: # write the files of the LangGraph server's page into the Python package (needs Node.js)
-	cd sdk/trypage && npm ci --no-audit --no-fund && npm run build
+	cd sdk/python/page && npm ci --no-audit --no-fund && npm run build
 
 screenshots: # take the manual's pictures again (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser
 	cd gateway/console && npm ci --no-audit --no-fund && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/screenshots.run.js
-	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt); \
-	cd sdk/trypage && npm ci --no-audit --no-fund && node build.mjs --tests dist && \
+	@source scripts/lib/python.sh; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt); \
+	cd sdk/python/page && npm ci --no-audit --no-fund && node build.mjs --tests dist && \
 	HAWSER_PYTHON="$$tools/bin/python" HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/screenshots.run.js
 
 # Releases.
@@ -274,7 +274,7 @@ version: # copy the version from cmd/hawser/version.go to all manifests
 	$(PYTHON) deploy/packaging/manifests.py
 
 released: # record what the checked-out commit offers, in internal/testutil/compat/testdata
-	bash .ci/record '$(PYTHON_DIR)'
+	bash scripts/record-release.sh '$(PYTHON_DIR)'
 
 deb: # build the .deb for this machine into dist/
 	$(PYTHON) deploy/packaging/release.py dist deb

@@ -9,7 +9,7 @@ root=$(cd "$(dirname "$0")/.." && pwd)
 if [ -n "${STATES:-}" ]; then STATES=$(cd "$STATES" && pwd); fi
 cd "$root/sdk/python"
 export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=src HAWSER_BINARY="${HAWSER_BINARY:-$root/bin/hawser}"
-source ../../.ci/pythons
+source ../../scripts/lib/python.sh
 
 all=$(basename -s .py bench/[!_]*.py | grep -vx common)
 names=${*:2}

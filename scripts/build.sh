@@ -2,7 +2,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# .ci/build ARGUMENTS: go build ARGUMENTS ./cmd/hawser, with a line of progress every few seconds.
+# scripts/build.sh ARGUMENTS: go build ARGUMENTS ./cmd/hawser, with a line of progress every few seconds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=${GO:-go}

@@ -2,7 +2,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# .ci/fuzz TIME: runs every fuzz target for a time, such as 30s. With MINUTES, the targets share that time instead.
+# scripts/fuzz.sh TIME: runs every fuzz target for a time, such as 30s. With MINUTES, the targets share that time instead.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -54,7 +54,7 @@ while read -r folder binary name; do
 		fuzz "$folder" "$binary" "$name"
 	fi
 	if grep -q 'not built with coverage instrumentation' "$output"; then
-		echo "$folder has no coverage instrumentation: check the flags in .ci/fuzz against this version of Go" >&2
+		echo "$folder has no coverage instrumentation: check the flags in scripts/fuzz.sh against this version of Go" >&2
 		exit 1
 	fi
 done <<<"$targets"

@@ -2,7 +2,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# .ci/install [full]: installs the Debian packages that `make check` needs, or also those for `make full`.
+# scripts/install-debian-packages.sh [full]: installs the Debian packages that `make check` needs, or also those for `make full`.
 set -euo pipefail
 
 missing=()

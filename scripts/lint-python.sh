@@ -9,15 +9,13 @@ cd "$(dirname "$0")/../sdk/python"
 export PYTHONPATH=src
 unset PYTHONDONTWRITEBYTECODE
 
-source ../../.ci/pythons
+source ../../scripts/lib/python.sh
 tools=$(environment "$1" "${pythons[-1]}" requirements-dev.txt tests/frameworks/requirements.txt)
 PATH=$tools/bin:$PATH
 
-ruff check --no-cache .
-ruff format --no-cache --check .
+ruff check --no-cache . ../../tests
+ruff format --no-cache --check . ../../tests
 lint-imports --no-cache
-ruff check --no-cache --config pyproject.toml ../chattest/graph.py ../clienttest/graph.py
-ruff check --no-cache --config pyproject.toml --extend-ignore D ../trypage/test/project
 ruff check --no-cache --config pyproject.toml --extend-ignore S,T20 ../../deploy/packaging
 ruff check --no-cache --config pyproject.toml --extend-ignore S,T20,D103 ../../deploy/kubernetes
 ruff check --no-cache --config pyproject.toml --extend-ignore S,T20,D ../../examples/{short,clusters}

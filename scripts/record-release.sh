@@ -6,8 +6,8 @@
 # Python environments.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source .ci/pythons
-source .ci/nodes
+source scripts/lib/python.sh
+source scripts/lib/nodejs.sh
 
 commit=$(git rev-parse --short=8 HEAD)
 if [ -n "$(git status --porcelain)" ]; then
@@ -32,5 +32,5 @@ for package in sdk/typescript sdk/typescript-*; do
 	(cd "$package" && npm ci --no-audit --no-fund && node ../typescript/node_modules/typescript/bin/tsc && node ../typescript/dist/test/released.js "$commit")
 done
 (cd sdk/typescript-ai-sdk && node dist/test/recorded/record.js "$commit" && node dist/test/recorded/record-failed.js "$commit")
-(cd sdk/typescript-workflow/trial && npm ci --no-audit --no-fund && node released/record.ts "$commit")
+(cd tests/workflow-sdk/runtime && npm ci --no-audit --no-fund && node released/record.ts "$commit")
 echo "commit internal/testutil/compat/testdata/$commit and gateway/testdata/required/$commit.txt, and add $commit to releasedLevels in fsm/released_test.go"

@@ -2,7 +2,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# .ci/repeat PATTERN COMMAND...: repeats the command as if the machine were busy, and stops at the first failure.
+# scripts/repeat.sh PATTERN COMMAND...: repeats the command as if the machine were busy, and stops at the first failure.
 # A run also fails if no line of its output matches PATTERN, a regular expression for a passed test.
 #   COUNT   the number of runs (20)
 #   LOAD    the number of processes that use CPU time meanwhile (two per core)

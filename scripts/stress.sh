@@ -2,7 +2,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# .ci/stress FOLDER TEST: finds and builds a test, and runs it with .ci/repeat. Tools are installed once into FOLDER.
+# scripts/stress.sh FOLDER TEST: finds and builds a test, and runs it with scripts/repeat.sh. Tools are installed once into FOLDER.
 # TEST is the name of a Go or Python test, a part of the title of a TypeScript test, FILE::NAME, or a whole FILE.
 # HAWSER_BINARY names the program for Python and TypeScript; by default it is built from this tree.
 set -euo pipefail
@@ -22,7 +22,7 @@ case $wanted in
 *::*) file=${wanted%%::*} name=${wanted#*::} ;;
 *.go | *.py | *.ts | *.js) file=$wanted name= ;;
 Test*) file=$(search "func ${name%%/*}(" '*_test.go') ;;
-test_*) file=$(search "def ${name%%\[*}(" 'sdk/python/tests/*.py') ;;
+test_*) file=$(search "def ${name%%\[*}(" 'sdk/python/tests/*.py' 'tests/*.py') ;;
 *) file=$(search "$name" '*.test.[jt]s' '*.long.ts') ;;
 esac
 [[ $file != *$'\n'* ]] || fail "several files contain $name; select one with TEST=FILE::NAME:" "$file"
@@ -32,7 +32,7 @@ file=$(cd "$(dirname "$file")" && pwd)/${file##*/}
 built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
 
-repeat() { bash "$root/.ci/repeat" "$@"; }
+repeat() { bash "$root/scripts/repeat.sh" "$@"; }
 
 use_hawser() {
 	[ -z "${HAWSER_BINARY:-}" ] || return 0
@@ -40,8 +40,8 @@ use_hawser() {
 	"${GO:-go}" build -ldflags='-s -w' -o "$HAWSER_BINARY" ./cmd/hawser
 }
 
-use_python() { # REQUIREMENTS...: files in sdk/python
-	source .ci/pythons
+use_python() { # REQUIREMENTS...: paths from sdk/python
+	source scripts/lib/python.sh
 	HAWSER_PYTHON=$(cd sdk/python && environment "$cache" "${pythons[-1]}" "$@")/bin/python
 	export HAWSER_PYTHON PYTHONPATH=$root/sdk/python/src
 	unset PYTHONDONTWRITEBYTECODE
@@ -58,11 +58,11 @@ stress_python() {
 	use_hawser
 	case $file in
 	*/tests/frameworks/*) use_python requirements-dev.txt tests/frameworks/requirements.txt ;;
-	*/tests/model/*) use_python tests/model/requirements.txt; PYTHONPATH+=:$root/sdk/python/tests ;;
+	*/tests/model/*) use_python ../../tests/model/requirements.txt; PYTHONPATH+=:$root/tests:$root/sdk/python/tests ;;
 	*) use_python requirements-dev.txt ;;
 	esac
 	cd sdk/python
-	repeat '[0-9] passed' "$HAWSER_PYTHON" -m pytest -p no:cacheprovider "$file${name:+::$name}"
+	repeat '[0-9] passed' "$HAWSER_PYTHON" -m pytest -p no:cacheprovider -c pyproject.toml "$file${name:+::$name}"
 }
 
 build_package() { # FOLDER: installs the package's dependencies if it has none, and compiles its tests
@@ -80,17 +80,17 @@ stress_typescript() {
 	package=${package%/test}
 	title=$(sed 's/[][\\.*+?^$(){}|]/\\&/g' <<<"$name")
 	use_hawser
-	source .ci/nodes
+	source scripts/lib/nodejs.sh
 	use_node "$cache" "$NEWEST_NODE"
 	case ${package##*/} in
-	clienttest | trypage | typescript-langgraph | typescript-sessions) use_python requirements-dev.txt tests/frameworks/requirements.txt ;;
+	clients | page | typescript-langgraph | typescript-sessions) use_python requirements-dev.txt tests/frameworks/requirements.txt ;;
 	esac
 	[ "$package" = "$root/sdk/typescript" ] || build_package "$root/sdk/typescript"
-	[[ $package != */typescript-workflow/* ]] || build_package "$root/sdk/typescript-workflow"
+	[[ $package != */workflow-sdk/* ]] || build_package "$root/sdk/typescript-workflow"
 	build_package "$package"
 
 	case $file in
-	*/typescript-mastra/* | */trial/runtime.test.ts | */trial/suite.test.ts)
+	*/typescript-mastra/* | */runtime/runtime.test.ts | */runtime/suite.test.ts)
 		cluster=(env MASTRA_TELEMETRY_DISABLED=1 TEST_MIN_KILLS=0 node "$root/sdk/typescript/dist/test/outages.js")
 		;;
 	esac

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Tests the adapters for agent frameworks in Python, JavaScript and Go, against a node built
-# from this tree. Python and JavaScript also check the errors of the model SDKs against sdk/errortest. The
+# from this tree. Python and JavaScript also check the errors of the model SDKs against tests/errors. The
 # frameworks are installed once into the folder $1.
 #
 # PART selects some of: adapters, server and sdk (Python; the last is the suite of LangGraph's SDK), javascript,
@@ -18,9 +18,9 @@ set -euo pipefail
 cd "$(dirname "$0")/../sdk"
 export PYTHONPATH=src
 unset PYTHONDONTWRITEBYTECODE # the tests start hundreds of processes that import the package
-source ../.ci/pythons
-source ../.ci/nodes
-cache=$1 tools=
+source ../scripts/lib/python.sh
+source ../scripts/lib/nodejs.sh
+sdk=$PWD cache=$1 tools=
 
 built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
@@ -75,7 +75,7 @@ install() { # installs the packages that package-lock.json pins, once
 	rm -rf node_modules
 	mkdir node_modules
 	ln -s "$installed"/node_modules/* "$installed/node_modules/.bin" node_modules
-	ln -s ../../typescript node_modules/hawserdb
+	ln -s "$sdk/typescript" node_modules/hawserdb
 }
 
 newest() {
@@ -106,11 +106,12 @@ test_javascript() {
 	use_python
 	build_base
 	(cd typescript-langgraph; check_and_test)
-	for package in typescript-sessions typescript-workflow errortest; do
+	for package in typescript-sessions typescript-workflow ../tests/errors; do
 		(install_linked "$package"; check_and_test)
 	done
-	(cd chattest && biome check --error-on-warnings)
-	(install_plain clienttest; check_and_test)
+	(cd ../tests/workflow-sdk && biome check --error-on-warnings)
+	(cd ../tests/langgraph-server/frontends && biome check --error-on-warnings)
+	(install_plain ../tests/langgraph-server/clients; check_and_test)
 	test_page
 
 	# The AI SDK, Mastra and the runtime of the Workflow SDK need a newer Node.js than 20.
@@ -120,15 +121,15 @@ test_javascript() {
 	done
 }
 
-in_page() { # COMMAND...: runs it in sdk/trypage, whose committed bundle needs the pinned releases even with NEWEST
+in_page() { # COMMAND...: runs it in sdk/python/page, whose committed bundle needs the pinned releases even with NEWEST
 	use_python
-	(cd trypage; npm ci --prefer-offline --no-audit --no-fund; "$@")
+	(cd python/page; npm ci --prefer-offline --no-audit --no-fund; "$@")
 }
 
 check_page() {
 	node build.mjs "$built/page"
-	if ! diff -rq ../python/src/hawserdb/langgraph/server/_page "$built/page"; then
-		echo "the server's page differs from what sdk/trypage/src gives: run 'make page-build' and commit the result" >&2
+	if ! diff -rq ../src/hawserdb/langgraph/server/_page "$built/page"; then
+		echo "the server's page differs from what sdk/python/page/src gives: run 'make page-build' and commit the result" >&2
 		exit 1
 	fi
 	check_and_test
@@ -137,20 +138,20 @@ check_page() {
 test_page() { in_page check_page; }
 test_page-long() { in_page npm run test:long; }
 
-in_trial() { # FOLDER COMMAND...: builds typescript-workflow, and runs the command in that folder of the package
+in_workflow_suite() { # FOLDER COMMAND...: builds typescript-workflow, and runs the command in that folder of tests/workflow-sdk
 	build_base
 	(install_linked typescript-workflow; tsc)
-	(use_node "$cache" "$NEWEST_NODE"; install_plain "typescript-workflow/$1"; "${@:2}")
+	(use_node "$cache" "$NEWEST_NODE"; install_plain "../tests/workflow-sdk/$1"; "${@:2}")
 }
 
 with_plans() { # COMMAND...: runs a generated test with PLANS plans, or for MINUTES
 	TEST_MINUTES=${MINUTES:-0} TEST_PLANS=${PLANS:-12} "$@"
 }
 
-test_workflow() { in_trial trial npm test; }
-test_workflow-long() { in_trial trial npm run test:long; }
-test_workflow-next() { in_trial trial-next npm test; }
-test_workflows() { in_trial trial with_plans npm run test:generated; }
+test_workflow() { in_workflow_suite runtime npm test; }
+test_workflow-long() { in_workflow_suite runtime npm run test:long; }
+test_workflow-next() { in_workflow_suite next npm test; }
+test_workflows() { in_workflow_suite runtime with_plans npm run test:generated; }
 
 test_chats() {
 	build_base

@@ -10,14 +10,14 @@ cd "$(dirname "$0")/../sdk/python"
 commit=fdc87e65307581b02898d33c62b3f285e56bd85b
 export PYTHONPATH=$PWD/src CHAT_UI=$1/agent-chat-ui-$commit
 unset PYTHONDONTWRITEBYTECODE # each kill starts a process that imports the package
-source ../../.ci/pythons
+source ../../scripts/lib/python.sh
 HAWSER_PYTHON=$(environment "$1" "${pythons[-1]}" requirements-dev.txt tests/frameworks/requirements.txt)/bin/python
 export HAWSER_PYTHON
 
-cd ../chattest
+cd ../../tests/langgraph-server/frontends
 npm ci --prefer-offline --no-audit --no-fund
 PATH="$PWD/node_modules/.bin:$PATH"
-tsc -p ../typescript --typeRoots node_modules/@types
+tsc -p ../../../sdk/typescript --typeRoots node_modules/@types
 
 if [ ! -e "$CHAT_UI/complete" ]; then
 	git init --quiet "$CHAT_UI"

@@ -2,10 +2,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# .ci/test quick | medium | long: runs the Go tests of one size. FOLDERS or EXCEPT selects among the long tests.
+# scripts/test-go.sh quick | medium | long: runs the Go tests of one size. FOLDERS or EXCEPT selects among the long tests.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source .ci/sizes
+source scripts/lib/test-sizes.sh
 export GOGC=400
 
 # Prints each failure with its reason at once, and the skipped tests at the end. It also adds the
@@ -62,7 +62,7 @@ long)
 	done
 	;;
 *)
-	echo "usage: .ci/test quick | medium | long" >&2
+	echo "usage: scripts/test-go.sh quick | medium | long" >&2
 	exit 2
 	;;
 esac

@@ -12,7 +12,7 @@ cd "$(dirname "$0")/../sdk/python"
 export PYTHONPATH=src
 unset PYTHONDONTWRITEBYTECODE # the tests start hundreds of processes that import the package
 
-source ../../.ci/pythons
+source ../../scripts/lib/python.sh
 case ${RUNTIME:-} in
 '') python=${pythons[-1]} ;;
 oldest) python=$(python_release "$1" 10) ;;
@@ -28,6 +28,6 @@ export HAWSER_BINARY="$built/hawser"
 
 "$python" -V
 "$python" -m pytest -q -p no:cacheprovider ../../tools/site
-# make frameworks, make model, make install-test and make extras run the ignored tests.
+# make frameworks and the suites install and extras run the ignored tests.
 "$python" -m pytest -p no:cacheprovider --durations 15 -m "${MARKER:-not full}" \
-	${MARKER:+--ignore tests/extras} --ignore tests/frameworks --ignore tests/model --ignore tests/test_install.py
+	${MARKER:+--ignore tests/extras} --ignore tests/frameworks --ignore tests/test_install.py

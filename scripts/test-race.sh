@@ -2,12 +2,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# .ci/race [MODULES]: runs the quick tests of every package under the race detector, or those of the nested
+# scripts/test-race.sh [MODULES]: runs the quick tests of every package under the race detector, or those of the nested
 # MODULES that start goroutines. SIZE=medium runs the medium tests instead. FOLDERS or EXCEPT selects packages
 # by their folders.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source .ci/sizes
+source scripts/lib/test-sizes.sh
 export LONG_TESTS=off
 out=$(mktemp)
 trap 'rm -f "$out"' EXIT

@@ -7,7 +7,7 @@
 # installed one. The runtimes come from npm, and are kept in the folder $1.
 set -euo pipefail
 cd "$(dirname "$0")/../sdk/typescript"
-source ../../.ci/nodes
+source ../../scripts/lib/nodejs.sh
 case ${RUNTIME:-} in
 '') ;;
 oldest) use_node "$1" "$OLDEST_NODE" ;;

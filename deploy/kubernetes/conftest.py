@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Fixtures of test_cluster.py. .ci/kubernetes sets the variables that they read."""
+"""Fixtures of test_cluster.py. deploy/test/kubernetes.sh sets the variables that they read."""
 
 from __future__ import annotations
 

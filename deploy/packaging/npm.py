@@ -95,7 +95,7 @@ def pack_libraries(folder: Path, chosen: list[str]) -> list[Path]:
             shutil.copytree(
                 CHECKOUT / "sdk" / name,
                 copy,
-                ignore=shutil.ignore_patterns("node_modules", "dist", "trial"),
+                ignore=shutil.ignore_patterns("node_modules", "dist"),
             )
             for command in (
                 [

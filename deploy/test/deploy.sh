@@ -4,11 +4,11 @@
 #
 # Checks the chart, installs the .deb on three hosts, and starts deploy/compose.yaml: agents are
 # asked questions while nodes die, move and lose their disks, and each is answered once. Then it
-# runs .ci/deploy-langgraph. Where no Docker engine runs, it starts one of its own for that time, as
+# runs deploy/test/langgraph.sh. Where no Docker engine runs, it starts one of its own for that time, as
 # root. $1 is the folder for Python environments.
 set -euo pipefail
-cd "$(dirname "$0")/.."
-source .ci/patience
+cd "$(dirname "$0")/../.."
+source deploy/test/poll.sh
 
 temporary=$(mktemp -d) engine=
 compose=(docker-compose)
@@ -28,7 +28,7 @@ clean() {
 }
 trap clean EXIT
 
-source .ci/pythons
+source scripts/lib/python.sh
 python=$(environment "$1" "${pythons[-1]}" deploy/requirements.txt)/bin
 
 say "checking the chart"
@@ -54,7 +54,7 @@ HAWSER_IMAGE=$(docker images --format '{{.Repository}}:{{.Tag}}' hawser)
 export HAWSER_IMAGE
 
 CGO_ENABLED=0 "${GO:-go}" build -trimpath -o "$temporary/support" ./examples/support
-unshare --mount --net --pid --fork --kill-child --mount-proc .ci/hosts "$temporary/hosts" "$temporary"/dist/*.deb "$temporary/support"
+unshare --mount --net --pid --fork --kill-child --mount-proc deploy/test/hosts.sh "$temporary/hosts" "$temporary"/dist/*.deb "$temporary/support"
 
 say "starting the cluster"
 "${compose[@]}" up -d
@@ -126,4 +126,4 @@ if ! docker compose version >/dev/null 2>&1; then
 	export DOCKER_CONFIG=$temporary/docker
 	install -D "$temporary/compose/bin/docker-compose" "$DOCKER_CONFIG/cli-plugins/docker-compose"
 fi
-bash .ci/deploy-langgraph "$python/python"
+bash deploy/test/langgraph.sh "$python/python"

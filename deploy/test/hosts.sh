@@ -7,9 +7,9 @@
 # its disk. Each host has the files of this Debian machine and a systemd of its own, in a container
 # of systemd-nspawn. What it writes stays in memory, below the folder $1. Run this as root, so that
 # nothing of it is left:
-#   unshare --mount --net --pid --fork --kill-child --mount-proc .ci/hosts FOLDER PACKAGE PROGRAM
+#   unshare --mount --net --pid --fork --kill-child --mount-proc deploy/test/hosts.sh FOLDER PACKAGE PROGRAM
 set -euo pipefail
-source "$(dirname "$0")/patience"
+source "$(dirname "$0")/poll.sh"
 folder=$1 package=$2 support=$3
 declare -A container=() address=([n1]=10.0.0.1 [n2]=10.0.0.2 [n3]=10.0.0.3)
 hosts=(n1 n2 n3) savers=()

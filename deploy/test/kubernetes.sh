@@ -7,8 +7,8 @@
 # without "test_"; the default is all. The script starts its own cluster, unless $TEST_KUBECONFIG
 # names a throwaway cluster. It never uses $KUBECONFIG or ~/.kube/config.
 set -euo pipefail
-cd "$(dirname "$0")/.."
-source .ci/patience
+cd "$(dirname "$0")/../.."
+source deploy/test/poll.sh
 
 fail() {
 	echo "$*" >&2
@@ -40,7 +40,7 @@ else
 	cluster=(bash deploy/kubernetes/cluster.sh run "$2" "$(selected scale && echo 5 || echo 3)")
 fi
 
-source .ci/pythons
+source scripts/lib/python.sh
 python=$(environment "$1" "${pythons[-1]}" deploy/requirements.txt)/bin/python
 
 temporary=$(mktemp -d)

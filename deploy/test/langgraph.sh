@@ -2,12 +2,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# .ci/deploy-langgraph PYTHON: types the commands for Docker and Compose of docs/langgraph-production.md in a copy
-# of the example, and deploys a second release while users chat. .ci/deploy provides the engine, Compose 2 or newer,
+# deploy/test/langgraph.sh PYTHON: types the commands for Docker and Compose of docs/langgraph-production.md in a copy
+# of the example, and deploys a second release while users chat. deploy/test/deploy.sh provides the engine, Compose 2 or newer,
 # and $HAWSER_IMAGE. No image is pulled: a copy of PYTHON replaces the Dockerfile's base image.
 set -euo pipefail
-cd "$(dirname "$0")/.."
-source .ci/patience
+cd "$(dirname "$0")/../.."
+source deploy/test/poll.sh
 
 python=$1 HAWSER=$PWD temporary=$(mktemp -d)
 PATH=$(dirname "$python"):$PATH

@@ -18,7 +18,7 @@ func Medium(t testing.TB) {
 }
 
 // Long marks a test that needs more than eight seconds. "make full" runs it, and CI does
-// not. Call Long directly in the test function, where .ci/test finds it.
+// not. Call Long directly in the test function, where scripts/test-go.sh finds it.
 func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() || os.Getenv("LONG_TESTS") == "off" { //nolint:forbidigo // an environment variable is needed, because go test has only one flag like -short
@@ -26,8 +26,8 @@ func Long(t testing.TB) {
 	}
 }
 
-// Trial marks a drill or measurement that has its own target in trials.mk. Only that target runs
-// it, because .ci/test searches for calls of [Long].
+// Trial marks a drill or measurement that has its own target in tests/trials/Makefile. Only that target runs
+// it, because scripts/test-go.sh searches for calls of [Long].
 func Trial(t testing.TB) {
 	t.Helper()
 	Long(t)

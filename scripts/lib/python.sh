@@ -43,7 +43,7 @@ environment() { # FOLDER PYTHON REQUIREMENTS...: installs the locked versions on
 	local lock
 	lock=$(lock_of "${@:3}")
 	if [ ! -e "$lock" ]; then
-		echo "$lock is missing: add the environment to .ci/locks, and run 'make locks'" >&2
+		echo "$lock is missing: add the environment to scripts/lock-python.sh, and run 'make locks'" >&2
 		return 1
 	fi
 	create_environment "$lock" "$@"

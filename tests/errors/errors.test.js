@@ -15,8 +15,8 @@ import Anthropic from "@anthropic-ai/sdk";
 import { GoogleGenAI } from "@google/genai";
 import axios from "axios";
 import OpenAI from "openai";
-import { isTransient, retryAfterMs } from "../typescript/dist/src/base/transient.js";
-import { CallPolicy, checked, isPermanent } from "../typescript/dist/src/tasks/calls.js";
+import { isTransient, retryAfterMs } from "../../sdk/typescript/dist/src/base/transient.js";
+import { CallPolicy, checked, isPermanent } from "../../sdk/typescript/dist/src/tasks/calls.js";
 
 process.env.TZ = "Asia/Tokyo"; // a date without a zone must not be read as local time
 

@@ -25,9 +25,10 @@ import tomllib
 
 from model import cases, plans
 from model.player import play_all
+from model.stage import TEST_FOLDERS
 
 HERE = pathlib.Path(__file__).resolve().parent
-ROOT = HERE.parents[3]
+ROOT = HERE.parents[1]
 PYTHON = "sdk/python/src/"
 SOURCES = (PYTHON, "sdk/typescript/src/", "client/")
 OVERLAY = "TEST_OVERLAY"  # the variable that names the folder with a mutant's files
@@ -135,7 +136,7 @@ def _start(mutant: Mutant) -> subprocess.CompletedProcess[str]:
             json.dumps({"Replace": {str(ROOT / n): str(folder / n) for n in mutant.files}})
         )
         env = os.environ | {
-            "PYTHONPATH": os.pathsep.join([str(folder / PYTHON), str(HERE.parent)]),
+            "PYTHONPATH": os.pathsep.join([str(folder / PYTHON), *TEST_FOLDERS]),
             "GOFLAGS": f"{os.environ.get('GOFLAGS', '')} -overlay={folder / 'overlay.json'}",
             OVERLAY: temporary,
         }

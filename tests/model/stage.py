@@ -31,9 +31,11 @@ POLL = 0.03  # seconds
 
 CPUS = len(os.sched_getaffinity(0))
 
-_IMPORT_PATH = os.pathsep.join(
-    str(pathlib.Path(file).resolve().parents[1]) for file in (hawserdb.__file__, __file__)
-)
+_ROOT = pathlib.Path(__file__).resolve().parents[2]
+# The folders of this package, and of the helpers that it shares with the Python package's tests.
+TEST_FOLDERS = (str(_ROOT / "tests"), str(_ROOT / "sdk/python/tests"))
+_SOURCE_FOLDER = str(pathlib.Path(hawserdb.__file__).resolve().parents[1])
+_IMPORT_PATH = os.pathsep.join([_SOURCE_FOLDER, *TEST_FOLDERS])
 
 
 class Stage:

@@ -68,7 +68,7 @@ def test_every_mutant_applies_to_the_tree(name):
         ("sdk/python/src/hawserdb/_base/errors.py", "# SPDX", "(", "errors.py, line"),
         ("sdk/python/src/hawserdb/_base/errors.py", "# SPDX", "# SPDX", "must differ"),
         ("sdk/python/src/hawserdb/_base/errors.py", "# SPDX", "#", "cases/fault.txt"),
-        ("sdk/python/src/../tests/model/plans.py", "# SPDX", "#", "is not in"),
+        ("sdk/python/src/../tests/seed.py", "# SPDX", "#", "is not in"),
     ],
 )
 def test_a_mutant_that_does_not_apply_is_refused(file, old, new, error, tmp_path):

@@ -68,7 +68,7 @@ stream-upgrade: build ## stream from Python and TypeScript through a rolling upg
 	cd sdk/typescript && npm ci --include=dev --no-audit --no-fund && npm run prepack
 	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
 	git archive 0c0f2053 | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
-	PYTHONPATH=sdk/python/src:sdk/python/bench HAWSER_BINARY=bin/hawser $(PYTHON) sdk/python/tests/upgrade/run.py "$$old/hawser"
+	PYTHONPATH=sdk/python/src:sdk/python/bench HAWSER_BINARY=bin/hawser $(PYTHON) tests/upgrade/run.py "$$old/hawser"
 
 bench: ## run the benchmarks (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...
@@ -84,27 +84,27 @@ bench-delays: build ## compare a lone save with etcd's and PostgreSQL's, with 2 
 
 # Each script in sdk/python/bench describes its own variables. STATES names a directory of recorded histories.
 bench-python: build ## compare the Python and TypeScript packages with PostgreSQL, DBOS and Aegra, ROUNDS (3) times; ONLY=states selects
-	bash .ci/bench-python '$(PYTHON_DIR)' $(ONLY)
+	bash scripts/bench-python.sh '$(PYTHON_DIR)' $(ONLY)
 
 aegra-tests: build ## run Aegra's end-to-end tests against the LangGraph server; AEGRA_GIT names a copy of its repository
-	cd sdk/python && source ../../.ci/pythons && \
-	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" bench/requirements-aegra.txt tests/aegra/requirements.txt) && \
-	PYTHONPATH=src:bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" tests/aegra/run.py
+	cd sdk/python && source ../../scripts/lib/python.sh && \
+	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" bench/requirements-aegra.txt ../../tests/langgraph-server/aegra/requirements.txt) && \
+	PYTHONPATH=src:bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" ../../tests/langgraph-server/aegra/run.py
 
 projects: build ## serve public LangGraph projects through a kill and a SIGTERM; ONLY selects, and PROJECTS_GIT names a folder with their repositories
-	cd sdk/python && source ../../.ci/pythons && \
-	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" tests/projects/requirements.txt) && \
+	cd sdk/python && source ../../scripts/lib/python.sh && \
+	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" ../../tests/langgraph-server/projects/requirements.txt) && \
 	PYTHONPATH=src PROJECTS_GIT='$(abspath $(PROJECTS_GIT))' HAWSER_BINARY='$(CURDIR)/bin/hawser' \
-		"$$tools/bin/python" tests/projects/run.py '$(CACHE)hawser-projects' $(ONLY)
+		"$$tools/bin/python" ../../tests/langgraph-server/projects/run.py '$(CACHE)hawser-projects' $(ONLY)
 
 server-oldest: build ## test the LangGraph server with the oldest releases that its extra allows
-	cd sdk/python && source ../../.ci/pythons && \
+	cd sdk/python && source ../../scripts/lib/python.sh && \
 	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" tests/frameworks/requirements-oldest.txt) && \
 	PYTHONPATH=src HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" -m pytest -p no:cacheprovider \
 		tests/test_cron.py tests/frameworks/test_server_{api,deploys,factories,faults,projects,results,safety,webapp}.py
 
 # Runs Python for examples/clusters, whose tests use the harness of the benchmarks.
-CLUSTERS_PYTHON = source .ci/pythons && \
+CLUSTERS_PYTHON = source scripts/lib/python.sh && \
 	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt) && \
 	PYTHONPATH=sdk/python/src:sdk/python/bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python"
 
@@ -147,7 +147,7 @@ streams: ## measure a first chunk, STREAMS (500) streams for ROUNDS (2) of DURAT
 		-streams.rounds=$(or $(ROUNDS),2) -streams.duration=$(or $(DURATION),10s) -streams.readers=$(or $(READERS),10000)
 
 frontends: build ## test the LangGraph server with both React hooks and agent-chat-ui (needs Node.js, Chromium and GitHub)
-	HAWSER_BINARY='$(CURDIR)/bin/hawser' bash .ci/frontends '$(PYTHON_DIR)'
+	HAWSER_BINARY='$(CURDIR)/bin/hawser' bash scripts/test-frontends.sh '$(PYTHON_DIR)'
 
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser

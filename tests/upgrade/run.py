@@ -25,7 +25,7 @@ TIMEOUT = 120  # seconds
 HERE = Path(__file__).resolve().parent
 COMMANDS = {
     "python": (sys.executable, HERE / "client.py"),
-    "typescript": ("node", HERE.parents[2] / "typescript/dist/test/upgrade-client.js"),
+    "typescript": ("node", HERE.parents[1] / "sdk/typescript/dist/test/upgrade-client.js"),
 }
 
 

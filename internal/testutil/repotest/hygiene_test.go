@@ -30,7 +30,7 @@ func TestHygiene_LicenceHeaders(t *testing.T) {
 			t.Errorf("%s does not begin with the licence header and a blank line", file)
 		}
 	}
-	for _, file := range []string{"Makefile", ".ci/run", ".ci/fuzz"} {
+	for _, file := range []string{"Makefile", ".ci/run", "scripts/fuzz.sh"} {
 		if text := read(t, file); !strings.Contains(text, "# "+owner+"# "+licence) {
 			t.Errorf("%s has no licence header", file)
 		}
@@ -194,7 +194,7 @@ var (
 func TestHygiene_DocumentedCommands(t *testing.T) {
 	t.Chdir(root)
 	var targets []string
-	for _, match := range makeTarget.FindAllStringSubmatch(read(t, "Makefile")+read(t, "trials.mk"), -1) {
+	for _, match := range makeTarget.FindAllStringSubmatch(read(t, "Makefile")+read(t, "tests/trials/Makefile"), -1) {
 		targets = append(targets, match[1])
 	}
 	checked := 0

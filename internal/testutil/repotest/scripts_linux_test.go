@@ -59,7 +59,7 @@ func TestRepeat(t *testing.T) {
 		{"COUNT=0", "echo PASS", "COUNT=0 is invalid", false},
 	} {
 		env := strings.Fields("TEST_SEED=1 LOAD=0 PAUSE=0 " + test.settings)
-		output, err := bash(t, env, ".ci/repeat", "PASS", "bash", "-c", test.command)
+		output, err := bash(t, env, "scripts/repeat.sh", "PASS", "bash", "-c", test.command)
 		if (err == nil) != test.passes || !strings.Contains(output, test.want) {
 			t.Errorf("%s %s: got %v, want %q:\n%s", test.settings, test.command, err, test.want, output)
 		}

@@ -17,12 +17,12 @@ var testFile = regexp.MustCompile(`/test_[^/]*\.py$|_test\.py$|\.(test|spec|long
 
 // selectedFile matches the test files that the steps of make check and make full select.
 var selectedFile = regexp.MustCompile(`^(` + strings.Join([]string{
-	`(sdk/python/tests|tools/site|examples/clusters/tests)/.*\.py`,
+	`(sdk/python/tests|tests/model|tools/site|examples/clusters/tests)/.*\.py`,
 	`deploy/kubernetes/test_(chart|cluster)\.py`,
-	`(gateway/console|sdk/trypage)/test/[^/]*\.(test|long)\.ts`,
+	`(gateway/console|sdk/python/page)/test/[^/]*\.(test|long)\.ts`,
 	`sdk/typescript(|-ai-sdk|-langgraph|-mastra|-sessions|-workflow)/test/[^/]*\.test\.ts`,
-	`sdk/(chattest|typescript-workflow/trial|typescript-workflow/trial-next)/[^/]*\.test\.ts`,
-	`sdk/(clienttest|errortest)/[^/]*\.test\.js`,
+	`tests/(langgraph-server/frontends|workflow-sdk/(runtime|next))/[^/]*\.test\.ts`,
+	`tests/(langgraph-server/clients|errors)/[^/]*\.test\.js`,
 }, "|") + `)$`)
 
 // Claim: no test file has a name or a folder that the steps do not select.
@@ -57,7 +57,7 @@ func TestSuites_ScriptsUsePatterns(t *testing.T) {
 	}
 }
 
-// Claim: every target of trials.mk is a step of make full or of a release.
+// Claim: every target of tests/trials/Makefile is a step of make full or of a release.
 func TestSuites_EveryTrialRuns(t *testing.T) {
 	t.Chdir(root)
 	steps := slices.Concat(
@@ -65,7 +65,7 @@ func TestSuites_EveryTrialRuns(t *testing.T) {
 		captures(t, ".ci/explore", `steps "([a-z-]+)`),
 		captures(t, "docs/releasing.md", "`make ([a-z-]+)"),
 	)
-	for _, target := range captures(t, "trials.mk", makeTarget.String()) {
+	for _, target := range captures(t, "tests/trials/Makefile", makeTarget.String()) {
 		if !slices.Contains(steps, target) {
 			t.Errorf("nothing runs make %s: add it to .ci/full or docs/releasing.md", target)
 		}
@@ -89,7 +89,7 @@ func TestSuites_EveryScenarioRuns(t *testing.T) {
 func TestSuites_LocksAreCurrent(t *testing.T) {
 	t.Chdir(root)
 	pin := regexp.MustCompile(`(?m)^([\w-]+)(?:\[.*\])?(==[\w.]+)$`) // a pin with a marker may be for an older Python than the lock supports
-	for _, line := range captures(t, ".ci/locks", `(?m)^lock \S+ (.*)`) {
+	for _, line := range captures(t, "scripts/lock-python.sh", `(?m)^lock \S+ (.*)`) {
 		files := strings.Fields(line)
 		name := strings.TrimSuffix(files[len(files)-1], ".txt") + ".lock"
 		lock := read(t, name)

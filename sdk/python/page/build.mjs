@@ -5,7 +5,7 @@
 
 import { copyFile, mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { build } from "esbuild";
-import { licencesOf } from "../../gateway/console/licences.mjs";
+import { licencesOf } from "../../../gateway/console/licences.mjs";
 
 /** Omits the library modules whose exports are unused. The client would otherwise bring LangSmith's client along. */
 const withoutUnusedModules = {

@@ -19,7 +19,7 @@ const timeout = 120_000;
 /** Starts the server, and returns its URL and a function that stops it. */
 export async function startServer() {
   const folder = await mkdtemp(join(tmpdir(), "hawser-clienttest-"));
-  const source = fileURLToPath(new URL("../python/src", import.meta.url));
+  const source = fileURLToPath(new URL("../../../sdk/python/src", import.meta.url));
   const env = { ...process.env, PYTHONPATH: source, HAWSER_URL: `file:${folder}` };
   const command = ["-m", "hawserdb.langgraph", "serve", "--port", "0", "--ttl", "30"];
   const options = { env, cwd: new URL(".", import.meta.url), stdio: ["ignore", "ignore", "pipe"] };

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from catalog import Project
 
-CHECKOUT = Path(__file__).resolve().parents[4]
+CHECKOUT = Path(__file__).resolve().parents[3]
 GUIDE = CHECKOUT / "docs/langgraph-server.md"
 # The licence of LangGraph's own server forbids its use here, and no graph needs a notebook.
 NOT_INSTALLED = (

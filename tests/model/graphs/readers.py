@@ -20,7 +20,7 @@ from model.graphs.kit import SECRET
 from model.invariants import Invariant, Violation
 from model.served.toolchain import typescript_package
 
-MANUAL = pathlib.Path(__file__).parents[5] / "docs" / "streams.md"
+MANUAL = pathlib.Path(__file__).parents[3] / "docs" / "streams.md"
 BROWSER = pathlib.Path(__file__).with_name("browser.mjs")
 PAGE_TIMEOUT = 300  # seconds
 

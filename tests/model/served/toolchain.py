@@ -16,10 +16,10 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable
 
-from model.mutants import source
+from model.mutants import ROOT, source
 
 HERE = pathlib.Path(__file__).resolve().parent
-TYPESCRIPT = HERE.parents[3] / "typescript"
+TYPESCRIPT = ROOT / "sdk" / "typescript"
 TIMEOUT = 1800  # seconds for one command, with an empty build cache on a busy machine
 MAX_UNUSED = 2 * 86400  # seconds after which an unused entry of the cache is removed
 

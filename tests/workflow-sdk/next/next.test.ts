@@ -10,8 +10,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
-import { startServer } from "../../typescript/dist/src/testing.js";
-import { AppServer, until } from "../trial/app.ts";
+import { startServer } from "../../../sdk/typescript/dist/src/testing.js";
+import { AppServer, until } from "../runtime/app.ts";
 
 const next = "node_modules/next/dist/bin/next";
 

@@ -5,7 +5,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { getHookByToken, start } from "workflow/api";
-import { startServer } from "../../typescript/dist/src/testing.js";
+import { startServer } from "../../../sdk/typescript/dist/src/testing.js";
 import { AppServer, until, valuesOf, workflowOf } from "./app.ts";
 import { smallLimits } from "./limits.ts";
 

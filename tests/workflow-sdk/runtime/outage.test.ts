@@ -6,8 +6,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { start } from "workflow/api";
-import { startServer } from "../../typescript/dist/src/testing.js";
-import { relayTo } from "../../typescript/dist/test/relay.js";
+import { startServer } from "../../../sdk/typescript/dist/src/testing.js";
+import { relayTo } from "../../../sdk/typescript/dist/test/relay.js";
 import { AppServer, until, workflowOf } from "./app.ts";
 
 test("a run outlasts an outage that is longer than the client's timeout", async () => {

@@ -6,7 +6,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { getRun, resumeHook } from "workflow/api";
 import { getWorld, setWorld } from "workflow/runtime";
-import { startServer } from "../../typescript/dist/src/testing.js";
+import { startServer } from "../../../sdk/typescript/dist/src/testing.js";
 import { AppServer } from "./app.ts";
 import { recordings } from "./released/recording.ts";
 

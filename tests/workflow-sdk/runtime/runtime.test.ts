@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { getHookByToken, resumeHook, start } from "workflow/api";
 import { getWorld, setWorld } from "workflow/runtime";
-import { Hawser } from "../../typescript/dist/src/index.js";
+import { Hawser } from "../../../sdk/typescript/dist/src/index.js";
 import { AppServer, workflowOf } from "./app.ts";
 
 const until = <T>(check: () => T | Promise<T>) => vi.waitFor(check, { timeout: 200_000, interval: 200 });

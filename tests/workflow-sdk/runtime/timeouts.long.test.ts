@@ -5,7 +5,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { start } from "workflow/api";
-import { startServer } from "../../typescript/dist/src/testing.js";
+import { startServer } from "../../../sdk/typescript/dist/src/testing.js";
 import { AppServer, workflowOf } from "./app.ts";
 
 const hawser = await startServer();

@@ -39,7 +39,7 @@ type request struct {
 
 func startMock(t *testing.T) []request {
 	t.Helper()
-	mock := exec.Command("node", "../../../../sdk/errortest/mock.js")
+	mock := exec.Command("node", "../../../../tests/errors/mock.js")
 	mock.Stderr = os.Stderr
 	stdin, err := mock.StdinPipe()
 	if err != nil {

@@ -4,7 +4,7 @@
 // Shows a request of LangChain's `HumanInTheLoopMiddleware`. Its controls produce only decisions that the request allows.
 
 import type { Interrupt } from "@langchain/langgraph-sdk";
-import { type Action, actionOf, actionsOf } from "../../../gateway/console/src/approval";
+import { type Action, actionOf, actionsOf } from "../../../../gateway/console/src/approval";
 import { element, excerpt, folded } from "./dom";
 import { editor, type Send } from "./editor";
 import { display, isObject } from "./json";

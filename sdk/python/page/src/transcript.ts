@@ -3,7 +3,7 @@
 
 // Shows the messages of a thread.
 
-import { renderMarkdown } from "../../../gateway/console/src/markdown";
+import { renderMarkdown } from "../../../../gateway/console/src/markdown";
 import { element, excerpt } from "./dom";
 import type { Message } from "./messages";
 

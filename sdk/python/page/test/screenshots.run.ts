@@ -14,7 +14,7 @@ try {
   await shows(page, { status: "Ready" });
   await say(page, "Please refund order 17");
   await shows(page, { status: "Waiting for your answer" });
-  await page.screenshot({ path: "../../docs/console/try.png" });
+  await page.screenshot({ path: "../../../docs/console/try.png" });
   await stage.closePages();
 } finally {
   await stage.stop();

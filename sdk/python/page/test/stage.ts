@@ -13,8 +13,8 @@ import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual, promisify } from "node:util";
 import type { Browser, BrowserContextOptions, Locator, Page } from "playwright-core";
-import { openBrowser, openConsole, type Watched } from "../../../gateway/console/test/browser";
-import { startServer } from "../../typescript/src/testing";
+import { openBrowser, openConsole, type Watched } from "../../../../gateway/console/test/browser";
+import { startServer } from "../../../typescript/src/testing";
 
 const timeout = 180_000;
 const python = process.env.HAWSER_PYTHON ?? "python3";
@@ -36,7 +36,7 @@ export class Stage {
     this.#node ??= await startServer();
     const port = this.link ? new URL(this.link).port : "0";
     const command = ["-m", "hawserdb.langgraph", "serve", "--port", port, ...flags];
-    const env = { ...process.env, PYTHONPATH: pathOf("../../python/src"), HAWSER_URL: this.#node.url, GATES: this.#gates };
+    const env = { ...process.env, PYTHONPATH: pathOf("../../src"), HAWSER_URL: this.#node.url, GATES: this.#gates };
     const server = spawn(python, command, {
       env,
       cwd: pathOf("../test/project"),

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Checks the package against sdk/errortest/cases.json, with the errors of real clients."""
+"""Checks the package against tests/errors/cases.json, with the errors of real clients."""
 
 import asyncio
 import json
@@ -24,7 +24,7 @@ from hawserdb import CallPolicy
 from hawserdb._base.transient import is_transient, retry_after
 from hawserdb._tasks.calls import is_permanent
 
-MOCK = pathlib.Path(__file__).parents[3] / "errortest" / "mock.js"
+MOCK = pathlib.Path(__file__).parents[4] / "tests" / "errors" / "mock.js"
 QUESTION = {"model": "m", "max_tokens": 9, "messages": [{"role": "user", "content": "Hello"}]}
 # The mock speaks plain HTTP, and loading certificates is slow.
 SSL_CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -3,7 +3,7 @@
 
 """Every method of LangGraph's Python client works, and no stream omits events silently.
 
-sdk/clienttest tests JavaScript.
+tests/langgraph-server/clients tests JavaScript.
 """
 
 from __future__ import annotations

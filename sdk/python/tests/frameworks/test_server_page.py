@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Where and to whom the server serves its page. sdk/trypage tests the page itself, in Chromium."""
+"""Where and to whom the server serves its page. sdk/python/page tests the page in Chromium."""
 
 import asyncio
 import re

@@ -10,7 +10,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { start } from "workflow/api";
 import { getWorld } from "workflow/runtime";
-import { type Server, startServer } from "../../../typescript/dist/src/testing.js";
+import { type Server, startServer } from "../../../../sdk/typescript/dist/src/testing.js";
 import { AppServer, build, until, workflowOf } from "../app.ts";
 import { fileOf, pathOf, type Recording, type Sequel, type StoredAgent } from "./recording.ts";
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Serves the page for trying a graph, whose source is in sdk/trypage.
+"""Serves the page for trying a graph, whose source is in sdk/python/page.
 
 The files contain no data of the project, and a browser cannot add a token when it opens a link.
 They therefore need no authentication. The page calls the server's routes like any other client.
