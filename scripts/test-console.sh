@@ -16,7 +16,7 @@ npm ci --no-audit --no-fund
 npm run check
 node build.mjs "$built/files"
 if ! diff -rq built "$built/files"; then
-	echo "gateway/console/built is not what gateway/console/src gives: run 'make console-build' and commit the result" >&2
+	echo "gateway/console/built is not what gateway/console/src gives: run 'make generate NAME=console' and commit the result" >&2
 	exit 1
 fi
 wait "$building"

@@ -129,7 +129,7 @@ in_page() { # COMMAND...: runs it in sdk/python/page, whose committed bundle nee
 check_page() {
 	node build.mjs "$built/page"
 	if ! diff -rq ../src/hawserdb/langgraph/server/_page "$built/page"; then
-		echo "the server's page differs from what sdk/python/page/src gives: run 'make page-build' and commit the result" >&2
+		echo "the server's page differs from what sdk/python/page/src gives: run 'make generate NAME=page' and commit the result" >&2
 		exit 1
 	fi
 	check_and_test

@@ -4,7 +4,7 @@
 #
 # Tests the LangGraph server with LangGraph's JavaScript client, its React hooks and agent-chat-ui, in
 # Chromium. The frameworks and agent-chat-ui are installed once into the folder $1. CHAT_UI_REPOSITORY
-# names a mirror of agent-chat-ui. `make frontends` sets HAWSER_BINARY.
+# names a mirror of agent-chat-ui. `make suite NAME=frontends` sets HAWSER_BINARY.
 set -euo pipefail
 cd "$(dirname "$0")/../sdk/python"
 commit=fdc87e65307581b02898d33c62b3f285e56bd85b

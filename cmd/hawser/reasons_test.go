@@ -21,7 +21,7 @@ import (
 
 var reasonsProgram = flag.String("reasons.program", "", "the program of the nodes in TestReasons, such as that of a release")
 
-// Claim: the client reports why real nodes reject its calls. "make reasons" runs the test with the
+// Claim: the client reports why real nodes reject its calls. "make suite NAME=reasons" runs the test with the
 // nodes of 0.3.0.
 func TestReasons(t *testing.T) {
 	testutil.Long(t)

@@ -3,7 +3,7 @@
 
 """Types the Kubernetes pages of the manual in a real cluster, while a Python agent saves.
 
-Run with `make kubernetes`.
+Run with `make suite NAME=kubernetes`.
 """
 
 import json

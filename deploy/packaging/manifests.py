@@ -3,7 +3,7 @@
 
 """Copies the release version to every file that needs it as a literal.
 
-`make version` runs this script.
+`make generate NAME=version` runs this script.
 """
 
 from __future__ import annotations

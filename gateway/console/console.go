@@ -4,7 +4,7 @@
 // Package console contains the files of the web console, which package gateway serves on each node.
 //
 // The console runs in the browser. It calls the HTTP API with the permissions of its user, and
-// stores nothing on the server. Its source is in the directory src. `make console-build` writes the
+// stores nothing on the server. Its source is in the directory src. `make generate NAME=console` writes the
 // compiled files to the directory named built. That directory is committed, so that building Hawser
 // does not require Node.js.
 //

@@ -39,7 +39,7 @@ func CheckCosts(t testing.TB, file string, now map[string]int) {
 		t.Fatalf("%s: %v", file, err)
 	}
 	if changed := ChangedCosts(limits, now); len(changed) > 0 {
-		t.Errorf("what work costs has changed, see %s:\n\t%s\nIf it is worth that, or has become cheaper, write it down: make costs", file, strings.Join(changed, "\n\t"))
+		t.Errorf("what work costs has changed, see %s:\n\t%s\nIf it is worth that, or has become cheaper, write it down: make generate NAME=costs", file, strings.Join(changed, "\n\t"))
 	}
 }
 

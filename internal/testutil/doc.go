@@ -10,5 +10,5 @@
 // TEST_SEED selects another seed.
 //
 // [CheckCosts] compares machine-independent counts, such as allocations, bytes, fsyncs and
-// messages, with committed limits. "make costs" updates the limits.
+// messages, with committed limits. "make generate NAME=costs" updates the limits.
 package testutil

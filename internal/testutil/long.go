@@ -26,8 +26,8 @@ func Long(t testing.TB) {
 	}
 }
 
-// Trial marks a drill or measurement that has its own target in tests/trials/Makefile. Only that target runs
-// it, because scripts/test-go.sh searches for calls of [Long].
+// Trial marks a drill or measurement that has its own target in tests/trials/Makefile.
+// Only that target runs it, because scripts/test-go.sh searches for calls of [Long].
 func Trial(t testing.TB) {
 	t.Helper()
 	Long(t)

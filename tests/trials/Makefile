@@ -1,29 +1,19 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# Trials and measurements, which `make trials` lists. They take minutes to hours, and CI runs only some seeds of `sim`.
+# Trials measure speed, cost and recovery, and take minutes to hours. `make trials` lists them.
 # Each target must be a step of .ci/full or .ci/explore, or be listed in docs/releasing.md.
 
+ifndef TOOLS_KEY
+$(error run make in the repository's root, whose Makefile includes this file)
+endif
+
 BENCH ?= .
-PROMETHEUS ?= prometheus
 # The commit of the release from which `make operator` upgrades: 0.5.0, the last one with a lower feature level.
 RELEASED ?= aa4609b9
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) $(if $(SEED),-seed $(SEED)) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
-
-jepsen-liveness: ## lasting faults that leave a majority in touch, 8 s each: clients must keep saving
-	$(GO) run ./jepsen -liveness -seed $(TEST_SEED)
-
-sim: ## check the guarantees in virtual time: the saved cases, and SEEDS (120) minutes of faults, or new ones for MINUTES
-	$(GO) run ./jepsen/sim -cases jepsen/sim/cases.txt
-	$(GO) run ./jepsen/sim -seed $(TEST_SEED) $(if $(MINUTES),-soak $(MINUTES)m,-seeds $(or $(SEEDS),120))
-
-sim-mutants: ## have the simulator find the known defects
-	$(GO) run ./jepsen/sim -mutants all -seed 1 -seeds 60 -duration 20s -pace 4 -parallel 1
-
-jepsen-mutants: ## build programs with known defects, and have each found; MUTANTS selects names, or a part such as 1/4
-	$(GO) run ./jepsen -mutants $(or $(MUTANTS),all) -duration 40s -seed $(TEST_SEED)
 
 drill: ## 20 agents under supervision, with faults of all kinds, for DURATION (3m)
 	$(GO) test -count=1 -v -timeout 40m -run '^TestDrill$$' ./client/recovery -args -drill.agents=20 -drill.duration=$(or $(DURATION),3m)
@@ -45,30 +35,10 @@ failover: ## kill, freeze, stop and cut off the leader TRIALS (30) times each, a
 calm: ## check that no election happens while a cluster is idle, loaded or starved, for DURATION (1m) each
 	$(GO) test -count=1 -v -timeout 60m -run '^TestCalm$$' ./cmd/hawser -args -calm.duration=$(or $(DURATION),1m)
 
-postgres-soak: ## move money between agents and PostgreSQL under faults, for DURATION (1m)
-	$(GO) -C examples/postgres test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestSoak$$' . -args -soak.duration=$(or $(DURATION),1m)
-
-alerts-live: build ## cause alerts on a cluster that Prometheus watches: a minute (needs Debian's package prometheus)
-	$(GO) build -o bin/badsave ./deploy/packaging/prometheus/badsave
-	$(PYTHON) deploy/packaging/prometheus/try_alerts.py '$(CURDIR)/bin/hawser' '$(CURDIR)/bin/badsave' '$(PROMETHEUS)'
-
 operator: ## an operator's chores under load for DURATION (1h), and the faults of a bad week
 	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
 	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
 	$(GO) test -count=1 -v -timeout 3h -run '^TestOperator' ./cmd/hawser -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
-
-# 3e359e39 is 0.3.0, the last release whose errors have no reason codes.
-reasons: ## check that the Go client finds the reasons of errors with nodes of 0.3.0
-	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
-	git archive 3e359e39 | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
-	$(GO) test -count=1 -v -run '^TestReasons$$' ./cmd/hawser -args -reasons.program="$$old/hawser"
-
-# 0c0f2053 is 0.4.0, the last release without shared appends.
-stream-upgrade: build ## stream from Python and TypeScript through a rolling upgrade from 0.4.0 and two kills of the leader (needs Node.js)
-	cd sdk/typescript && npm ci --include=dev --no-audit --no-fund && npm run prepack
-	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
-	git archive 0c0f2053 | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
-	PYTHONPATH=sdk/python/src:sdk/python/bench HAWSER_BINARY=bin/hawser $(PYTHON) tests/upgrade/run.py "$$old/hawser"
 
 bench: ## run the benchmarks (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...
@@ -86,33 +56,10 @@ bench-delays: build ## compare a lone save with etcd's and PostgreSQL's, with 2 
 bench-python: build ## compare the Python and TypeScript packages with PostgreSQL, DBOS and Aegra, ROUNDS (3) times; ONLY=states selects
 	bash scripts/bench-python.sh '$(PYTHON_DIR)' $(ONLY)
 
-aegra-tests: build ## run Aegra's end-to-end tests against the LangGraph server; AEGRA_GIT names a copy of its repository
-	cd sdk/python && source ../../scripts/lib/python.sh && \
-	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" bench/requirements-aegra.txt ../../tests/langgraph-server/aegra/requirements.txt) && \
-	PYTHONPATH=src:bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" ../../tests/langgraph-server/aegra/run.py
-
-projects: build ## serve public LangGraph projects through a kill and a SIGTERM; ONLY selects, and PROJECTS_GIT names a folder with their repositories
-	cd sdk/python && source ../../scripts/lib/python.sh && \
-	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" ../../tests/langgraph-server/projects/requirements.txt) && \
-	PYTHONPATH=src PROJECTS_GIT='$(abspath $(PROJECTS_GIT))' HAWSER_BINARY='$(CURDIR)/bin/hawser' \
-		"$$tools/bin/python" ../../tests/langgraph-server/projects/run.py '$(CACHE)hawser-projects' $(ONLY)
-
-server-oldest: build ## test the LangGraph server with the oldest releases that its extra allows
-	cd sdk/python && source ../../scripts/lib/python.sh && \
-	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" tests/frameworks/requirements-oldest.txt) && \
-	PYTHONPATH=src HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" -m pytest -p no:cacheprovider \
-		tests/test_cron.py tests/frameworks/test_server_{api,deploys,factories,faults,projects,results,safety,webapp}.py
-
-# Runs Python for examples/clusters, whose tests use the harness of the benchmarks.
-CLUSTERS_PYTHON = source scripts/lib/python.sh && \
-	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt) && \
-	PYTHONPATH=sdk/python/src:sdk/python/bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python"
-
-proxy: build ## test the example with several clusters behind HAProxy (needs Debian's package haproxy)
-	$(CLUSTERS_PYTHON) -m pytest -q -p no:cacheprovider examples/clusters/tests
-
 chat-clusters: build ## compare the chat turns of two clusters and of one, whose nodes have equal CPU quotas (as root; needs haproxy)
-	$(CLUSTERS_PYTHON) examples/clusters/tests/measure.py
+	source scripts/lib/python.sh && \
+	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt) && \
+	PYTHONPATH=sdk/python/src:sdk/python/bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" examples/clusters/tests/measure.py
 
 neighbours: ## measure how much large saves, archives and other work slow the small saves of CLIENTS (1)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \
@@ -145,9 +92,6 @@ cluster-costs: ## compare three idle nodes with one, and voted transactions with
 streams: ## measure a first chunk, STREAMS (500) streams for ROUNDS (2) of DURATION (10s), and READERS (10000) idle readers
 	$(GO) test -count=1 -v -timeout 30m -run '^TestStreamCosts$$' ./cmd/hawser -args -streams.streams=$(or $(STREAMS),500) \
 		-streams.rounds=$(or $(ROUNDS),2) -streams.duration=$(or $(DURATION),10s) -streams.readers=$(or $(READERS),10000)
-
-frontends: build ## test the LangGraph server with both React hooks and agent-chat-ui (needs Node.js, Chromium and GitHub)
-	HAWSER_BINARY='$(CURDIR)/bin/hawser' bash scripts/test-frontends.sh '$(PYTHON_DIR)'
 
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Streams from Python and TypeScript through a rolling upgrade, for ``make stream-upgrade``.
+"""Streams from Python and TypeScript through a rolling upgrade.
 
 The argument is the program of 0.4.0, whose nodes have no route for shared appends. The leader is
 killed twice, once with each release. Every stream must contain all its values and commits, in

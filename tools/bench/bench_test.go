@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// systems defaults to Hawser alone, so that other systems cannot fail CI. "make bench-test" selects
+// systems defaults to Hawser alone, so that other systems cannot fail CI. "make suite NAME=bench" selects
 // them all.
 var systems = flag.String("systems", "hawser", "the `SYSTEMS` of TestBench")
 

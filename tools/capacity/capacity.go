@@ -14,7 +14,7 @@ const (
 	leaderMiB = 44650 * time.Microsecond
 	otherMiB  = 22428 * time.Microsecond
 	// overhead is the number of bytes that the log and the store add to each save, as measured by
-	// "make costs". written is the assumed write amplification factor on a node's disk.
+	// "make generate NAME=costs". written is the assumed write amplification factor on a node's disk.
 	overhead = 300
 	written  = 2.5
 )

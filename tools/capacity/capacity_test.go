@@ -36,7 +36,7 @@ func TestPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	case page != string(old):
-		t.Errorf("%s is not what the model says: make costs", path)
+		t.Errorf("%s is not what the model says: make generate NAME=costs", path)
 	}
 }
 

@@ -1,6 +1,6 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
-"""Causes alerts on a real cluster, watched by a real Prometheus: make alerts-live.
+"""Causes alerts on a real cluster, watched by a real Prometheus: make suite NAME=alerts-live.
 
 The rules are those that people install, but for the time that they have to hold, and for the six
 hours by which the growth of a disk is judged.

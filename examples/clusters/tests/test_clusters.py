@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The example with real HAProxy, nodes and LangGraph servers. `make proxy` runs these tests."""
+"""The example with real HAProxy, nodes and LangGraph servers, for `make suite NAME=proxy`."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Takes the pictures of docs/console.md: make screenshots.
+// Takes the pictures of docs/console.md: make generate NAME=screenshots.
 
 import { randomBytes } from "node:crypto";
 import { mkdir } from "node:fs/promises";

@@ -6,7 +6,7 @@
 // compatibility promise, such as a function, a flag or a message field. Later versions must keep
 // every line, so a list omits the lines of earlier releases; up to 0.3.0, lists repeat them.
 //
-// "make released" records the checked-out commit. Never edit a recording.
+// "make generate NAME=recordings" records the checked-out commit. Never edit a recording.
 package compat
 
 import (

@@ -26,7 +26,7 @@ func TestCheck_NeedsEveryStep(t *testing.T) {
 		{"no fault", ":", ""},
 		{"a step fails", "export CODE=1", "the last lines of each failed step"},
 		{"a lane is killed", "kill -9 $BASHPID", "FAILED with code 137: the lane that begins with make lint"},
-		{"a lane exits early", "exit 0", "FAILED without a result: make source-check"},
+		{"a lane exits early", "exit 0", "FAILED without a result: make suite NAME=source"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			script := `

@@ -72,6 +72,24 @@ func TestSuites_EveryTrialRuns(t *testing.T) {
 	}
 }
 
+// Claim: the steps of make check, make full and make explore name exactly the existing suites.
+func TestSuites_EverySuiteRuns(t *testing.T) {
+	t.Chdir(root)
+	const step = `suite NAME=([a-z-]+)`
+	steps := slices.Concat(captures(t, ".ci/check", step), captures(t, ".ci/full", step), captures(t, ".ci/explore", step))
+	suites := captures(t, "scripts/suites.sh", `(?m)^job_([a-z-]+)`)
+	for _, suite := range suites {
+		if !slices.Contains(steps, suite) {
+			t.Errorf("nothing runs the suite %s: add it to .ci/full", suite)
+		}
+	}
+	for _, name := range steps {
+		if !slices.Contains(suites, name) {
+			t.Errorf("a step in .ci names the suite %s, which scripts/suites.sh lacks", name)
+		}
+	}
+}
+
 // Claim: make full runs every scenario of the Kubernetes test.
 func TestSuites_EveryScenarioRuns(t *testing.T) {
 	t.Chdir(root)

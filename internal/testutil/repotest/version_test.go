@@ -33,7 +33,7 @@ func TestVersion_SameInManifests(t *testing.T) {
 	} {
 		for _, line := range lines {
 			if line = strings.Replace(line, "X.Y.Z", version, 1); !strings.Contains(read(t, file), "\n"+line) {
-				t.Errorf("%s lacks the line %q; run `make version`", file, line)
+				t.Errorf("%s lacks the line %q; run `make generate NAME=version`", file, line)
 			}
 		}
 	}
@@ -41,7 +41,7 @@ func TestVersion_SameInManifests(t *testing.T) {
 	for _, file := range tree(t, ".md") {
 		for _, match := range tarball.FindAllStringSubmatch(read(t, file), -1) {
 			if match[1] != version {
-				t.Errorf("%s names %s, want version %s; run `make version`", file, match[0], version)
+				t.Errorf("%s names %s, want version %s; run `make generate NAME=version`", file, match[0], version)
 			}
 		}
 	}
@@ -61,10 +61,10 @@ func TestVersion_SameInNpmPackages(t *testing.T) {
 	check = func(file string, p npmPackage) {
 		isOurs := strings.HasPrefix(strings.TrimPrefix(p.Name, "@"), "hawser")
 		if isOurs && p.Version != "" && p.Version != version {
-			t.Errorf("%s: %s has version %s, want %s; run `make version`", file, p.Name, p.Version, version)
+			t.Errorf("%s: %s has version %s, want %s; run `make generate NAME=version`", file, p.Name, p.Version, version)
 		}
 		if peer, ok := p.PeerDependencies["hawserdb"]; ok && peer != "^"+version {
-			t.Errorf("%s: %s requires hawserdb %s, want ^%s; run `make version`", file, p.Name, peer, version)
+			t.Errorf("%s: %s requires hawserdb %s, want ^%s; run `make generate NAME=version`", file, p.Name, peer, version)
 		}
 		for _, locked := range p.Packages {
 			check(file, locked)

@@ -3,7 +3,7 @@
 
 """Installs the packages outside the checkout, and runs the agents of the first pages.
 
-`make install-test` runs this file.
+`make suite NAME=install` runs this file.
 """
 
 from __future__ import annotations

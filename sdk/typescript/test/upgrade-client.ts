@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The TypeScript writers of `make stream-upgrade`. tests/upgrade/run.py sends calls to the standard input.
+// The TypeScript writers of `make suite NAME=stream-upgrade`. tests/upgrade/run.py sends calls to the standard input.
 
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";

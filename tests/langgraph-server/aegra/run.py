@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs Aegra's end-to-end tests against Hawser's LangGraph server, for ``make aegra-tests``.
+"""Runs Aegra's end-to-end tests against Hawser's LangGraph server, for ``make suite NAME=aegra``.
 
 The tests come from Aegra's source distribution. Their graphs are only in its git repository, whose
 URL or folder ``AEGRA_GIT`` can replace. Every test must pass unless ``DIFFERENCES`` explains it,

@@ -8,7 +8,7 @@ import { createServer } from "node:http";
 import { type BuildOptions, build } from "esbuild";
 
 const checkout = process.env.CHAT_UI;
-assert.ok(checkout, "$CHAT_UI must name an installed checkout of agent-chat-ui; `make frontends` sets it");
+assert.ok(checkout, "$CHAT_UI must name an installed checkout of agent-chat-ui; `make suite NAME=frontends` sets it");
 
 // This replaces the layout, which needs Next.js. The page and its components are unchanged, and have no styles.
 const layout = `

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The public projects that ``make projects`` serves, each with a conversation."""
+"""The public projects that ``make suite NAME=projects`` serves, each with a conversation."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Serves public LangGraph projects unchanged, for ``make projects``: ``run.py CACHE [NAME...]``.
+"""Serves public LangGraph projects unchanged: ``run.py CACHE [NAME...]``.
 
 Each conversation takes place three times: undisturbed, with a kill -9, and with a SIGTERM. All
 three must have one result. The projects come from GitHub, or from the git repositories

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Takes the picture of docs/langgraph-server.md: make screenshots.
+// Takes the picture of docs/langgraph-server.md: make generate NAME=screenshots.
 
 import { Stage, say, shows } from "./stage";
 

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Bucket serves the in-memory S3 bucket "backups" on port 9000. "make kubernetes" runs it in a pod.
+// Bucket serves the in-memory S3 bucket "backups" on port 9000. "make suite NAME=kubernetes" runs it in a pod.
 package main
 
 import (
