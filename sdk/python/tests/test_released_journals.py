@@ -8,11 +8,13 @@ See journals/replay.py.
 
 from __future__ import annotations
 
+import gzip
 import os
 import pathlib
+import shutil
 
 import pytest
-from journals.replay import JOURNALS, load_journals
+from journals.replay import COMPRESSED_SOURCE, JOURNALS, SOURCE, load_journals
 from outside import python
 from released import RECORDINGS
 
@@ -38,10 +40,22 @@ def test_a_recorded_run_finishes_from_every_save(commit: str, runs: slice) -> No
     """$TEST_JOURNALS is a regular expression that selects other runs."""
     names = [*load_journals(RECORDINGS / commit)][runs]
     pattern = os.environ.get("TEST_JOURNALS") or f"^({'|'.join(names)})$"
+    check_replay(RECORDINGS / commit, pattern)
+
+
+def test_a_recording_with_compressed_workflows_is_replayed(tmp_path: pathlib.Path) -> None:
+    recording = RECORDINGS / "aa4609b9"
+    shutil.copy(recording / JOURNALS, tmp_path)
+    (tmp_path / COMPRESSED_SOURCE).write_bytes(gzip.compress((recording / SOURCE).read_bytes()))
+    first = next(iter(load_journals(recording)))
+    check_replay(tmp_path, f"^{first}$")
+
+
+def check_replay(recording: pathlib.Path, pattern: str) -> None:
     with python(
         "-m",
         "journals.replay",
-        str(RECORDINGS / commit),
+        str(recording),
         pattern,
         folder=pathlib.Path(__file__).parent,
     ) as process:

@@ -5,7 +5,7 @@
 
 Usage: ``python -m journals.record FOLDER``.
 
-It writes the workflows to journals.py, and one object per run to journals.json.gz:
+It writes the workflows to journals.py.gz, and one object per run to journals.json.gz:
 
     calls     the arguments of each call, by receipt; a cut has recorded a call if a version so
               far contains the receipt
@@ -27,7 +27,6 @@ import gzip
 import json
 import logging
 import pathlib
-import shutil
 import sys
 import tempfile
 import threading
@@ -42,6 +41,7 @@ from hawserdb import Hawser, durable, testing
 
 from .generate import generate
 from .replay import (
+    COMPRESSED_SOURCE,
     JOURNALS,
     SOURCE,
     Json,
@@ -171,7 +171,8 @@ def main(target: pathlib.Path) -> None:
         sys.exit(f"{target / JOURNALS} exists, and a recording is never replaced")
     with tempfile.TemporaryDirectory() as scratch:
         journals = record(pathlib.Path(scratch))
-        shutil.copy(pathlib.Path(scratch, SOURCE), target / SOURCE)
+        source = pathlib.Path(scratch, SOURCE).read_bytes()
+    (target / COMPRESSED_SOURCE).write_bytes(gzip.compress(source, mtime=0))
     (target / JOURNALS).write_bytes(gzip.compress(json.dumps(journals).encode(), mtime=0))
     sys.stdout.write(
         f"recorded {len(journals)} runs with "

@@ -15,6 +15,7 @@ modules that define its name.
 
 from __future__ import annotations
 
+import atexit
 import concurrent.futures
 import contextlib
 import gzip
@@ -25,6 +26,7 @@ import pathlib
 import re
 import secrets
 import sys
+import tempfile
 import time
 import urllib.parse
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -36,6 +38,7 @@ from outside import working
 from hawserdb import Hawser, NotFound, durable, testing
 
 SOURCE, JOURNALS = "journals.py", "journals.json.gz"
+COMPRESSED_SOURCE = "journals.py.gz"  # replaces SOURCE in the recordings after 0.5.0
 THREADS = 12  # runs that are replayed at a time
 TIMEOUT = 150  # seconds for one run
 # Seconds between two checks if the awaited run does not change, or no save shows the change.
@@ -50,7 +53,14 @@ class Mismatch(Exception):
 
 def load_workflows(folder: pathlib.Path) -> ModuleType:
     """Import the workflows of a recording, under the module name that their runs contain."""
-    return load_module("recorded_workflows", folder / SOURCE)
+    source = folder / SOURCE
+    if not source.exists():
+        # A replay reads the source lines of its waits, so the module needs a real file.
+        scratch = tempfile.TemporaryDirectory()
+        atexit.register(scratch.cleanup)
+        source = pathlib.Path(scratch.name, SOURCE)
+        source.write_bytes(gzip.decompress((folder / COMPRESSED_SOURCE).read_bytes()))
+    return load_module("recorded_workflows", source)
 
 
 def load_module(name: str, source: pathlib.Path) -> ModuleType:
