@@ -49,7 +49,7 @@ check() {
 	{
 		echo "This host cannot run the test's own Kubernetes. It lacks:"
 		printf '  - %s\n' "${missing[@]}"
-		echo "To use a throwaway cluster such as kind instead, set TEST_KUBECONFIG and TEST_LOAD; see CONTRIBUTING.md."
+		echo "To use a throwaway cluster such as kind instead, set TEST_KUBECONFIG and TEST_LOAD; see docs/development/ci.md."
 	} >&2
 	exit 1
 }

@@ -15,7 +15,7 @@ export function numberOf(value: unknown): number {
 
 /**
  * Returns the record of each step. A page holds records in progress, unless a later page or a record
- * outside of the pages replaces them (durable/pages.py).
+ * outside of the pages replaces them (durable/_journal/pages.py).
  */
 export function recordsOf(run: unknown): Map<string, Fields> {
   const stored: Fields = Object(Object(run).steps);

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Tests the contract of a World, with two Worlds that simulate two processes. The tests that use
-// the runtime are in the `trial` directory.
+// the runtime are in tests/workflow-sdk.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
