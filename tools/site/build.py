@@ -22,6 +22,7 @@ from pathlib import Path
 import http_reference
 import links
 import pages
+from summary import Contents, Entry, navigation, parse_contents
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -31,20 +32,6 @@ TAGLINE = (
     "in one process at a time."
 )
 TIMEOUT = 600  # seconds, for each tool
-
-Contents = dict[str, list[tuple[str, str]]]
-"""The sections of the manual, each with the titles and paths of its pages."""
-
-
-def read_contents() -> Contents:
-    """Return the table of contents in docs/SUMMARY.md, with paths relative to the repository."""
-    contents: Contents = {}
-    for section in (ROOT / "docs/SUMMARY.md").read_text(encoding="utf-8").split("\n## ")[1:]:
-        found = re.findall(r"(?m)^- \[(.+?)\]\((.+?)\)", section)
-        contents[section.partition("\n")[0]] = [
-            (title, posixpath.normpath(f"docs/{path}")) for title, path in found
-        ]
-    return contents
 
 
 def site_path(path: str) -> str:
@@ -59,7 +46,7 @@ class Site:
     def __init__(self, folder: Path, contents: Contents) -> None:
         """Prepare to write the pages of a table of contents, and the rest of docs, to a folder."""
         self.folder = folder
-        listed = {path for section in contents.values() for _, path in section}
+        listed = {entry.path for section in contents.values() for entry in section}
         unlisted = (
             {path.relative_to(ROOT).as_posix() for path in (ROOT / "docs").rglob("*.md")}
             - listed
@@ -134,7 +121,7 @@ def write_llms_txt(source: Path, out: Path, contents: Contents) -> None:
     index, guides = [f"# Hawser\n\n> {TAGLINE}"], []
     for section, entries in contents.items():
         index.append(f"\n## {section}\n")
-        for title, path in entries:
+        for title, path, _ in entries:
             text = (source / path).read_text(encoding="utf-8")
             index.append(f"- [{title}]({path}): {pages.first_sentence(text)}")
             if section not in ("Reference", "Internals"):
@@ -150,10 +137,7 @@ def render(source: Path, work: Path, contents: Contents) -> Path:
     for page in (work / "docs").rglob("*.md"):
         page.write_text(pages.for_generator(page.read_text(encoding="utf-8")), encoding="utf-8")
     shutil.copy(HERE / "node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js", work / "docs")
-    nav = [
-        {section: [{title: path} for title, path in entries]}
-        for section, entries in contents.items()
-    ]
+    nav = [{section: navigation(entries)} for section, entries in contents.items()]
     settings = (HERE / "mkdocs.yml").read_text(encoding="utf-8")
     (work / "mkdocs.yml").write_text(f"{settings}nav: {json.dumps(nav)}\n", encoding="utf-8")
     subprocess.run(
@@ -167,7 +151,7 @@ def render(source: Path, work: Path, contents: Contents) -> Path:
 
 def build(out: Path) -> list[str]:
     """Build the site into a new folder, and return the errors in the manual."""
-    contents = read_contents()
+    contents = parse_contents((ROOT / "docs/SUMMARY.md").read_text(encoding="utf-8"))
     with tempfile.TemporaryDirectory() as temporary:
         site = Site(Path(temporary, "source"), contents)
         site.copy_pages()
@@ -179,12 +163,12 @@ def build(out: Path) -> list[str]:
         )
         write_typescript_reference(site.folder / "api/typescript")
         contents = {
-            section: [(title, site_path(path)) for title, path in entries]
+            section: [entry._replace(path=site_path(entry.path)) for entry in entries]
             for section, entries in contents.items()
         }
         contents["Reference"] += [
-            ("TypeScript API", "api/typescript/index.md"),
-            ("HTTP routes", "api/http.md"),
+            Entry("TypeScript API", "api/typescript/index.md", "APIs"),
+            Entry("HTTP routes", "api/http.md", "APIs"),
         ]
         shutil.copytree(render(site.folder, Path(temporary), contents), out)
         write_llms_txt(site.folder, out, contents)

@@ -3,6 +3,7 @@
 
 import links
 import pages
+import summary
 
 
 def test_adjacent_samples_in_different_languages_become_tabs():
@@ -11,6 +12,16 @@ def test_adjacent_samples_in_different_languages_become_tabs():
     assert '=== "Python"\n\n    ```python\n    a' in out
     assert '=== "TypeScript"' in out
     assert '=== "Go"' not in out
+
+
+def test_subheadings_of_the_contents_become_submenus():
+    contents = summary.parse_contents(
+        "# Contents\n## One\n- [A](a.md)\n### Group\n- [B](b.md)\n- [C](../c.md)\n"
+        "## Two\n- [D](d.md)\n"
+    )
+    group = {"Group": [{"B": "docs/b.md"}, {"C": "c.md"}]}
+    assert summary.navigation(contents["One"]) == [{"A": "docs/a.md"}, group]
+    assert summary.navigation(contents["Two"]) == [{"D": "docs/d.md"}]
 
 
 def test_links_in_code_are_not_replaced():
