@@ -141,3 +141,15 @@ def test_the_top_of_durable_has_only_public_modules_and_private_packages():
     found = {f"durable/{file.name}" for file in top.glob("*.py") if file.name not in others}
     assert found == PUBLIC_DURABLE_FILES
     assert all(package.parent.name[0] == "_" for package in top.glob("*/__init__.py"))
+
+
+def test_the_top_of_langgraph_has_only_the_public_modules_of_0_5_0_and_private_packages():
+    released = {
+        path.name
+        for path in map(pathlib.PurePath, files_of("aa4609b9", "0.5.0"))
+        if path.parent.name == "langgraph" and path.name[0] != "_"
+    }
+    top = pathlib.Path(hawserdb.__path__[0]) / "langgraph"
+    others = {"__init__.py", "__main__.py", "_migrate.py"}  # pickles can name _migrate
+    assert {file.name for file in top.glob("*.py")} == released | others
+    assert [package.parent.name for package in top.glob("[!_]*/__init__.py")] == ["server"]
