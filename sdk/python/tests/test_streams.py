@@ -249,9 +249,9 @@ def test_on_stored_reports_only_stored_values_in_their_order(db, appends, caplog
 
     def step(turn):
         def stream(value):
-            turn.stream(value, on_stored=lambda: stored.append(value))
+            turn._stream.add(value, on_stored=lambda: stored.append(value))
 
-        turn.stream("exit", on_stored=sys.exit)
+        turn._stream.add("exit", on_stored=sys.exit)
         stream("turn")
         turn.effect("draw", lambda: stream("effect"))
         with turn._stream.saving():

@@ -59,7 +59,7 @@ class Store:
         self.saved.append(data)
         return types.SimpleNamespace(number=len(self.saved))
 
-    async def stream(self, chunk, on_stored):
+    async def _stream_and_notify(self, chunk, on_stored):
         self.chunks.append(chunk)
 
 

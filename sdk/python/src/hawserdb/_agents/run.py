@@ -328,7 +328,7 @@ class Turn(Generic[S]):
                 (question.labels[ANSWER_TO], _state.encode(payload)[0], {ANSWERS: question.id})
             )
 
-    def stream(self, value: Any, *, on_stored: Callable[[], object] | None = None) -> None:
+    def stream(self, value: Any) -> None:
         """Append a value to the agent's output stream.
 
         The call waits only if more than 1 MiB is unsent. The save after this step commits the
@@ -337,8 +337,6 @@ class Turn(Generic[S]):
 
         Args:
             value: Any value that can be stored as JSON, such as the next piece of an answer.
-            on_stored: Called once the cluster has confirmed the value, in the order of the stream.
-                It runs on a thread of the package, and must not block. A reset can still follow.
 
         Raises:
             Invalid: The value cannot be stored as JSON.
@@ -346,7 +344,7 @@ class Turn(Generic[S]):
             OwnershipLost: This process no longer owns the agent.
             HawserError: The cluster has refused an earlier value.
         """
-        self._stream.add(value, on_stored).throttle()
+        self._stream.add(value).throttle()
 
     async def _flush(self) -> None:
         if self._stream.has_chunks:

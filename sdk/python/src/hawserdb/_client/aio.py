@@ -592,10 +592,18 @@ class AsyncTurn(Generic[S]):
         with self.sync._waiting("an answer"):
             return await _poll(self.sync._questions.ask(agent, question, timeout))
 
-    async def stream(self, value: Any, *, on_stored: Callable[[], object] | None = None) -> None:
+    async def stream(self, value: Any) -> None:
         """Append a value to the agent's output stream.
 
         See :meth:`Turn.stream` for parameters and errors.
+        """
+        await _throttle(self.sync._stream.add(value))
+
+    async def _stream_and_notify(self, value: Any, on_stored: Callable[[], object] | None) -> None:
+        """Stream a value, and call ``on_stored`` once the cluster has confirmed it.
+
+        The calls follow the order of the stream. They run on a thread of the package, and must not
+        block. A reset can still follow.
         """
         await _throttle(self.sync._stream.add(value, on_stored))
 

@@ -271,7 +271,7 @@ class EventWriter:
             "events": batch,
         }
         try:
-            await self._turn.stream(chunk, on_stored=self._tail.add(chunk))
+            await self._turn._stream_and_notify(chunk, on_stored=self._tail.add(chunk))
         except HawserError as error:
             self._fail(error)
 
