@@ -148,7 +148,7 @@ func TestQuota_Refuses(t *testing.T) {
 func TestQuota_ReserveIsBounded(t *testing.T) {
 	const reserve = 10_000
 	d := newDriver(t)
-	for level := uint32(table.Level2); level <= table.Level7; level++ {
+	for level := table.Level2; level <= table.Level7; level++ {
 		d.must(&RaiseLevel{Level: level})
 	}
 	d.must(&quota.SetLimits{Limited: quota.Limited{Namespace: "default", Limits: hawser.Limits{Versions: 1}}})
