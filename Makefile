@@ -60,8 +60,8 @@ demo: build ## build, kill a leader, an owner and a coordinator, and inspect a s
 	bin/hawser demo $(if $(STATES),--states '$(STATES)')
 
 chat-ai-sdk: build ## start the TypeScript chat example; needs Node.js 22
-	cd sdk/typescript && npm ci --include=dev --no-audit --no-fund && npm run prepack
-	cd sdk/typescript-ai-sdk && npm ci --include=dev --no-audit --no-fund && npm run prepack
+	npm ci --include=dev --no-audit --no-fund -w hawserdb -w @hawserdb/ai-sdk
+	npm run prepack -w hawserdb -w @hawserdb/ai-sdk
 	cd sdk/typescript-ai-sdk && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/examples/chat/main.js
 
 test: ## run the quick tests of every package

@@ -21,7 +21,7 @@ done
 tools=$(environment "$1" "${pythons[-1]}" bench/requirements.txt)
 for name in ${names:-$all}; do
 	if [ "$name" = states ]; then # It has a TypeScript client.
-		(cd ../typescript && { [ -d node_modules ] || npm ci --no-audit --no-fund; } && npx tsc)
+		(cd ../typescript && bash ../../scripts/install-npm-packages.sh && npm run prepack)
 	elif [[ $name == langgraph_server || $name == langgraph_load ]]; then
 		AEGRA_PYTHON=$(environment "$1" "${pythons[-1]}" bench/requirements-aegra.txt)/bin/python
 		export AEGRA_PYTHON

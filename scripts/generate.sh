@@ -13,15 +13,13 @@ job_costs() { # the expected values of TestCosts, and the tables of docs/perform
 }
 
 job_console() { # the embedded files of the web console (needs Node.js)
-	cd gateway/console
-	npm ci --no-audit --no-fund
-	npm run build
+	bash scripts/install-npm-packages.sh
+	npm run build -w gateway/console
 }
 
 job_page() { # the files of the LangGraph server's page in the Python package (needs Node.js)
-	cd sdk/python/page
-	npm ci --no-audit --no-fund
-	npm run build
+	bash scripts/install-npm-packages.sh
+	npm run build -w sdk/python/page
 }
 
 job_screenshots() { # the manual's pictures (needs Node.js and Chromium)
@@ -29,8 +27,9 @@ job_screenshots() { # the manual's pictures (needs Node.js and Chromium)
 	"$GO" build -o bin/ ./cmd/hawser
 	use_python sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt
 	export HAWSER_BINARY=$PWD/bin/hawser HAWSER_PYTHON=$python
+	bash scripts/install-npm-packages.sh
 	for package in gateway/console sdk/python/page; do
-		(cd $package && npm ci --no-audit --no-fund && node build.mjs --tests dist && node dist/screenshots.run.js)
+		(cd $package && node build.mjs --tests dist && node dist/screenshots.run.js)
 	done
 }
 

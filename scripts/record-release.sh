@@ -29,8 +29,8 @@ done
 
 use_node "$1" "$NEWEST_NODE"
 for package in sdk/typescript sdk/typescript-*; do
-	(cd "$package" && npm ci --no-audit --no-fund && node ../typescript/node_modules/typescript/bin/tsc && node ../typescript/dist/test/released.js "$commit")
+	(cd "$package" && bash ../../scripts/install-npm-packages.sh && npm run prepack && node ../typescript/dist/test/released.js "$commit")
 done
 (cd sdk/typescript-ai-sdk && node dist/test/recorded/record.js "$commit" && node dist/test/recorded/record-failed.js "$commit")
-(cd tests/workflow-sdk/runtime && npm ci --no-audit --no-fund && node released/record.ts "$commit")
+(cd tests/workflow-sdk/runtime && bash ../../../scripts/install-npm-packages.sh && node released/record.ts "$commit")
 echo "commit internal/testutil/compat/testdata/$commit and gateway/testdata/required/$commit.txt, and add $commit to releasedLevels in fsm/released_test.go"

@@ -65,13 +65,13 @@ stress_python() {
 	repeat '[0-9] passed' "$HAWSER_PYTHON" -m pytest -p no:cacheprovider -c pyproject.toml "$file${name:+::$name}"
 }
 
-build_package() { # FOLDER: installs the package's dependencies if it has none, and compiles its tests
+build_package() { # FOLDER: installs the package's dependencies, and compiles its tests
 	cd "$1"
-	[ -d node_modules ] || npm ci --prefer-offline --no-audit --no-fund
+	bash "$root/scripts/install-npm-packages.sh"
 	if [ -e build.mjs ]; then
 		node build.mjs --tests dist
 	elif [ -d src ]; then
-		"$root/sdk/typescript/node_modules/.bin/tsc"
+		"$root/node_modules/.bin/tsc"
 	fi
 }
 
@@ -95,7 +95,7 @@ stress_typescript() {
 		;;
 	esac
 	if [ -e vitest.config.ts ]; then
-		NO_COLOR=1 repeat 'Tests .*[0-9] passed' "${cluster[@]}" node_modules/.bin/vitest run "$file" ${title:+-t "$title"}
+		NO_COLOR=1 repeat 'Tests .*[0-9] passed' "${cluster[@]}" npx --no -- vitest run "$file" ${title:+-t "$title"}
 		return
 	fi
 	if [ -e build.mjs ]; then

@@ -133,7 +133,8 @@ job_reasons() { # the Go client finds the reasons of errors with nodes of 0.3.0
 
 job_stream-upgrade() { # streams from Python and TypeScript through a rolling upgrade from 0.4.0 (needs Node.js)
 	use_hawser
-	(cd sdk/typescript && npm ci --include=dev --no-audit --no-fund && npm run prepack)
+	bash scripts/install-npm-packages.sh
+	npm run prepack -w hawserdb
 	build_release 0c0f2053 # the last release without shared appends
 	PYTHONPATH=sdk/python/src:sdk/python/bench "$PYTHON" tests/upgrade/run.py "$temporary/hawser"
 }

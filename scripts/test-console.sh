@@ -12,7 +12,7 @@ trap 'jobs -p | xargs -r kill; rm -rf "$built"' EXIT
 "${GO:-go}" build -C ../.. -ldflags='-s -w' -o "$built/hawser" ./cmd/hawser &
 building=$!
 
-npm ci --no-audit --no-fund
+bash ../../scripts/install-npm-packages.sh
 npm run check
 node build.mjs "$built/files"
 if ! diff -rq built "$built/files"; then

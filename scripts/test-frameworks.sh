@@ -61,69 +61,49 @@ test_go() {
 	"${GO:-go}" -C eino test -count=1 -vet=off ./...
 }
 
-install() { # installs the packages that package-lock.json pins, once
-	local installed
-	installed="$cache/js-$(cksum <package-lock.json | cut -d' ' -f1)"
-	if [ ! -e "$installed/complete" ]; then
-		rm -rf "$installed"
-		mkdir -p "$installed"
-		npm ci --prefer-offline --no-audit --no-fund
-		rm -f node_modules/hawserdb
-		mv node_modules "$installed"
-		touch "$installed/complete"
-	fi
-	rm -rf node_modules
-	mkdir node_modules
-	ln -s "$installed"/node_modules/* "$installed/node_modules/.bin" node_modules
-	ln -s "$sdk/typescript" node_modules/hawserdb
-}
+install_locked() { bash "$sdk/../scripts/install-npm-packages.sh"; }
 
-newest() {
+install_newest() { # installs into the current package alone, until the next install_locked
 	local packages
-	rm -rf node_modules
+	rm -rf node_modules "$sdk/../node_modules/.installed"
 	mapfile -t packages < <(node -p 'Object.keys(require("./package.json").devDependencies).filter((name) => /^@?(ai|langchain|openai|anthropic-ai|google|workflow|mastra)\b/.test(name)).join("@latest\n") + "@latest"')
-	npm install --no-save --no-audit --no-fund "${packages[@]}"
-	npm ls || true
+	npm install --prefix . --no-save --no-audit --no-fund "${packages[@]}"
+	npm ls --prefix . || true
 }
 
-install_linked() { # PACKAGE: enters its folder, and installs its dependencies
+enter() { # PACKAGE: enters its folder, and installs its dependencies
 	cd "$1"
-	if [ -n "${NEWEST:-}" ]; then newest; else install; fi
+	if [ -n "${NEWEST:-}" ]; then install_newest; else install_locked; fi
 }
 
-install_plain() { # PACKAGE: the same, without the cache of installed packages
-	cd "$1"
-	if [ -n "${NEWEST:-}" ]; then newest; else npm ci --prefer-offline --no-audit --no-fund; fi
-}
-
-build_base() { # builds sdk/typescript with the tools of typescript-langgraph, which the other packages use too
-	PATH="$PWD/typescript-langgraph/node_modules/.bin:$PATH"
-	(install_linked typescript-langgraph; tsc -p ../typescript --typeRoots node_modules/@types)
+build_base() { # builds sdk/typescript, and puts the workspace's tools in PATH
+	install_locked
+	PATH="$sdk/../node_modules/.bin:$PATH"
+	tsc -p typescript
 }
 
 test_javascript() {
 	local package
 	use_python
 	build_base
-	(cd typescript-langgraph; check_and_test)
-	for package in typescript-sessions typescript-workflow ../tests/errors; do
-		(install_linked "$package"; check_and_test)
+	for package in typescript-langgraph typescript-sessions typescript-workflow ../tests/errors; do
+		(enter "$package"; check_and_test)
 	done
 	(cd ../tests/workflow-sdk && biome check --error-on-warnings)
 	(cd ../tests/langgraph-server/frontends && biome check --error-on-warnings)
-	(install_plain ../tests/langgraph-server/clients; check_and_test)
+	(enter ../tests/langgraph-server/clients; check_and_test)
 	test_page
 
 	# The AI SDK, Mastra and the runtime of the Workflow SDK need a newer Node.js than 20.
 	use_node "$cache" "$NEWEST_NODE"
 	for package in typescript-ai-sdk typescript-mastra; do
-		(install_plain "$package"; check_and_test)
+		(enter "$package"; check_and_test)
 	done
 }
 
 in_page() { # COMMAND...: runs it in sdk/python/page, whose committed bundle needs the pinned releases even with NEWEST
 	use_python
-	(cd python/page; npm ci --prefer-offline --no-audit --no-fund; "$@")
+	(cd python/page; install_locked; "$@")
 }
 
 check_page() {
@@ -140,8 +120,8 @@ test_page-long() { in_page npm run test:long; }
 
 in_workflow_suite() { # FOLDER COMMAND...: builds typescript-workflow, and runs the command in that folder of tests/workflow-sdk
 	build_base
-	(install_linked typescript-workflow; tsc)
-	(use_node "$cache" "$NEWEST_NODE"; install_plain "../tests/workflow-sdk/$1"; "${@:2}")
+	(enter typescript-workflow; tsc)
+	(use_node "$cache" "$NEWEST_NODE"; enter "../tests/workflow-sdk/$1"; "${@:2}")
 }
 
 with_plans() { # COMMAND...: runs a generated test with PLANS plans, or for MINUTES
@@ -155,7 +135,7 @@ test_workflows() { in_workflow_suite runtime with_plans npm run test:generated; 
 
 test_chats() {
 	build_base
-	(use_node "$cache" "$NEWEST_NODE"; install_plain typescript-ai-sdk; tsc; with_plans node dist/test/generated.test.js)
+	(use_node "$cache" "$NEWEST_NODE"; enter typescript-ai-sdk; tsc; with_plans node dist/test/generated.test.js)
 }
 
 check_and_test() { # the package in the current folder

@@ -14,10 +14,11 @@ source ../../scripts/lib/python.sh
 HAWSER_PYTHON=$(environment "$1" "${pythons[-1]}" requirements-dev.txt tests/frameworks/requirements.txt)/bin/python
 export HAWSER_PYTHON
 
-cd ../../tests/langgraph-server/frontends
-npm ci --prefer-offline --no-audit --no-fund
+cd ../..
+bash scripts/install-npm-packages.sh
 PATH="$PWD/node_modules/.bin:$PATH"
-tsc -p ../../../sdk/typescript --typeRoots node_modules/@types
+tsc -p sdk/typescript
+cd tests/langgraph-server/frontends
 
 if [ ! -e "$CHAT_UI/complete" ]; then
 	git init --quiet "$CHAT_UI"

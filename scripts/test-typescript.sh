@@ -29,7 +29,7 @@ fi
 deno="$1/node_modules/.bin/deno"
 bun="$1/node_modules/.bin/bun"
 
-npm ci --no-audit --no-fund
+bash ../../scripts/install-npm-packages.sh
 npm run check
 node dist/test/released.js
 # Every exported name has a comment.

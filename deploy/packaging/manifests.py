@@ -19,7 +19,7 @@ PLACES = {
     "sdk/python/pyproject.toml": [r'^version = "', r"hawserdb-server=="],
     "sdk/python/server/pyproject.toml": [r'^version = "'],
     "sdk/python/src/hawserdb/__init__.py": [r'^__version__ = "'],
-    "*/package*.json": [
+    "*package*.json": [
         r'"name": "(?:hawserdb|@hawserdb/[\w-]+|hawser-console)",\s+"version": "',
         r'"hawserdb": "\^',
     ],

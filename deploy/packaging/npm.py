@@ -27,6 +27,7 @@ from program import CHECKOUT, GO, committed, run, stage, staged_licenses, versio
 from wheels import SYSTEMS
 
 MANIFEST = "package/package.json"
+WORKSPACE_FILES = ("package.json", "package-lock.json")
 NODE_NAMES = {"windows": "win32", "amd64": "x64"}  # where Node.js and Go differ
 
 
@@ -81,37 +82,38 @@ def adapters() -> list[str]:
     )
 
 
-def pack_libraries(folder: Path, chosen: list[str]) -> list[Path]:
-    """Write the packages of hawserdb and of the chosen adapters, and return them in that order."""
+def run_npm(folder: Path, *arguments: str) -> None:
+    """Run npm in a folder, with its output on stderr."""
     npm = shutil.which("npm") or sys.exit(
         "building the npm packages requires Node.js 20 or newer, with npm"
     )
+    subprocess.run([npm, *arguments, "--loglevel=error"], cwd=folder, stdout=sys.stderr, check=True)
+
+
+def install_copy(workspace: Path, packages: list[str]) -> None:
+    """Copy the workspace with only these packages, and install their locked dependencies."""
+    for file in WORKSPACE_FILES:
+        shutil.copy(CHECKOUT / file, workspace)
+    ignore = shutil.ignore_patterns("node_modules", "dist")
+    for package in packages:
+        shutil.copytree(CHECKOUT / package, workspace / package, ignore=ignore)
+    flags = ["--include=dev", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund"]
+    for lock in sorted(workspace.rglob("package-lock.json")):
+        run_npm(lock.parent, "ci", *flags)
+
+
+def pack_libraries(folder: Path, chosen: list[str]) -> list[Path]:
+    """Write the packages of hawserdb and of the chosen adapters, and return them in that order."""
+    packages = ["sdk/typescript", *(f"sdk/typescript-{adapter}" for adapter in chosen)]
     packed = []
     # The build runs in a copy, so that no stale file in a dist folder reaches a package.
     with tempfile.TemporaryDirectory() as temporary:
-        for name in ["typescript", *(f"typescript-{adapter}" for adapter in chosen)]:
-            print(f"packing sdk/{name}", file=sys.stderr)
-            copy = Path(temporary, name)
-            shutil.copytree(
-                CHECKOUT / "sdk" / name,
-                copy,
-                ignore=shutil.ignore_patterns("node_modules", "dist"),
-            )
-            for command in (
-                [
-                    "ci",
-                    "--include=dev",
-                    "--prefer-offline",
-                    "--ignore-scripts",
-                    "--no-audit",
-                    "--no-fund",
-                ],
-                # Its script compiles the package.
-                ["pack", "--ignore-scripts=false", "--pack-destination", str(folder)],
-            ):
-                subprocess.run(
-                    [npm, *command, "--loglevel=error"], cwd=copy, stdout=sys.stderr, check=True
-                )
+        install_copy(Path(temporary), packages)
+        for package in packages:
+            print(f"packing {package}", file=sys.stderr)
+            copy = Path(temporary, package)
+            # Its script compiles the package.
+            run_npm(copy, "pack", "--ignore-scripts=false", "--pack-destination", str(folder))
             packed.append(tarball(folder, json.loads((copy / "package.json").read_bytes())["name"]))
     return packed
 

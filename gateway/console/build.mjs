@@ -5,7 +5,7 @@
 
 import { copyFile, mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { build } from "esbuild";
-import { licencesOf } from "./licences.mjs";
+import { installed, licencesOf } from "./licences.mjs";
 
 const tests = process.argv.includes("--tests");
 const folder = process.argv.at(-1);
@@ -45,7 +45,7 @@ if (tests) {
     ["inter", "inter-latin-wght-normal"],
     ["newsreader", "newsreader-latin-wght-normal"],
   ]) {
-    const source = `node_modules/@fontsource-variable/${font}`;
+    const source = `${installed}/@fontsource-variable/${font}`;
     await copyFile(`${source}/files/${file}.woff2`, `${folder}/${font}.woff2`);
     await copyFile(`${source}/LICENSE`, `${folder}/${font}-licence.txt`);
   }

@@ -4,6 +4,10 @@
 // Collects the licences of a bundle, for the console and for the LangGraph server's page.
 
 import { readdir, readFile } from "node:fs/promises";
+import { fileURLToPath } from "node:url";
+
+/** The folder of the workspace's installed packages. */
+export const installed = fileURLToPath(new URL("../../node_modules", import.meta.url));
 
 /** Returns the licences of the packages that have code in a bundle. `inlined` names packages within other packages' files. */
 export async function licencesOf(bundle, metafile, inlined = []) {
@@ -12,9 +16,9 @@ export async function licencesOf(bundle, metafile, inlined = []) {
   );
   const packages = files.flatMap((file) => /.*node_modules\/((@[^/]+\/)?[^/]+)/.exec(file)?.[1] ?? []);
   const texts = [...new Set([...packages, ...inlined])].sort().map(async (name) => {
-    const file = (await readdir(`node_modules/${name}`)).find((each) => /^licen[cs]e/i.test(each));
+    const file = (await readdir(`${installed}/${name}`)).find((each) => /^licen[cs]e/i.test(each));
     if (!file) throw new Error(`the bundle contains ${name}, which has no licence file`);
-    const text = await readFile(`node_modules/${name}/${file}`, "utf8");
+    const text = await readFile(`${installed}/${name}/${file}`, "utf8");
     return `===== ${name} =====\n\n${text.replaceAll("\r\n", "\n").trim()}\n`;
   });
   return [`${bundle} contains code of these packages.\n`, ...(await Promise.all(texts))].join("\n");

@@ -95,4 +95,4 @@ streams: ## measure a first chunk, STREAMS (500) streams for ROUNDS (2) of DURAT
 
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser
-	cd gateway/console && npm ci --no-audit --no-fund && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/large.run.js
+	cd gateway/console && bash ../../scripts/install-npm-packages.sh && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/large.run.js

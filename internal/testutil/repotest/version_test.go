@@ -70,7 +70,7 @@ func TestVersion_SameInNpmPackages(t *testing.T) {
 			check(file, locked)
 		}
 	}
-	for _, pattern := range []string{"gateway/console/package*.json", "sdk/*/package*.json", "tests/*/*/package*.json"} {
+	for _, pattern := range []string{"package-lock.json", "gateway/console/package*.json", "sdk/*/package*.json", "tests/*/*/package*.json"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%s matches no file: %v", pattern, err)

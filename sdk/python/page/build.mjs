@@ -33,8 +33,6 @@ if (process.argv.includes("--tests")) {
     ...common,
     entryPoints: { page: "src/main.ts" },
     target,
-    alias: { "markdown-it": "markdown-it" }, // the console's files use the copy in this folder
-    tsconfigRaw: {}, // the paths in tsconfig.json lead to declarations
     plugins: [withoutUnusedModules],
     minify: true,
     metafile: true,

@@ -26,7 +26,7 @@ it("has a guide whose programs have the right types, and run", async () => {
   writeFileSync(`${root}/dist/guide/guide.ts`, [start, ...blocks, end].join("\n"));
   const options = "--ignoreConfig --strict --target es2022 --module nodenext --types node --skipLibCheck".split(" ");
   const run = { cwd: root, stdio: "inherit" } as const;
-  execFileSync("node_modules/.bin/tsc", [...options, "dist/guide/guide.ts"], run);
+  execFileSync("tsc", [...options, "dist/guide/guide.ts"], run);
 
   const hawser = await startServer();
   onTestFinished(() => hawser.stop());

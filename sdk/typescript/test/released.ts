@@ -12,6 +12,7 @@ import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const recordings = fileURLToPath(new URL("../../../../internal/testutil/compat/testdata", import.meta.url));
+const compiler = fileURLToPath(new URL("bin/tsc", import.meta.resolve("typescript/package.json")));
 const separator = /^\/\/ file (.*)\n/m;
 
 /** Returns the paths of the declaration files below a folder. */
@@ -67,10 +68,6 @@ export function breaks(folder: string, recording: string): string {
   for (const entry of programs) writeFileSync(join(work, `uses-${entry}.ts`), programOf(join(work, "was"), entry));
   const options =
     "--ignoreConfig --noEmit --strict --target es2022 --lib esnext,dom --module nodenext --types node --skipLibCheck";
-  const compiler = [folder, ...["typescript", "typescript-langgraph"].map((other) => join(folder, "..", other))]
-    .map((installed) => join(installed, "node_modules/typescript/bin/tsc"))
-    .find(existsSync);
-  if (!compiler) throw new Error("TypeScript is not installed: run npm ci");
   const files = programs.map((entry) => `uses-${entry}.ts`);
   const ended = spawnSync(process.execPath, [compiler, ...options.split(" "), ...files], { cwd: work, encoding: "utf8" });
   const withSource = (at: string, file: string, line: string) =>

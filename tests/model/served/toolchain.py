@@ -47,7 +47,8 @@ def go_worker(subject: pathlib.Path = HERE) -> pathlib.Path:
 @functools.cache
 def typescript_package() -> pathlib.Path:
     """Return a folder with the compiled package."""
-    manifests = [TYPESCRIPT / "package.json", TYPESCRIPT / "package-lock.json"]
+    package = TYPESCRIPT.relative_to(ROOT)
+    manifests = [ROOT / "package.json", ROOT / "package-lock.json", TYPESCRIPT / "package.json"]
     files = [*manifests, TYPESCRIPT / "tsconfig.json", *sorted((TYPESCRIPT / "src").rglob("*.ts"))]
 
     def install(folder: pathlib.Path) -> None:
@@ -59,21 +60,21 @@ def typescript_package() -> pathlib.Path:
         (folder / "node_modules").symlink_to(
             _cached("npm", _content(manifests), install) / "node_modules"
         )
-        _run(folder, folder / "node_modules" / ".bin" / "tsc")
+        _run(folder / package, folder / "node_modules" / ".bin" / "tsc")
         (folder / "node_modules").unlink()
 
-    return _cached("typescript", _content(files), build)
+    return _cached("typescript", _content(files), build) / package
 
 
 def _content(files: Iterable[pathlib.Path]) -> bytes:
     return b"\0".join(
-        bytes(file.relative_to(TYPESCRIPT)) + b"\0" + source(file).read_bytes() for file in files
+        bytes(file.relative_to(ROOT)) + b"\0" + source(file).read_bytes() for file in files
     )
 
 
 def _copy(files: Iterable[pathlib.Path], folder: pathlib.Path) -> None:
     for file in files:
-        (copy := folder / file.relative_to(TYPESCRIPT)).parent.mkdir(exist_ok=True, parents=True)
+        (copy := folder / file.relative_to(ROOT)).parent.mkdir(exist_ok=True, parents=True)
         shutil.copyfile(source(file), copy)
 
 

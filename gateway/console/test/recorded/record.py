@@ -3,7 +3,7 @@
 
 """Runs real graphs with scripted models, and writes every version that they save to threads.json.gz.
 
-(cd sdk/typescript && npm ci && npm run build && cd ../typescript-langgraph && npm ci && npm run build)
+npm ci && npm run prepack -w hawserdb -w @hawserdb/langgraph
 pip install ./sdk/python deepagents
 HAWSER_BINARY=bin/hawser python gateway/console/test/recorded/record.py
 """

@@ -258,10 +258,13 @@ def test_an_outage_of_the_model_is_retried_and_keeps_the_payment(
 def test_the_first_start_of_the_example_compiles_its_reader(db, tmp_path, monkeypatch):
     for folder in ("python/examples/chat", "typescript"):
         ignore = shutil.ignore_patterns("node_modules", "dist", "*.hawser")
-        shutil.copytree(EXAMPLE.parents[2] / folder, tmp_path / folder, ignore=ignore)
+        shutil.copytree(EXAMPLE.parents[2] / folder, tmp_path / "sdk" / folder, ignore=ignore)
+    for file in EXAMPLE.parents[3].glob("*.json"):  # the npm workspace
+        shutil.copy(file, tmp_path)
     monkeypatch.delenv("BROWSER_JS", raising=False)
     monkeypatch.setenv("NODE_ENV", "production")  # by default, npm then omits the compiler
-    with python("app.py", "0", "--no-worker", folder=tmp_path / "python/examples/chat") as app:
+    example = tmp_path / "sdk/python/examples/chat"
+    with python("app.py", "0", "--no-worker", folder=example) as app:
         try:
             url = next(line for line in app.stdout if line.startswith("Open ")).split()[-1]
             with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
