@@ -27,7 +27,7 @@ from program import CHECKOUT, GO, committed, run, stage, staged_licenses, versio
 from wheels import SYSTEMS
 
 MANIFEST = "package/package.json"
-WORKSPACE_FILES = ("package.json", "package-lock.json")
+WORKSPACE_FILES = ("package.json", "package-lock.json", "tsconfig.base.json")
 NODE_NAMES = {"windows": "win32", "amd64": "x64"}  # where Node.js and Go differ
 
 

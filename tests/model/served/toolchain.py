@@ -49,7 +49,8 @@ def typescript_package() -> pathlib.Path:
     """Return a folder with the compiled package."""
     package = TYPESCRIPT.relative_to(ROOT)
     manifests = [ROOT / "package.json", ROOT / "package-lock.json", TYPESCRIPT / "package.json"]
-    files = [*manifests, TYPESCRIPT / "tsconfig.json", *sorted((TYPESCRIPT / "src").rglob("*.ts"))]
+    options = [ROOT / "tsconfig.base.json", TYPESCRIPT / "tsconfig.json"]
+    files = [*manifests, *options, *sorted((TYPESCRIPT / "src").rglob("*.ts"))]
 
     def install(folder: pathlib.Path) -> None:
         _copy(manifests, folder)
