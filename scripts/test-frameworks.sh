@@ -90,7 +90,7 @@ test_javascript() {
 		(enter "$package"; check_and_test)
 	done
 	(cd ../tests/workflow-sdk && biome check --error-on-warnings)
-	(cd ../tests/langgraph-server/frontends && biome check --error-on-warnings)
+	(cd ../tests/langgraph-server && biome check --error-on-warnings frontends starter)
 	(enter ../tests/langgraph-server/clients; check_and_test)
 	test_page
 

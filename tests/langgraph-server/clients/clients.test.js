@@ -6,16 +6,25 @@
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, test } from "node:test";
 import { LangGraphAgent } from "@ag-ui/langgraph";
+import { eventually, serve } from "@hawserdb/test-starter";
 import { Client } from "@langchain/langgraph-sdk";
 import { useStream } from "chat-ui-sdk/react";
 import { createElement, useState } from "react";
 import { create } from "react-test-renderer";
-import { eventually, startServer } from "./server.js";
 
-const { url: apiUrl, stop } = await startServer();
-after(stop);
+const folder = await mkdtemp(join(tmpdir(), "hawser-clients-"));
+const env = { HAWSER_URL: `file:${folder}` };
+const server = await serve({ project: new URL(".", import.meta.url), env, flags: ["--ttl", "30"] });
+const apiUrl = server.url;
+after(async () => {
+  await server.kill("SIGTERM");
+  await rm(folder, { recursive: true });
+});
 
 const client = new Client({ apiUrl, apiKey: null });
 const input = (content) => ({ messages: [{ type: "human", content }] });

@@ -6,9 +6,10 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { after, beforeEach, test } from "node:test";
+import { eventually } from "@hawserdb/test-starter";
 import { Client, type Message } from "@langchain/langgraph-sdk";
 import { chromium } from "playwright-core";
-import { apiUrl, eventually, killWorker, listen, reset, stop, timeout, world } from "./deployment.js";
+import { apiUrl, killWorker, listen, reset, stop, timeout, world } from "./deployment.js";
 import { approval, input, textOf } from "./messages.js";
 import { pages } from "./pages.js";
 

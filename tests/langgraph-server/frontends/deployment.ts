@@ -4,25 +4,13 @@
 // Runs a node, two server processes behind a load balancer, and the services that graph.py calls.
 
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import http from "node:http";
 import net from "node:net";
-import { createInterface } from "node:readline";
-import { setTimeout } from "node:timers/promises";
-import { isDeepStrictEqual } from "node:util";
+import { eventually, type Server, serve } from "@hawserdb/test-starter";
 import { startServer } from "hawserdb/testing";
 
 export const timeout = 60_000;
-
-/** Waits until `read` returns the expected value. */
-export async function eventually<T>(read: () => T | Promise<T>, expected: T, limit = timeout): Promise<void> {
-  const deadline = Date.now() + limit;
-  for (let actual = await read(); !isDeepStrictEqual(actual, expected); actual = await read()) {
-    if (Date.now() > deadline) assert.deepEqual(actual, expected);
-    await setTimeout(100);
-  }
-}
 
 /** Listens on a free port, and returns the URL. */
 export async function listen(server: net.Server): Promise<string> {
@@ -52,52 +40,43 @@ class World {
 
 export const world = new World();
 const node = await startServer();
-const env = { ...process.env, HAWSER_URL: node.url, WORLD_URL: await listen(world.server) };
-const ports = new Map<ChildProcess, number>(); // the port is 0 while the process starts
+const env = { HAWSER_URL: node.url, WORLD_URL: await listen(world.server) };
+const servers = new Set<Server>();
 const connections = new Set<net.Socket>();
 let turn = 0;
 
 const balancer = net.createServer((socket) => {
-  const ready = [...ports.values()].filter(Boolean);
-  const port = ready[turn++ % ready.length];
-  if (!port) return void socket.destroy();
+  const server = [...servers][turn++ % servers.size];
+  if (!server) return void socket.destroy();
   connections.add(socket);
-  const upstream = net.connect(port, "127.0.0.1");
+  const upstream = net.connect(Number(new URL(server.url).port), "127.0.0.1");
   socket.pipe(upstream).pipe(socket);
   for (const each of [socket, upstream]) each.on("error", () => socket.destroy());
   socket.on("close", () => (connections.delete(socket) ? upstream.destroy() : upstream.unref()));
 });
 export const apiUrl = await listen(balancer);
 
-function startProcess(): void {
-  const command = ["-m", "hawserdb.langgraph", "serve", "--port", "0"];
-  const child = spawn(process.env.HAWSER_PYTHON ?? "python3", command, { env, stdio: ["ignore", "ignore", "pipe"] });
-  ports.set(child, 0);
-  createInterface(child.stderr).on("line", (line) => {
-    const port = /running on \S+:(\d+)/.exec(line)?.[1];
-    if (port) ports.set(child, Number(port));
-    else if (!line.startsWith("INFO")) console.error(line);
-  });
+async function startProcess(): Promise<void> {
+  servers.add(await serve({ project: new URL("..", import.meta.url), env }));
 }
 
-async function kill(child: ChildProcess): Promise<void> {
-  ports.delete(child);
-  if (child.kill("SIGKILL")) await once(child, "exit");
+async function kill(server: Server): Promise<void> {
+  servers.delete(server);
+  await server.kill();
 }
 
 /** Clears the world, and waits until two processes listen. */
 export async function reset(): Promise<void> {
   world.release();
   world.calls.clear();
-  while (ports.size < 2) startProcess();
-  await eventually(() => [...ports.values()].every(Boolean), true, 5 * timeout);
+  await Promise.all(Array.from({ length: 2 - servers.size }, startProcess));
 }
 
 /** Kills the process of the held call, and waits until the other process repeats that call. */
 export async function killWorker(): Promise<void> {
   await eventually(() => world.waiting.size, 1);
   const [pid] = world.waiting.values();
-  await kill([...ports.keys()].find((child) => child.pid === pid) ?? assert.fail(`process ${pid} is unknown`));
+  await kill([...servers].find((server) => server.pid === pid) ?? assert.fail(`process ${pid} is unknown`));
   // Act as if the killed process had also served all streams: the clients lose them, and no server notices a disconnect.
   for (const socket of connections) socket.destroy();
   connections.clear();
@@ -105,7 +84,7 @@ export async function killWorker(): Promise<void> {
 }
 
 export async function stop(): Promise<void> {
-  await Promise.all([...ports.keys()].map(kill));
+  await Promise.all([...servers].map(kill));
   for (const socket of connections) socket.destroy();
   balancer.close();
   world.server.close().closeAllConnections();

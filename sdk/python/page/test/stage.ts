@@ -4,21 +4,16 @@
 // Runs a node, the LangGraph server for test/project, and Chromium.
 
 import assert from "node:assert/strict";
-import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { createInterface } from "node:readline";
-import { setTimeout } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { isDeepStrictEqual, promisify } from "node:util";
+import { promisify } from "node:util";
+import { eventually, python, type Server, serve } from "@hawserdb/test-starter";
 import type { Browser, BrowserContextOptions, Locator, Page } from "playwright-core";
 import { openBrowser, openConsole, type Watched } from "../../../../gateway/console/test/browser";
 import { startServer } from "../../../typescript/src/testing";
 
 const timeout = 180_000;
-const python = process.env.HAWSER_PYTHON ?? "python3";
-const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta.url));
 
 /** The processes that the tests of one file share. */
 export class Stage {
@@ -27,7 +22,7 @@ export class Stage {
   #gates = mkdtempSync(`${tmpdir()}/trypage-`);
   #browser?: Browser;
   #node?: Awaited<ReturnType<typeof startServer>>;
-  #server?: ChildProcess;
+  #server?: Server;
   #pages: Watched[] = [];
 
   /** Starts the server with flags. A later start uses the same port. */
@@ -35,22 +30,9 @@ export class Stage {
     this.#browser ??= await openBrowser();
     this.#node ??= await startServer();
     const port = this.link ? new URL(this.link).port : "0";
-    const command = ["-m", "hawserdb.langgraph", "serve", "--port", port, ...flags];
-    const env = { ...process.env, PYTHONPATH: pathOf("../../src"), HAWSER_URL: this.#node.url, GATES: this.#gates };
-    const server = spawn(python, command, {
-      env,
-      cwd: pathOf("../test/project"),
-      stdio: ["ignore", "ignore", "pipe"],
-    });
-    this.#server = server;
-    const log: string[] = [];
-    this.link = await new Promise((resolve, reject) => {
-      server.on("error", reject).on("close", () => reject(new Error(`the server has exited:\n${log.join("\n")}`)));
-      createInterface(server.stderr).on("line", (line) => {
-        log.push(line);
-        if (line.startsWith("Try:")) resolve(line.slice("Try:".length).trim());
-      });
-    });
+    const env = { HAWSER_URL: this.#node.url, GATES: this.#gates };
+    this.#server = await serve({ project: new URL("../test/project", import.meta.url), env, port, flags, isQuiet: true });
+    this.link = this.#server.page;
   }
 
   /** Opens the node's console at the thread that a page shows. */
@@ -68,7 +50,7 @@ export class Stage {
 
   /** Ends the server as `kill -9` does. */
   async kill(): Promise<void> {
-    if (this.#server?.kill("SIGKILL")) await once(this.#server, "exit");
+    await this.#server?.kill();
   }
 
   openGate(name: string): void {
@@ -124,11 +106,11 @@ function readPage(): Shown {
 
 /** Waits until the page shows the expected parts at the same time. */
 export async function shows(page: Page, expected: Partial<Shown>): Promise<void> {
-  for (const deadline = Date.now() + timeout; ; await setTimeout(100)) {
-    const actual = await page.evaluate(readPage);
-    if (isDeepStrictEqual(actual, { ...actual, ...expected })) return;
-    if (Date.now() > deadline) assert.deepEqual(actual, { ...actual, ...expected });
-  }
+  const readParts = async () => {
+    const parts = Object.entries(await page.evaluate(readPage));
+    return Object.fromEntries(parts.filter(([name]) => name in expected));
+  };
+  await eventually(readParts, expected);
 }
 
 /** Sends a message. */
