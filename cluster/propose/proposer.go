@@ -112,7 +112,7 @@ func New(cfg Config) *Proposer {
 // [hawser.CodeTooLarge], [hawser.CodeDeadline] and [hawser.CodeCanceled].
 func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	traits := fsm.TraitsOf(c)
-	if err := p.admit(ctx, c, traits.Bytes, traits.Grows); err != nil {
+	if err := p.admit(ctx, &traits); err != nil {
 		return fsm.Result{}, err
 	}
 	if traits.Bulk {
@@ -180,7 +180,7 @@ func (p *Proposer) delayOf(ctx context.Context, c fsm.Command) time.Duration {
 
 // admit returns an error if the Proposer must reject a command. It performs only the checks that do
 // not need the encoded command.
-func (p *Proposer) admit(ctx context.Context, c fsm.Command, size int, grows bool) error {
+func (p *Proposer) admit(ctx context.Context, traits *table.Traits) error {
 	if err := ctx.Err(); err != nil {
 		return withdrawnError(err)
 	}
@@ -192,13 +192,23 @@ func (p *Proposer) admit(ctx context.Context, c fsm.Command, size int, grows boo
 			return err
 		}
 	}
-	save, isSave := c.(*history.Save)
-	switch {
-	case size > maxCommandBytes:
-		return tooLarge(size)
-	case p.cfg.StorageFull == nil || !p.cfg.StorageFull():
+	if traits.Bytes > maxCommandBytes {
+		return tooLarge(traits.Bytes)
+	}
+	if traits.Grows || traits.Shrinks || p.reserve.isUsed() {
+		return p.checkSpace(traits)
+	}
+	return nil
+}
+
+// checkSpace returns an error if the disks are too full for a command. If they have free space, it
+// refills the reserve.
+func (p *Proposer) checkSpace(traits *table.Traits) error {
+	if p.cfg.StorageFull == nil || !p.cfg.StorageFull() {
 		p.reserve.refill()
-	case grows, isSave && save.Shrinks && !p.reserve.take(size):
+		return nil
+	}
+	if traits.Grows || traits.Shrinks && !p.reserve.take(traits.Bytes) {
 		return hawser.Errorf(hawser.CodeStorageFull, op, "", "too few nodes have free disk space; delete data or add disk space")
 	}
 	return nil

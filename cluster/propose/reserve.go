@@ -21,9 +21,12 @@ func (r *reserve) take(size int) bool {
 	return r.used.Add(int64(size)+removalOverhead) <= reserveBytes
 }
 
-// refill restores the whole reserve. It writes nothing in the usual case, because every command calls it.
+// isUsed reports whether take was called since the last refill.
+func (r *reserve) isUsed() bool { return r.used.Load() != 0 }
+
+// refill restores the whole reserve. It writes nothing in the usual case, because every save calls it.
 func (r *reserve) refill() {
-	if r.used.Load() != 0 {
+	if r.isUsed() {
 		r.used.Store(0)
 	}
 }

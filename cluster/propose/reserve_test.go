@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
@@ -21,7 +22,9 @@ func TestProposer_BoundsRemovals(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.StorageFull = isFull.Load })
 		defer r.Close()
 		r.lead(1)
-		remove := func() error { return r.admit(t.Context(), &history.Save{Shrinks: true}, size, false) }
+		removal, deletion := fsm.TraitsOf(&history.Save{Shrinks: true}), fsm.TraitsOf(&history.Delete{})
+		removal.Bytes = size
+		remove := func() error { return r.admit(t.Context(), &removal) }
 		for _, full := range []bool{true, false, true} {
 			isFull.Store(full)
 			for range reserveBytes / (size + removalOverhead) {
@@ -32,9 +35,13 @@ func TestProposer_BoundsRemovals(t *testing.T) {
 			if err := remove(); errors.Is(err, hawser.ErrStorageFull) != full {
 				t.Fatalf("full: %t, but a removal beyond the reserve returns %v", full, err)
 			}
-			if err := r.admit(t.Context(), &history.Delete{}, 0, false); err != nil {
+			if err := r.admit(t.Context(), &deletion); err != nil {
 				t.Fatal(err)
 			}
+		}
+		isFull.Store(false)
+		if err := r.admit(t.Context(), &deletion); err != nil || r.reserve.isUsed() {
+			t.Fatalf("a delete with free space does not refill the reserve; its error is %v", err)
 		}
 	})
 }

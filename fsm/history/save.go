@@ -143,7 +143,10 @@ func (s *Save) creates() bool {
 
 // Traits implements fsm.Treated.
 func (s *Save) Traits() table.Traits {
-	t := table.Traits{Bytes: len(s.Content.Data), Grows: !s.Shrinks, Write: "save", Instance: s.Instance, New: table.NewName{Op: "save", ID: s.Agent}}
+	t := table.Traits{
+		Bytes: len(s.Content.Data), Grows: !s.Shrinks, Shrinks: s.Shrinks,
+		Write: "save", Instance: s.Instance, New: table.NewName{Op: "save", ID: s.Agent},
+	}
 	for _, e := range s.Emit {
 		if t.Bytes += len(e.Payload); e.Create {
 			t.Parts = append(t.Parts, table.Traits{New: table.NewName{Op: "emit", ID: e.Agent}})

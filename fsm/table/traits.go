@@ -13,6 +13,9 @@ type Traits struct {
 	// rejected while the disks are full.
 	Bytes int
 	Grows bool
+	// Shrinks marks a command that adds a version in order to remove data. While the disks are full,
+	// such commands share a bounded reserve.
+	Shrinks bool
 	// Bulk marks part of a large transfer, which has lower priority than other commands.
 	Bulk bool
 	// DuringImport lets the command be applied while an archive is being restored.
