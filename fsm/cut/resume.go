@@ -62,8 +62,8 @@ func (p *cutPlan) checkInboxes(name hawser.AgentID) error {
 	return nil
 }
 
-// restoreInboxes applies the planned changes of inboxes. If the command has no room for more events,
-// readers find the returned messages at their next poll.
+// restoreInboxes applies the planned changes of inboxes. If their events could exceed
+// maxCommandEvents, it emits none, and readers find the returned messages at their next poll.
 func (c Cuts) restoreInboxes(p *cutPlan) {
 	mayEmit := 1+3*p.size()+p.abortEvents <= maxCommandEvents
 	for _, s := range p.steps {
