@@ -156,8 +156,8 @@ func AccessExplainCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "explain", Usage: "check whether an action is allowed, and by which rule", ArgsUsage: "ACTION [AGENT]",
 		Description: `ACTION is a call to a node, such as save, restore, rollback-to or export.
-docs/access.md lists all calls with the role that each needs. The exit code is 1 if the
-call is not allowed.
+docs/reference/roles.md lists all calls with the role that each needs. The exit code is 1
+if the call is not allowed.
 
 Examples:
    hawser access explain --as ci-runner save crew/a
