@@ -70,7 +70,11 @@ func HandoverCommand(env *cmdutil.Env) *cli.Command {
 			if err := agent.Handover(ctx, to, c.String(cmdutil.FlagReason)); err != nil {
 				return err
 			}
-			return env.Printf("handing over %s to %s\n", cmdutil.Escape(agent.ID().String()), cmdutil.Escape(to))
+			return env.Result(c, struct {
+				Namespace string `json:"namespace"`
+				Agent     string `json:"agent"`
+				To        string `json:"to"`
+			}{agent.ID().Namespace, agent.ID().Name, to}, "handing over %s to %s\n", cmdutil.Escape(agent.ID().String()), cmdutil.Escape(to))
 		}),
 	}
 }
@@ -87,7 +91,11 @@ func UnclaimCommand(env *cmdutil.Env) *cli.Command {
 			if err := agent.Unclaim(ctx, c.String(cmdutil.FlagReason)); err != nil {
 				return err
 			}
-			return env.Printf("%s accepts writes without a claim\n", cmdutil.Escape(agent.ID().String()))
+			return env.Result(c, struct {
+				Namespace string `json:"namespace"`
+				Agent     string `json:"agent"`
+				Unclaimed bool   `json:"unclaimed"`
+			}{agent.ID().Namespace, agent.ID().Name, true}, "%s accepts writes without a claim\n", cmdutil.Escape(agent.ID().String()))
 		}),
 	}
 }

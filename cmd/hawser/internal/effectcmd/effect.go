@@ -229,7 +229,11 @@ Examples:
 			if err != nil {
 				return err
 			}
-			return env.Printf("%d effects of %s are forgotten\n", n, cmdutil.Escape(agent.ID().String()))
+			return env.Result(c, struct {
+				Namespace string `json:"namespace"`
+				Agent     string `json:"agent"`
+				Forgotten uint64 `json:"forgotten"`
+			}{agent.ID().Namespace, agent.ID().Name, n}, "%d effects of %s are forgotten\n", n, cmdutil.Escape(agent.ID().String()))
 		}),
 	}
 }

@@ -243,7 +243,11 @@ func cutDeleteCommand(env *cmdutil.Env) *cli.Command {
 			if err := conn.DeleteCut(ctx, c.Args().First()); err != nil {
 				return err
 			}
-			return env.Printf("%s is deleted\n", cmdutil.Escape(c.Args().First()))
+			return env.Result(c, struct {
+				Namespace string `json:"namespace"`
+				Cut       string `json:"cut"`
+				Deleted   bool   `json:"deleted"`
+			}{conn.Namespace(), c.Args().First(), true}, "%s is deleted\n", cmdutil.Escape(c.Args().First()))
 		}),
 	}
 }

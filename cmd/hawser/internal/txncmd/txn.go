@@ -189,7 +189,11 @@ func forgetCommand(env *cmdutil.Env) *cli.Command {
 			if err := conn.ForgetTxn(ctx, c.Args().First()); err != nil {
 				return err
 			}
-			return env.Printf("%s is forgotten\n", cmdutil.Escape(c.Args().First()))
+			return env.Result(c, struct {
+				Namespace string `json:"namespace"`
+				Txn       string `json:"txn"`
+				Forgotten bool   `json:"forgotten"`
+			}{conn.Namespace(), c.Args().First(), true}, "%s is forgotten\n", cmdutil.Escape(c.Args().First()))
 		}),
 	}
 }
