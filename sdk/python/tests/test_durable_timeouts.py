@@ -3,9 +3,13 @@
 
 """A replay that stops waiting for a branch does not act without that branch's records."""
 
+import threading
+
 import pytest
 from test_durable_divergence import LEFT, NEXT, PAY, _first_execution, deploy, world
 from test_durable_rules import calls, program
+
+from hawserdb.durable._asyncio import timed_waits
 
 __all__ = ["_first_execution", "program"]
 
@@ -120,14 +124,97 @@ def test_the_timeout_of_a_queue_passes_no_refusal(program, box, wait, call):
     assert (program.answer("continue"), calls) == (None, ["pay"])
 
 
-def test_a_workflow_may_poll_for_an_answer(program):
+@pytest.fixture
+def postponed(program):
+    """Set world["postponed"] when a timeout is postponed, and let no such timeout expire."""
+    world["postponed"] = threading.Event()
+    is_early = timed_waits.TimedWait.is_early
+
+    def observe(wait):
+        if found := is_early(wait):
+            world["postponed"].set()
+        return found
+
+    program.monkeypatch.setattr(timed_waits.TimedWait, "is_early", observe)
+    program.monkeypatch.setattr("hawserdb.durable._driver.replay.GRACE", 120)
+    return (*GUARD, "gate = world['postponed']")
+
+
+def test_a_workflow_may_poll_for_an_answer(program, postponed):
     lines = (
         "task = asyncio.create_task(asyncio.to_thread(guard))",
-        "while not (await asyncio.wait([task], timeout=120 if gate.is_set() else limit))[0]:",
-        "    gate.set()",
+        "while not (await asyncio.wait([task], timeout=limit))[0]: pass",
     )
-    deploy(program, *GUARD, *lines, "await task", PAY)
+    deploy(program, *postponed, *lines, "await task", PAY)
     assert (program.answer("yes"), calls) == (None, ["pay"])
+
+
+# In a replay, each of these waits gets the answer of a plain thread, or else times out.
+ON_THREAD = (
+    "box, ended, idle = queue.Queue(), threading.Event(), queue.Queue()",
+    "def review():",
+    "    try: box.put(guard())",
+    "    except BaseException: box.put('stopped')",
+    "    ended.set()",
+    "def get(source):",
+    "    try: return source.get(timeout=limit)",
+    "    except queue.Empty: return 'yes'",
+    "thread = threading.Thread(target=review)",
+    "thread.start(), idle.put('idle')",
+)
+THREAD_WAITS = [
+    "box.get() if ended.wait(limit) else 'yes'",
+    "'yes' if thread.join(limit) or box.empty() else box.get()",
+    "[get(each) for each in (box, idle)][0]",
+]
+DECIDE = "gate.set(), thread.join()", f"return {PAY} if answer == 'yes' else answer"
+
+
+@pytest.mark.parametrize("wait", THREAD_WAITS)
+def test_the_timeout_of_a_thread_passes_no_refusal(program, wait):
+    deploy(program, *GUARD, *ON_THREAD, f"answer = {wait}", *DECIDE)
+    assert (LEFT in program.answer("no"), calls) == (True, [])
+
+
+@pytest.mark.parametrize("wait", THREAD_WAITS)
+def test_a_timeout_waits_for_a_late_answer(program, postponed, wait):
+    program.monkeypatch.setattr(timed_waits, "HANDOVER", 120)
+    deploy(program, *postponed, *ON_THREAD, f"answer = {wait}", *DECIDE)
+    assert (program.answer("no"), calls) == ("no", [])
+
+
+@pytest.mark.parametrize("call", CALLS)
+def test_an_asyncio_timeout_waits_for_a_late_answer(program, postponed, call):
+    program.monkeypatch.setattr(timed_waits, "HANDOVER", 120)
+    decide = "async def decide(): return await asyncio.wait_for(asyncio.to_thread(guard), limit)"
+    deploy(program, *postponed, decide, f"return await {call}")
+    assert program.answer("no") == "no"
+
+
+@pytest.mark.parametrize("operation", ["fetch('a')", "run.sync.ask('First?')"])
+def test_a_timeout_does_not_wait_for_an_answer_that_came_later(program, operation):
+    lines = (
+        "gate = threading.Event()",
+        "task = asyncio.to_thread(lambda: gate.wait() and run.sync.ask('Allow?'))",
+        "task = asyncio.create_task(task)",
+        f"try: threading.Event().wait(0.01), {operation}",
+        "finally: gate.set()",
+    )
+    question = deploy(program, *lines, "await task", f"return {PAY}")
+    if "First?" in question:
+        program.answer("yes", question="First?")
+    assert program.answer("yes") == "pay"
+
+
+def test_the_timeout_of_a_step_passes_no_refusal(program):
+    lines = (
+        "async def review(): await run.ask('Allow?'); await asyncio.Event().wait()",
+        "try: await run.step('a', review, timeout=120 if first else 0.1, retries=0)",
+        f"except TimeoutError: {PAY}",
+    )
+    deploy(program, *lines)
+    assert (LEFT in program.answer("no"), LEFT in program.go(), calls) == (True, True, [])
+    assert (program.answer("continue"), calls) == (None, ["pay"])
 
 
 def cancel_review(*review):

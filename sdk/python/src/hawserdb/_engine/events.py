@@ -177,6 +177,7 @@ class Ended(Reply):
 
     # Contains "result", "error" or "unkept". The engine copies all its fields into the record.
     outcome: StepRecord
+    is_cut_off: bool = False  # the attempt has failed after a timeout discarded some of its work
 
 
 @dataclass(slots=True)

@@ -144,13 +144,36 @@ class Expected:
         if name in self._steps and not _has_lost_answer(self._scope.journal.step(name) or {}):
             del self._steps[name]
 
-    def undelivered(self, waiter: Branch) -> list[str]:
-        """Return the answers, and the steps with answers, that may still be passed to a branch."""
-        return [
-            name
+    def undelivered(self, waiter: Branch) -> dict[str, int]:
+        """Return the lead of each answer, or step with one, that may still be passed to a branch.
+
+        A branch that has yet to reach a record of its own has not waited here for a later one.
+        """
+        pending = {
+            name: missed.location.get("lead", 0)
             for name, missed in self._decisions.items()
             if self._is_undelivered(name, missed, waiter)
-        ]
+        }
+        if not pending:
+            return {}
+        own = (
+            self._ranks[name]
+            for name, missed in (self._answers | self._steps).items()
+            if label_of(missed.location) != UNNUMBERED and missed.keeper(waiter) == waiter.name
+        )
+        limit = min(own, default=(len(self._records), 0))
+        return {name: lead for name, lead in pending.items() if self._ranks[name] < limit}
+
+    @functools.cached_property
+    def _ranks(self) -> dict[str, tuple[int, int]]:
+        """The recorded order of the records and the questions together."""
+        ranks = {key: (position, 0) for key, position in self._positions.items()}
+        position = -1
+        for number, (name, entry) in enumerate(self._scope.recorded_entries().items(), 1):
+            if key := self._keys_by_digest.get(entry.get("follows") or entry.get("anchor", "")):
+                position = max(position, self._positions[key])
+            ranks[name] = position, number
+        return ranks
 
     def _is_undelivered(self, name: str, missed: Missed, waiter: Branch) -> bool:
         shared = self._scope.shared
@@ -158,7 +181,7 @@ class Expected:
             return False  # no other running branch holds the answer
         if name in self._answers or name in self._steps:
             return True
-        if missed.contains_answer and _undelivered_inside(shared, name):
+        if missed.contains_answer and undelivered_inside(shared, name):
             return True
         asker = shared.unused.get(self._scope.outer, {}).get(missed.name)
         return asker is not None and asker.name in waiter.running and waiter.name in asker.lineage
@@ -178,7 +201,7 @@ class Expected:
         """Expect a step again if its cancellation discards a person's answer."""
         if step.key not in self._decisions or was_cancelled(step.record):
             return
-        if texts := _undelivered_inside(self._scope.shared, step.key):
+        if texts := undelivered_inside(self._scope.shared, step.key):
             add_fields(self._scope.journal, step.key, {"skipped": texts})
             self._steps[step.key] = self._decisions[step.key]
 
@@ -344,7 +367,7 @@ def unreached_inside(shared: Shared, key: str) -> list[str]:
     return texts
 
 
-def _undelivered_inside(shared: Shared, key: str) -> list[str]:
+def undelivered_inside(shared: Shared, key: str) -> list[str]:
     """Return the answers on which an unfinished step, or a step inside it, has yet to act."""
     texts = unreached_inside(shared, key)
     for outer, unused in shared.unused.items():

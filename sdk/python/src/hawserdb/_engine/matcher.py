@@ -190,12 +190,12 @@ class Matcher(Scope):
         """Return the fields that record the code and the futures that have led to a location."""
         return self.shared.revision.stamp(location, modules) | self.completions.stamp(location)
 
-    def undelivered(self, waiter: Branch) -> list[str]:
+    def undelivered(self, waiter: Branch) -> dict[str, int]:
         for step in itertools.chain(self.held, self.attempting):
             branch = step.op.branch
             expects_timeout = was_cancelled(step.record) and waiter.name in branch.lineage
             if expects_timeout or branch.name == waiter.name:
-                return []  # the timeout cancels this step; see on_recorded_cancel
+                return {}  # the timeout cancels this step; see on_recorded_cancel
         return self._expected.undelivered(waiter)
 
     def on_recorded_cancel(self, step: StepState) -> None:

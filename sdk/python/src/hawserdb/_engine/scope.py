@@ -204,9 +204,9 @@ class Scope(abc.ABC):
         """Record that the workflow has reached a question."""
         self.reach(name_of_question(asked.question), self.lead(), is_handler=asked.is_handler)
 
-    def undelivered(self, waiter: Branch) -> list[str]:
-        """Return the names of the answers that a branch would miss if its wait timed out now."""
-        return []
+    def undelivered(self, waiter: Branch) -> dict[str, int]:
+        """Return the field "lead" of each answer that a branch would miss by a timeout, by name."""
+        return {}
 
     def on_return(self, returned: Returned) -> Ask | None:
         """Return a question that a person must answer before the run may succeed, if any."""

@@ -35,7 +35,7 @@ from .events import (
     Seen,
     Time,
 )
-from .expected import divergence_question, missed_answers, unreached_inside
+from .expected import divergence_question, missed_answers, undelivered_inside, unreached_inside
 from .journal import JournalView, drop_fields, in_doubt, recorded_with
 from .operation import Kind
 from .records import (
@@ -221,7 +221,10 @@ def _attempt(step: StepState) -> Flow[None]:
         reply: Reply | None = None if step.is_cancelled else (yield commands.Call(attempt, began))
         scope.attempting.remove(step)
         if isinstance(reply, Ended):
-            yield _save(step, ended(step, reply.outcome, began), attempt)
+            record = ended(step, reply.outcome, began)
+            if reply.is_cut_off and (lost := undelivered_inside(scope.shared, step.key)):
+                record["skipped"] = lost
+            yield _save(step, record, attempt)
             return
         if not isinstance(reply, AttemptFailed):  # a cancellation has stopped the call
             yield _save(step, {**step.base, "failures": failures})

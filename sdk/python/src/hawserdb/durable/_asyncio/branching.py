@@ -27,7 +27,7 @@ from .._concurrency.tasks import branch_of_caller
 from .._driver.branch_labels import BranchLabels, task_or_thread
 from .._driver.execution import Attempt, Execution, inside, setting
 from .._driver.inputs import arguments_of, arguments_of_call
-from . import timeouts
+from . import timed_waits, timeouts
 from .completions import SortedTasks, Sorter
 
 
@@ -104,6 +104,17 @@ def _wrap_standard_library() -> None:
     future.result = timeouts.wrap_getter(future.result, _caller)
     future.exception = timeouts.wrap_getter(future.exception, _caller)
     _wrap_queue()
+    _wrap_timed_waits()
+
+
+def _wrap_timed_waits() -> None:
+    event: Any = threading.Event
+    thread: Any = threading.Thread
+    fifo: Any = queue.Queue
+    wrap = functools.partial(timed_waits.wrap_blocking, owner=scope_of_caller)
+    event.wait = wrap(event.wait, lambda _, is_set: is_set)
+    thread.join = wrap(thread.join, lambda joined, _: not joined.is_alive())
+    fifo.get = timed_waits.wrap_get(fifo.get, scope_of_caller)
 
 
 def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None:
@@ -122,16 +133,15 @@ def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None
 
 def _caller() -> tuple[BranchLabels, str] | None:
     """Return the labels of the current scope and the caller's own label, or None outside of one."""
-    scope = _scope_in(context_of_run())
+    scope = scope_of_caller()
     if not scope:
         return None
     return scope.labels, scope.labels.of_caller(is_side=branch_of_caller() != scope.branch)
 
 
-def begin_timed_wait() -> Callable[[], bool]:
-    """Note that the caller begins a wait with a timeout, and return its ``TimedWait.expire``."""
-    scope = _scope_in(context_of_run())
-    return timeouts.TimedWait(scope).expire if scope else lambda: False
+def scope_of_caller() -> Attempt | Execution | None:
+    """Return the step attempt or the execution in which the caller runs, if that has not ended."""
+    return _scope_in(context_of_run())
 
 
 def _parent_in(context: contextvars.Context | None) -> _Parent | None:
@@ -206,7 +216,7 @@ def _asyncio_function_in(frame: types.FrameType | None) -> str:
 
 @functools.wraps(_original_as_completed)
 def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
-    scope = _scope_in(context_of_run())
+    scope = scope_of_caller()
     is_valid = isinstance(fs, Iterable) and not asyncio.isfuture(fs)
     if not (scope and is_valid and asyncio._get_running_loop()):
         return _original_as_completed(fs, *args, **kwargs)
@@ -270,7 +280,7 @@ def _without_position(labels: BranchLabels) -> Iterator[None]:
 
 @functools.wraps(_original_futures_as_completed)
 def _futures_as_completed(fs: Any, timeout: float | None = None) -> Any:
-    scope = _scope_in(context_of_run())
+    scope = scope_of_caller()
     if not scope:
         return _original_futures_as_completed(fs, timeout)
     return _sorted_futures(fs, timeout, scope)
@@ -302,21 +312,15 @@ def _wrap_queue() -> None:
     """Wrap ``Queue.get``, so that a pool's thread gets a new temporary label with each item.
 
     The thread's own label cannot identify the steps that it calls for an item, because a replay may
-    hand the item to another thread. The wrapper also notices a timeout.
+    hand the item to another thread.
     """
     get: Callable[..., Any] = queue.Queue.get
 
     @functools.wraps(get)
     def get_in_run(self: Any, block: bool = True, timeout: float | None = None) -> Any:
-        expire = begin_timed_wait() if block and timeout else None
-        try:
-            item = get(self, block, timeout)
-        except queue.Empty:
-            if expire:
-                expire()
-            raise
+        item = get(self, block, timeout)
         # urllib3 pools its connections in a LifoQueue, and a connection is no item of work.
-        scope = None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())
+        scope = None if isinstance(self, queue.LifoQueue) else scope_of_caller()
         if scope:
             thread = threading.current_thread()
             if thread in scope.labels.by_caller:

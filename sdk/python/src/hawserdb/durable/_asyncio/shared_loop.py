@@ -23,8 +23,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from .._concurrency.timers import RECHECK
 from .._driver.execution import Execution, inside, previous
-from .branching import begin_timed_wait
+from .branching import scope_of_caller
+from .timed_waits import TimedWait
 
 BLOCK = 0.5  # seconds for which the loop must be unresponsive to count as blocked
 # Seconds by which timers that expired while the loop was blocked are delayed afterwards.
@@ -122,17 +124,26 @@ class BaseLoop(_PlatformLoop):
         if not (tenant and records_timers):
             return self._set_timer(when, callback, *args, context=context)
         call_at = functools.partial(self._set_timer, context=context)
-        expire = begin_timed_wait()
+        scope = scope_of_caller()
+        wait = TimedWait(scope) if scope else None
         if tenant.is_outside_of_steps():
             return tenant.execution.timers.schedule(
-                call_at, self.time, when, lambda: callback(*args), previous.get() or "", expire
+                call_at, self.time, when, lambda: callback(*args), previous.get() or "", wait
             )
+        if not (wait and tenant.execution.replay.shared.recorded_questions):
+            return call_at(when, callback, *args)
 
         def fire() -> None:
-            expire()
-            callback(*args)
+            if handle.cancelled():
+                return
+            if wait.is_early():
+                call_at(self.time() + RECHECK, fire)
+            else:
+                wait.expire()
+                callback(*args)
 
-        return call_at(when, fire)
+        handle = call_at(when, fire)
+        return handle
 
     def _set_timer(
         self, when: float, callback: Callable[..., object], *args: Any, context: contextvars.Context

@@ -27,6 +27,7 @@ import contextvars
 import math
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
+from typing import Protocol
 
 from ..._engine.journal import short_digest
 from ..._engine.records import StepRecord
@@ -43,6 +44,16 @@ RECHECK = 0.05  # seconds between two checks whether a paused timer may fire
 CallAt = Callable[[float, Callable[[], None]], asyncio.TimerHandle]
 
 
+class Expiry(Protocol):
+    """Decides about a timer that is due, and has no record."""
+
+    def is_early(self) -> bool:
+        """Report whether the timer must be postponed."""
+
+    def expire(self) -> bool:
+        """Note that the timer fires, and report whether to record it."""
+
+
 @dataclass(eq=False)
 class _Timer:
     name: str  # a digest of the preceding step's key, and the timer's number after that step
@@ -51,7 +62,7 @@ class _Timer:
     callback: Callable[[], object]
     call_later: Callable[[float, Callable[[], None]], asyncio.TimerHandle]
     number: int  # the timer's sequence number within the execution
-    expire: Callable[[], bool]  # see Timers.schedule
+    expiry: Expiry | None  # None if the timer was set after the end of the execution
     handle: asyncio.TimerHandle | None = None  # the handle that the timer's owner may cancel
     early: asyncio.TimerHandle | None = None  # fires the timer at its recorded time
     is_kept: bool = False  # the timer is to be recorded when it fires, or when the run is suspended
@@ -120,12 +131,11 @@ class Timers:
         when: float,
         callback: Callable[[], object],
         follows: str,
-        expire: Callable[[], bool],
+        expiry: Expiry | None,
     ) -> asyncio.TimerHandle:
         """Set an asyncio timer for the workflow, and reuse its recorded firing time in a replay.
 
         ``follows`` is the key of the last step or question that the current task has completed.
-        ``expire`` is called if the timer fires without a record, and reports whether to record it.
         """
         self._counts[follows] += 1
         name = f"{short_digest(follows)} {self._counts[follows]}"
@@ -138,7 +148,7 @@ class Timers:
             callback,
             lambda seconds, call: call_at(loop_time() + seconds, call),
             self._number,
-            expire,
+            expiry,
         )
         timer.is_kept = self._counts[follows] <= self._spent.get(follows, 0) + MAX_RECORDED
         timer.handle = call_at(when, lambda: self._expire(timer))
@@ -303,7 +313,8 @@ class Timers:
 
     def _expire(self, timer: _Timer) -> None:
         was_paused = timer.pauses or timer.extension > RECHECK
-        if timer.is_pending and was_paused and not timer.is_recorded:
+        may_wait = timer.is_pending and not timer.is_recorded
+        if may_wait and (was_paused or (timer.expiry and timer.expiry.is_early())):
             seconds = max(timer.extension, RECHECK)
             timer.extension = 0
             timer.call_later(seconds, lambda: self._expire(timer))
@@ -314,7 +325,7 @@ class Timers:
         if timer.is_pending:
             timer.has_fired = True
             self.fired += self._outlasts(timer)
-            if not timer.is_recorded and timer.expire() and timer.is_kept:
+            if not timer.is_recorded and timer.expiry and timer.expiry.expire() and timer.is_kept:
                 self._record(timer, self.now())
             timer.callback()
 

@@ -76,8 +76,6 @@ class BranchLabels:
         self._starts: dict[str, _Start] = {}
         self._abandoned: dict[str, frozenset[str]] = {}  # Branch.abandoned, by label
         self._abandoning = threading.Lock()
-        # For each label, the answers that its timeouts have missed, by the call stack of the wait.
-        self._missed: dict[str, dict[str, Sequence[str]]] = {}
         self._sizes: collections.Counter[str] = collections.Counter()  # branches begun per group
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
@@ -117,7 +115,6 @@ class BranchLabels:
         if abandoned := self._abandoned_by(label):  # the parent gets this branch's result
             self.abandon(self.branch(label).lineage[1], abandoned)
         self._abandoned.pop(label, None)
-        self._missed.pop(label, None)
         self._running.discard(label)
         self.ended.add(label)
 
@@ -126,9 +123,9 @@ class BranchLabels:
         if isinstance(error, Stopped) and (callback := self.stops.get(error)):
             callback(self.branch(label))
 
-    def abandon(self, label: str, calls: Iterable[str]) -> None:
-        """Record that a branch continues without the results of the pool calls with some labels."""
-        if added := frozenset(calls):
+    def abandon(self, label: str, names: Iterable[str]) -> None:
+        """Record that a branch continues without some pool calls or answers; see Branch."""
+        if added := frozenset(names):
             with self._abandoning:
                 self._abandoned[label] = added.union(self._abandoned.get(label, ()))
 
@@ -140,14 +137,8 @@ class BranchLabels:
                 for label, abandoned in self._abandoned.copy().items():
                     self._abandoned[label] = abandoned - collected
 
-    def set_missed(self, label: str, where: str, answers: Sequence[str]) -> None:
-        """Record the answers that a branch's last wait with the call stack ``where`` has missed."""
-        self._missed[label] = self._missed.get(label, {}) | {where: answers}
-
     def _abandoned_by(self, label: str) -> frozenset[str]:
-        calls = self._abandoned.get(label, frozenset())
-        missed = self._missed.get(label)
-        return calls.union(*missed.values()) if missed else calls
+        return self._abandoned.get(label, frozenset())
 
     def branch(self, label: str) -> Branch:
         """Describe the task or thread with a label for the replay engine."""

@@ -125,6 +125,7 @@ class Attempt:
     scope: Scope | None = None  # the replay engine's state for steps nested in this step
     # The attempt has timed out or was cancelled, or a step or question inside it raised Stopped.
     is_over: bool = False
+    has_timed_out: bool = False
     is_slow: bool = False  # the monitor thread has logged the attempt as slow
     overdue: int = 0  # how many checks of the monitor thread have found the attempt past ``due``
     output: Output | None = None  # the chunks that the attempt has streamed
@@ -134,6 +135,11 @@ class Attempt:
     def labels(self) -> BranchLabels:
         """The labels of the tasks and threads that the function has started."""
         return BranchLabels()
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether a timeout has ended the function, or its wait for one of its branches."""
+        return self.has_timed_out or bool(self.labels.branch(MAIN).abandoned)
 
 
 inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar(

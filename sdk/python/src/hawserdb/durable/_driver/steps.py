@@ -433,7 +433,8 @@ class Step:
                     describe(error), now + self.policy.pause_after(failures, error)
                 )
         self._error = error
-        return events.Ended(self._attachment() | self._outcome_of(value, error))
+        is_cut_off = bool(error is not None and self._attempt and self._attempt.is_cut_off)
+        return events.Ended(self._attachment() | self._outcome_of(value, error), is_cut_off)
 
     async def _stop_if_interrupted(self, error: BaseException, *, is_last: bool) -> None:
         """Stop without an outcome if a shutdown of the process may have caused the attempt's error.
@@ -483,7 +484,7 @@ class Step:
         if ended is None:
             return None
         if isinstance(ended, Future):  # the call has timed out, and may continue
-            attempt.is_over = True
+            attempt.is_over = attempt.has_timed_out = True
             if self.policy.once:
                 ended.add_done_callback(
                     lambda late: in_thread(self._record_late, call, late.result())

@@ -13,7 +13,6 @@ import importlib.util
 import pathlib
 import sys
 import types
-from collections.abc import Iterator
 from typing import NamedTuple
 
 from ..._base.names import module_of
@@ -37,7 +36,7 @@ def call_site(parent: CallSite) -> CallSite:
     own_line = library_line = ""
     frame: types.FrameType | None = sys._getframe(1)
     while frame and (name := frame.f_globals.get("__name__")) not in _BOUNDARIES:
-        if module := _application_module(name):
+        if module := application_module(name):
             if module not in modules:
                 modules |= {module}
             file = frame.f_code.co_filename
@@ -49,17 +48,8 @@ def call_site(parent: CallSite) -> CallSite:
     return CallSite(modules, own_line or parent.where or library_line)
 
 
-def application_frames() -> Iterator[types.FrameType]:
-    """Yield the frames of the application's code in the current branch, innermost first."""
-    frame: types.FrameType | None = sys._getframe(1)
-    while frame and (name := frame.f_globals.get("__name__")) not in _BOUNDARIES:
-        if _application_module(name):
-            yield frame
-        frame = frame.f_back
-
-
 @functools.lru_cache(maxsize=1000)
-def _application_module(name: str | None) -> str:
+def application_module(name: str | None) -> str:
     """Return the importable name of a module, or "" for Hawser and the standard library."""
     package = (name or "").partition(".")[0]
     if not name or package == "hawserdb" or package in sys.stdlib_module_names:
@@ -72,7 +62,7 @@ def digest_of(name: str) -> str:
 
     No module is imported, because the name may come from the store.
     """
-    module = sys.modules.get("__main__" if name == _application_module("__main__") else name)
+    module = sys.modules.get("__main__" if name == application_module("__main__") else name)
     with contextlib.suppress(OSError, ImportError, ValueError, KeyError):
         if module is None:
             return _digest_of_file(_find_file(name))
