@@ -33,12 +33,25 @@ from model.plans import Plan
 
 Block = dict[str, Any]
 
-OPTIONAL = {"deploy", "equal", "approvals", "repeats", "nested", "sibling"}
+OPTIONAL = {"deploy", "equal", "approvals", "repeats", "nested", "sibling", "brief"}
 UNPREDICTABLE = ("choice", "replace", "timeout", "shares", "queue")
 KINDS = (*UNPREDICTABLE, "choice", "choice", "tickets", "tickets", "collect", "race", "cache")
 # A plain step with its own key and arguments is missing, because its replacement equals a cache.
 STYLES = ("once", "decorated", "equal", "child")
-WAITS = ("result", "wait", "wait_for", "asyncio_wait", "event", "queue", "step", "sleep")
+WAITS = (
+    "result",
+    "wait",
+    "wait_for",
+    "asyncio_wait",
+    "event",
+    "queue",
+    "step",
+    "sleep",
+    "thread_event",
+    "join",
+    "queues",
+    "step_timeout",
+)
 SOURCES = ("random", "clock", "race", "timeout", "to_thread")
 USES = ("book", "book_in_task", "book_in_child", "guard", "guard_in_task", "guard_in_step")
 HOSTS = ("pool", "to_thread", "tasks")
@@ -73,6 +86,7 @@ def _block(rng: random.Random, kind: str, number: int, framework: str) -> Block:
     elif kind == "timeout":
         block["wait"] = rng.choice(WAITS)
         chances["sibling"] = 0.5  # the waiting code is a branch too
+        chances["brief"] = 0.5  # the branch reaches its question soon after the timeout is due
     elif kind == "shares":
         block["host"] = rng.choice(["pool", "to_thread"])
         block["container"] = "Queue"  # the package does not notice other containers

@@ -82,7 +82,7 @@ STYLES = {
 TIMEOUT = """
 gate, limit = threading.Event(), None if is_first else 0.01
 def guard():
-    is_first or gate.wait()
+    is_first or gate.wait($delay)
     return run.sync.ask("Pay $id")
 async def decide():
 %s
@@ -136,7 +136,44 @@ await asyncio.wait([task, timer], return_when=asyncio.FIRST_COMPLETED)
 answer = task.result() if task.done() else "yes"
 asyncio.get_running_loop().call_soon(gate.set)
 """
+BY_THREAD = """
+with futures.ThreadPoolExecutor() as pool:
+    future = pool.submit(contextvars.copy_context().run, guard)
+    decided = threading.Event()
+    future.add_done_callback(lambda _: decided.set())
+    watcher = threading.Thread(target=decided.wait)
+    watcher.start()
+    %s
+    answer = future.result() if future.done() else "yes"
+    gate.set()
+"""
+BY_QUEUES = """
+with futures.ThreadPoolExecutor() as pool:
+    boxes, answers = [queue.Queue(), queue.Queue()], []
+    for box, work in zip(boxes, [guard, str]):
+        pool.submit(contextvars.copy_context().run, work).add_done_callback(box.put)
+    for box in boxes:
+        try:
+            answers.append(box.get(timeout=limit).result())
+        except queue.Empty:
+            answers.append("yes")
+    answer = answers[0]
+    gate.set()
+"""
+BY_STEP_TIMEOUT = """
+async def review():
+    await run.ask("Pay $id")
+    await asyncio.Event().wait()
+try:
+    answer = await run.step("guard $id", review, timeout=limit and 0.2, retries=0)
+except TimeoutError:
+    answer = "yes"
+"""
 WAITS = {
+    "thread_event": BY_THREAD % "decided.wait(limit)",
+    "join": BY_THREAD % "watcher.join(limit)",
+    "queues": BY_QUEUES,
+    "step_timeout": BY_STEP_TIMEOUT,
     "sleep": BY_SLEEP,
     "event": BY_EVENT,
     "queue": BY_QUEUE,
@@ -254,6 +291,7 @@ def _block(block: Block, deploy: str) -> str:
         block,
         branch=("renamed_" if deploy == "rename" else "branch_") + block["id"],
         items=sorted(range(WIDTH), reverse=deploy == "reverse"),
+        delay=0.3 if block.get("brief") else "",
         prompt='"Pay"' if block.get("equal") else 'f"Pay {item}"',
         options=f"approvals={'approvals' in block}, repeats={'repeats' in block}",
     )
