@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // prints runs a command that must succeed, and print all of the given texts on stdout or stderr.

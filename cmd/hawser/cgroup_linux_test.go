@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // cgroup is the directory of a control group that limits one node.

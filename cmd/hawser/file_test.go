@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: invalid file names are rejected with the reason, before any write, call or output.

@@ -23,9 +23,9 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	clientfolder "github.com/hawserdb/hawser/client/folder"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/app/folder"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // testFolder is a folder whose node is killed when the test ends.

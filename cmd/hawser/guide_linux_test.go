@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/internal/proc/freeport"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: the commands in docs/access.md work. They take three nodes from open access to least

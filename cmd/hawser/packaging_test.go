@@ -13,10 +13,10 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/clustercmd"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 func packaged(t *testing.T, file string) string {

@@ -12,10 +12,10 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/agentcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/clustercmd"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/statecmd"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: JSON results match the golden file, because scripts depend on their form: snake_case keys,

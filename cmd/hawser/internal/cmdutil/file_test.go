@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: a file is replaced atomically and keeps its mode. A failed write leaves the old content

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: the doctor warns about a series name for which workers hold the locks of two definitions,

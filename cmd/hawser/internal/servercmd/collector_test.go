@@ -18,7 +18,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // exportSpan sends one span with the settings of the environment, and returns the node's log.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // A backup that root writes belongs to the owner of the directory, unless all users can write there.
