@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: docs/reference/roles.md lists the role of every call and every route. The test fails for a route
@@ -52,15 +53,15 @@ func TestReference_AccessTable(t *testing.T) {
 func TestAccess_EnableAsksForTheToken(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
-	with := func(stdin io.Reader, args ...string) result {
+	with := func(stdin io.Reader, args ...string) cmdtest.Result {
 		var stdout, stderr bytes.Buffer
 		code := run(t.Context(), append([]string{"hawser", "--endpoints", c.Endpoint(0)}, args...), stdin, &stdout, &stderr, func(string) string { return "" })
-		return result{code, stdout.String(), stderr.String()}
+		return cmdtest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 	}
 	nothing := strings.NewReader("")
 	c.Eventually("the cluster knows tokens", func() error {
-		if r := with(nothing, "token", "create", "ci", "--expires", "90d"); r.code != cmdutil.ExitOK || !strings.HasPrefix(r.stdout, "hwt_") {
-			return errors.New(r.stderr)
+		if r := with(nothing, "token", "create", "ci", "--expires", "90d"); r.Code != cmdutil.ExitOK || !strings.HasPrefix(r.Stdout, "hwt_") {
+			return errors.New(r.Stderr)
 		}
 		return nil
 	})
@@ -77,18 +78,18 @@ func TestAccess_EnableAsksForTheToken(t *testing.T) {
 		{cmdutil.ExitFailure, "hwt_", []string{"access", "enable"}}, // the user does not paste the new token at the prompt
 		{cmdutil.ExitOK, "", []string{"state", "versions", "none", "--timeout", "5s"}},
 	} {
-		if r := with(nothing, step.args...); r.code != step.code && step.args[0] != "state" || !strings.Contains(r.stdout, step.want) {
+		if r := with(nothing, step.args...); r.Code != step.code && step.args[0] != "state" || !strings.Contains(r.Stdout, step.want) {
 			t.Errorf("%v: %+v", step.args, r)
 		}
 	}
 	file := filepath.Join(t.TempDir(), "token")
-	if r := with(nothing, "access", "enable", "--save-token", file); r.code != cmdutil.ExitOK {
+	if r := with(nothing, "access", "enable", "--save-token", file); r.Code != cmdutil.ExitOK {
 		t.Fatalf("enable: %+v", r)
 	}
-	if r := with(nothing, "agent", "list"); r.code != cmdutil.ExitFailure || !strings.Contains(r.stderr, "HAWSER_TOKEN_FILE") {
+	if r := with(nothing, "agent", "list"); r.Code != cmdutil.ExitFailure || !strings.Contains(r.Stderr, "HAWSER_TOKEN_FILE") {
 		t.Errorf("without a token: %+v", r)
 	}
-	if r := with(nothing, "doctor"); r.code != cmdutil.ExitFailure || !strings.Contains(r.stdout, "rights-missing") {
+	if r := with(nothing, "doctor"); r.Code != cmdutil.ExitFailure || !strings.Contains(r.Stdout, "rights-missing") {
 		t.Errorf("a doctor who sees little: %+v", r)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
@@ -98,12 +99,12 @@ func TestAccess_EnableAsksForTheToken(t *testing.T) {
 	c.Configure(0, func(cfg *cluster.Config) { dir = cfg.DataDir })
 	c.Stop(0)
 	recovered := with(nothing, "recover", "token", "--data-dir", dir)
-	if recovered.code != cmdutil.ExitOK {
+	if recovered.Code != cmdutil.ExitOK {
 		t.Fatalf("recover: %+v", recovered)
 	}
 	c.Restart(0)
 	c.Eventually("the recovered token is good", func() error {
-		if err := useTokenAt(t, c.Endpoint(0), strings.TrimSpace(recovered.stdout)); err != nil {
+		if err := useTokenAt(t, c.Endpoint(0), strings.TrimSpace(recovered.Stdout)); err != nil {
 			return err
 		}
 		_, err := os.Stat(filepath.Join(dir, "administrator"))

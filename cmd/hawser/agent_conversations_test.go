@@ -69,11 +69,11 @@ func TestConversations_InheritedAttribution(t *testing.T) {
 	want := []string{"langgraph/" + adopted, "old/deleted", "old/fork", "server/threads/" + contested, "server/threads/" + old, "server/threads/" + shared}
 	for _, flag := range []string{"--dry-run", "--yes"} {
 		got := o.types(cmdutil.ExitOK, "", "agent delete --purge -o json --tag owner=anna "+flag, "(6 in total)", "forks of the threads: tickets/1, tickets/2\n")
-		if report := decode[struct{ Unattributed []string }](t, got.stdout); !slices.Equal(report.Unattributed, want) {
+		if report := cmdtest.Decode[struct{ Unattributed []string }](t, got.Stdout); !slices.Equal(report.Unattributed, want) {
 			t.Errorf("with %s, the unattributed agents are %q, want %q", flag, report.Unattributed, want)
 		}
-		if strings.Contains(got.stderr, "only in backups") || strings.Contains(got.stderr, "may not read") {
-			t.Errorf("a warning does not apply: %s", got.stderr)
+		if strings.Contains(got.Stderr, "only in backups") || strings.Contains(got.Stderr, "may not read") {
+			t.Errorf("a warning does not apply: %s", got.Stderr)
 		}
 	}
 	o.wantThread(anna, 0)
@@ -108,7 +108,7 @@ func TestConversations_UndeleteOfAReusedID(t *testing.T) {
 	}
 	o.types(cmdutil.ExitOK, "", "state restore langgraph/copy", "old notes")
 	o.wantLive(id, 1)
-	if got := o.types(cmdutil.ExitOK, "", "agent undelete --force "+record); got.stderr != "" || strings.Contains(got.stdout, "rollback") {
+	if got := o.types(cmdutil.ExitOK, "", "agent undelete --force "+record); got.Stderr != "" || strings.Contains(got.Stdout, "rollback") {
 		t.Errorf("a complete undelete prints %+v", got)
 	}
 	o.wantLive(id, 6)
@@ -179,7 +179,7 @@ func TestConversations_ErasureOfAReusedID(t *testing.T) {
 
 		want := []string{"anna/1", "anna/2", record}
 		got := o.types(cmdutil.ExitOK, "", "agent delete --purge --yes -o json --tag owner=anna")
-		if report := decode[struct{ Unattributed []string }](t, got.stdout); !slices.Equal(report.Unattributed, want) {
+		if report := cmdtest.Decode[struct{ Unattributed []string }](t, got.Stdout); !slices.Equal(report.Unattributed, want) {
 			t.Errorf("after %s, the unattributed agents are %q, want %q", step, report.Unattributed, want)
 		}
 		o.mustRun("agent delete --purge --yes --tag owner=bob", "state restore anna/1", "agent undelete anna/2")
@@ -197,7 +197,7 @@ func TestConversations_UndeleteNamesMissingAgents(t *testing.T) {
 	o.mustRun("agent delete "+want[1], "state save server/threads/"+id, "agent delete server/threads/"+id)
 	cmdtest.NoError(t, o.Client().Agent(want[0]).Delete(t.Context(), client.Purge()))
 	got := o.types(cmdutil.ExitOK, "", "agent undelete -o json server/threads/"+id, "no longer in the trash", "still deleted")
-	if report := decode[struct{ Missing []string }](t, got.stdout); !slices.Equal(report.Missing, want) {
+	if report := cmdtest.Decode[struct{ Missing []string }](t, got.Stdout); !slices.Equal(report.Missing, want) {
 		t.Errorf("the missing agents are %q, want %q", report.Missing, want)
 	}
 }
@@ -213,8 +213,8 @@ func TestConversations_Restore(t *testing.T) {
 	record, finished := "server/threads/"+id, "server/runs/"+id+"/1"
 	o.mustRun("state save server/crons/c --tag thread:"+id, "backup now --incremental --backup-to "+dir, "snapshot save "+file)
 	o.types(cmdutil.ExitOK, "finished", "state save "+finished)
-	if got := o.types(cmdutil.ExitOK, "", "snapshot restore "+file+" --agent "+record); strings.Contains(got.stderr, "warning") {
-		t.Errorf("the restore of a live thread warns: %s", got.stderr)
+	if got := o.types(cmdutil.ExitOK, "", "snapshot restore "+file+" --agent "+record); strings.Contains(got.Stderr, "warning") {
+		t.Errorf("the restore of a live thread warns: %s", got.Stderr)
 	}
 	o.types(cmdutil.ExitOK, "", "state restore "+finished, "finished")
 	o.types(cmdutil.ExitOK, `{"created_at": "2026-01-01T00:00:00+00:00"}`, "state save "+record)
@@ -224,8 +224,8 @@ func TestConversations_Restore(t *testing.T) {
 			o.mustRun("agent delete --purge " + record)
 			line := "snapshot restore " + from + " --agent " + name
 			o.types(cmdutil.ExitOK, "", line+" --version 1 --dry-run", "only a part", "server/crons/c", finished)
-			if got := o.types(cmdutil.ExitOK, "", line, "agents that were purged"); strings.Contains(got.stderr, "only a part") {
-				t.Errorf("%s warns: %s", line, got.stderr)
+			if got := o.types(cmdutil.ExitOK, "", line, "agents that were purged"); strings.Contains(got.Stderr, "only a part") {
+				t.Errorf("%s warns: %s", line, got.Stderr)
 			}
 			o.wantLive(id, 6)
 		}
@@ -242,7 +242,7 @@ func TestConversations_FullNamespace(t *testing.T) {
 	_, err := o.Client().Agent("langgraph/" + deleted).Claim(t.Context())
 	cmdtest.NoError(t, err)
 	isReported := func() bool {
-		return strings.Contains(o.run(strings.NewReader(""), "doctor", "--timeout", "1m").stdout, "quota-full")
+		return strings.Contains(o.run(strings.NewReader(""), "doctor", "--timeout", "1m").Stdout, "quota-full")
 	}
 	o.mustRun("limits set --versions 2")
 	if !isReported() {

@@ -32,21 +32,21 @@ type operator struct {
 	*hawsertest.Cluster
 }
 
-func (o operator) run(stdin io.Reader, args ...string) result {
+func (o operator) run(stdin io.Reader, args ...string) cmdtest.Result {
 	var stdout, stderr strings.Builder
 	env := map[string]string{"HAWSER_ENDPOINTS": o.Endpoint(0), "HAWSER_TIMEOUT": "2m"}
 	code := run(o.t.Context(), append([]string{"hawser"}, args...), stdin, &stdout, &stderr, func(key string) string { return env[key] })
-	return result{code, stdout.String(), stderr.String()}
+	return cmdtest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
 // types runs a command line, and fails the test unless the command exits with code and prints all
 // texts.
-func (o operator) types(code int, stdin, line string, texts ...string) result {
+func (o operator) types(code int, stdin, line string, texts ...string) cmdtest.Result {
 	o.t.Helper()
 	got := o.run(strings.NewReader(stdin), strings.Fields(line)...)
 	for _, text := range append(texts, "") {
-		if got.code != code || !strings.Contains(got.stdout+got.stderr, text) {
-			o.t.Fatalf("hawser %s: code %d, want %d and %q\n%s%s", line, got.code, code, text, got.stdout, got.stderr)
+		if got.Code != code || !strings.Contains(got.Stdout+got.Stderr, text) {
+			o.t.Fatalf("hawser %s: code %d, want %d and %q\n%s%s", line, got.Code, code, text, got.Stdout, got.Stderr)
 		}
 	}
 	return got
@@ -85,11 +85,11 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 		o.types(cmdutil.ExitOK, "state", "state save "+name)
 	}
 	size := func() agentcmd.NamespaceView {
-		return decode[[]agentcmd.NamespaceView](t, o.types(cmdutil.ExitOK, "", "namespace list -o json").stdout)[0]
+		return cmdtest.Decode[[]agentcmd.NamespaceView](t, o.types(cmdutil.ExitOK, "", "namespace list -o json").Stdout)[0]
 	}
 	full := size()
 	if full.Agents != 6 || full.Versions != 6 || full.StoredSize == 0 || full.DeletedSize != 0 {
-		t.Errorf("the size is %s", o.types(cmdutil.ExitOK, "", "namespace list").stdout)
+		t.Errorf("the size is %s", o.types(cmdutil.ExitOK, "", "namespace list").Stdout)
 	}
 	for _, line := range []string{"--prefix= --yes", "--prefix / --yes", "crew --prefix crew", "crew --dry-run", "--yes"} {
 		o.types(cmdutil.ExitUsage, "yes", "agent delete "+line)
@@ -110,7 +110,7 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 		o.types(cmdutil.ExitOK, "more", "state save crew/c")
 		o.types(cmdutil.ExitOK, "new", "state save crew/new")
 	}), "agent", "delete", "--prefix", "crew")
-	if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "skipped crew/c: saved after being listed") || !strings.Contains(got.stderr, "skipped 3 agents") {
+	if got.Code != cmdutil.ExitConflict || !strings.Contains(got.Stderr, "skipped crew/c: saved after being listed") || !strings.Contains(got.Stderr, "skipped 3 agents") {
 		t.Errorf("%+v", got)
 	}
 	o.wantAgents("crew/a crew/b crew/c crew/new crewman")
@@ -118,7 +118,7 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 	o.types(cmdutil.ExitOK, "", "agent delete --prefix crew", "deleted 0 agents")
 	o.types(cmdutil.ExitOK, "", "agent delete crewman")
 	if s := size(); s.Agents != 0 || s.StoredSize != 0 || s.DeletedSize <= full.StoredSize {
-		t.Errorf("after the deletes the size is %s", o.types(cmdutil.ExitOK, "", "namespace list").stdout)
+		t.Errorf("after the deletes the size is %s", o.types(cmdutil.ExitOK, "", "namespace list").Stdout)
 	}
 
 	o.types(cmdutil.ExitOK, "anew", "state save crew/d")
@@ -214,7 +214,7 @@ func TestMessage_DropSuggestsTheSameLabels(t *testing.T) {
 	o.types(cmdutil.ExitOK, "{}", "state save books")
 	o.run(strings.NewReader("hello"), "message", "send", "books", "--label", label)
 	got := o.types(cmdutil.ExitOK, "", "message drop books 1 -f "+filepath.Join(t.TempDir(), "kept"))
-	_, command, _ := strings.Cut(got.stderr, "sends it again:\n")
+	_, command, _ := strings.Cut(got.Stderr, "sends it again:\n")
 	out, err := exec.CommandContext(t.Context(), "sh", "-c", `hawser() { printf '<%s>' "$@"; }; `+command).Output()
 	if err != nil || !strings.HasSuffix(string(out), "<--label><"+label+">") {
 		t.Errorf("%s passes %q: %v", command, out, err)
@@ -238,9 +238,9 @@ func TestUndelete_NamesTheLastDeletes(t *testing.T) {
 		cmdtest.NoError(t, err)
 		saved = slices.Insert(saved, 0, v.Number)
 	}
-	got := decode[struct {
+	got := cmdtest.Decode[struct {
 		Before []uint64 `json:"before_deletes"`
-	}](t, want(t, cmdutil.ExitOK, "", "agent", "undelete", "a", "-o", "json", "--timeout", "2m", "--endpoints", c.Endpoint(0)).stdout).Before
+	}](t, want(t, cmdutil.ExitOK, "", "agent", "undelete", "a", "-o", "json", "--timeout", "2m", "--endpoints", c.Endpoint(0)).Stdout).Before
 	if wanted := saved[1 : agentcmd.MaxDeletesShown+1]; !slices.Equal(got, wanted) {
 		t.Errorf("it names %v, want %v", got, wanted)
 	}
@@ -265,7 +265,7 @@ func TestUndelete_SucceedsWithoutTheList(t *testing.T) {
 	go func() { _ = server.Serve(listener) }()
 	defer server.Stop()
 	got := want(t, cmdutil.ExitOK, "", "agent", "undelete", "a", "--timeout", "2m", "--endpoints", listener.Addr().String())
-	if !strings.Contains(got.stdout, "its newest version is 7") || !strings.Contains(got.stderr, "not all versions") {
+	if !strings.Contains(got.Stdout, "its newest version is 7") || !strings.Contains(got.Stderr, "not all versions") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -55,7 +55,7 @@ func TestConversations_ErasureReadsHistories(t *testing.T) {
 	o.mustRun("agent delete --yes --tag owner=anna")
 	for _, flag := range []string{"--dry-run", "--yes"} {
 		got := o.types(cmdutil.ExitOK, "", "agent delete --purge -o json --tag owner=anna "+flag)
-		if report := decode[struct{ Unattributed []string }](t, got.stdout); !slices.Equal(report.Unattributed, want) {
+		if report := cmdtest.Decode[struct{ Unattributed []string }](t, got.Stdout); !slices.Equal(report.Unattributed, want) {
 			t.Errorf("with %s, the unattributed agents are %q, want %q", flag, report.Unattributed, want)
 		}
 	}
@@ -117,7 +117,7 @@ func TestConversations_RestoreSkipsAPart(t *testing.T) {
 	record, graph := "server/threads/"+id, "langgraph/"+id
 	then, err := o.Client().Agent("clock").Save(t.Context(), nil)
 	cmdtest.NoError(t, err)
-	eventually(t, func() bool {
+	cmdtest.Eventually(t, func() bool {
 		now, err := o.Client().Agent("clock").Save(t.Context(), nil, client.Overwrite())
 		return err == nil && now.CreatedAt.After(then.CreatedAt.Add(time.Millisecond))
 	})
@@ -125,7 +125,7 @@ func TestConversations_RestoreSkipsAPart(t *testing.T) {
 		o.types(cmdutil.ExitOK, "later", "state save "+name)
 	}
 	o.mustRun("retention set server/threads --keep-last 1")
-	eventually(t, func() bool {
+	cmdtest.Eventually(t, func() bool {
 		_, err := o.Client().Agent(record).Restore(t.Context(), client.AtVersion(1))
 		return errors.Is(err, hawser.ErrVersionGone)
 	})
@@ -155,11 +155,11 @@ func TestConversations_RestoreOfARun(t *testing.T) {
 	for range 2 {
 		got := o.types(cmdutil.ExitOK, "", "snapshot restore -o json "+file+" --agent app/runs/r1", "these agents: "+taken+";")
 		var kinds []string
-		for _, one := range decode[[]struct{ Agent string }](t, got.stdout) {
+		for _, one := range cmdtest.Decode[[]struct{ Agent string }](t, got.Stdout) {
 			kinds = append(kinds, strings.Split(one.Agent, "/")[1])
 		}
 		if want := "runs chunks hooks runs runs chunks runs runs queue queue queue queue"; strings.Join(kinds, " ") != want {
-			t.Errorf("the restore covers %s, want %s", got.stdout, want)
+			t.Errorf("the restore covers %s, want %s", got.Stdout, want)
 		}
 	}
 	o.types(cmdutil.ExitOK, "", "state restore "+taken, "r3")
@@ -178,7 +178,7 @@ func TestConversations_RemovalInAFullNamespace(t *testing.T) {
 	}
 	cmdtest.NoError(t, save("items", 1<<20))
 	o.mustRun("limits set --versions 1 --bytes 1")
-	eventually(t, func() bool { return errors.Is(save("probe", 1), hawser.ErrStorageFull) })
+	cmdtest.Eventually(t, func() bool { return errors.Is(save("probe", 1), hawser.ErrStorageFull) })
 	cmdtest.NoError(t, save("items", 1<<19, mark))
 	cmdtest.NoError(t, save("items", 100, mark))
 	for i, err := range []error{save("items", 50), save("items", 100, mark), save("new", 1, mark)} {

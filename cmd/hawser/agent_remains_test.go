@@ -63,9 +63,9 @@ func TestRemains_WorkflowRun(t *testing.T) {
 	o.startRun("r10")
 	for range 2 {
 		got := o.types(cmdutil.ExitConflict, "", "agent delete --purge -o json app/runs/r1")
-		report := decode[struct {
+		report := cmdtest.Decode[struct {
 			Rest []string `json:"rest_of_runs"`
-		}](t, got.stdout)
+		}](t, got.Stdout)
 		if !slices.Equal(report.Rest, want) {
 			t.Fatalf("the run's other agents are %q, want %q", report.Rest, want)
 		}
@@ -125,7 +125,7 @@ func TestRemains_InBackups(t *testing.T) {
 		partial := archive + ".partial-1"
 		cmdtest.NoError(t, os.WriteFile(partial, nil, 0o600))
 		got := o.types(cmdutil.ExitOK, "", "snapshot purge -o json "+where+" chats/rootless/sub", "unfinished files")
-		if report := decode[struct{ Unfinished []string }](t, got.stdout); !slices.Equal(report.Unfinished, []string{filepath.Base(partial)}) {
+		if report := cmdtest.Decode[struct{ Unfinished []string }](t, got.Stdout); !slices.Equal(report.Unfinished, []string{filepath.Base(partial)}) {
 			t.Errorf("the unfinished files of %s are %q", where, report.Unfinished)
 		}
 	}
@@ -147,22 +147,22 @@ func TestRemains_BesideAConversation(t *testing.T) {
 	}
 	o.types(cmdutil.ExitOK, "", "snapshot save "+file)
 	for _, purge := range []string{"agent delete --purge -o json ", "snapshot purge -o json " + file + " "} {
-		if got := o.types(cmdutil.ExitConflict, "", purge+"a2a/anna/t1", "a2a-push/t1/anna"); strings.Contains(got.stderr, "t10") {
-			t.Errorf("%s names the configuration of another task: %s", purge, got.stderr)
+		if got := o.types(cmdutil.ExitConflict, "", purge+"a2a/anna/t1", "a2a-push/t1/anna"); strings.Contains(got.Stderr, "t10") {
+			t.Errorf("%s names the configuration of another task: %s", purge, got.Stderr)
 		}
 		o.types(cmdutil.ExitOK, "", purge+"a2a-push/t1/anna")
 		for name, want := range map[string][]string{"adk/app/anna/s1": {"adk/app/anna"}, "adk/app/ben/s1": nil, "mastra/threads/1": {"mastra/resources"}} {
-			report := decode[struct {
+			report := cmdtest.Decode[struct {
 				Shared []string `json:"shared_prefixes"`
-			}](t, o.types(cmdutil.ExitOK, "", purge+name).stdout)
+			}](t, o.types(cmdutil.ExitOK, "", purge+name).Stdout)
 			if !slices.Equal(report.Shared, want) {
 				t.Errorf("%s%s reports the shared prefixes %q, want %q", purge, name, report.Shared, want)
 			}
 		}
 	}
 	o.types(cmdutil.ExitConflict, "", "agent delete --purge --yes --prefix a2a/anna", "a2a-push/t2/anna")
-	if got := o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --prefix adk/app/anna"); strings.Contains(got.stderr, "not erased") {
-		t.Errorf("the purge of a user reports the user's state: %s", got.stderr)
+	if got := o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --prefix adk/app/anna"); strings.Contains(got.Stderr, "not erased") {
+		t.Errorf("the purge of a user reports the user's state: %s", got.Stderr)
 	}
 }
 

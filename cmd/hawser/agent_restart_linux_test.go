@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: a daemon that the command has started can write to standard error after "agent run" has ended.
@@ -18,8 +19,8 @@ func TestRestart_DaemonKeepsStandardError(t *testing.T) {
 	const script = `setsid sh -c 'touch "$1"; while kill -0 $0 2>/dev/null; do sleep 0.1; done; echo late >&2' $PPID "$0" &
 		until [ -e "$0" ]; do sleep 0.1; done`
 	detached := filepath.Join(t.TempDir(), "detached")
-	got := startCluster(t, 1).want(t, 0, "", "agent", "run", "a", "--ttl", "1m", "--restart", "on-failure", "--", "sh", "-c", script, detached)
-	if !strings.Contains(got.stderr, "late") {
-		t.Errorf("standard error: %q", got.stderr)
+	got := cmdtest.StartCluster(t, 1).Want(t, 0, "", "agent", "run", "a", "--ttl", "1m", "--restart", "on-failure", "--", "sh", "-c", script, detached)
+	if !strings.Contains(got.Stderr, "late") {
+		t.Errorf("standard error: %q", got.Stderr)
 	}
 }

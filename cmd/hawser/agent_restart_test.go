@@ -10,14 +10,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: --restart classifies the failures of any program, and acts on them. Each script fails
 // twice and then succeeds.
 func TestRestart_ClassifiesFailures(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	save := `echo 1 | ` + f.bin + ` state save "$HAWSER_AGENT" --overwrite; `
+	f := cmdtest.StartCluster(t, 1)
+	save := `echo 1 | ` + f.Bin + ` state save "$HAWSER_AGENT" --overwrite; `
 	for name, c := range map[string]struct {
 		fails, ends, says string
 		flags             []string
@@ -32,11 +34,11 @@ func TestRestart_ClassifiesFailures(t *testing.T) {
 			t.Parallel()
 			runs := filepath.Join(t.TempDir(), "runs")
 			script := `echo >> ` + runs + `; if [ $(wc -l < ` + runs + `) -le 2 ]; then ` + c.fails + `; fi; ` + c.ends
-			got := f.want(t, 0, "", slices.Concat([]string{"agent", "run", name, "--ttl", "1m", "--restart", "on-failure"}, c.flags, []string{"--", "sh", "-c", script})...)
-			if !slices.ContainsFunc(strings.Split(got.stderr, "\n"), func(line string) bool {
+			got := f.Want(t, 0, "", slices.Concat([]string{"agent", "run", name, "--ttl", "1m", "--restart", "on-failure"}, c.flags, []string{"--", "sh", "-c", script})...)
+			if !slices.ContainsFunc(strings.Split(got.Stderr, "\n"), func(line string) bool {
 				return strings.Contains(line, c.says) && strings.HasSuffix(line, "attempt 2")
 			}) {
-				t.Errorf("told: %s", got.stderr)
+				t.Errorf("told: %s", got.Stderr)
 			}
 		})
 	}
@@ -46,30 +48,30 @@ func TestRestart_ClassifiesFailures(t *testing.T) {
 // "NAMESPACE/AGENT". The command still runs, and the suggested migration commands work.
 func TestRun_WarnsOfLegacyAgentName(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	in := func(stdin string, args ...string) result {
-		return f.want(t, 0, stdin, append([]string{"--namespace", "crew"}, args...)...)
+	f := cmdtest.StartCluster(t, 1)
+	in := func(stdin string, args ...string) cmdtest.Result {
+		return f.Want(t, 0, stdin, append([]string{"--namespace", "crew"}, args...)...)
 	}
-	run := func() result { return in("", "agent", "run", "a", "--ttl", "1m", "--", "echo", "ran") }
+	run := func() cmdtest.Result { return in("", "agent", "run", "a", "--ttl", "1m", "--", "echo", "ran") }
 	in("old", "state", "save", "crew/a", "--schema", "v2", "--label", "hawser.finished=true")
 	got, typed := run(), 0
-	for line := range strings.Lines(got.stderr) {
+	for line := range strings.Lines(got.Stderr) {
 		if strings.HasPrefix(line, "  hawser ") {
 			out := ""
 			for command := range strings.SplitSeq(line, "|") {
-				out = f.want(t, 0, out, strings.Fields(command)[1:]...).stdout
+				out = f.Want(t, 0, out, strings.Fields(command)[1:]...).Stdout
 			}
 			typed++
 		}
 	}
-	if got.stdout != "ran\n" || typed != 2 {
+	if got.Stdout != "ran\n" || typed != 2 {
 		t.Fatalf("%+v", got)
 	}
-	state, shown := in("", "state", "restore", "a").stdout, in("", "state", "show", "a").stdout
+	state, shown := in("", "state", "restore", "a").Stdout, in("", "state", "show", "a").Stdout
 	if state != "old" || !strings.Contains(shown, "v2") || !strings.Contains(shown, "hawser.finished") {
 		t.Errorf("the copy is %q:\n%s", state, shown)
 	}
-	if got := run(); strings.Contains(got.stderr, "warning") {
-		t.Errorf("afterwards: %s", got.stderr)
+	if got := run(); strings.Contains(got.Stderr, "warning") {
+		t.Errorf("afterwards: %s", got.Stderr)
 	}
 }

@@ -37,16 +37,16 @@ type instance struct {
 	done  chan struct{}
 }
 
-func (f *testCluster) instance(t *testing.T, name, agent, script string) *instance {
+func startInstance(t *testing.T, f *cmdtest.Cluster, name, agent, script string) *instance {
 	t.Helper()
-	return f.instanceWithTTL(t, name, agent, "1s", script)
+	return startInstanceWithTTL(t, f, name, agent, "1s", script)
 }
 
-func (f *testCluster) instanceWithTTL(t *testing.T, name, agent, ttl, script string) *instance {
+func startInstanceWithTTL(t *testing.T, f *cmdtest.Cluster, name, agent, ttl, script string) *instance {
 	t.Helper()
 	i := &instance{name: name, group: filepath.Join(t.TempDir(), "group"), done: make(chan struct{})}
-	i.cmd = exec.Command(f.bin, "agent", "run", agent, "--instance", name, "--ttl", ttl, "--", "sh", "-c", "echo $$ > "+i.group+"; "+script)
-	i.cmd.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","), "HAWSER="+f.bin)
+	i.cmd = exec.Command(f.Bin, "agent", "run", agent, "--instance", name, "--ttl", ttl, "--", "sh", "-c", "echo $$ > "+i.group+"; "+script)
+	i.cmd.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","), "HAWSER="+f.Bin)
 	i.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // no controlling terminal
 	if err := i.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -66,16 +66,6 @@ func (i *instance) signal(s syscall.Signal) {
 	if group, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
 		_ = syscall.Kill(-group, s) // the command may have exited
 	}
-}
-
-func (f *testCluster) dial(t *testing.T, instance string) *client.Client {
-	t.Helper()
-	c, err := client.Dial(client.Config{Endpoints: f.Endpoints(), Instance: instance})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	return c
 }
 
 // owner waits until an agent is owned by an instance other than the excluded one, and returns the
@@ -100,11 +90,11 @@ func owner(t *testing.T, c *client.Client, agent, not string) string {
 // takeover).
 func TestTakeover_Trials(t *testing.T) {
 	testutil.Long(t)
-	f := startCluster(t, 3)
-	passive := f.dial(t, "passive")
+	f := cmdtest.StartCluster(t, 3)
+	passive := f.Dial(t, "passive")
 	var took []time.Duration
 	for range *takeoverTrials {
-		i := f.instance(t, "active", "a", "sleep 60")
+		i := startInstance(t, f, "active", "a", "sleep 60")
 		owner(t, passive, "a", "passive")
 		time.Sleep(300*time.Millisecond + rand.N(300*time.Millisecond)) // vary the time of the kill between two lease renewals
 		var killed time.Time
@@ -134,10 +124,10 @@ func TestTakeover_Trials(t *testing.T) {
 // resumes, and stops its command.
 func TestHolding_PausedOwner(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	c := f.dial(t, "test")
+	f := cmdtest.StartCluster(t, 1)
+	c := f.Dial(t, "test")
 	file := filepath.Join(t.TempDir(), "pid")
-	i := f.instance(t, "paused", "a", `echo $$ > `+file+`; exec sleep 600`)
+	i := startInstance(t, f, "paused", "a", `echo $$ > `+file+`; exec sleep 600`)
 	var command int
 	waitForFile(t, file, func(text string) bool {
 		command, _ = strconv.Atoi(strings.TrimSpace(text)) // the PID is 0 until the command has written the file
@@ -166,11 +156,11 @@ func TestHolding_PausedOwner(t *testing.T) {
 // tenth of the TTL to exit, so this test uses a long TTL.
 func TestHolding_TerminatedWhenLost(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	file := filepath.Join(t.TempDir(), "state")
-	f.instanceWithTTL(t, "lost", "a", "20s", `trap 'echo told > `+file+`; exit 0' TERM; echo runs > `+file+`; sleep 600 & wait`)
+	startInstanceWithTTL(t, f, "lost", "a", "20s", `trap 'echo told > `+file+`; exit 0' TERM; echo runs > `+file+`; sleep 600 & wait`)
 	waitForFile(t, file, func(text string) bool { return text == "runs\n" })
-	f.want(t, 0, "", "agent", "unclaim", "a")
+	f.Want(t, 0, "", "agent", "unclaim", "a")
 	waitForFile(t, file, func(text string) bool { return text == "told\n" })
 }
 
@@ -182,8 +172,8 @@ func TestHolding_LeavesNothingBehind(t *testing.T) {
 	signals := make(chan os.Signal, 1) // handle SIGHUP, so that commands do not inherit an ignored SIGHUP under nohup
 	signal.Notify(signals, syscall.SIGHUP)
 	defer signal.Stop(signals)
-	f := startCluster(t, 1)
-	c := f.dial(t, "next")
+	f := cmdtest.StartCluster(t, 1)
+	c := f.Dial(t, "next")
 	for name, test := range map[string]struct {
 		left, then string
 		end        func(i *instance)
@@ -193,10 +183,10 @@ func TestHolding_LeavesNothingBehind(t *testing.T) {
 		"told":    {then: "wait", end: func(i *instance) { _ = i.cmd.Process.Signal(syscall.SIGTERM) }},
 		"hung-up": {then: "wait", end: func(i *instance) { _ = i.cmd.Process.Signal(syscall.SIGHUP) }},
 		"quit":    {then: "wait", end: func(i *instance) { _ = i.cmd.Process.Signal(syscall.SIGQUIT) }},
-		"lost":    {then: "wait", left: `trap "" TERM; `, end: func(*instance) { f.want(t, 0, "", "agent", "unclaim", "lost") }},
+		"lost":    {then: "wait", left: `trap "" TERM; `, end: func(*instance) { f.Want(t, 0, "", "agent", "unclaim", "lost") }},
 	} {
 		file := filepath.Join(t.TempDir(), "beats")
-		i := f.instance(t, name, name, `{ `+test.left+`while :; do echo >> `+file+`; sleep 0.01; done; } & until [ -s `+file+` ]; do sleep 0.01; done; `+test.then)
+		i := startInstance(t, f, name, name, `{ `+test.left+`while :; do echo >> `+file+`; sleep 0.01; done; } & until [ -s `+file+` ]; do sleep 0.01; done; `+test.then)
 		waitForFile(t, file, func(text string) bool { return text != "" })
 		if test.end != nil {
 			test.end(i)
@@ -220,39 +210,39 @@ func TestHolding_LeavesNothingBehind(t *testing.T) {
 // the old claim was lost. A successful command is restarted only with "always".
 func TestHolding_Restarts(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	counter := filepath.Join(t.TempDir(), "runs")
 	script := `echo "$HAWSER_FENCE" >> ` + counter + `; [ $(wc -l < ` + counter + `) -ge 3 ]`
-	got := f.want(t, 0, "", "agent", "run", "a", "--restart", "on-failure", "--", "sh", "-c", script)
+	got := f.Want(t, 0, "", "agent", "run", "a", "--restart", "on-failure", "--", "sh", "-c", script)
 	runs, err := os.ReadFile(counter)
 	if fences := strings.Fields(string(runs)); err != nil || len(fences) != 3 || fences[0] != fences[2] {
 		t.Errorf("runs under the fences %q, %v", fences, err)
 	}
-	if strings.Count(got.stderr, "; restart, attempt ") != 2 {
-		t.Errorf("told: %s", got.stderr)
+	if strings.Count(got.Stderr, "; restart, attempt ") != 2 {
+		t.Errorf("told: %s", got.Stderr)
 	}
-	f.want(t, 3, "", "agent", "run", "a", "--", "sh", "-c", "exit 3")
-	f.want(t, 2, "", "agent", "run", "a", "--restart", "sometimes", "--", "true")
+	f.Want(t, 3, "", "agent", "run", "a", "--", "sh", "-c", "exit 3")
+	f.Want(t, 2, "", "agent", "run", "a", "--restart", "sometimes", "--", "true")
 
 	file := filepath.Join(t.TempDir(), "fences")
-	f.keep(t, "b", file)
+	runKeeping(t, f, "b", file)
 	fencesOf(t, file, 1)
-	f.want(t, 0, "", "agent", "unclaim", "b", "--reason", "a test")
+	f.Want(t, 0, "", "agent", "unclaim", "b", "--reason", "a test")
 	if fences := fencesOf(t, file, 2); fences[0] == fences[1] {
 		t.Errorf("under the fences %q", fences)
 	}
 }
 
-// keep runs an agent indefinitely with a command that appends its fence to file. It returns the
+// runKeeping runs an agent indefinitely with a command that appends its fence to file. It returns the
 // path of the file with hawser's output.
-func (f *testCluster) keep(t *testing.T, agent, file string, flags ...string) (output string) {
+func runKeeping(t *testing.T, f *cmdtest.Cluster, agent, file string, flags ...string) (output string) {
 	t.Helper()
 	out, err := os.Create(filepath.Join(t.TempDir(), "said"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	args := slices.Concat([]string{"agent", "run", agent, "--restart", "always"}, flags, []string{"--", "sh", "-c", `echo "$HAWSER_FENCE" >> ` + file + `; exec sleep 60`})
-	cmd := exec.Command(f.bin, args...)
+	cmd := exec.Command(f.Bin, args...)
 	cmd.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
 	cmd.Stderr = out
 	if err := cmd.Start(); err != nil {
@@ -288,23 +278,23 @@ func waitForFile(t *testing.T, file string, is func(text string) bool) {
 func TestHolding_Outage(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	dir := t.TempDir()
 	file := func(agent string) string { return filepath.Join(dir, agent) }
-	impatient := f.keep(t, "a", file("a"), "--ttl", "1s", "--timeout", "1s")
-	patient := f.keep(t, "b", file("b"), "--ttl", "1s", "--timeout", "1m")
+	impatient := runKeeping(t, f, "a", file("a"), "--ttl", "1s", "--timeout", "1s")
+	patient := runKeeping(t, f, "b", file("b"), "--ttl", "1s", "--timeout", "1m")
 	fencesOf(t, file("a"), 1)
 	fencesOf(t, file("b"), 1)
 	if err := f.Process(0).Kill(); err != nil {
 		t.Fatal(err)
 	}
-	f.keep(t, "c", file("c"), "--ttl", "1s", "--timeout", "1s")
+	runKeeping(t, f, "c", file("c"), "--ttl", "1s", "--timeout", "1s")
 	waitForFile(t, patient, func(text string) bool { return strings.Contains(text, "stopping the command") })
 	waitForFile(t, impatient, func(text string) bool { return strings.Count(text, "; retrying") >= 2 })
 	if err := f.Start(0); err != nil {
 		t.Fatal(err)
 	}
-	f.waitReady(t)
+	f.WaitReady(t)
 	fencesOf(t, file("a"), 2)
 	fencesOf(t, file("b"), 2)
 	fencesOf(t, file("c"), 1)
@@ -314,40 +304,40 @@ func TestHolding_Outage(t *testing.T) {
 // form of "agent run" starts it until it is released.
 func TestHolding_Quarantine(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	file := filepath.Join(t.TempDir(), "fences")
-	run := func(code int, flags ...string) result {
+	run := func(code int, flags ...string) cmdtest.Result {
 		t.Helper()
-		return f.want(t, code, "", slices.Concat([]string{"agent", "run", "a"}, flags, []string{"--", "sh", "-c", `echo "$HAWSER_FENCE" >> ` + file + `; exit 3`})...)
+		return f.Want(t, code, "", slices.Concat([]string{"agent", "run", "a"}, flags, []string{"--", "sh", "-c", `echo "$HAWSER_FENCE" >> ` + file + `; exit 3`})...)
 	}
-	if got := run(77, "--restart", "on-failure", "--attempts", "2"); !strings.Contains(got.stderr, `lift the quarantine with "hawser agent unquarantine a"`) {
-		t.Errorf("told: %s", got.stderr)
+	if got := run(77, "--restart", "on-failure", "--attempts", "2"); !strings.Contains(got.Stderr, `lift the quarantine with "hawser agent unquarantine a"`) {
+		t.Errorf("told: %s", got.Stderr)
 	}
 	fencesOf(t, file, 3)
-	events := decode[[]agent.Record](t, f.want(t, 0, "", "agent", "events", "a", "-o", "json").stdout)
+	events := cmdtest.Decode[[]agent.Record](t, f.Want(t, 0, "", "agent", "events", "a", "-o", "json").Stdout)
 	if len(events) != 5 || !events[0].Quarantined || events[4].Last.Action != "restart" || events[4].Last.Failure != "crash" || !strings.Contains(events[4].Last.Evidence[0], "exit code 3") {
 		t.Errorf("events: %+v", events)
 	}
 	run(77)
 	run(77, "--restart", "always")
 	fencesOf(t, file, 3)
-	f.want(t, 0, "", "agent", "release", "a", "--reason", "a test")
+	f.Want(t, 0, "", "agent", "release", "a", "--reason", "a test")
 	run(3)
 	fencesOf(t, file, 4)
-	f.want(t, 2, "", "agent", "run", "a", "--attempts", "0", "--", "true")
+	f.Want(t, 2, "", "agent", "run", "a", "--attempts", "0", "--", "true")
 }
 
 // Claim: a command that rejects its agent's state gets older versions on its next starts, until it
 // accepts one.
 func TestHolding_RollsBack(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.want(t, 0, "good", "state", "save", "a")
-	f.want(t, 0, "bad", "state", "save", "a")
-	f.want(t, 0, "worse", "state", "save", "a")
-	f.want(t, 0, "", "agent", "run", "a", "--restart", "on-failure", "--", "sh", "-c", `[ "$(`+f.bin+` state restore a)" = good ] || exit 65`)
-	if got := f.want(t, 0, "", "state", "restore", "a"); got.stdout != "good" {
-		t.Errorf("its state is %q", got.stdout)
+	f := cmdtest.StartCluster(t, 1)
+	f.Want(t, 0, "good", "state", "save", "a")
+	f.Want(t, 0, "bad", "state", "save", "a")
+	f.Want(t, 0, "worse", "state", "save", "a")
+	f.Want(t, 0, "", "agent", "run", "a", "--restart", "on-failure", "--", "sh", "-c", `[ "$(`+f.Bin+` state restore a)" = good ] || exit 65`)
+	if got := f.Want(t, 0, "", "state", "restore", "a"); got.Stdout != "good" {
+		t.Errorf("its state is %q", got.Stdout)
 	}
 }
 
@@ -355,12 +345,12 @@ func TestHolding_RollsBack(t *testing.T) {
 // saves as the owner. Method: the command saves without any flags.
 func TestHolding_HandsFlagsOn(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	got := execute(t, f.bin, "", nil, "agent", "run", "planner", "--instance", "w", "--namespace", "team", "--endpoints", f.Endpoints()[0], "--", "sh", "-c", `echo one | `+f.bin+` state save planner`)
-	if got.code != cmdutil.ExitOK {
-		t.Fatalf("%d: %s", got.code, got.stderr)
+	f := cmdtest.StartCluster(t, 1)
+	got := cmdtest.Execute(t, f.Bin, "", nil, "agent", "run", "planner", "--instance", "w", "--namespace", "team", "--endpoints", f.Endpoints()[0], "--", "sh", "-c", `echo one | `+f.Bin+` state save planner`)
+	if got.Code != cmdutil.ExitOK {
+		t.Fatalf("%d: %s", got.Code, got.Stderr)
 	}
-	if v := decode[[]cmdutil.VersionView](t, f.want(t, 0, "", "state", "versions", "planner", "--namespace", "team", "-o", "json").stdout); len(v) != 1 || v[0].Epoch == 0 || v[0].Instance != "w" {
+	if v := cmdtest.Decode[[]cmdutil.VersionView](t, f.Want(t, 0, "", "state", "versions", "planner", "--namespace", "team", "-o", "json").Stdout); len(v) != 1 || v[0].Epoch == 0 || v[0].Instance != "w" {
 		t.Errorf("saved under the claim: %+v", v)
 	}
 }
@@ -369,43 +359,43 @@ func TestHolding_HandsFlagsOn(t *testing.T) {
 // The test also covers waiters, a lost claim and a killed parent.
 func TestHolding_Commands(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	got := f.want(t, 7, "", "agent", "run", "planner", "--instance", "w", "--", "sh", "-c",
-		`echo "$HAWSER_AGENT $HAWSER_INSTANCE"; echo one | `+f.bin+` state save planner >/dev/null && exit 7`)
-	if got.stdout != "default/planner w\n" {
-		t.Errorf("the command found %q", got.stdout)
+	f := cmdtest.StartCluster(t, 1)
+	got := f.Want(t, 7, "", "agent", "run", "planner", "--instance", "w", "--", "sh", "-c",
+		`echo "$HAWSER_AGENT $HAWSER_INSTANCE"; echo one | `+f.Bin+` state save planner >/dev/null && exit 7`)
+	if got.Stdout != "default/planner w\n" {
+		t.Errorf("the command found %q", got.Stdout)
 	}
-	if v := decode[[]cmdutil.VersionView](t, f.want(t, 0, "", "state", "versions", "planner", "-o", "json").stdout); len(v) != 1 || v[0].Epoch == 0 {
+	if v := cmdtest.Decode[[]cmdutil.VersionView](t, f.Want(t, 0, "", "state", "versions", "planner", "-o", "json").Stdout); len(v) != 1 || v[0].Epoch == 0 {
 		t.Errorf("saved under the claim: %+v", v)
 	}
-	f.want(t, 4, "two", "state", "save", "planner") // a claimed agent requires a fence
-	f.want(t, 0, "two", "state", "save", "planner", "--force")
-	f.want(t, 0, "", "agent", "unclaim", "planner")
-	f.want(t, 0, "three", "state", "save", "planner")
-	f.want(t, 4, "", "agent", "handover", "planner", "nobody") // the agent has no owner
+	f.Want(t, 4, "two", "state", "save", "planner") // a claimed agent requires a fence
+	f.Want(t, 0, "two", "state", "save", "planner", "--force")
+	f.Want(t, 0, "", "agent", "unclaim", "planner")
+	f.Want(t, 0, "three", "state", "save", "planner")
+	f.Want(t, 4, "", "agent", "handover", "planner", "nobody") // the agent has no owner
 
-	c := f.dial(t, "test")
-	i := f.instance(t, "first", "b", "sleep 60")
+	c := f.Dial(t, "test")
+	i := startInstance(t, f, "first", "b", "sleep 60")
 	owner(t, c, "b", "")
-	f.want(t, 4, "", "agent", "run", "b", "--no-wait", "--", "true")
+	f.Want(t, 4, "", "agent", "run", "b", "--no-wait", "--", "true")
 	begin := time.Now()
-	f.want(t, 0, "", "agent", "unclaim", "b")
+	f.Want(t, 0, "", "agent", "unclaim", "b")
 	<-i.done
 	if code := i.cmd.ProcessState.ExitCode(); code != cmdutil.ExitConflict || time.Since(begin) > cmdtest.CommandTimeout { // the command sleeps for longer than this timeout, so it ends in time only if losing the claim stopped it
 		t.Errorf("the command under a claim that was taken away ended with code %d after %v", code, time.Since(begin))
 	}
-	f.want(t, 5, "", "lock", "l", "--", "sh", "-c", "exit 5")
+	f.Want(t, 5, "", "lock", "l", "--", "sh", "-c", "exit 5")
 	for _, hold := range [][]string{{"lock", "within"}, {"agent", "run", "within"}} {
-		twice := slices.Concat(hold, []string{"--ttl", "1m", "--", f.bin}, hold, []string{"--no-wait", "--", "true"})
-		if got := f.want(t, 4, "", twice...); strings.Count(got.stderr, `the parent command holds "default/within"`) != 1 {
-			t.Errorf("%v within itself says %q", hold, got.stderr)
+		twice := slices.Concat(hold, []string{"--ttl", "1m", "--", f.Bin}, hold, []string{"--no-wait", "--", "true"})
+		if got := f.Want(t, 4, "", twice...); strings.Count(got.Stderr, `the parent command holds "default/within"`) != 1 {
+			t.Errorf("%v within itself says %q", hold, got.Stderr)
 		}
 	}
-	f.want(t, 137, "", "lock", "l", "--", "sh", "-c", "kill -9 $$")
-	f.want(t, 2, "", "lock", "l", "--ttl", "1ms", "--", "true")
-	f.want(t, 2, "", "lock", "l", "--", "no-such-command-anywhere")
-	f.want(t, 2, "", "watch", "--kind", "nothing")
-	f.want(t, 2, "", "watch", "--after", "nothing")
+	f.Want(t, 137, "", "lock", "l", "--", "sh", "-c", "kill -9 $$")
+	f.Want(t, 2, "", "lock", "l", "--ttl", "1ms", "--", "true")
+	f.Want(t, 2, "", "lock", "l", "--", "no-such-command-anywhere")
+	f.Want(t, 2, "", "watch", "--kind", "nothing")
+	f.Want(t, 2, "", "watch", "--after", "nothing")
 	var past hawser.Cursor
 	for batch, err := range c.Watch(t.Context()) {
 		if err != nil {
@@ -414,15 +404,15 @@ func TestHolding_Commands(t *testing.T) {
 		past = hawser.Cursor{Generation: batch.Cursor.Generation, Revision: 1}
 		break
 	}
-	told := strings.Split(strings.TrimSpace(f.want(t, 0, "", "watch", "--after", past.String(), "--count", "3", "-o", "json").stdout), "\n")
-	if first := decode[cmdutil.EventView](t, told[0]); len(told) != 3 || first.Kind != "CLAIM_GRANTED" || first.Instance != "w" || first.Cursor == "" {
+	told := strings.Split(strings.TrimSpace(f.Want(t, 0, "", "watch", "--after", past.String(), "--count", "3", "-o", "json").Stdout), "\n")
+	if first := cmdtest.Decode[cmdutil.EventView](t, told[0]); len(told) != 3 || first.Kind != "CLAIM_GRANTED" || first.Instance != "w" || first.Cursor == "" {
 		t.Errorf("watch: %v", told)
 	}
-	if lines := f.want(t, 0, "", "watch", "planner", "--kind", "version_saved", "--after", past.String(), "--count", "1").stdout; !strings.Contains(lines, " VERSION_SAVED planner@1 bytes=4 ") {
+	if lines := f.Want(t, 0, "", "watch", "planner", "--kind", "version_saved", "--after", past.String(), "--count", "1").Stdout; !strings.Contains(lines, " VERSION_SAVED planner@1 bytes=4 ") {
 		t.Errorf("watch: %s", lines)
 	}
-	out := f.want(t, 0, "", "agent", "claims", "-o", "json").stdout
-	if holdings := decode[[]cmdutil.HoldingView](t, out); len(holdings) != 0 {
+	out := f.Want(t, 0, "", "agent", "claims", "-o", "json").Stdout
+	if holdings := cmdtest.Decode[[]cmdutil.HoldingView](t, out); len(holdings) != 0 {
 		t.Errorf("held at the end: %+v", holdings)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: an erasure by tag asks first, includes deleted agents and subgraphs, never touches an agent
@@ -28,7 +29,7 @@ func TestAgents_EraseByTag(t *testing.T) {
 		o.types(cmdutil.ExitOK, "state", line)
 	}
 	for sort, first := range map[string]string{"": "moved", " --sort name": "chat"} {
-		if got := decode[[]struct{ Agent string }](t, o.types(cmdutil.ExitOK, "", "agent list -o json"+anna+sort).stdout); len(got) != 2 || got[0].Agent != first {
+		if got := cmdtest.Decode[[]struct{ Agent string }](t, o.types(cmdutil.ExitOK, "", "agent list -o json"+anna+sort).Stdout); len(got) != 2 || got[0].Agent != first {
 			t.Errorf("listed %v with %q", got, sort)
 		}
 	}
@@ -36,13 +37,13 @@ func TestAgents_EraseByTag(t *testing.T) {
 		o.types(cmdutil.ExitUsage, "yes", "agent delete "+line)
 	}
 	erase := strings.Fields("agent delete --purge --force" + anna)
-	if got := o.run(strings.NewReader("no"), erase...); got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, `purge 4 agents tagged "user=anna,b"`) {
+	if got := o.run(strings.NewReader("no"), erase...); got.Code == cmdutil.ExitOK || !strings.Contains(got.Stderr, `purge 4 agents tagged "user=anna,b"`) {
 		t.Errorf("without consent: %+v", got)
 	}
 	o.wantAgents("bob chat chat/sub moved reused")
 
 	got := o.run(slowYes(func() { o.types(cmdutil.ExitOK, "state", "state save moved --clear-tags") }), erase...)
-	if got.code != cmdutil.ExitConflict || strings.Count(got.stderr, "an agent without the tag") != 2 {
+	if got.Code != cmdutil.ExitConflict || strings.Count(got.Stderr, "an agent without the tag") != 2 {
 		t.Errorf("with reused names: %+v", got)
 	}
 	o.wantAgents("bob moved reused")
@@ -51,7 +52,7 @@ func TestAgents_EraseByTag(t *testing.T) {
 	}
 	o.types(cmdutil.ExitOK, "state", "state save reused"+anna)
 	got = o.run(slowYes(func() { o.types(cmdutil.ExitOK, "state", "state save late"+anna) }), erase...)
-	if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "repeat the command") {
+	if got.Code != cmdutil.ExitConflict || !strings.Contains(got.Stderr, "repeat the command") {
 		t.Errorf("with a new agent: %+v", got)
 	}
 	o.types(cmdutil.ExitOK, "yes", "agent delete --purge"+anna, "purged 1 agent")
@@ -77,7 +78,7 @@ func TestAgents_EraseSkipsNamesReusedInTheTrash(t *testing.T) {
 	saveAndDelete("thread", "bob")
 	for range 2 {
 		got := o.run(slowYes(func() { saveAndDelete("late", "bob") }), strings.Fields("agent delete --purge --force --tag anna")...)
-		if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "skipped 3 agents") {
+		if got.Code != cmdutil.ExitConflict || !strings.Contains(got.Stderr, "skipped 3 agents") {
 			t.Errorf("erased: %+v", got)
 		}
 	}

@@ -17,28 +17,29 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: an agent can be quarantined and released manually, each with a reason, and its events list
 // both.
 func TestProcesses_Quarantine(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.inProcess = true
-	if out := f.want(t, 0, "", "agent", "events", "a", "-o", "json").stdout; strings.TrimSpace(out) != "[]" {
+	f := cmdtest.StartCluster(t, 1)
+	f.InProcess = commandReading
+	if out := f.Want(t, 0, "", "agent", "events", "a", "-o", "json").Stdout; strings.TrimSpace(out) != "[]" {
 		t.Errorf("events of one that nothing was decided about: %s", out)
 	}
-	f.want(t, 2, "", "agent", "quarantine", "a")
-	f.want(t, 1, "", "agent", "release", "a", "--reason", "it is not in there")
-	if told := f.want(t, 0, "", "agent", "quarantine", "a", "--reason", "spends too much").stderr; !strings.Contains(told, `"a" is in quarantine`) {
+	f.Want(t, 2, "", "agent", "quarantine", "a")
+	f.Want(t, 1, "", "agent", "release", "a", "--reason", "it is not in there")
+	if told := f.Want(t, 0, "", "agent", "quarantine", "a", "--reason", "spends too much").Stderr; !strings.Contains(told, `"a" is in quarantine`) {
 		t.Errorf("quarantine says %q", told)
 	}
-	f.want(t, 0, "", "agent", "release", "a", "--reason", "fixed")
-	f.want(t, 2, "", "agent", "events", "a", "--limit", "0")
-	if out := f.want(t, 0, "", "agent", "events", "a").stdout; !strings.Contains(out, "quarantine") || !strings.Contains(out, "spends too much") {
+	f.Want(t, 0, "", "agent", "release", "a", "--reason", "fixed")
+	f.Want(t, 2, "", "agent", "events", "a", "--limit", "0")
+	if out := f.Want(t, 0, "", "agent", "events", "a").Stdout; !strings.Contains(out, "quarantine") || !strings.Contains(out, "spends too much") {
 		t.Errorf("events: %s", out)
 	}
-	events := decode[[]agent.Record](t, f.want(t, 0, "", "agent", "events", "a", "-o", "json").stdout)
+	events := cmdtest.Decode[[]agent.Record](t, f.Want(t, 0, "", "agent", "events", "a", "-o", "json").Stdout)
 	if len(events) != 2 || events[0].Quarantined || events[0].Last.Action != "release" || !events[1].Quarantined || events[1].Last.By == "" {
 		t.Errorf("events: %+v", events)
 	}
@@ -48,14 +49,14 @@ func TestProcesses_Quarantine(t *testing.T) {
 // table and as JSON. A query without matches returns an empty list.
 func TestProcesses_Health(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 3)
-	f.inProcess = true
+	f := cmdtest.StartCluster(t, 3)
+	f.InProcess = commandReading
 	for _, command := range []string{"health", "anomalies"} {
-		if out := f.want(t, 0, "", "agent", command, "-o", "json").stdout; strings.TrimSpace(out) != "[]" {
+		if out := f.Want(t, 0, "", "agent", command, "-o", "json").Stdout; strings.TrimSpace(out) != "[]" {
 			t.Errorf("%s of nobody: %s", command, out)
 		}
 	}
-	f.want(t, 2, "", "agent", "health", "--results")
+	f.Want(t, 2, "", "agent", "health", "--results")
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints(), Instance: "worker"})
 	if err != nil {
 		t.Fatal(err)
@@ -84,7 +85,7 @@ func TestProcesses_Health(t *testing.T) {
 	})
 	var found []jsonview.Health
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		found = decode[[]jsonview.Health](t, f.want(t, 0, "", "agent", "health", "crew", "-o", "json").stdout)
+		found = cmdtest.Decode[[]jsonview.Health](t, f.Want(t, 0, "", "agent", "health", "crew", "-o", "json").Stdout)
 		if len(found) == 1 && found[0].State == hawser.HealthUnhealthy && found[0].Steps > 30 {
 			break
 		}
@@ -96,24 +97,24 @@ func TestProcesses_Health(t *testing.T) {
 		h.Metrics["tokens"] != 7 || h.Anomalies == nil || h.Anomalies.Odd != 12 || len(h.Reasons) == 0 || h.WaitsFor != "the bank" || len(h.Results) != 0 {
 		t.Errorf("%+v", h)
 	}
-	out := f.want(t, 0, "", "agent", "health").stdout
+	out := f.Want(t, 0, "", "agent", "health").Stdout
 	if strings.Contains(out, "ms ago") {
 		t.Errorf("ages are not in whole seconds:\n%s", out)
 	}
 	if !strings.Contains(out, "unhealthy") || !strings.Contains(out, "failures in a row: out of tokens; ") || !strings.Contains(out, "; waits for the bank") {
 		t.Errorf("health: %s", out)
 	}
-	if out := f.want(t, 0, "", "agent", "health", "crew/a", "--results").stdout; strings.Count(out, "out of tokens") < 3 {
+	if out := f.Want(t, 0, "", "agent", "health", "crew/a", "--results").Stdout; strings.Count(out, "out of tokens") < 3 {
 		t.Errorf("results: %s", out)
 	}
 	detectors := map[string]string{}
-	for _, a := range decode[[]cmdutil.AnomalyView](t, f.want(t, 0, "", "agent", "anomalies", "-o", "json").stdout) {
+	for _, a := range cmdtest.Decode[[]cmdutil.AnomalyView](t, f.Want(t, 0, "", "agent", "anomalies", "-o", "json").Stdout) {
 		detectors[a.Detector] = a.What
 	}
 	if want := "12 of 100 metric vectors were recently anomalous, most recently: latency"; detectors["metrics"] != want || !strings.Contains(detectors["loop"], "repeat the same 1 states") {
 		t.Errorf("anomalies: %q", detectors)
 	}
-	if out := f.want(t, 0, "", "agent", "claims").stdout; !strings.Contains(out, "unhealthy") {
+	if out := f.Want(t, 0, "", "agent", "claims").Stdout; !strings.Contains(out, "unhealthy") {
 		t.Errorf("claims: %s", out)
 	}
 }
@@ -123,7 +124,7 @@ func TestProcesses_Health(t *testing.T) {
 // unless it has --once.
 func TestAgentRun_EndsForAll(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	dir := t.TempDir()
 	runs, end := filepath.Join(dir, "runs"), filepath.Join(dir, "end")
 	script := `echo run >> ` + runs + `; until [ -e ` + end + ` ]; do sleep 0.05; done`
@@ -132,10 +133,10 @@ func TestAgentRun_EndsForAll(t *testing.T) {
 	for range 3 {
 		go func() {
 			defer func() { done <- struct{}{} }()
-			f.want(t, 0, "", args...)
+			f.Want(t, 0, "", args...)
 		}()
 	}
-	c := f.dial(t, "observer")
+	c := f.Dial(t, "observer")
 	for waiting := 0; waiting < 2; time.Sleep(20 * time.Millisecond) {
 		if h, err := c.Agent("a").Owner(t.Context()); err == nil && len(h.Holders) == 1 {
 			waiting = h.Waiting
@@ -154,11 +155,11 @@ func TestAgentRun_EndsForAll(t *testing.T) {
 		}
 	}
 	want(1, "in three processes")
-	f.want(t, 0, "", append([]string{"agent", "run", "a", "--once"}, args[3:]...)...)
+	f.Want(t, 0, "", append([]string{"agent", "run", "a", "--once"}, args[3:]...)...)
 	want(1, "with --once")
-	f.want(t, 0, "", args...)
+	f.Want(t, 0, "", args...)
 	want(2, "started later")
-	f.want(t, 2, "", "agent", "run", "a", "--once", "--", "true")
+	f.Want(t, 2, "", "agent", "run", "a", "--once", "--", "true")
 }
 
 // Claim: a reason in another encoding is rejected instead of being stored corrupted.

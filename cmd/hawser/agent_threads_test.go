@@ -74,7 +74,7 @@ func TestThreads_EraseByTag(t *testing.T) {
 	o.wantThread(erased[0], 5)
 	got := o.types(cmdutil.ExitOK, "", "agent delete --purge --yes -o json --tag owner=jörg", "former or other cluster (0badc0de)")
 	want := []string{"langgraph-store/jörg", "server/assistants/a"}
-	if report := decode[struct{ Unattributed []string }](t, got.stdout); !slices.Equal(report.Unattributed, want) {
+	if report := cmdtest.Decode[struct{ Unattributed []string }](t, got.Stdout); !slices.Equal(report.Unattributed, want) {
 		t.Errorf("the unattributed agents are %q, want %q", report.Unattributed, want)
 	}
 	o.types(cmdutil.ExitOK, "", "agent delete --purge --yes --tag owner=42", "purged 1 agent")
@@ -126,8 +126,8 @@ func TestThreads_RestoreAndRollback(t *testing.T) {
 	if cp, err := o.Client().Agent("server/work/" + id).Restore(t.Context()); err != nil || len(cp.Messages) != 3 {
 		t.Errorf("the worker has %d messages, want 3: %v", len(cp.Messages), err)
 	}
-	if got := o.types(cmdutil.ExitOK, "", "snapshot restore "+file+" --at "+saved); strings.Contains(got.stderr, "only a part") {
-		t.Errorf("a restore of the namespace warns: %s", got.stderr)
+	if got := o.types(cmdutil.ExitOK, "", "snapshot restore "+file+" --at "+saved); strings.Contains(got.Stderr, "only a part") {
+		t.Errorf("a restore of the namespace warns: %s", got.Stderr)
 	}
 }
 
@@ -149,8 +149,8 @@ func TestThreads_SnapshotPurge(t *testing.T) {
 		o.types(cmdutil.ExitOK, "", "snapshot purge "+where+" langgraph/"+id+" chat", "purged 8 agents")
 		o.types(cmdutil.ExitConflict, "", "snapshot purge "+where+" server/work/"+kept, "langgraph/"+kept)
 		got := o.types(cmdutil.ExitOK, "", "snapshot inspect "+where, "chat/notes", "server/threads/"+kept)
-		if strings.Contains(got.stdout, id) || strings.Contains(got.stdout, "chat/sub") || strings.Contains(got.stdout, "crons") {
-			t.Errorf("%s still has the thread:\n%s", where, got.stdout)
+		if strings.Contains(got.Stdout, id) || strings.Contains(got.Stdout, "chat/sub") || strings.Contains(got.Stdout, "crons") {
+			t.Errorf("%s still has the thread:\n%s", where, got.Stdout)
 		}
 	}
 }

@@ -157,8 +157,8 @@ func TestNormalizeArgs_UsageErrors(t *testing.T) {
 		check := func(wantText string, words ...string) {
 			t.Helper()
 			got := command(t, nil, words...)
-			if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, wantText) || !strings.HasPrefix(got.stderr, "hawser: ") || got.stdout != "" {
-				t.Errorf("hawser %s: code %d, stdout %q, stderr %q; want %q", strings.Join(words, " "), got.code, got.stdout, got.stderr, wantText)
+			if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, wantText) || !strings.HasPrefix(got.Stderr, "hawser: ") || got.Stdout != "" {
+				t.Errorf("hawser %s: code %d, stdout %q, stderr %q; want %q", strings.Join(words, " "), got.Code, got.Stdout, got.Stderr, wantText)
 			}
 		}
 		check("--no-such-flag", slices.Concat(path, arguments, []string{"--no-such-flag"})...)
@@ -300,15 +300,15 @@ func TestUsage_NamesTheHelp(t *testing.T) {
 		{[]string{"agent", "list", "--limit", "x"}, "\"x\" for flag --limit\n"},
 	} {
 		got := command(t, nil, c.words...)
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, c.want) {
-			t.Errorf("hawser %s: code %d, stderr %q; want %q", strings.Join(c.words, " "), got.code, got.stderr, c.want)
+		if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, c.want) {
+			t.Errorf("hawser %s: code %d, stderr %q; want %q", strings.Join(c.words, " "), got.Code, got.Stderr, c.want)
 		}
 	}
 }
 
 // Claim: --version alone runs the version command.
 func TestUsage_Version(t *testing.T) {
-	if flag, word := command(t, nil, "--version"), command(t, nil, "version"); flag != word || flag.code != cmdutil.ExitOK {
+	if flag, word := command(t, nil, "--version"), command(t, nil, "version"); flag != word || flag.Code != cmdutil.ExitOK {
 		t.Errorf("hawser --version: %+v; hawser version: %+v", flag, word)
 	}
 }

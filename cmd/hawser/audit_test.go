@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: one command shows who removed a version, from which address and as which instance. This
@@ -18,23 +19,23 @@ import (
 // for the terminal, and the audit log contains no states.
 func TestProcesses_Audit(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 3)
+	f := cmdtest.StartCluster(t, 3)
 	for range 4 {
-		f.want(t, 0, "a state that is nobody's business", "state", "save", "crew/a")
+		f.Want(t, 0, "a state that is nobody's business", "state", "save", "crew/a")
 	}
-	f.want(t, 0, "", "state", "remove", "crew/a", "2", "1") // this call returns only after all nodes have applied the removal
-	f.want(t, 0, "", "state", "pin", "crew/a", "3")
-	killed := f.leader(t)
+	f.Want(t, 0, "", "state", "remove", "crew/a", "2", "1") // this call returns only after all nodes have applied the removal
+	f.Want(t, 0, "", "state", "pin", "crew/a", "3")
+	killed := f.Leader(t)
 	if err := errors.Join(f.Process(killed).Kill(), f.Start(killed)); err != nil {
 		t.Fatal(err)
 	}
-	c := f.dial(t, "cleaner\u202e")
+	c := f.Dial(t, "cleaner\u202e")
 	if err := c.Agent("crew/a").Delete(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	f.want(t, 0, "", "cluster", "transfer")
+	f.Want(t, 0, "", "cluster", "transfer")
 
-	out := f.want(t, 0, "", "audit", "--since", "1h", "--agent", "crew/a", "--version", "2", "-o", "json").stdout
+	out := f.Want(t, 0, "", "audit", "--since", "1h", "--agent", "crew/a", "--version", "2", "-o", "json").Stdout
 	var found []jsonview.AuditEntry
 	for line := range strings.Lines(out) {
 		var e jsonview.AuditEntry
@@ -50,7 +51,7 @@ func TestProcesses_Audit(t *testing.T) {
 		found[last].Action != "delete agent" || found[last].Address != "127.0.0.1" || found[last].Instance != "cleaner\u202e" || found[last-1].Action == "delete agent" {
 		t.Errorf("who removed version 2: %s", out)
 	}
-	table := f.want(t, 0, "", "audit").stdout
+	table := f.Want(t, 0, "", "audit").Stdout
 	t.Log("\n" + table)
 	for _, action := range []string{"remove versions", "pin version", "delete agent", "transfer leadership"} {
 		if !strings.Contains(table, action) {
@@ -62,7 +63,7 @@ func TestProcesses_Audit(t *testing.T) {
 	}
 	deadline := time.Now().Add(30 * time.Second)
 	for { // a node records its start after a short delay
-		history := f.want(t, 0, "", "cluster", "history", "--since", "1h").stdout
+		history := f.Want(t, 0, "", "cluster", "history", "--since", "1h").Stdout
 		if strings.Contains(history, "LEADER_ELECTED") && strings.Contains(history, "NODE_STARTED") {
 			break
 		}
@@ -70,33 +71,33 @@ func TestProcesses_Audit(t *testing.T) {
 			t.Fatalf("the history has no election and no start: %s", history)
 		}
 	}
-	markdown := f.want(t, 0, "", "cluster", "history", "--since", "1h", "--markdown").stdout
+	markdown := f.Want(t, 0, "", "cluster", "history", "--since", "1h", "--markdown").Stdout
 	if !strings.HasPrefix(markdown, "## What happened from ") || !strings.Contains(markdown, " became the leader") {
 		t.Errorf("as Markdown: %s", markdown)
 	}
-	for line := range strings.Lines(f.want(t, 0, "", "cluster", "history", "--since", "1h", "--until", "0s", "-o", "json").stdout) {
+	for line := range strings.Lines(f.Want(t, 0, "", "cluster", "history", "--since", "1h", "--until", "0s", "-o", "json").Stdout) {
 		var m jsonview.Moment
 		if err := json.Unmarshal([]byte(line), &m); err != nil || m.Kind == "" || m.Text == "" {
 			t.Errorf("%q: %v", line, err)
 		}
 	}
-	f.want(t, 2, "", "cluster", "history", "--since", "1h", "--until", "2h")
-	f.want(t, 2, "", "audit", "--version", "2")
-	if got := f.want(t, 2, "", "audit", "--since", "yesterday"); !strings.Contains(got.stderr, "T08:00:00Z") {
-		t.Errorf("it does not say how a time is written: %s", got.stderr)
+	f.Want(t, 2, "", "cluster", "history", "--since", "1h", "--until", "2h")
+	f.Want(t, 2, "", "audit", "--version", "2")
+	if got := f.Want(t, 2, "", "audit", "--since", "yesterday"); !strings.Contains(got.Stderr, "T08:00:00Z") {
+		t.Errorf("it does not say how a time is written: %s", got.Stderr)
 	}
 
-	f.want(t, 0, "", "cluster", "audit", "--keep", "30d", "--reads")
-	if got := f.want(t, 0, "", "cluster", "audit").stdout; !strings.Contains(got, "30d") {
+	f.Want(t, 0, "", "cluster", "audit", "--keep", "30d", "--reads")
+	if got := f.Want(t, 0, "", "cluster", "audit").Stdout; !strings.Contains(got, "30d") {
 		t.Errorf("settings: %s", got)
 	}
 	deadline = time.Now().Add(30 * time.Second)
-	for !strings.Contains(f.want(t, 0, "", "audit", "--agent", "crew/b").stdout, "Restore") { // a node applies the setting after a short delay
+	for !strings.Contains(f.Want(t, 0, "", "audit", "--agent", "crew/b").Stdout, "Restore") { // a node applies the setting after a short delay
 		if time.Now().After(deadline) {
 			t.Fatal("reads are not noted")
 		}
-		f.want(t, 0, "x", "state", "save", "crew/b")
-		if _, err := f.dial(t, "reader").Agent("crew/b").Restore(t.Context()); err != nil {
+		f.Want(t, 0, "x", "state", "save", "crew/b")
+		if _, err := f.Dial(t, "reader").Agent("crew/b").Restore(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

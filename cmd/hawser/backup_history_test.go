@@ -23,7 +23,7 @@ func (c *manualChain) prints(args []string, texts ...string) {
 	c.t.Helper()
 	got := command(c.t, c.env, args...)
 	for _, text := range texts {
-		if got.code != cmdutil.ExitOK || !strings.Contains(got.stdout+got.stderr, text) {
+		if got.Code != cmdutil.ExitOK || !strings.Contains(got.Stdout+got.Stderr, text) {
 			c.t.Errorf("%q did not print %q: %+v", args, text, got)
 		}
 	}
@@ -39,7 +39,7 @@ func TestRestore_ReportsWhatItLeavesOut(t *testing.T) {
 	c.prints([]string{"snapshot", "verify", c.dir, "--until", c.times[1].Format(time.RFC3339Nano)}, "without 2 later backups", "as of ")
 	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
 	c.prints([]string{"snapshot", "restore", c.files[1], "--dry-run"}, "without 2 later backups", "would restore", "not included: output streams, claims")
-	view := decode[struct {
+	view := cmdtest.Decode[struct {
 		StateTime    time.Time `json:"state_time"`
 		LaterBackups int       `json:"later_backups"`
 		Compared     bool      `json:"compared"`
@@ -94,7 +94,7 @@ func TestRestore_ForkedHistory(t *testing.T) {
 		c.run(append(args, "--from-cluster", strings.ToUpper(f.Cluster))...)
 	}
 	c.fails([]string{"backup", "drill"}, "the history has forked")
-	if got := command(t, c.env, "doctor", "--backups", c.dir); !strings.Contains(got.stdout, "backup-forked") {
+	if got := command(t, c.env, "doctor", "--backups", c.dir); !strings.Contains(got.Stdout, "backup-forked") {
 		t.Errorf("the doctor: %+v", got)
 	}
 	c.fails([]string{"snapshot", "verify", c.dir, "--from-cluster", ""}, "hex digits")
@@ -110,7 +110,7 @@ func TestBackup_OneKey(t *testing.T) {
 	c := newManualChain(t)
 	old, next := c.env["HAWSER_ENCRYPTION_KEY_FILE"], filepath.Join(t.TempDir(), "next")
 	c.run("secret", "generate", "-f", next)
-	listed := decode[[]snapshotcmd.BackupView](t, c.run("backup", "list", "-o", "json"))
+	listed := cmdtest.Decode[[]snapshotcmd.BackupView](t, c.run("backup", "list", "-o", "json"))
 	key := listed[len(listed)-1].EncryptionKey
 	c.prints([]string{"backup", "list"}, filepath.Base(c.files[0])+" (key "+key+")")
 	for _, args := range [][]string{{"backup", "now"}, {"backup", "now", "--incremental"}} {
@@ -130,12 +130,12 @@ func TestBackup_OneKey(t *testing.T) {
 	}
 	cmdtest.NoError(t, os.WriteFile(next, both, 0o600))
 	c.cluster.Eventually("a second with a free name", func() error {
-		if got := command(t, c.env, "backup", "now", "--incremental"); got.code != cmdutil.ExitOK {
-			return errors.New(got.stderr)
+		if got := command(t, c.env, "backup", "now", "--incremental"); got.Code != cmdutil.ExitOK {
+			return errors.New(got.Stderr)
 		}
 		return nil
 	})
-	listed = decode[[]snapshotcmd.BackupView](t, c.run("backup", "list", "-o", "json"))
+	listed = cmdtest.Decode[[]snapshotcmd.BackupView](t, c.run("backup", "list", "-o", "json"))
 	if !slices.ContainsFunc(listed, func(v snapshotcmd.BackupView) bool { return v.EncryptionKey != "" && v.EncryptionKey != key }) {
 		t.Errorf("after the rotation: %+v", listed)
 	}
@@ -186,7 +186,7 @@ func TestPurge_KeepsKeys(t *testing.T) {
 	c.run("snapshot", "verify", c.dir)
 
 	delete(c.env, "HAWSER_ENCRYPTION_KEY_FILE")
-	file := decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--backup-to", plain, "-o", "json")).File
+	file := cmdtest.Decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--backup-to", plain, "-o", "json")).File
 	c.run("snapshot", "purge", file, "other-v1", "--encryption-key-file", old)
 	c.run("snapshot", "purge", plain, "crew/a", "--encryption-key-file", old)
 	c.run("snapshot", "verify", plain)

@@ -46,7 +46,7 @@ func newManualChain(t *testing.T) *manualChain {
 			c.run("retention", "set", "crew", "--keep-all", "--expire-finished-after", "7d")
 			c.run("access", "grant", "reader", "read", "--everywhere")
 		}
-		saved := decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--incremental", "-o", "json"))
+		saved := cmdtest.Decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--incremental", "-o", "json"))
 		status, err := c.cluster.Client().Cluster().Status(t.Context())
 		if err != nil || saved.Incremental != (i > 0) {
 			t.Fatalf("backup %d is %+v: %v", i, saved, err)
@@ -60,10 +60,10 @@ func newManualChain(t *testing.T) *manualChain {
 func (c *manualChain) run(args ...string) string {
 	c.t.Helper()
 	got := command(c.t, c.env, args...)
-	if got.code != cmdutil.ExitOK {
+	if got.Code != cmdutil.ExitOK {
 		c.t.Fatalf("%q: %+v", args, got)
 	}
-	return got.stdout
+	return got.Stdout
 }
 
 // fails runs a command that must fail with all of the given texts.
@@ -71,7 +71,7 @@ func (c *manualChain) fails(args []string, texts ...string) {
 	c.t.Helper()
 	got := command(c.t, c.env, args...)
 	for _, text := range texts {
-		if got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, text) {
+		if got.Code == cmdutil.ExitOK || !strings.Contains(got.Stderr, text) {
 			c.t.Errorf("%q did not fail with %q: %+v", args, text, got)
 		}
 	}
@@ -162,7 +162,7 @@ func TestIncrements_DamagedLast(t *testing.T) {
 			c.env["HAWSER_BACKUP_TO"] = t.TempDir()
 			c.run("backup", "now")
 			c.run("agent", "delete", "other-v2")
-			last = decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--incremental", "-o", "json")).File
+			last = cmdtest.Decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--incremental", "-o", "json")).File
 		}
 		info, err := os.Stat(last)
 		cmdtest.NoError(t, err)
@@ -187,11 +187,11 @@ func TestIncrements_ListMarksGaps(t *testing.T) {
 	for i := range 4 {
 		_, err := c.cluster.Client().Agent("crew/a").Save(t.Context(), []byte{byte(i)}, client.Overwrite())
 		cmdtest.NoError(t, err)
-		files = append(files, decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--incremental", "-o", "json")).File)
+		files = append(files, cmdtest.Decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--incremental", "-o", "json")).File)
 	}
 	for i, missing := range files {
 		cmdtest.NoError(t, os.Rename(missing, missing+".moved"))
-		for _, v := range decode[[]snapshotcmd.BackupView](t, c.run("backup", "list", "-o", "json")) {
+		for _, v := range cmdtest.Decode[[]snapshotcmd.BackupView](t, c.run("backup", "list", "-o", "json")) {
 			if want := i+1 < len(files) && v.Name == filepath.Base(files[i+1]); v.AfterGap != want {
 				t.Errorf("without %s, got %+v", missing, v)
 			}
@@ -208,7 +208,7 @@ func TestRestore_SuggestsContinues(t *testing.T) {
 	c.run("snapshot", "save", namespace)
 	for file, want := range map[string]bool{c.files[1]: true, namespace: false} {
 		c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
-		if got := command(t, c.env, "snapshot", "restore", file); got.code != cmdutil.ExitOK || strings.Contains(got.stderr, "--continues") != want {
+		if got := command(t, c.env, "snapshot", "restore", file); got.Code != cmdutil.ExitOK || strings.Contains(got.Stderr, "--continues") != want {
 			t.Errorf("%s: %+v", file, got)
 		}
 	}
@@ -233,7 +233,7 @@ func TestIncrements_PurgeCommand(t *testing.T) {
 func TestIncrements_PurgeOfArchiveWarns(t *testing.T) {
 	t.Parallel()
 	c := newManualChain(t)
-	if got := command(t, c.env, "snapshot", "purge", c.files[0], "crew/a"); got.code != cmdutil.ExitOK || !strings.Contains(got.stderr, "were not purged") {
+	if got := command(t, c.env, "snapshot", "purge", c.files[0], "crew/a"); got.Code != cmdutil.ExitOK || !strings.Contains(got.Stderr, "were not purged") {
 		t.Errorf("%+v", got)
 	}
 }

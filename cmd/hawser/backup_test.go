@@ -32,18 +32,18 @@ func TestBackup_NowAndList(t *testing.T) {
 	dir := t.TempDir()
 	env := map[string]string{"HAWSER_BACKUP_TO": dir, "HAWSER_ENDPOINTS": c.Endpoint(0)}
 	saved := command(t, env, "backup", "now", "-o", "json")
-	if saved.code != cmdutil.ExitOK {
-		t.Fatal(saved.stderr)
+	if saved.Code != cmdutil.ExitOK {
+		t.Fatal(saved.Stderr)
 	}
-	listed := decode[[]snapshotcmd.BackupView](t, command(t, env, "backup", "list", "-o", "json").stdout)
-	file := decode[snapshotcmd.SavedView](t, saved.stdout).File
+	listed := cmdtest.Decode[[]snapshotcmd.BackupView](t, command(t, env, "backup", "list", "-o", "json").Stdout)
+	file := cmdtest.Decode[snapshotcmd.SavedView](t, saved.Stdout).File
 	if len(listed) != 1 || filepath.Join(dir, listed[0].Name) != filepath.FromSlash(file) || !listed[0].Complete {
 		t.Fatalf("listed %+v, saved %s", listed, file)
 	}
-	if table := command(t, env, "backup", "list").stdout; !strings.Contains(table, listed[0].Name) {
+	if table := command(t, env, "backup", "list").Stdout; !strings.Contains(table, listed[0].Name) {
 		t.Error(table)
 	}
-	if got := command(t, nil, "snapshot", "verify", file); got.code != cmdutil.ExitOK || !strings.HasPrefix(got.stdout, "verified 1 agent with 1 version") {
+	if got := command(t, nil, "snapshot", "verify", file); got.Code != cmdutil.ExitOK || !strings.HasPrefix(got.Stdout, "verified 1 agent with 1 version") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -56,7 +56,7 @@ func TestBackup_PolicyOfALaterLevel(t *testing.T) {
 	for _, line := range [][]string{
 		{"retention", "set", "kept/", "--keep-all", "--expire-after", "7d"}, {"snapshot", "save", file, "--all-namespaces"}, {"snapshot", "verify", file},
 	} {
-		if got := command(t, env, line...); got.code != cmdutil.ExitOK {
+		if got := command(t, env, line...); got.Code != cmdutil.ExitOK {
 			t.Fatalf("%q: %+v", line, got)
 		}
 	}
@@ -77,17 +77,17 @@ func TestBackup_Purged(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := command(t, env, append([]string{"agent", "delete", name}, args...)...)
-		if got.code != cmdutil.ExitOK || strings.Contains(got.stderr, "begins within 6h;") != (args != nil) {
+		if got.Code != cmdutil.ExitOK || strings.Contains(got.Stderr, "begins within 6h;") != (args != nil) {
 			t.Errorf("%s: %+v", name, got)
 		}
 		trail := command(t, env, "audit", "--agent", name)
-		if !strings.Contains(trail.stdout, "delete agent") || strings.Contains(trail.stdout, "for good") != (args != nil) {
+		if !strings.Contains(trail.Stdout, "delete agent") || strings.Contains(trail.Stdout, "for good") != (args != nil) {
 			t.Errorf("%s: %+v", name, trail)
 		}
 	}
 	for name, known := range map[string]bool{"kept": true, "nobody": false} { // "kept" is already deleted, and "nobody" never existed
 		got := command(t, env, "agent", "delete", name, "--purge")
-		if got.code != cmdutil.ExitOK || strings.Contains(got.stderr, "default/"+name+" was not found in the cluster") == known {
+		if got.Code != cmdutil.ExitOK || strings.Contains(got.Stderr, "default/"+name+" was not found in the cluster") == known {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
@@ -107,12 +107,12 @@ func TestBackup_Refused(t *testing.T) {
 		"--backup-to: the bucket address must not contain credentials": {"backup", "list", "--backup-to", "s3://id:secret@backups"},
 		`--backup-keep "soon": must be a duration`:                     append(server, t.TempDir(), "--backup-keep", "soon"),
 	} {
-		if got := command(t, nil, args...); got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, words) {
-			t.Errorf("%v: code %d, %q lacks %q", args, got.code, got.stderr, words)
+		if got := command(t, nil, args...); got.Code == cmdutil.ExitOK || !strings.Contains(got.Stderr, words) {
+			t.Errorf("%v: code %d, %q lacks %q", args, got.Code, got.Stderr, words)
 		}
 	}
-	if got := command(t, nil, append(server, t.TempDir(), "--backup-every", "6", "--backup-keep", "30")...); strings.Count(got.stderr, "must be a duration") != 2 {
-		t.Errorf("two mistakes: %s", got.stderr)
+	if got := command(t, nil, append(server, t.TempDir(), "--backup-every", "6", "--backup-keep", "30")...); strings.Count(got.Stderr, "must be a duration") != 2 {
+		t.Errorf("two mistakes: %s", got.Stderr)
 	}
 }
 
@@ -121,15 +121,15 @@ func TestBackup_Refused(t *testing.T) {
 // alert rules use.
 func TestBackup_Drill(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	dir, temp := t.TempDir(), t.TempDir()
 	key, metrics := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "hawser.prom")
-	f.want(t, cmdutil.ExitOK, "", "secret", "generate", "-f", key)
-	f.want(t, cmdutil.ExitOK, "a plan", "state", "save", "crew/planner")
-	f.want(t, cmdutil.ExitOK, "", "agent", "fork", "crew/planner", "crew/fork")
-	drill := func() result {
+	f.Want(t, cmdutil.ExitOK, "", "secret", "generate", "-f", key)
+	f.Want(t, cmdutil.ExitOK, "a plan", "state", "save", "crew/planner")
+	f.Want(t, cmdutil.ExitOK, "", "agent", "fork", "crew/planner", "crew/fork")
+	drill := func() cmdtest.Result {
 		env := []string{"HAWSER_BACKUP_TO=" + dir, "HAWSER_ENCRYPTION_KEY_FILE=" + key, "TMPDIR=" + temp}
-		return execute(t, f.bin, "", env, "backup", "drill", "--textfile", metrics, "-o", "json")
+		return cmdtest.Execute(t, f.Bin, "", env, "backup", "drill", "--textfile", metrics, "-o", "json")
 	}
 	told := func(line string) {
 		t.Helper()
@@ -138,14 +138,14 @@ func TestBackup_Drill(t *testing.T) {
 			t.Errorf("%v: the metrics lack %s:\n%s", err, line, text)
 		}
 	}
-	if got := drill(); got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "contains no archive") {
+	if got := drill(); got.Code != cmdutil.ExitFailure || !strings.Contains(got.Stderr, "contains no archive") {
 		t.Errorf("without an archive: %+v", got)
 	}
 	told("hawser_backup_drill_success 0")
 
-	f.want(t, cmdutil.ExitOK, "", "backup", "now", "--backup-to", dir, "--encryption-key-file", key)
+	f.Want(t, cmdutil.ExitOK, "", "backup", "now", "--backup-to", dir, "--encryption-key-file", key)
 	got := drill()
-	if view := decode[snapshotcmd.DrillView](t, got.stdout); got.code != cmdutil.ExitOK || !view.OK || view.Agents != 2 || view.Versions != 2 || view.Seconds <= 0 {
+	if view := cmdtest.Decode[snapshotcmd.DrillView](t, got.Stdout); got.Code != cmdutil.ExitOK || !view.OK || view.Agents != 2 || view.Versions != 2 || view.Seconds <= 0 {
 		t.Errorf("%+v", got)
 	}
 	told("hawser_backup_drill_success 1")

@@ -8,14 +8,15 @@ import (
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/benchcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: "bench large" works with every size that it accepts, even below 4 KiB.
 func TestBench_LargeOfOneByte(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	out := f.want(t, cmdutil.ExitOK, "", "bench", "large", "--large-size", "1", "--clients", "1", "--duration", "10ms", "-o", "json").stdout
-	if r := decode[benchcmd.LargeResult](t, out); r.LargeSaves == 0 || r.Errors != 0 {
+	f := cmdtest.StartCluster(t, 1)
+	out := f.Want(t, cmdutil.ExitOK, "", "bench", "large", "--large-size", "1", "--clients", "1", "--duration", "10ms", "-o", "json").Stdout
+	if r := cmdtest.Decode[benchcmd.LargeResult](t, out); r.LargeSaves == 0 || r.Errors != 0 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -24,14 +25,14 @@ func TestBench_LargeOfOneByte(t *testing.T) {
 // leader.
 func TestBench_ReportsCPUUsage(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 3)
+	f := cmdtest.StartCluster(t, 3)
 	for _, args := range [][]string{
 		{"bench", "agents", "--agents", "50", "--clients", "2", "--ttl", "1m", "--duration", "2s", "-o", "json"},
 		{"bench", "leases", "--leases", "50", "--ttl", "1m", "--duration", "2s", "-o", "json"},
 	} {
-		got := decode[struct {
+		got := cmdtest.Decode[struct {
 			Nodes []benchcmd.NodeCores `json:"nodes"`
-		}](t, f.want(t, cmdutil.ExitOK, "", args...).stdout)
+		}](t, f.Want(t, cmdutil.ExitOK, "", args...).Stdout)
 		leaders := 0
 		for _, n := range got.Nodes {
 			if n.Leader {

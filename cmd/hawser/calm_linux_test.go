@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 var calmDuration = flag.Duration("calm.duration", 4*time.Second, "how long TestCalm looks on: idle, loaded, and starved (at most a minute)")
@@ -43,7 +44,7 @@ func TestCalm(t *testing.T) {
 		}},
 		{"loaded", func(t *testing.T, _ int) bool {
 			t.Helper()
-			f.hawserFor(t, *calmDuration, "bench", "save", "--clients", "64", "--size", "1024")
+			hawserFor(t, f, *calmDuration, "bench", "save", "--clients", "64", "--size", "1024")
 			return true
 		}},
 		{"machine starved", func(t *testing.T, _ int) bool {
@@ -52,42 +53,42 @@ func TestCalm(t *testing.T) {
 				t.Skip("SKIPPED: starves the tests of other packages too; run it with -calm.duration=1m or more")
 			}
 			hogs := startHogs(t, 8*runtime.NumCPU())
-			f.hawserFor(t, starved, "bench", "save", "--clients", "4", "--size", "1024")
+			hawserFor(t, f, starved, "bench", "save", "--clients", "4", "--size", "1024")
 			hogs()
 			return true
 		}},
 		{"leader starved", func(t *testing.T, leader int) bool {
 			t.Helper()
-			f.throttle(t, leader, starved)
+			throttle(t, f, leader, starved)
 			return true
 		}},
 		{"disk of the leader stands still for 1 s", func(t *testing.T, leader int) bool {
 			t.Helper()
-			return f.stall(t, disks, leader)
+			return stallDisk(t, f, disks, leader)
 		}},
 		{"disk of a follower stands still for 1 s", func(t *testing.T, leader int) bool {
 			t.Helper()
-			return f.stall(t, disks, (leader+1)%3)
+			return stallDisk(t, f, disks, (leader+1)%3)
 		}},
 	}
 	for _, step := range steps {
 		t.Run(step.name, func(t *testing.T) {
-			leader, before := f.leader(t), f.term(t)
-			for tries := 0; !step.do(t, leader); leader, before = f.leader(t), f.term(t) {
+			leader, before := f.Leader(t), currentTerm(t, f)
+			for tries := 0; !step.do(t, leader); leader, before = f.Leader(t), currentTerm(t, f) {
 				if tries++; tries == 10 {
 					t.Skip("SKIPPED: the machine is too busy for this")
 				}
 			}
-			if after := f.term(t); after != before || f.leader(t) != leader {
-				t.Errorf("term %d became %d, the leader was node %d and is node %d", before, after, leader+1, f.leader(t)+1)
+			if after := currentTerm(t, f); after != before || f.Leader(t) != leader {
+				t.Errorf("term %d became %d, the leader was node %d and is node %d", before, after, leader+1, f.Leader(t)+1)
 			}
 		})
 	}
 }
 
-func (f *testCluster) term(t *testing.T) uint64 {
+func currentTerm(t *testing.T, f *cmdtest.Cluster) uint64 {
 	t.Helper()
-	return decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").stdout).Term
+	return cmdtest.Decode[cmdutil.StatusView](t, f.Want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").Stdout).Term
 }
 
 func wait(t *testing.T, d time.Duration) {
@@ -99,16 +100,16 @@ func wait(t *testing.T, d time.Duration) {
 }
 
 // hawserFor runs a benchmark for the duration d, and fails the test if it had errors.
-func (f *testCluster) hawserFor(t *testing.T, d time.Duration, args ...string) {
+func hawserFor(t *testing.T, f *cmdtest.Cluster, d time.Duration, args ...string) {
 	t.Helper()
 	args = append(args, "--duration", d.String(), "-o", "json")
-	cmd := exec.CommandContext(t.Context(), f.bin, args...)
+	cmd := exec.CommandContext(t.Context(), f.Bin, args...)
 	cmd.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("hawser %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
-	if r := decode[benchcmd.Result](t, string(out)); r.Ops == 0 || r.Errors != 0 {
+	if r := cmdtest.Decode[benchcmd.Result](t, string(out)); r.Ops == 0 || r.Errors != 0 {
 		t.Errorf("%d operations, %d errors", r.Ops, r.Errors)
 	}
 }
@@ -137,7 +138,7 @@ func startHogs(t *testing.T, n int) (stop func()) {
 }
 
 // throttle lets a node run for only 50 ms of every 250 ms.
-func (f *testCluster) throttle(t *testing.T, node int, d time.Duration) {
+func throttle(t *testing.T, f *cmdtest.Cluster, node int, d time.Duration) {
 	t.Helper()
 	p := f.Process(node)
 	for end := time.Now().Add(d); time.Now().Before(end); {
@@ -150,10 +151,10 @@ func (f *testCluster) throttle(t *testing.T, node int, d time.Duration) {
 	}
 }
 
-// stall freezes a node's file system for a second under load, and reports whether the trial is
+// stallDisk freezes a node's file system for a second under load, and reports whether the trial is
 // valid. A leader transfers leadership if its disk stalls for two seconds. If a busy machine made
 // the freeze last that long, the trial is invalid and must be repeated.
-func (f *testCluster) stall(t *testing.T, disks []string, node int) (valid bool) {
+func stallDisk(t *testing.T, f *cmdtest.Cluster, disks []string, node int) (valid bool) {
 	t.Helper()
 	if disks == nil {
 		t.Skip("SKIPPED: freezing a file system needs root, loop devices, mkfs.ext4 and fsfreeze")
@@ -169,18 +170,18 @@ func (f *testCluster) stall(t *testing.T, disks []string, node int) (valid bool)
 		frozen = time.Since(began)
 		done <- err
 	}()
-	got := f.want(t, cmdutil.ExitOK, "", "bench", "failover", "--duration", "3s", "-o", "json")
+	got := f.Want(t, cmdutil.ExitOK, "", "bench", "failover", "--duration", "3s", "-o", "json")
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	r := decode[benchcmd.FailoverResult](t, got.stdout)
+	r := cmdtest.Decode[benchcmd.FailoverResult](t, got.Stdout)
 	t.Logf("frozen for %v, longest gap %.0f ms, longest save %.0f ms", frozen, r.LongestGap, r.Max)
 	return frozen < 1500*time.Millisecond
 }
 
 // startOnDisks starts a cluster with one file system per node. If this machine cannot create file
 // systems, the nodes share one, and disks is nil.
-func startOnDisks(t *testing.T, nodes int) (f *testCluster, disks []string) {
+func startOnDisks(t *testing.T, nodes int) (f *cmdtest.Cluster, disks []string) {
 	t.Helper()
 	dir := t.TempDir()
 	plan, err := localcluster.PlanFree(dir, nodes)
@@ -191,7 +192,7 @@ func startOnDisks(t *testing.T, nodes int) (f *testCluster, disks []string) {
 	for i := range disks {
 		plan[i].Dir = filepath.Join(disks[i], "data")
 	}
-	return startClusterWith(t, dir, plan, nil), disks
+	return cmdtest.StartClusterWith(t, dir, plan, nil), disks
 }
 
 func mountDisks(t *testing.T, dir string, n int) (disks []string) {

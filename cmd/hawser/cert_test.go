@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/authcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: the three "cert create" commands produce certificates that work for mutual TLS. The node's
@@ -30,10 +31,10 @@ func TestCert_MakesACluster(t *testing.T) {
 		append([]string{"cert", "create-client", "team/ci@example"}, authority...),
 	}
 	for _, line := range lines {
-		if got := command(t, nil, line...); got.code != cmdutil.ExitOK || got.stdout == "" {
+		if got := command(t, nil, line...); got.Code != cmdutil.ExitOK || got.Stdout == "" {
 			t.Fatalf("%q: %+v", line, got)
 		}
-		if got := command(t, nil, line...); got.code != cmdutil.ExitFailure {
+		if got := command(t, nil, line...); got.Code != cmdutil.ExitFailure {
 			t.Errorf("%q again: %+v", line, got)
 		}
 	}
@@ -75,7 +76,7 @@ func TestCert_MakesACluster(t *testing.T) {
 	}
 	shown := map[string]authcmd.CertificateView{}
 	for _, file := range []string{"ca", "n1", "team-ci@example"} {
-		shown[file] = decode[[]authcmd.CertificateView](t, command(t, nil, "cert", "show", in(file+".pem"), "-o", "json").stdout)[0]
+		shown[file] = cmdtest.Decode[[]authcmd.CertificateView](t, command(t, nil, "cert", "show", in(file+".pem"), "-o", "json").Stdout)[0]
 	}
 	if got := shown["team-ci@example"]; got.Kind != "client" || got.Name != "team/ci@example" || got.Issuer != "Hawser" {
 		t.Errorf("the client's is shown as %+v", got)
@@ -93,16 +94,16 @@ func TestCert_Refusals(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
-	if got := command(t, nil, "cert", "create-ca", "--dir", dir, "--valid-for", "2d"); got.code != cmdutil.ExitOK {
-		t.Fatal(got.stderr)
+	if got := command(t, nil, "cert", "create-ca", "--dir", dir, "--valid-for", "2d"); got.Code != cmdutil.ExitOK {
+		t.Fatal(got.Stderr)
 	}
 	signed := func(words ...string) []string {
 		return append(append([]string{"cert"}, words...), "--dir", dir, "--ca", in("ca.pem"), "--ca-key", in("ca-key.pem"))
 	}
-	if got := command(t, nil, signed("create-client", "a")...); got.code != cmdutil.ExitOK {
-		t.Fatal(got.stderr)
+	if got := command(t, nil, signed("create-client", "a")...); got.Code != cmdutil.ExitOK {
+		t.Fatal(got.Stderr)
 	}
-	made := decode[[]authcmd.CertificateView](t, command(t, nil, "cert", "show", in("a.pem"), "-o", "json").stdout)[0]
+	made := cmdtest.Decode[[]authcmd.CertificateView](t, command(t, nil, "cert", "show", in("a.pem"), "-o", "json").Stdout)[0]
 	if ends, err := time.Parse(time.RFC3339, made.Ends); err != nil || time.Until(ends) > 2*cmdutil.Day {
 		t.Errorf("it outlives its authority: it ends at %s, %v", made.Ends, err)
 	}
@@ -120,7 +121,7 @@ func TestCert_Refusals(t *testing.T) {
 		{[]string{"cert", "create-client", "b", "--dir", dir, "--ca", in("none"), "--ca-key", in("none")}, cmdutil.ExitFailure},
 		{[]string{"cert", "show", in("a-key.pem")}, cmdutil.ExitFailure},
 	} {
-		if got := command(t, nil, test.line...); got.code != test.code || got.stderr == "" {
+		if got := command(t, nil, test.line...); got.Code != test.code || got.Stderr == "" {
 			t.Errorf("%q: %+v, want code %d", test.line, got, test.code)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 var (
@@ -30,9 +31,9 @@ var (
 // `make cluster-costs` runs it, and prints the measurements.
 func TestClusterCosts(t *testing.T) {
 	testutil.Trial(t)
-	one, three := startCluster(t, 1), startCluster(t, 3)
+	one, three := cmdtest.StartCluster(t, 1), cmdtest.StartCluster(t, 3)
 	t.Run("idle", func(t *testing.T) {
-		used := func(f *testCluster) (sum time.Duration) {
+		used := func(f *cmdtest.Cluster) (sum time.Duration) {
 			for i := range f.Nodes() {
 				sum += procfs.CPUTime(f.Process(i).PID())
 			}
@@ -48,15 +49,15 @@ func TestClusterCosts(t *testing.T) {
 	t.Run("transactions", func(t *testing.T) {
 		rate := func(args ...string) float64 {
 			args = append(args, "--clients", "16", "--duration", clusterCostTime.String(), "-o", "json")
-			return decode[struct {
+			return cmdtest.Decode[struct {
 				PerSecond float64 `json:"ops_s"`
-			}](t, three.want(t, cmdutil.ExitOK, "", args...).stdout).PerSecond
+			}](t, three.Want(t, cmdutil.ExitOK, "", args...).Stdout).PerSecond
 		}
 		var saves, txns, bounds []float64
 		for range *clusterCostRounds {
 			saves = append(saves, rate("bench", "save"))
 			txns = append(txns, rate("bench", "txn", "--agents", "64"))
-			bounds = append(bounds, three.plainTxnRate(t))
+			bounds = append(bounds, plainTxnRate(t, three))
 		}
 		median := func(rates []float64) float64 { return slices.Sorted(slices.Values(rates))[len(rates)/2] }
 		t.Logf("RESULT: 16 clients, transactions of 2 of 64 agents per second: %.0f; saves: %.0f; %.2f times", median(txns), median(saves), median(txns)/median(saves))
@@ -65,12 +66,12 @@ func TestClusterCosts(t *testing.T) {
 }
 
 // plainTxnRate returns an upper bound for the rate of voted transactions. It replaces the three
-// commands of a transaction by plain saves: an empty one, and then one for each of two random agents.
+// plainTxnRate of a transaction by plain saves: an empty one, and then one for each of two random agents.
 // Mutexes in this process replace the agents' queues, and no node notifies a participant.
-func (f *testCluster) plainTxnRate(t *testing.T) float64 {
+func plainTxnRate(t *testing.T, f *cmdtest.Cluster) float64 {
 	t.Helper()
 	const clients, participants = 16, 64
-	c := f.dial(t, "plain")
+	c := f.Dial(t, "plain")
 	var turns [participants]sync.Mutex
 	var agents [participants + clients]*client.Agent
 	for i := range agents {

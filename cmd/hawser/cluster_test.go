@@ -6,7 +6,6 @@ package main
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -25,15 +24,6 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
-func decode[T any](t *testing.T, text string) T {
-	t.Helper()
-	var value T
-	if err := json.Unmarshal([]byte(text), &value); text != "" && err != nil {
-		t.Fatalf("%v in %q", err, text)
-	}
-	return value
-}
-
 // randomState returns incompressible bytes that are not valid UTF-8.
 func randomState(seed uint64, size int) string {
 	source := rand.NewChaCha8([32]byte{byte(seed)})
@@ -47,7 +37,7 @@ func randomState(seed uint64, size int) string {
 // graceful restart of all nodes.
 func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 3)
+	f := cmdtest.StartCluster(t, 3)
 	states := []string{randomState(1, 100_000), "", `{"step":3}`, randomState(4, 1_000_000)}
 	save := func(i int, endpoints ...string) {
 		t.Helper()
@@ -55,8 +45,8 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 		if states[i] == "" {
 			args = append(args, "-f", os.DevNull) // read the empty state from a file, because the command rejects empty input from a pipe
 		}
-		got := f.want(t, cmdutil.ExitOK, states[i], args...)
-		v := decode[cmdutil.VersionView](t, got.stdout)
+		got := f.Want(t, cmdutil.ExitOK, states[i], args...)
+		v := cmdtest.Decode[cmdutil.VersionView](t, got.Stdout)
 		if sum := hawser.Hash(sha256.Sum256([]byte(states[i]))); v.Version != uint64(i+1) || v.SHA256 != sum.String() || v.Size != int64(len(states[i])) {
 			t.Fatalf("state %d saved as %+v", i, v)
 		}
@@ -64,16 +54,16 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 	check := func(until int, args ...string) {
 		t.Helper()
 		for i := range until {
-			got := f.want(t, cmdutil.ExitOK, "", append([]string{"state", "restore", "crew/a", "--version", strconv.Itoa(i + 1), "--timeout", "30s"}, args...)...)
-			if got.stdout != states[i] {
-				t.Fatalf("version %d %v: restored %d bytes that are not the %d saved", i+1, args, len(got.stdout), len(states[i]))
+			got := f.Want(t, cmdutil.ExitOK, "", append([]string{"state", "restore", "crew/a", "--version", strconv.Itoa(i + 1), "--timeout", "30s"}, args...)...)
+			if got.Stdout != states[i] {
+				t.Fatalf("version %d %v: restored %d bytes that are not the %d saved", i+1, args, len(got.Stdout), len(states[i]))
 			}
 		}
 	}
 	for i := range 3 {
 		save(i, "--endpoints", f.Nodes()[i].Client) // any node accepts any request
 	}
-	killed := f.leader(t)
+	killed := f.Leader(t)
 	if err := f.Process(killed).Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +77,7 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 	if err := f.Start(killed); err != nil {
 		t.Fatal(err)
 	}
-	f.waitReady(t)
+	f.WaitReady(t)
 	check(4, "--endpoints", f.Nodes()[killed].Client)
 
 	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
@@ -103,9 +93,9 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 	if err := f.StartAll(); err != nil {
 		t.Fatal(err)
 	}
-	f.waitReady(t)
+	f.WaitReady(t)
 	check(4)
-	if got := decode[[]cmdutil.VersionView](t, f.want(t, cmdutil.ExitOK, "", "state", "versions", "crew/a", "-o", "json").stdout); len(got) != 4 || got[0].Version != 4 {
+	if got := cmdtest.Decode[[]cmdutil.VersionView](t, f.Want(t, cmdutil.ExitOK, "", "state", "versions", "crew/a", "-o", "json").Stdout); len(got) != 4 || got[0].Version != 4 {
 		t.Errorf("versions: %+v", got)
 	}
 }
@@ -114,37 +104,37 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 // command lines against one node.
 func TestProcesses_ConditionsAndExitCodes(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.want(t, cmdutil.ExitNotFound, "", "state", "restore", "a")
-	f.want(t, cmdutil.ExitNotFound, "", "agent", "show", "a")
-	f.want(t, cmdutil.ExitOK, "one", "state", "save", "a")
-	f.want(t, cmdutil.ExitOK, "two", "state", "save", "a", "--label", "step=2,b", "--content-type", "text/plain", "--schema", "s1")
-	f.want(t, cmdutil.ExitConflict, "x", "state", "save", "a", "--expect-version", "1")
-	f.want(t, cmdutil.ExitConflict, "x", "state", "save", "--expect-version=0", "a")
-	f.want(t, cmdutil.ExitOK, "three", "state", "save", "a", "--expect-version", "2")
-	f.want(t, cmdutil.ExitOK, "four", "state", "save", "--overwrite", "a")
-	f.want(t, cmdutil.ExitNotFound, "", "state", "restore", "a", "--version", "9")
-	f.want(t, cmdutil.ExitNotFound, "", "state", "show", "a", "--namespace", "other")
-	f.want(t, cmdutil.ExitUsage, "x", "state", "save", "a//b")
-	f.want(t, cmdutil.ExitUsage, "x", "state", "save", "a", "surplus")
+	f := cmdtest.StartCluster(t, 1)
+	f.Want(t, cmdutil.ExitNotFound, "", "state", "restore", "a")
+	f.Want(t, cmdutil.ExitNotFound, "", "agent", "show", "a")
+	f.Want(t, cmdutil.ExitOK, "one", "state", "save", "a")
+	f.Want(t, cmdutil.ExitOK, "two", "state", "save", "a", "--label", "step=2,b", "--content-type", "text/plain", "--schema", "s1")
+	f.Want(t, cmdutil.ExitConflict, "x", "state", "save", "a", "--expect-version", "1")
+	f.Want(t, cmdutil.ExitConflict, "x", "state", "save", "--expect-version=0", "a")
+	f.Want(t, cmdutil.ExitOK, "three", "state", "save", "a", "--expect-version", "2")
+	f.Want(t, cmdutil.ExitOK, "four", "state", "save", "--overwrite", "a")
+	f.Want(t, cmdutil.ExitNotFound, "", "state", "restore", "a", "--version", "9")
+	f.Want(t, cmdutil.ExitNotFound, "", "state", "show", "a", "--namespace", "other")
+	f.Want(t, cmdutil.ExitUsage, "x", "state", "save", "a//b")
+	f.Want(t, cmdutil.ExitUsage, "x", "state", "save", "a", "surplus")
 
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "a", "--version", "2"); got.stdout != "two" || got.stderr != "" {
+	if got := f.Want(t, cmdutil.ExitOK, "", "state", "restore", "a", "--version", "2"); got.Stdout != "two" || got.Stderr != "" {
 		t.Errorf("restored %+v", got)
 	}
-	v := decode[cmdutil.VersionView](t, f.want(t, cmdutil.ExitOK, "", "state", "show", "a", "--version", "2", "-o", "json").stdout)
+	v := cmdtest.Decode[cmdutil.VersionView](t, f.Want(t, cmdutil.ExitOK, "", "state", "show", "a", "--version", "2", "-o", "json").Stdout)
 	if v.Labels["step"] != "2,b" || v.ContentType != "text/plain" || v.Schema != "s1" || v.Parent != 1 {
 		t.Errorf("version 2: %+v", v)
 	}
-	path := filepath.Join(f.dir, "restored")
-	f.want(t, cmdutil.ExitOK, "", "state", "restore", "a", "-f", path)
+	path := filepath.Join(f.Dir, "restored")
+	f.Want(t, cmdutil.ExitOK, "", "state", "restore", "a", "-f", path)
 	cmdtest.WantFile(t, path, "four", 0o600)
-	f.want(t, cmdutil.ExitNotFound, "", "state", "restore", "none", "-f", path)
+	f.Want(t, cmdutil.ExitNotFound, "", "state", "restore", "none", "-f", path)
 	cmdtest.WantFile(t, path, "four", 0o600)
 
-	f.want(t, cmdutil.ExitConflict, "", "agent", "delete", "a", "--expect-version", "2")
-	f.want(t, cmdutil.ExitOK, "", "agent", "delete", "a")
-	f.want(t, cmdutil.ExitNotFound, "", "state", "restore", "a")
-	again := decode[cmdutil.VersionView](t, f.want(t, cmdutil.ExitOK, "anew", "state", "save", "a", "-o", "json").stdout)
+	f.Want(t, cmdutil.ExitConflict, "", "agent", "delete", "a", "--expect-version", "2")
+	f.Want(t, cmdutil.ExitOK, "", "agent", "delete", "a")
+	f.Want(t, cmdutil.ExitNotFound, "", "state", "restore", "a")
+	again := cmdtest.Decode[cmdutil.VersionView](t, f.Want(t, cmdutil.ExitOK, "anew", "state", "save", "a", "-o", "json").Stdout)
 	if again.Version <= 4 {
 		t.Errorf("the agent made anew has version %d: a number was given twice", again.Version)
 	}
@@ -154,24 +144,24 @@ func TestProcesses_ConditionsAndExitCodes(t *testing.T) {
 // outcome. The same ID with other content is rejected.
 func TestProcesses_RequestIDRepeats(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.inProcess = true
-	status := decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").stdout)
+	f := cmdtest.StartCluster(t, 1)
+	f.InProcess = commandReading
+	status := cmdtest.Decode[cmdutil.StatusView](t, f.Want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").Stdout)
 	expect := uint64(0)
 	id := hawser.RequestID{
 		Nonce: hawser.NewNonce(), Kind: hawser.RequestSave, Agent: hawser.AgentID{Namespace: "default", Name: "a"},
 		Generation: hawser.Generation(status.Generation), Expect: &expect,
 	}.String()
-	first := f.want(t, cmdutil.ExitOK, "one", "state", "save", "a", "--request-id", id, "-o", "json")
-	f.want(t, cmdutil.ExitOK, "two", "state", "save", "a")
-	second := f.want(t, cmdutil.ExitOK, "one", "state", "save", "a", "--request-id", id, "-o", "json")
-	if a, b := decode[cmdutil.VersionView](t, first.stdout), decode[cmdutil.VersionView](t, second.stdout); a.Version != 1 || a.Revision != b.Revision || a.SHA256 != b.SHA256 {
+	first := f.Want(t, cmdutil.ExitOK, "one", "state", "save", "a", "--request-id", id, "-o", "json")
+	f.Want(t, cmdutil.ExitOK, "two", "state", "save", "a")
+	second := f.Want(t, cmdutil.ExitOK, "one", "state", "save", "a", "--request-id", id, "-o", "json")
+	if a, b := cmdtest.Decode[cmdutil.VersionView](t, first.Stdout), cmdtest.Decode[cmdutil.VersionView](t, second.Stdout); a.Version != 1 || a.Revision != b.Revision || a.SHA256 != b.SHA256 {
 		t.Errorf("first %+v, repeated %+v", a, b)
 	}
-	if got := decode[[]cmdutil.VersionView](t, f.want(t, cmdutil.ExitOK, "", "state", "versions", "a", "-o", "json").stdout); len(got) != 2 {
+	if got := cmdtest.Decode[[]cmdutil.VersionView](t, f.Want(t, cmdutil.ExitOK, "", "state", "versions", "a", "-o", "json").Stdout); len(got) != 2 {
 		t.Errorf("%d versions after a repeat, want 2", len(got))
 	}
-	f.want(t, cmdutil.ExitFailure, "other", "state", "save", "a", "--request-id", id)
+	f.Want(t, cmdutil.ExitFailure, "other", "state", "save", "a", "--request-id", id)
 }
 
 // recoverArchive is the command that reads the directory of a stopped node. It has its own test.
@@ -187,7 +177,7 @@ const recoverArchive = "hawser recover archive"
 func TestProcesses_EveryExampleRuns(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 3)
+	f := cmdtest.StartCluster(t, 3)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "state.json"), []byte(`{"step":2}`), 0o600); err != nil {
 		t.Fatal(err)
@@ -204,21 +194,21 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 			continue
 		case "hawser state remove":
 			for range 5 { // creates the versions that the examples name
-				f.want(t, cmdutil.ExitOK, `{"step":1}`, "state", "save", "researcher-7")
+				f.Want(t, cmdutil.ExitOK, `{"step":1}`, "state", "save", "researcher-7")
 			}
 		case "hawser txn show":
-			f.beginOrder(t)
+			beginOrder(t, f)
 		case "hawser message send", "hawser cut create":
-			f.makeExampleAgents(t, dir)
+			makeExampleAgents(t, f, dir)
 		case "hawser agent unclaim":
-			owner(t, f.dial(t, "test"), "researcher-7", "worker-a") // waits for the handover
+			owner(t, f.Dial(t, "test"), "researcher-7", "worker-a") // waits for the handover
 		case "hawser effect run": // first end the claim from the earlier examples, or only an owner could write to the agent
-			f.want(t, cmdutil.ExitOK, "", "agent", "unclaim", "researcher-7", "--reason", "examples")
+			f.Want(t, cmdutil.ExitOK, "", "agent", "unclaim", "researcher-7", "--reason", "examples")
 		case "hawser agent handover":
-			f.instance(t, "worker-a", "researcher-7", "sleep 60")
-			c := f.dial(t, "test")
+			startInstance(t, f, "worker-a", "researcher-7", "sleep 60")
+			c := f.Dial(t, "test")
 			owner(t, c, "researcher-7", "")
-			f.instance(t, "worker-b", "researcher-7", "sleep 60")
+			startInstance(t, f, "worker-b", "researcher-7", "sleep 60")
 			for h, err := range c.Agent("researcher-7").Observe(t.Context()) {
 				if err != nil {
 					t.Fatal(err)
@@ -232,7 +222,7 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 			if strings.HasPrefix(example, "snapshot ") || strings.Contains(example, "--consume") || strings.Contains(example, "--follow") || strings.Contains(example, "--at ") {
 				continue // these examples need archives, a second cluster, specific messages or a specific time, or they never exit
 			}
-			f.runExample(t, dir, example)
+			runExample(t, f, dir, example)
 		}
 	}
 	cmdtest.WantFile(t, filepath.Join(dir, "state.json"), `{"step":1}`, 0o600)
@@ -240,9 +230,9 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 
 // beginOrder begins the transaction that the examples name. Its agents have no owners, so it stays
 // undecided.
-func (f *testCluster) beginOrder(t *testing.T) {
+func beginOrder(t *testing.T, f *cmdtest.Cluster) {
 	t.Helper()
-	c := f.dial(t, "shop")
+	c := f.Dial(t, "shop")
 	for _, name := range []string{"customer", "warehouse"} {
 		if _, err := c.Agent(name).Save(t.Context(), []byte("1")); err != nil {
 			t.Fatal(err)
@@ -258,9 +248,9 @@ func (f *testCluster) beginOrder(t *testing.T) {
 
 // makeExampleAgents creates the agents and the file that the help examples for messages and cuts
 // refer to, so that those examples do not depend on earlier ones.
-func (f *testCluster) makeExampleAgents(t *testing.T, dir string) {
+func makeExampleAgents(t *testing.T, f *cmdtest.Cluster, dir string) {
 	t.Helper()
-	c := f.dial(t, "test")
+	c := f.Dial(t, "test")
 	for _, name := range []string{"researcher-7", "planner", "crew/a"} {
 		if _, err := c.Agent(name).Save(t.Context(), []byte("1"), client.Overwrite(), client.Force()); err != nil {
 			t.Fatal(err)
@@ -276,20 +266,20 @@ func (f *testCluster) makeExampleAgents(t *testing.T, dir string) {
 func TestProcesses_EverySnapshotExampleRuns(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	source, target := startCluster(t, 1), startCluster(t, 1)
+	source, target := cmdtest.StartCluster(t, 1), cmdtest.StartCluster(t, 1)
 	dir := t.TempDir()
 	for i := range 12 {
-		source.want(t, cmdutil.ExitOK, fmt.Sprint("step ", i), "state", "save", "researcher-7")
+		source.Want(t, cmdutil.ExitOK, fmt.Sprint("step ", i), "state", "save", "researcher-7")
 	}
-	source.want(t, cmdutil.ExitOK, "plan", "state", "save", "crew/planner")
-	source.want(t, cmdutil.ExitOK, "notes", "state", "save", "reader", "--namespace", "research")
-	source.runExample(t, dir, "effect run researcher-7 charge-4711 -- echo paid")
-	source.runExample(t, dir, "cut create before-upgrade researcher-7")
-	source.beginOrder(t)
-	source.runExample(t, dir, "snapshot save monday.hawser")
-	source.want(t, cmdutil.ExitOK, "a better plan", "state", "save", "crew/planner")
-	source.runExample(t, dir, "snapshot save tuesday.hawser")
-	source.runExample(t, dir, "secret generate -f backup.key")
+	source.Want(t, cmdutil.ExitOK, "plan", "state", "save", "crew/planner")
+	source.Want(t, cmdutil.ExitOK, "notes", "state", "save", "reader", "--namespace", "research")
+	runExample(t, source, dir, "effect run researcher-7 charge-4711 -- echo paid")
+	runExample(t, source, dir, "cut create before-upgrade researcher-7")
+	beginOrder(t, source)
+	runExample(t, source, dir, "snapshot save monday.hawser")
+	source.Want(t, cmdutil.ExitOK, "a better plan", "state", "save", "crew/planner")
+	runExample(t, source, dir, "snapshot save tuesday.hawser")
+	runExample(t, source, dir, "secret generate -f backup.key")
 	ran := 0
 	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		if leaf.HelpName == recoverArchive {
@@ -300,9 +290,9 @@ func TestProcesses_EverySnapshotExampleRuns(t *testing.T) {
 			case strings.Contains(example, "--until"):
 				continue // it needs a chain of backups and another empty cluster, so the tests of increments cover it
 			case strings.HasPrefix(example, "snapshot restore "):
-				target.runExample(t, dir, example)
+				runExample(t, target, dir, example)
 			case strings.HasPrefix(example, "snapshot "):
-				source.runExample(t, dir, example)
+				runExample(t, source, dir, example)
 			default:
 				continue
 			}
@@ -313,24 +303,24 @@ func TestProcesses_EverySnapshotExampleRuns(t *testing.T) {
 		t.Errorf("%d examples ran", ran)
 	}
 	cmdtest.WantFile(t, filepath.Join(dir, "state.json"), "step 11", 0o600)
-	if got := target.want(t, cmdutil.ExitOK, "", "state", "restore", "researcher-7-old", "-f", "-").stdout; got != "step 11" {
+	if got := target.Want(t, cmdutil.ExitOK, "", "state", "restore", "researcher-7-old", "-f", "-").Stdout; got != "step 11" {
 		t.Errorf("restored under another name: %q", got)
 	}
 }
 
 // runExample runs one help example in dir.
-func (f *testCluster) runExample(t *testing.T, dir, example string) {
+func runExample(t *testing.T, f *cmdtest.Cluster, dir, example string) {
 	t.Helper()
 	env := []string{"HAWSER_ENDPOINTS=" + strings.Join(f.Endpoints(), ","), "HAWSER_TIMEOUT=30s"}
 	example, _, _ = strings.Cut(example, " >")
 	example = strings.ReplaceAll(example, client.DefaultEndpoint, f.Nodes()[0].Client)
 	example = strings.ReplaceAll(example, "127.0.0.1:7480", f.Nodes()[0].HTTP)
-	got := executeIn(t, dir, f.bin, `{"step":1}`, env, shellWords(example)...)
-	for deadline := time.Now().Add(cmdtest.CommandTimeout); got.code == cmdutil.ExitFailure && time.Now().Before(deadline) && strings.Contains(got.stderr, "refused"); {
-		got = executeIn(t, dir, f.bin, "", env, shellWords(example)...) // a new leader does not know yet which nodes are alive
+	got := cmdtest.ExecuteIn(t, dir, f.Bin, `{"step":1}`, env, shellWords(example)...)
+	for deadline := time.Now().Add(cmdtest.CommandTimeout); got.Code == cmdutil.ExitFailure && time.Now().Before(deadline) && strings.Contains(got.Stderr, "refused"); {
+		got = cmdtest.ExecuteIn(t, dir, f.Bin, "", env, shellWords(example)...) // a new leader does not know yet which nodes are alive
 	}
-	if got.code != cmdutil.ExitOK {
-		t.Errorf("hawser %s: exit code %d\n%s", example, got.code, got.stderr)
+	if got.Code != cmdutil.ExitOK {
+		t.Errorf("hawser %s: exit code %d\n%s", example, got.Code, got.Stderr)
 	}
 }
 
@@ -338,8 +328,8 @@ func (f *testCluster) runExample(t *testing.T, dir, example string) {
 // asked. All nodes list the members in the same order.
 func TestProcesses_StatusIncludesLeaderNotes(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 2)
-	f.leader(t)
+	f := cmdtest.StartCluster(t, 2)
+	f.Leader(t)
 	// The cluster has two voters but wants three. The leader's note first says that the leader is
 	// new, and later that no standby is ready.
 	isLeaderNote := func(note string) bool {
@@ -349,7 +339,7 @@ func TestProcesses_StatusIncludesLeaderNotes(t *testing.T) {
 	for i, n := range f.Nodes() {
 		status := cmdutil.StatusView{}
 		for !slices.ContainsFunc(status.Notes, isLeaderNote) && time.Now().Before(deadline) { // the leader checks the members once per second
-			status = decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--endpoints", n.Client).stdout)
+			status = cmdtest.Decode[cmdutil.StatusView](t, f.Want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--endpoints", n.Client).Stdout)
 		}
 		told := slices.DeleteFunc(slices.Clone(status.Notes), func(note string) bool { return !isLeaderNote(note) })
 		if len(told) != 1 {

@@ -55,7 +55,7 @@ func TestIndependentClusters(t *testing.T) {
 
 // limitedCluster is a cluster of three nodes that each have a CPU quota.
 type limitedCluster struct {
-	*testCluster
+	*cmdtest.Cluster
 	groups []cgroup
 }
 
@@ -65,36 +65,36 @@ func startLimitedCluster(t *testing.T) limitedCluster {
 	dir := t.TempDir()
 	plan, err := localcluster.PlanFree(dir, 3)
 	cmdtest.NoError(t, err)
-	return limitedCluster{startClusterWith(t, dir, plan, func(node int) []string { return groups[node].wrapper() }), groups}
+	return limitedCluster{cmdtest.StartClusterWith(t, dir, plan, func(node int) []string { return groups[node].wrapper() }), groups}
 }
 
 // saveInAll runs "hawser bench save" against all clusters at once. It returns the total rate, and
 // the smallest share of CPU periods in which a leader was throttled.
 func saveInAll(t *testing.T, clusters []limitedCluster) (rate, throttled float64) {
 	t.Helper()
-	results, shares := make([]result, len(clusters)), make([]float64, len(clusters))
+	results, shares := make([]cmdtest.Result, len(clusters)), make([]float64, len(clusters))
 	var leaders []cgroup
 	for _, c := range clusters {
-		leaders = append(leaders, c.groups[c.leader(t)])
+		leaders = append(leaders, c.groups[c.Leader(t)])
 	}
 	var group sync.WaitGroup
 	for i, c := range clusters {
 		group.Go(func() {
 			allBefore, throttledBefore := leaders[i].periods(t)
-			results[i] = c.hawser(t, "", "bench", "save", "--clients", "64", "--size", "1024", "--duration", clustersTime.String(), "-o", "json")
+			results[i] = c.Hawser(t, "", "bench", "save", "--clients", "64", "--size", "1024", "--duration", clustersTime.String(), "-o", "json")
 			allAfter, throttledAfter := leaders[i].periods(t)
 			shares[i] = float64(throttledAfter-throttledBefore) / float64(allAfter-allBefore)
 		})
 	}
 	group.Wait()
 	for _, got := range results {
-		if got.code != 0 {
-			t.Fatalf("the benchmark exited with %d: %s", got.code, got.stderr)
+		if got.Code != 0 {
+			t.Fatalf("the benchmark exited with %d: %s", got.Code, got.Stderr)
 		}
-		report := decode[struct {
+		report := cmdtest.Decode[struct {
 			Rate   float64 `json:"ops_s"`
 			Errors int     `json:"errors"`
-		}](t, got.stdout)
+		}](t, got.Stdout)
 		if report.Errors > 0 {
 			t.Errorf("%d saves failed", report.Errors)
 		}

@@ -25,12 +25,12 @@ func TestComplete_Table(t *testing.T) {
 		{[]string{"state", "save", "$(reboot)", "--over"}, "--overwrite"},
 	} {
 		got := command(t, nil, append([]string{completeCommand}, test.words...)...)
-		if strings.Join(strings.Fields(got.stdout), " ") != test.want || got.code != cmdutil.ExitOK {
-			t.Errorf("%q: %q, code %d, want %q", test.words, got.stdout, got.code, test.want)
+		if strings.Join(strings.Fields(got.Stdout), " ") != test.want || got.Code != cmdutil.ExitOK {
+			t.Errorf("%q: %q, code %d, want %q", test.words, got.Stdout, got.Code, test.want)
 		}
 	}
-	if got := command(t, nil, completeCommand); !strings.Contains(got.stdout, "state\n") {
-		t.Errorf("nothing typed: %q", got.stdout)
+	if got := command(t, nil, completeCommand); !strings.Contains(got.Stdout, "state\n") {
+		t.Errorf("nothing typed: %q", got.Stdout)
 	}
 }
 
@@ -39,7 +39,7 @@ func TestCompletion_Scripts(t *testing.T) {
 	t.Parallel()
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		got := command(t, nil, "completion", shell)
-		if got.code != cmdutil.ExitOK || !strings.Contains(got.stdout, completeCommand) || strings.Contains(got.stdout, "eval") {
+		if got.Code != cmdutil.ExitOK || !strings.Contains(got.Stdout, completeCommand) || strings.Contains(got.Stdout, "eval") {
 			t.Errorf("%s: %+v", shell, got)
 		}
 		path, err := exec.LookPath(shell)
@@ -48,7 +48,7 @@ func TestCompletion_Scripts(t *testing.T) {
 			continue
 		}
 		check := exec.CommandContext(t.Context(), path, "-n")
-		check.Stdin = strings.NewReader(got.stdout)
+		check.Stdin = strings.NewReader(got.Stdout)
 		if out, err := check.CombinedOutput(); err != nil {
 			t.Errorf("%s -n: %v\n%s", shell, err, out)
 		}

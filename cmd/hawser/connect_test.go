@@ -45,7 +45,7 @@ func TestClientConfig_RefusesAtOnce(t *testing.T) {
 		{"--tls-ca " + large, "too large for a certificate file", cmdutil.ExitFailure},
 	} {
 		got := command(t, nil, append(strings.Fields("state show a --timeout 1h"), strings.Fields(test.words)...)...)
-		if got.code != test.code || !strings.Contains(got.stderr, test.text) {
+		if got.Code != test.code || !strings.Contains(got.Stderr, test.text) {
 			t.Errorf("%s: %+v", test.words, got)
 		}
 	}
@@ -66,10 +66,10 @@ func TestSplitAddresses(t *testing.T) {
 // password.
 func TestReason_ProxyIsNamed(t *testing.T) {
 	t.Parallel()
-	got := execute(t, builtBinary(t), "", []string{"HTTPS_PROXY=http://me:hunter2@127.0.0.1:1"}, "state", "versions", "a", "--timeout", "1s", "--endpoints", "hawser.invalid:7420")
-	first, _, _ := strings.Cut(got.stderr, "\n")
-	if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(first, "hawser: through the proxy http://[hidden]@127.0.0.1:1 from HTTPS_PROXY: ") || !strings.Contains(got.stderr, "NO_PROXY") {
-		t.Errorf("exit code %d: %s", got.code, got.stderr)
+	got := cmdtest.Execute(t, cmdtest.Program(t), "", []string{"HTTPS_PROXY=http://me:hunter2@127.0.0.1:1"}, "state", "versions", "a", "--timeout", "1s", "--endpoints", "hawser.invalid:7420")
+	first, _, _ := strings.Cut(got.Stderr, "\n")
+	if got.Code != cmdutil.ExitUnavailable || !strings.HasPrefix(first, "hawser: through the proxy http://[hidden]@127.0.0.1:1 from HTTPS_PROXY: ") || !strings.Contains(got.Stderr, "NO_PROXY") {
+		t.Errorf("exit code %d: %s", got.Code, got.Stderr)
 	}
 }
 
@@ -96,8 +96,8 @@ func TestTLSCause_IsNamedFirst(t *testing.T) {
 		{plain.Listener.Addr().String(), trusted, "hawser: the node does not use TLS", "1m"},
 	} {
 		got := command(t, nil, "state", "versions", "a", "--timeout", test.timeout, "--endpoints", test.endpoint, "--tls-ca", test.ca)
-		if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(got.stderr, test.says) || strings.Contains(got.stderr, "check that nodes are running") {
-			t.Errorf("exit code %d, %s\nwant %s", got.code, got.stderr, test.says)
+		if got.Code != cmdutil.ExitUnavailable || !strings.HasPrefix(got.Stderr, test.says) || strings.Contains(got.Stderr, "check that nodes are running") {
+			t.Errorf("exit code %d, %s\nwant %s", got.Code, got.Stderr, test.says)
 		}
 	}
 }
@@ -132,8 +132,8 @@ func TestServer_CertificateAsSaved(t *testing.T) {
 		t.Fatal(node.Tail(4000))
 	}
 	got := command(t, nil, "state", "save", "a", "-f", both, "--endpoints", address[1], "--tls-ca", save("line", strings.ReplaceAll(certificate, "\n", " ")))
-	if got.code != cmdutil.ExitOK {
-		t.Error(got.stderr)
+	if got.Code != cmdutil.ExitOK {
+		t.Error(got.Stderr)
 	}
 	encrypted := save("encrypted", strings.ReplaceAll(key, "PRIVATE", "ENCRYPTED PRIVATE"))
 	node = startNode(t, singleNodeArgs(t.TempDir(), "--tls-cert", both, "--tls-key", encrypted)...)
@@ -164,11 +164,11 @@ func TestStreaming_TimeoutPerMessage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	list := func(timeout string, read func()) result {
+	list := func(timeout string, read func()) cmdtest.Result {
 		out, stderr := &reader{read: read}, new(bytes.Buffer)
 		words := []string{"hawser", "agent", "list", "--limit", "0", "-o", "json", "--endpoints", cluster.Endpoint(0), "--timeout", timeout}
 		code := run(t.Context(), words, strings.NewReader(""), out, stderr, cmdtest.NoEnv)
-		return result{code, out.String(), stderr.String()}
+		return cmdtest.Result{Code: code, Stdout: out.String(), Stderr: stderr.String()}
 	}
 
 	pieces := 0
@@ -177,16 +177,16 @@ func TestStreaming_TimeoutPerMessage(t *testing.T) {
 			time.Sleep(time.Second) // together, these pauses exceed --timeout
 		}
 	})
-	if all := decode[[]cmdutil.AgentView](t, got.stdout); got.code != cmdutil.ExitOK || len(all) != 250 || pieces < 4 {
-		t.Errorf("code %d, %d agents in %d pieces, %s", got.code, len(all), pieces, got.stderr)
+	if all := cmdtest.Decode[[]cmdutil.AgentView](t, got.Stdout); got.Code != cmdutil.ExitOK || len(all) != 250 || pieces < 4 {
+		t.Errorf("code %d, %d agents in %d pieces, %s", got.Code, len(all), pieces, got.Stderr)
 	}
 
 	got = list("1s", func() { cluster.Freeze(0) })
-	if got.code != cmdutil.ExitUnavailable || !strings.Contains(got.stderr, "a node responded, but then sent nothing for 1s; increase --timeout to wait longer") {
-		t.Errorf("a node that stops in between: code %d, %s", got.code, got.stderr)
+	if got.Code != cmdutil.ExitUnavailable || !strings.Contains(got.Stderr, "a node responded, but then sent nothing for 1s; increase --timeout to wait longer") {
+		t.Errorf("a node that stops in between: code %d, %s", got.Code, got.Stderr)
 	}
 	got = list("1s", func() {})
-	if got.code != cmdutil.ExitUnavailable || !strings.Contains(got.stderr, "check that nodes are running there") {
-		t.Errorf("a node that never answers: code %d, %s", got.code, got.stderr)
+	if got.Code != cmdutil.ExitUnavailable || !strings.Contains(got.Stderr, "check that nodes are running there") {
+		t.Errorf("a node that never answers: code %d, %s", got.Code, got.Stderr)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/authcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config/contexts"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: a context stores file paths, but never a token. A context applies if it is selected by
@@ -27,10 +28,10 @@ func TestContext_Commands(t *testing.T) {
 	if err := os.WriteFile(token, []byte("hwt_secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	want := func(code int, text string, words ...string) result {
+	want := func(code int, text string, words ...string) cmdtest.Result {
 		t.Helper()
 		got := command(t, env, words...)
-		if got.code != code || !strings.Contains(got.stdout+got.stderr, text) || strings.Contains(got.stdout+got.stderr, "hwt_secret") {
+		if got.Code != code || !strings.Contains(got.Stdout+got.Stderr, text) || strings.Contains(got.Stdout+got.Stderr, "hwt_secret") {
 			t.Errorf("%q: %+v, want code %d and %q", words, got, code, text)
 		}
 		return got
@@ -64,13 +65,13 @@ func TestContext_Commands(t *testing.T) {
 	env["HAWSER_CONTEXT"] = "lab"
 	asks(askedOther)
 	delete(env, "HAWSER_CONTEXT")
-	list := decode[[]authcmd.ContextView](t, want(cmdutil.ExitOK, "", "context", "list", "-o", "json").stdout)
+	list := cmdtest.Decode[[]authcmd.ContextView](t, want(cmdutil.ExitOK, "", "context", "list", "-o", "json").Stdout)
 	if len(list) != 2 || list[0].InUse || !list[1].InUse || list[1].TokenFile != token || list[1].Endpoints != one {
 		t.Errorf("the list is %+v", list)
 	}
 	want(cmdutil.ExitOK, "", "context", "remove", "prod")
 	want(cmdutil.ExitUsage, "lab", "context", "remove", "prod")
-	if list := decode[[]authcmd.ContextView](t, want(cmdutil.ExitOK, "", "context", "list", "-o", "json").stdout); len(list) != 1 || list[0].InUse {
+	if list := cmdtest.Decode[[]authcmd.ContextView](t, want(cmdutil.ExitOK, "", "context", "list", "-o", "json").Stdout); len(list) != 1 || list[0].InUse {
 		t.Errorf("the list is %+v", list)
 	}
 }

@@ -40,7 +40,7 @@ const (
 func TestCreations(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 3)
+	f := cmdtest.StartCluster(t, 3)
 	c := &creations{failed: map[string]error{}, errors: map[string]int{}}
 	for range creationsClients {
 		conn, err := client.Dial(client.Config{Endpoints: f.Endpoints()})
@@ -73,7 +73,7 @@ func TestCreations(t *testing.T) {
 	})
 	rounds := 0
 	for ; rounds == 0 || c.made.Load() < int64(*creationsAgents); rounds++ {
-		f.changeLeaders(t)
+		changeLeaders(t, f)
 	}
 	struck.Store(true)
 	work.Wait()
@@ -82,26 +82,26 @@ func TestCreations(t *testing.T) {
 	if err := c.list(t.Context(), t); err != nil {
 		t.Fatal(err)
 	}
-	c.compare(t, f.want(t, cmdutil.ExitOK, "", "agent", "list", creationsFolder, "--limit", "0", "-o", "json").stdout)
+	c.compare(t, f.Want(t, cmdutil.ExitOK, "", "agent", "list", creationsFolder, "--limit", "0", "-o", "json").Stdout)
 	t.Logf("%d rounds of faults, %d lists; %d agents acknowledged, %d failed; errors: %v", rounds, c.lists, len(c.saved), len(c.failed), c.errors)
 }
 
 // changeLeaders kills the leader, transfers the leadership, and stops a leader.
-func (f *testCluster) changeLeaders(t *testing.T) {
+func changeLeaders(t *testing.T, f *cmdtest.Cluster) {
 	t.Helper()
-	killed := f.leader(t)
+	killed := f.Leader(t)
 	if err := errors.Join(f.Process(killed).Kill(), f.Start(killed)); err != nil {
 		t.Fatal(err)
 	}
-	f.waitReady(t)
-	f.want(t, cmdutil.ExitOK, "", "cluster", "transfer")
+	f.WaitReady(t)
+	f.Want(t, cmdutil.ExitOK, "", "cluster", "transfer")
 	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
-	stopped := f.leader(t)
+	stopped := f.Leader(t)
 	if err := errors.Join(f.Process(stopped).Stop(ctx), f.Start(stopped)); err != nil {
 		t.Fatal(err)
 	}
-	f.waitReady(t)
+	f.WaitReady(t)
 }
 
 // creations tracks agents that are each created by one save, and the outcomes.
@@ -238,7 +238,7 @@ func (c *creations) checkListed(t *testing.T, before, names []string) {
 func (c *creations) compare(t *testing.T, output string) {
 	t.Helper()
 	var names []string
-	for _, a := range decode[[]cmdutil.AgentView](t, output) {
+	for _, a := range cmdtest.Decode[[]cmdutil.AgentView](t, output) {
 		names = append(names, a.Agent)
 	}
 	c.checkListed(t, c.saved, names)

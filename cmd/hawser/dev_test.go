@@ -57,7 +57,7 @@ func TestDev_PortTaken(t *testing.T) {
 		t.Skipf("port %d leaves no room above it", port)
 	}
 	got := command(t, nil, "dev", "--base-port", strconv.Itoa(port), "--data-dir", t.TempDir())
-	if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, l.Addr().String()) || !strings.Contains(got.stderr, "--base-port") {
+	if got.Code != cmdutil.ExitFailure || !strings.Contains(got.Stderr, l.Addr().String()) || !strings.Contains(got.Stderr, "--base-port") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -74,7 +74,7 @@ func TestDev_OtherNumberOfNodes(t *testing.T) {
 		}
 	}
 	got := command(t, nil, "dev", "--nodes", "1", "--data-dir", dir)
-	if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "contains a cluster of size 3") || !strings.Contains(got.stderr, "--nodes 3") {
+	if got.Code != cmdutil.ExitFailure || !strings.Contains(got.Stderr, "contains a cluster of size 3") || !strings.Contains(got.Stderr, "--nodes 3") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -84,7 +84,7 @@ func TestDev_TestClockNeedsOneTemporaryNode(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "kept")
 	for _, args := range [][]string{{"--nodes", "3"}, {"--data-dir", dir}} {
 		got := command(t, nil, append([]string{"dev", "--test-clock"}, args...)...)
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "one temporary node") {
+		if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, "one temporary node") {
 			t.Errorf("%v: %+v", args, got)
 		}
 	}
@@ -96,13 +96,13 @@ func TestDev_TestClockNeedsOneTemporaryNode(t *testing.T) {
 // Claim: neither the environment nor a configuration file can give a server a test clock.
 func TestServer_TestClockIsNoSetting(t *testing.T) {
 	args := []string{"server", "--check", "--name", "n1", "--data-dir", t.TempDir(), "--bootstrap-expect", "3"} // a test clock would reject three nodes
-	if got := command(t, map[string]string{"HAWSER_TEST_CLOCK": "true"}, args...); strings.Contains(got.stderr, "test clock") {
+	if got := command(t, map[string]string{"HAWSER_TEST_CLOCK": "true"}, args...); strings.Contains(got.Stderr, "test clock") {
 		t.Errorf("%+v", got)
 	}
-	if got := command(t, nil, append(args, "--test-clock")...); !strings.Contains(got.stderr, "test clock") {
+	if got := command(t, nil, append(args, "--test-clock")...); !strings.Contains(got.Stderr, "test clock") {
 		t.Errorf("%+v", got)
 	}
-	if got := command(t, nil, append(args, "--config", configFile(t, "test-clock: true\n"))...); !strings.Contains(got.stderr, "test-clock is not a setting") {
+	if got := command(t, nil, append(args, "--config", configFile(t, "test-clock: true\n"))...); !strings.Contains(got.Stderr, "test-clock is not a setting") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -134,7 +134,7 @@ func devProcess(t *testing.T, tmp string, args ...string) *localcluster.Process 
 	t.Helper()
 	log := filepath.Join(t.TempDir(), "log")
 	p, err := localcluster.Start(localcluster.Command{
-		Path: builtBinary(t), Args: append([]string{"dev"}, args...), Log: log, Env: append(os.Environ(), "TMPDIR="+tmp),
+		Path: cmdtest.Program(t), Args: append([]string{"dev"}, args...), Log: log, Env: append(os.Environ(), "TMPDIR="+tmp),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -226,7 +226,7 @@ func TestDev_PastedCommandsAndInterrupt(t *testing.T) {
 	}
 	waitLog(t, p, "node n1 exited (signal: killed)")
 	env := []string{"HAWSER_ENDPOINTS=" + pastedEndpoints.FindStringSubmatch(output)[1], "HAWSER_TIMEOUT=30s"}
-	if got := execute(t, builtBinary(t), "two", env, "state", "save", "researcher-7"); got.code != cmdutil.ExitOK {
+	if got := cmdtest.Execute(t, cmdtest.Program(t), "two", env, "state", "save", "researcher-7"); got.Code != cmdutil.ExitOK {
 		t.Errorf("save with a node killed: %+v", got)
 	}
 	if err := p.Signal(os.Interrupt); err != nil {
@@ -250,7 +250,7 @@ func TestDev_KeepsItsDirectory(t *testing.T) {
 	env := []string{"HAWSER_ENDPOINTS=127.0.0.1:" + base}
 	first := devProcess(t, t.TempDir(), "--data-dir", dir, "--base-port", base)
 	pids := nodePIDs(t, first.Tail(1<<16))
-	if got := execute(t, builtBinary(t), "kept", env, "state", "save", "a"); got.code != cmdutil.ExitOK || len(pids) != 1 {
+	if got := cmdtest.Execute(t, cmdtest.Program(t), "kept", env, "state", "save", "a"); got.Code != cmdutil.ExitOK || len(pids) != 1 {
 		t.Fatalf("%+v, processes %v", got, pids)
 	}
 	if err := first.Kill(); err != nil {
@@ -258,7 +258,7 @@ func TestDev_KeepsItsDirectory(t *testing.T) {
 	}
 	waitGone(t, pids)
 	second := devProcess(t, t.TempDir(), "--data-dir", dir, "--base-port", base)
-	if got := execute(t, builtBinary(t), "", env, "state", "restore", "a"); got.stdout != "kept" {
+	if got := cmdtest.Execute(t, cmdtest.Program(t), "", env, "state", "restore", "a"); got.Stdout != "kept" {
 		t.Errorf("%+v\n%s", got, second.Tail(4000))
 	}
 	if err := second.Signal(syscall.SIGTERM); err != nil {
@@ -341,16 +341,16 @@ func TestDemo_Runs(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
 	tmp := t.TempDir()
-	got := execute(t, builtBinary(t), "", []string{"TMPDIR=" + tmp}, "demo", "--steps", "10")
-	if got.code != cmdutil.ExitOK {
+	got := cmdtest.Execute(t, cmdtest.Program(t), "", []string{"TMPDIR=" + tmp}, "demo", "--steps", "10")
+	if got.Code != cmdutil.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	for _, want := range []string{
 		"kill -9 of the leader", "longest time between two acknowledged saves", "restored all 10 versions through the cluster", "through the restarted",
 		"committed without its coordinator", "stopped all 3 nodes", "COMMITTED",
 	} {
-		if !strings.Contains(got.stdout, want) {
-			t.Errorf("output lacks %q:\n%s", want, got.stdout)
+		if !strings.Contains(got.Stdout, want) {
+			t.Errorf("output lacks %q:\n%s", want, got.Stdout)
 		}
 	}
 	if left, err := filepath.Glob(filepath.Join(tmp, "hawser-*")); err != nil || len(left) != 0 {

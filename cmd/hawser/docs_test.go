@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/urfave/cli/v2"
@@ -42,13 +41,13 @@ func TestDocuments_CommandLinesParse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, line := range shellLines(string(text)) {
+		for _, line := range cmdtest.ShellLines(string(text)) {
 			match := documentedCommand.FindStringSubmatch(line)
 			if match == nil || namesOnly.MatchString(line) {
 				continue
 			}
 			checked++
-			words := append([]string{"hawser"}, documentedWords(match[1])...)
+			words := append([]string{"hawser"}, cmdtest.DocumentedWords(match[1])...)
 			app := newApp(&cmdutil.Env{})
 			normalized, err := normalizeArgs(app, words, cmdtest.NoEnv)
 			if err == nil {
@@ -71,41 +70,4 @@ func checkDocumented(commands []*cli.Command, normalized []string) error {
 		return checkArguments(command, normalized[slices.Index(normalized, "--")+1:])
 	}
 	return checkDocumented(commands[at].Subcommands, normalized[1:])
-}
-
-// shellLines returns the lines of a document's shell blocks, with continuations joined and comments
-// removed.
-func shellLines(document string) []string {
-	var lines []string
-	inside, isTranscript := false, false
-	for line := range strings.SplitSeq(strings.ReplaceAll(document, "\\\n", " "), "\n") {
-		if strings.HasPrefix(line, "```") {
-			isTranscript = strings.HasPrefix(line, "```console")
-			inside = !inside && (strings.HasPrefix(line, "```sh") || isTranscript)
-			continue
-		}
-		if inside && (!isTranscript || strings.HasPrefix(line, "$ ")) { // a transcript also contains output
-			code, _, _ := strings.Cut(line, "  #")
-			lines = append(lines, code)
-		}
-	}
-	return lines
-}
-
-// shellWord matches one word, which may contain quoted spaces.
-var shellWord = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|[^\s"'])+`)
-
-// documentedWords splits a documented command into words, up to a redirection,
-// a pipe or an ampersand.
-func documentedWords(command string) []string {
-	var words []string
-	for _, word := range shellWord.FindAllString(command, -1) {
-		if word == "|" || word == "&" || word == "&&" || strings.HasPrefix(word, ">") || strings.HasPrefix(word, "2>") || strings.HasPrefix(word, "<") {
-			break
-		}
-		if word != "..." {
-			words = append(words, strings.Trim(word, `"')`))
-		}
-	}
-	return words
 }

@@ -36,15 +36,15 @@ func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	ids := []string{c.Node(0).ID(), c.Node(1).ID(), c.Node(2).ID()}
-	doctor := func(args ...string) (result, doctorcmd.ReportView) {
+	doctor := func(args ...string) (cmdtest.Result, doctorcmd.ReportView) {
 		got := command(t, nil, append([]string{"doctor", "-o", "json", "--endpoints", c.Endpoint(0)}, args...)...)
-		return got, decode[doctorcmd.ReportView](t, got.stdout)
+		return got, cmdtest.Decode[doctorcmd.ReportView](t, got.Stdout)
 	}
-	var got result
+	var got cmdtest.Result
 	var e doctorcmd.ReportView
 	c.Eventually("the doctor finds nothing wrong", func() error {
-		if got, e = doctor(); got.code != cmdutil.ExitOK || len(e.Nodes) != 3 || !slices.Equal(findingNames(e.Findings), []string{"voters-together"}) {
-			return errors.New(got.stdout)
+		if got, e = doctor(); got.Code != cmdutil.ExitOK || len(e.Nodes) != 3 || !slices.Equal(findingNames(e.Findings), []string{"voters-together"}) {
+			return errors.New(got.Stdout)
 		}
 		return nil
 	})
@@ -53,23 +53,23 @@ func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	c.Freeze(2)
 	c.Eventually("the doctor names both, and the third answers", func() error {
 		got, e = doctor()
-		if got.code != cmdutil.ExitFailure || len(e.Nodes) != 3 || !slices.Contains(findingNames(e.Findings), "majority-lost") {
-			return errors.New(got.stdout)
+		if got.Code != cmdutil.ExitFailure || len(e.Nodes) != 3 || !slices.Contains(findingNames(e.Findings), "majority-lost") {
+			return errors.New(got.Stdout)
 		}
 		for i, id := range ids {
 			told := slices.ContainsFunc(e.Findings, func(d doctorcmd.Finding) bool {
 				return (d.Name == "no-answer" || d.Name == "member-silent") && d.About == id && len(d.Do) > 0 && d.Follows != ""
 			})
 			if told != (i > 0) {
-				return errors.New(got.stdout)
+				return errors.New(got.Stdout)
 			}
 		}
 		return nil
 	})
 
 	c.Kill(0)
-	if got, _ = doctor(); got.code != cmdutil.ExitUnavailable || strings.Contains(got.stdout, "Clients use") {
-		t.Errorf("no node answers: code %d, %s", got.code, got.stdout)
+	if got, _ = doctor(); got.Code != cmdutil.ExitUnavailable || strings.Contains(got.Stdout, "Clients use") {
+		t.Errorf("no node answers: code %d, %s", got.Code, got.Stdout)
 	}
 }
 
@@ -88,11 +88,11 @@ func TestDoctor_VoterDownAfterRestart(t *testing.T) {
 	c.AwaitReady(0)
 	c.AwaitReady(1)
 	got := command(t, nil, "doctor", "--endpoints", c.Endpoint(0), "--patience", "30s")
-	if got.code != cmdutil.ExitFailure || !strings.HasPrefix(got.stdout, "2 of 3 nodes answer") || !strings.Contains(got.stdout, "("+down+")") {
-		t.Errorf("code %d: %s", got.code, got.stdout)
+	if got.Code != cmdutil.ExitFailure || !strings.HasPrefix(got.Stdout, "2 of 3 nodes answer") || !strings.Contains(got.Stdout, "("+down+")") {
+		t.Errorf("code %d: %s", got.Code, got.Stdout)
 	}
-	if got = command(t, nil, "cluster", "status", "--endpoints", c.Endpoint(0)); !strings.Contains(got.stdout, "note: "+down+" did not report its status") {
-		t.Errorf("status: %s", got.stdout)
+	if got = command(t, nil, "cluster", "status", "--endpoints", c.Endpoint(0)); !strings.Contains(got.Stdout, "note: "+down+" did not report its status") {
+		t.Errorf("status: %s", got.Stdout)
 	}
 }
 
@@ -111,8 +111,8 @@ func TestDoctor_EncryptedBackups(t *testing.T) {
 		{"secret", "generate", "-f", key},
 		{"snapshot", "save", filepath.Join(dir, "now.hawser"), "--all-namespaces", "--endpoints", c.Endpoint(0), "--encryption-key-file", key},
 	} {
-		if got := command(t, nil, args...); got.code != cmdutil.ExitOK {
-			t.Fatal(got.stderr)
+		if got := command(t, nil, args...); got.Code != cmdutil.ExitOK {
+			t.Fatal(got.Stderr)
 		}
 	}
 	for _, test := range []struct {
@@ -120,7 +120,7 @@ func TestDoctor_EncryptedBackups(t *testing.T) {
 		locked bool
 	}{{nil, true}, {[]string{"--encryption-key-file", key}, false}} {
 		got := command(t, nil, append([]string{"doctor", "-o", "json", "--endpoints", c.Endpoint(0), "--backups", dir}, test.args...)...)
-		e := decode[doctorcmd.ReportView](t, got.stdout)
+		e := cmdtest.Decode[doctorcmd.ReportView](t, got.Stdout)
 		// Search the list of skipped checks, because on a busy machine it may also contain checks
 		// that timed out.
 		locked := slices.ContainsFunc(e.NotExamined, func(what string) bool { return strings.Contains(what, "--encryption-key-file") })
@@ -134,7 +134,7 @@ func TestDoctor_EncryptedBackups(t *testing.T) {
 // nodes.
 func TestDoctor_OwnFaults(t *testing.T) {
 	got := command(t, nil, "doctor", "--endpoints", "127.0.0.1:1", "--token-file", filepath.Join(t.TempDir(), "none"))
-	if got.code == cmdutil.ExitOK || got.code == cmdutil.ExitUnavailable || got.stdout != "" || !strings.Contains(got.stderr, "none: no such file") {
+	if got.Code == cmdutil.ExitOK || got.Code == cmdutil.ExitUnavailable || got.Stdout != "" || !strings.Contains(got.Stderr, "none: no such file") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -154,12 +154,12 @@ func awaitDoctor(t *testing.T, c *hawsertest.Cluster, want []string, args ...str
 	t.Helper()
 	c.Eventually(fmt.Sprint("the doctor finds ", want), func() error {
 		got := command(t, nil, append([]string{"doctor", "-o", "json", "--endpoints", c.Endpoint(0), "--patience", "10s"}, args...)...)
-		e = decode[doctorcmd.ReportView](t, got.stdout)
+		e = cmdtest.Decode[doctorcmd.ReportView](t, got.Stdout)
 		e.Findings = slices.DeleteFunc(e.Findings, func(d doctorcmd.Finding) bool {
 			return slices.Contains([]string{"disk-slow", "disk-low", "voters-together"}, d.Name)
 		})
 		if !slices.Equal(slices.Sorted(slices.Values(findingNames(e.Findings))), want) {
-			return fmt.Errorf("it finds %s", got.stdout)
+			return fmt.Errorf("it finds %s", got.Stdout)
 		}
 		return nil
 	})
@@ -185,7 +185,7 @@ func TestDoctor_QuarantineAndTokens(t *testing.T) {
 	cmdtest.NoError(t, os.WriteFile(worker, []byte(secret), 0o600))
 	as := func(args ...string) {
 		t.Helper()
-		if got := command(t, nil, append(args, "--endpoints", c.Endpoint(0), "--timeout", "1m")...); got.code != cmdutil.ExitOK {
+		if got := command(t, nil, append(args, "--endpoints", c.Endpoint(0), "--timeout", "1m")...); got.Code != cmdutil.ExitOK {
 			t.Fatalf("%v: %+v", args, got)
 		}
 	}
@@ -229,7 +229,7 @@ func TestDoctor_UnknownEffectWithoutVersion(t *testing.T) {
 	if e := awaitDoctor(t, c, []string{"effect-unknown default/buyer"}); e.Findings[0].Severity != "warning" {
 		t.Errorf("%+v", e.Findings[0])
 	}
-	if got := command(t, nil, "effect", "resolve", "buyer", "pay", "--done", "--reason", "paid", "--endpoints", c.Endpoint(0)); got.code != cmdutil.ExitOK {
+	if got := command(t, nil, "effect", "resolve", "buyer", "pay", "--done", "--reason", "paid", "--endpoints", c.Endpoint(0)); got.Code != cmdutil.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	awaitDoctor(t, c, nil)

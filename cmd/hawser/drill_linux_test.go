@@ -24,10 +24,10 @@ import (
 const writer = `while :; do date +%N | "$0" state save "${HAWSER_AGENT#*/}" --overwrite >&2; sleep 0.1; done`
 
 // runWriter runs a writer for an agent until the test ends, and waits until it has saved.
-func (f *testCluster) runWriter(t *testing.T, name string) {
+func runWriter(t *testing.T, f *cmdtest.Cluster, name string) {
 	t.Helper()
 	p, err := localcluster.Start(localcluster.Command{
-		Path: f.bin, Args: []string{"agent", "run", name, "--ttl", "1s", "--restart", "always", "--", "sh", "-c", writer, f.bin},
+		Path: f.Bin, Args: []string{"agent", "run", name, "--ttl", "1s", "--restart", "always", "--", "sh", "-c", writer, f.Bin},
 		Env: append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ",")), Log: filepath.Join(t.TempDir(), "log"),
 	})
 	if err != nil {
@@ -42,7 +42,7 @@ func (f *testCluster) runWriter(t *testing.T, name string) {
 		}
 		<-p.Done()
 	})
-	for deadline := time.Now().Add(cmdtest.CommandTimeout); f.hawser(t, "", "state", "show", name).code != cmdutil.ExitOK; {
+	for deadline := time.Now().Add(cmdtest.CommandTimeout); f.Hawser(t, "", "state", "show", name).Code != cmdutil.ExitOK; {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s saves nothing: %s", name, p.Tail(2000))
 		}
@@ -55,24 +55,24 @@ func (f *testCluster) runWriter(t *testing.T, name string) {
 func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.runWriter(t, "crew/a")
-	f.runWriter(t, "other/b")
-	others := f.commands(t, "other")
+	f := cmdtest.StartCluster(t, 1)
+	runWriter(t, f, "crew/a")
+	runWriter(t, f, "other/b")
+	others := commandsOf(t, f, "other")
 	// Start a process that resembles the command of an agent, but is not named with --pid.
 	bystander := exec.Command("sleep", "1000")
-	bystander.Env = []string{cmdutil.EnvAgent + "=default/crew/a", cmdutil.EnvInstance + "=" + f.owner(t, "crew/a")}
+	bystander.Env = []string{cmdutil.EnvAgent + "=default/crew/a", cmdutil.EnvInstance + "=" + ownerOfAgent(t, f, "crew/a")}
 	if err := bystander.Start(); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = bystander.Wait() }()
 	defer func() { _ = bystander.Process.Kill() }()
 
-	before := f.commands(t, "crew")
-	if got := f.want(t, cmdutil.ExitFailure, "no\n", "drill", "crew", "--kill"); !strings.Contains(got.stderr, "crew/a") || f.commands(t, "crew") != before {
-		t.Errorf("without a yes: %s", got.stderr)
+	before := commandsOf(t, f, "crew")
+	if got := f.Want(t, cmdutil.ExitFailure, "no\n", "drill", "crew", "--kill"); !strings.Contains(got.Stderr, "crew/a") || commandsOf(t, f, "crew") != before {
+		t.Errorf("without a yes: %s", got.Stderr)
 	}
-	wounds := decode[[]devcmd.FaultView](t, f.want(t, cmdutil.ExitOK, "", "drill", "crew", "--kill", "--freeze", "--for", "500ms", "--yes", "-o", "json").stdout)
+	wounds := cmdtest.Decode[[]devcmd.FaultView](t, f.Want(t, cmdutil.ExitOK, "", "drill", "crew", "--kill", "--freeze", "--for", "500ms", "--yes", "-o", "json").Stdout)
 	if len(wounds) != 2 || wounds[0].Fault != "killed" || wounds[1].Fault != "frozen" {
 		t.Fatalf("%+v", wounds)
 	}
@@ -81,8 +81,8 @@ func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 			t.Errorf("%+v", w)
 		}
 	}
-	if f.commands(t, "crew") == before || f.commands(t, "other") != others {
-		t.Errorf("the wrong commands run: %s, %s", f.commands(t, "crew"), f.commands(t, "other"))
+	if commandsOf(t, f, "crew") == before || commandsOf(t, f, "other") != others {
+		t.Errorf("the wrong commands run: %s, %s", commandsOf(t, f, "crew"), commandsOf(t, f, "other"))
 	}
 	if p, _ := procfs.FindProcess(bystander.Process.Pid); p.State != "S" {
 		t.Errorf("the bystander is in state %q", p.State)
@@ -93,10 +93,10 @@ func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 func TestDrill_Interrupted(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.runWriter(t, "crew/a")
+	f := cmdtest.StartCluster(t, 1)
+	runWriter(t, f, "crew/a")
 	p, err := localcluster.Start(localcluster.Command{
-		Path: f.bin, Args: []string{"drill", "crew", "--freeze", "--for", "10m", "--yes"}, Log: filepath.Join(t.TempDir(), "log"),
+		Path: f.Bin, Args: []string{"drill", "crew", "--freeze", "--for", "10m", "--yes"}, Log: filepath.Join(t.TempDir(), "log"),
 		Env: append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ",")),
 	})
 	if err != nil {
@@ -117,19 +117,19 @@ func TestDrill_Interrupted(t *testing.T) {
 	}
 }
 
-// owner returns the instance that owns an agent.
-func (f *testCluster) owner(t *testing.T, name string) string {
+// ownerOfAgent returns the instance that owns an agent.
+func ownerOfAgent(t *testing.T, f *cmdtest.Cluster, name string) string {
 	t.Helper()
-	holdings := decode[[]cmdutil.HoldingView](t, f.want(t, cmdutil.ExitOK, "", "agent", "claims", name, "-o", "json").stdout)
+	holdings := cmdtest.Decode[[]cmdutil.HoldingView](t, f.Want(t, cmdutil.ExitOK, "", "agent", "claims", name, "-o", "json").Stdout)
 	if len(holdings) != 1 || len(holdings[0].Holders) != 1 {
 		t.Fatalf("claims of %s: %+v", name, holdings)
 	}
 	return holdings[0].Holders[0].Instance
 }
 
-// commands names the processes that a drill finds below a prefix.
-func (f *testCluster) commands(t *testing.T, prefix string) string {
+// commandsOf names the processes that a drill finds below a prefix.
+func commandsOf(t *testing.T, f *cmdtest.Cluster, prefix string) string {
 	t.Helper()
-	table, _, _ := strings.Cut(f.hawser(t, "", "drill", prefix, "--kill").stderr, "Each process")
+	table, _, _ := strings.Cut(f.Hawser(t, "", "drill", prefix, "--kill").Stderr, "Each process")
 	return table
 }

@@ -24,9 +24,9 @@ import (
 // reject invalid requests, with the documented exit codes.
 func TestProcesses_Effects(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.inProcess = true
-	f.want(t, 0, "state", "state", "save", "buyer")
+	f := cmdtest.StartCluster(t, 1)
+	f.InProcess = commandReading
+	f.Want(t, 0, "state", "state", "save", "buyer")
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints()})
 	if err != nil {
 		t.Fatal(err)
@@ -37,42 +37,42 @@ func TestProcesses_Effects(t *testing.T) {
 			t.Fatal(run, err)
 		}
 	}
-	if out := f.want(t, 0, "", "effect", "list", "buyer").stdout; strings.Count(out, "open") != 3 || !strings.Contains(out, "to the shop") {
+	if out := f.Want(t, 0, "", "effect", "list", "buyer").Stdout; strings.Count(out, "open") != 3 || !strings.Contains(out, "to the shop") {
 		t.Errorf("list: %s", out)
 	}
 	receipt := filepath.Join(t.TempDir(), "receipt")
 	if err := os.WriteFile(receipt, []byte("receipt 1"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f.want(t, 2, "", "effect", "resolve", "buyer", "pay", "--done", "-f", receipt)
-	f.want(t, 2, "", "effect", "resolve", "buyer", "pay", "--reason", "r")
-	f.want(t, 2, "", "effect", "resolve", "buyer", "pay", "--done", "--retry", "--reason", "r")
-	f.want(t, 2, "", "effect", "resolve", "buyer", "pay", "--retry", "-f", receipt, "--reason", "r")
-	f.want(t, 3, "", "effect", "resolve", "buyer", "nothing", "--retry", "--reason", "r")
-	e := decode[cmdutil.EffectView](t, f.want(t, 0, "", "effect", "resolve", "buyer", "pay", "--done", "-f", receipt, "--reason", "found at the bank", "-o", "json").stdout)
+	f.Want(t, 2, "", "effect", "resolve", "buyer", "pay", "--done", "-f", receipt)
+	f.Want(t, 2, "", "effect", "resolve", "buyer", "pay", "--reason", "r")
+	f.Want(t, 2, "", "effect", "resolve", "buyer", "pay", "--done", "--retry", "--reason", "r")
+	f.Want(t, 2, "", "effect", "resolve", "buyer", "pay", "--retry", "-f", receipt, "--reason", "r")
+	f.Want(t, 3, "", "effect", "resolve", "buyer", "nothing", "--retry", "--reason", "r")
+	e := cmdtest.Decode[cmdutil.EffectView](t, f.Want(t, 0, "", "effect", "resolve", "buyer", "pay", "--done", "-f", receipt, "--reason", "found at the bank", "-o", "json").Stdout)
 	if e.State != "done" || !e.Resolved || e.ResultSize != 9 || e.Reason != "found at the bank" || e.Key == "" {
 		t.Errorf("resolved: %+v", e)
 	}
-	f.want(t, 1, "", "effect", "resolve", "buyer", "pay", "--retry", "--reason", "r")
-	if out := f.want(t, 0, "", "effect", "show", "buyer", "pay", "-f", "-").stdout; out != "receipt 1" {
+	f.Want(t, 1, "", "effect", "resolve", "buyer", "pay", "--retry", "--reason", "r")
+	if out := f.Want(t, 0, "", "effect", "show", "buyer", "pay", "-f", "-").Stdout; out != "receipt 1" {
 		t.Errorf("result: %q", out)
 	}
-	if out := f.want(t, 0, "", "effect", "show", "buyer", "pay").stdout; !regexp.MustCompile(`(?m)^ended +\S+Z$`).MatchString(out) {
+	if out := f.Want(t, 0, "", "effect", "show", "buyer", "pay").Stdout; !regexp.MustCompile(`(?m)^ended +\S+Z$`).MatchString(out) {
 		t.Errorf("an effect that no save ended shows more than the time: %s", out)
 	}
-	f.want(t, 3, "", "effect", "show", "buyer", "nothing")
-	f.want(t, 3, "", "effect", "show", "buyer", "mail", "-f", "-")
-	f.want(t, 0, "", "effect", "resolve", "buyer", "mail", "--failed", "no such address")
-	f.want(t, 0, "", "effect", "resolve", "buyer", "ticket", "--retry", "--reason", "the desk never saw it")
-	if out := f.want(t, 0, "", "effect", "list", "buyer", "--open", "-o", "json").stdout; strings.TrimSpace(out) != "[]" {
+	f.Want(t, 3, "", "effect", "show", "buyer", "nothing")
+	f.Want(t, 3, "", "effect", "show", "buyer", "mail", "-f", "-")
+	f.Want(t, 0, "", "effect", "resolve", "buyer", "mail", "--failed", "no such address")
+	f.Want(t, 0, "", "effect", "resolve", "buyer", "ticket", "--retry", "--reason", "the desk never saw it")
+	if out := f.Want(t, 0, "", "effect", "list", "buyer", "--open", "-o", "json").Stdout; strings.TrimSpace(out) != "[]" {
 		t.Errorf("open: %s", out)
 	}
-	f.want(t, 0, "next", "state", "save", "buyer")
-	f.want(t, 2, "", "effect", "forget", "buyer")
-	if out := f.want(t, 0, "", "effect", "forget", "buyer", "--through", "2").stdout; !strings.HasPrefix(out, "2 effects") {
+	f.Want(t, 0, "next", "state", "save", "buyer")
+	f.Want(t, 2, "", "effect", "forget", "buyer")
+	if out := f.Want(t, 0, "", "effect", "forget", "buyer", "--through", "2").Stdout; !strings.HasPrefix(out, "2 effects") {
 		t.Errorf("forget: %s", out)
 	}
-	if out := f.want(t, 0, "", "effect", "list", "buyer").stdout; !strings.Contains(out, "ticket  retry, by hand") || strings.Contains(out, "pay") {
+	if out := f.Want(t, 0, "", "effect", "list", "buyer").Stdout; !strings.Contains(out, "ticket  retry, by hand") || strings.Contains(out, "pay") {
 		t.Errorf("list: %s", out)
 	}
 }
@@ -82,16 +82,16 @@ func TestProcesses_Effects(t *testing.T) {
 // idempotency key. A command that exits with a --failed-code never runs again.
 func TestProcesses_EffectRun(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.want(t, 0, "state", "state", "save", "buyer")
+	f := cmdtest.StartCluster(t, 1)
+	f.Want(t, 0, "state", "state", "save", "buyer")
 	calls := filepath.Join(t.TempDir(), "calls")
 	// run runs an effect whose command prints the given answer and exits with the given code. It
 	// returns the result and how often the command has run.
-	run := func(code int, id, answer, exit string, flags ...string) (got result, times int) {
+	run := func(code int, id, answer, exit string, flags ...string) (got cmdtest.Result, times int) {
 		t.Helper()
 		script := `echo "$HAWSER_EFFECT_KEY" >> "$0.$1"; printf %s "$2"; exit "$3"`
 		words := append(append([]string{"effect", "run", "buyer", id}, flags...), "--", "sh", "-c", script, calls, id, answer, exit)
-		got = f.want(t, code, "", words...)
+		got = f.Want(t, code, "", words...)
 		text, err := os.ReadFile(calls + "." + id)
 		if err != nil {
 			t.Fatal(err)
@@ -120,29 +120,29 @@ func TestProcesses_EffectRun(t *testing.T) {
 		{"failed", "no", "3", []string{"--failed-code", "3", "--on-unknown", "retry"}, 3, cmdutil.ExitConflict, "", 1},
 		{"long", long, "0", nil, 0, 0, long, 1},
 	} {
-		if got, _ := run(tt.code, tt.id, tt.answer, tt.exit, tt.flags...); got.stdout != tt.answer {
-			t.Errorf("%s printed %.80q", tt.id, got.stdout)
+		if got, _ := run(tt.code, tt.id, tt.answer, tt.exit, tt.flags...); got.Stdout != tt.answer {
+			t.Errorf("%s printed %.80q", tt.id, got.Stdout)
 		}
-		if got, times := run(tt.again, tt.id, tt.answer, tt.exit, tt.flags...); got.stdout != tt.prints || times != tt.times {
-			t.Errorf("%s was called %d times and printed %.80q, want %d times and %q", tt.id, times, got.stdout, tt.times, tt.prints)
+		if got, times := run(tt.again, tt.id, tt.answer, tt.exit, tt.flags...); got.Stdout != tt.prints || times != tt.times {
+			t.Errorf("%s was called %d times and printed %.80q, want %d times and %q", tt.id, times, got.Stdout, tt.times, tt.prints)
 		}
 	}
-	f.want(t, 0, "", "effect", "resolve", "buyer", "ask", "--retry", "--reason", "the shop never saw it")
+	f.Want(t, 0, "", "effect", "resolve", "buyer", "ask", "--retry", "--reason", "the shop never saw it")
 	if _, times := run(0, "ask", "receipt", "0"); times != 2 {
 		t.Errorf("after it was resolved it was called %d times, want 2", times)
 	}
 
 	// Output that is too long to record is still printed, and the command does not run again.
 	flood := []string{"effect", "run", "buyer", "flood", "--on-unknown", "retry", "--", "head", "-c", "1000001", "/dev/zero"}
-	if got := f.want(t, 0, "", flood...); len(got.stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.stderr, "is not stored") {
-		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
+	if got := f.Want(t, 0, "", flood...); len(got.Stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.Stderr, "is not stored") {
+		t.Errorf("%d bytes, and %q", len(got.Stdout), got.Stderr)
 	}
-	if got := f.want(t, cmdutil.ExitConflict, "", flood...); got.stdout != "" || !strings.Contains(got.stderr, "effect resolve buyer flood --done -f FILE --reason TEXT") {
-		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
+	if got := f.Want(t, cmdutil.ExitConflict, "", flood...); got.Stdout != "" || !strings.Contains(got.Stderr, "effect resolve buyer flood --done -f FILE --reason TEXT") {
+		t.Errorf("%d bytes, and %q", len(got.Stdout), got.Stderr)
 	}
-	f.want(t, 0, "short", "effect", "resolve", "buyer", "flood", "--done", "-f", "-", "--reason", "from the log")
-	if got := f.want(t, 0, "", flood...); got.stdout != "short" {
-		t.Errorf("after it was resolved it printed %.80q", got.stdout)
+	f.Want(t, 0, "short", "effect", "resolve", "buyer", "flood", "--done", "-f", "-", "--reason", "from the log")
+	if got := f.Want(t, 0, "", flood...); got.Stdout != "short" {
+		t.Errorf("after it was resolved it printed %.80q", got.Stdout)
 	}
 
 	// The outcome is recorded even if stdout has no reader.
@@ -151,22 +151,22 @@ func TestProcesses_EffectRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = gone.Close()
-	cmd := exec.CommandContext(t.Context(), f.bin, "effect", "run", "buyer", "unread", "--", "sh", "-c", "echo one; sleep 0.1; echo two")
+	cmd := exec.CommandContext(t.Context(), f.Bin, "effect", "run", "buyer", "unread", "--", "sh", "-c", "echo one; sleep 0.1; echo two")
 	cmd.Env, cmd.Stdout = append(cmd.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ",")), unread
 	if err := errors.Join(cmd.Run(), unread.Close()); err != nil {
 		t.Error(err)
 	}
-	if got := f.want(t, 0, "", "effect", "show", "buyer", "unread", "-f", "-"); got.stdout != "one\ntwo\n" {
-		t.Errorf("recorded %q", got.stdout)
+	if got := f.Want(t, 0, "", "effect", "show", "buyer", "unread", "-f", "-"); got.Stdout != "one\ntwo\n" {
+		t.Errorf("recorded %q", got.Stdout)
 	}
 
-	f.want(t, cmdutil.ExitUsage, "", "effect", "run", "buyer", "x", "--", "no-such-command")
-	f.want(t, cmdutil.ExitUsage, "", "effect", "run", "buyer", "x", "--on-unknown", "never", "--", "true")
-	f.want(t, cmdutil.ExitNotFound, "", "effect", "show", "buyer", "x") // the two invalid commands above must not have begun the effect
+	f.Want(t, cmdutil.ExitUsage, "", "effect", "run", "buyer", "x", "--", "no-such-command")
+	f.Want(t, cmdutil.ExitUsage, "", "effect", "run", "buyer", "x", "--on-unknown", "never", "--", "true")
+	f.Want(t, cmdutil.ExitNotFound, "", "effect", "show", "buyer", "x") // the two invalid commands above must not have begun the effect
 	// The owner's fence is passed on. Without it, a claimed agent cannot begin an effect.
-	f.want(t, 0, "", "agent", "run", "buyer", "--", f.bin, "effect", "run", "buyer", "owned", "--", "true")
-	f.want(t, cmdutil.ExitConflict, "", "effect", "run", "buyer", "late", "--", "true")
-	f.want(t, 0, "", "effect", "forget", "buyer", "--through", "1") // an operator needs no fence to forget effects
+	f.Want(t, 0, "", "agent", "run", "buyer", "--", f.Bin, "effect", "run", "buyer", "owned", "--", "true")
+	f.Want(t, cmdutil.ExitConflict, "", "effect", "run", "buyer", "late", "--", "true")
+	f.Want(t, 0, "", "effect", "forget", "buyer", "--through", "1") // an operator needs no fence to forget effects
 }
 
 // Claim: while one "effect run" runs its command, a second call reports that the effect is running
@@ -175,10 +175,10 @@ func TestProcesses_EffectRun(t *testing.T) {
 func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.want(t, 0, "state", "state", "save", "buyer")
+	f := cmdtest.StartCluster(t, 1)
+	f.Want(t, 0, "state", "state", "save", "buyer")
 	start := func(id string, args ...string) (cmd *exec.Cmd, stdout, stderr *bufio.Reader) {
-		cmd = exec.CommandContext(t.Context(), f.bin, append([]string{"effect", "run", "buyer", id}, args...)...)
+		cmd = exec.CommandContext(t.Context(), f.Bin, append([]string{"effect", "run", "buyer", id}, args...)...)
 		cmd.Env = append(cmd.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
 		_, inErr := cmd.StdinPipe() // stdin stays open until Wait is called
 		out, outErr := cmd.StdoutPipe()
@@ -194,8 +194,8 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 		}
 	}
 	second := func(code int, id, policy string) string {
-		got := f.want(t, code, "", "effect", "run", "buyer", id, "--on-unknown", policy, "--", "echo", "twice")
-		return got.stdout + got.stderr
+		got := f.Want(t, code, "", "effect", "run", "buyer", id, "--on-unknown", policy, "--", "echo", "twice")
+		return got.Stdout + got.Stderr
 	}
 	var first []*exec.Cmd
 	for _, id := range []string{"pay", "mail"} {
@@ -204,12 +204,12 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 		first = append(first, cmd)
 	}
 	for policy, code := range map[string]int{"ask": cmdutil.ExitConflict, "skip": cmdutil.ExitOK} {
-		eventually(t, func() bool { return strings.Contains(second(code, "pay", policy), "the effect is running on instance") })
+		cmdtest.Eventually(t, func() bool { return strings.Contains(second(code, "pay", policy), "the effect is running on instance") })
 	}
 	_, retried, output := start("mail", "--on-unknown", "retry", "--", "echo", "again")
 	wantLine(output, "waiting for it to finish")
 	cmdtest.NoError(t, errors.Join(first[0].Process.Kill(), first[1].Process.Kill()))
-	eventually(t, func() bool { return strings.Contains(second(cmdutil.ExitConflict, "pay", "ask"), "effect resolve") })
+	cmdtest.Eventually(t, func() bool { return strings.Contains(second(cmdutil.ExitConflict, "pay", "ask"), "effect resolve") })
 	if output := second(cmdutil.ExitConflict, "pay", "ask"); strings.Count(output, "look up its key") != 1 {
 		t.Errorf("want the advice once:\n%s", output)
 	}

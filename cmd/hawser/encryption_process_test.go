@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: a generated key encrypts a node and its archives. No file contains a state or a name in
@@ -24,27 +25,27 @@ func TestEncryption_NodeAndArchives(t *testing.T) {
 	const planted = "what-nobody-may-read"
 	dir := t.TempDir()
 	key := filepath.Join(dir, "encryption.key")
-	if got := command(t, nil, "secret", "generate", "-f", key); got.code != cmdutil.ExitOK {
-		t.Fatal(got.stderr)
+	if got := command(t, nil, "secret", "generate", "-f", key); got.Code != cmdutil.ExitOK {
+		t.Fatal(got.Stderr)
 	}
 	plan, err := localcluster.PlanFree(dir, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := startClusterWith(t, dir, plan, nil, "--encryption-key-file", key)
+	f := cmdtest.StartClusterWith(t, dir, plan, nil, "--encryption-key-file", key)
 	for range 5 {
-		f.want(t, cmdutil.ExitOK, strings.Repeat(planted, 1000), "state", "save", planted)
+		f.Want(t, cmdutil.ExitOK, strings.Repeat(planted, 1000), "state", "save", planted)
 	}
 	archive, rescued := filepath.Join(dir, "all.hawser"), filepath.Join(dir, "rescued.hawser")
-	saved := f.want(t, cmdutil.ExitOK, "", "snapshot", "save", archive, "--encryption-key-file", key)
+	saved := f.Want(t, cmdutil.ExitOK, "", "snapshot", "save", archive, "--encryption-key-file", key)
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
 	}
 	data := f.Nodes()[0].Dir
-	f.want(t, cmdutil.ExitOK, "", "recover", "archive", rescued, "--data-dir", data, "--encryption-key-command", "cat '"+key+"'")
+	f.Want(t, cmdutil.ExitOK, "", "recover", "archive", rescued, "--data-dir", data, "--encryption-key-command", "cat '"+key+"'")
 	again := "hawser cluster recover " + data + " --encryption-key-file " + config.ShellQuote(key) + " --into NEW-DIR\n"
-	if got := f.want(t, cmdutil.ExitOK, "", "cluster", "recover", data, "--encryption-key-file", key); !strings.Contains(got.stdout, again) {
-		t.Errorf("the next command would fail: %s", got.stdout)
+	if got := f.Want(t, cmdutil.ExitOK, "", "cluster", "recover", data, "--encryption-key-file", key); !strings.Contains(got.Stdout, again) {
+		t.Errorf("the next command would fail: %s", got.Stdout)
 	}
 	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
@@ -60,9 +61,9 @@ func TestEncryption_NodeAndArchives(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, id, found := strings.Cut(strings.TrimSpace(saved.stdout), "encrypted with key ")
+	_, id, found := strings.Cut(strings.TrimSpace(saved.Stdout), "encrypted with key ")
 	if !found {
-		t.Fatalf("it says nothing of a key: %s", saved.stdout)
+		t.Fatalf("it says nothing of a key: %s", saved.Stdout)
 	}
 	for _, args := range [][]string{
 		{"snapshot", "verify", archive},
@@ -72,18 +73,18 @@ func TestEncryption_NodeAndArchives(t *testing.T) {
 		{"snapshot", "restore", archive, "--dry-run"},
 		{"recover", "archive", filepath.Join(dir, "more.hawser"), "--data-dir", data},
 	} {
-		if got := f.hawser(t, "", args...); got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, id) {
-			t.Errorf("hawser %s: code %d, %q does not name key %s", strings.Join(args, " "), got.code, got.stderr, id)
+		if got := f.Hawser(t, "", args...); got.Code == cmdutil.ExitOK || !strings.Contains(got.Stderr, id) {
+			t.Errorf("hawser %s: code %d, %q does not name key %s", strings.Join(args, " "), got.Code, got.Stderr, id)
 		}
 	}
 	env := []string{"HAWSER_ENCRYPTION_KEY_FILE=" + key}
 	for _, file := range []string{archive, rescued} {
-		if got := execute(t, f.bin, "", env, "snapshot", "verify", file); got.code != cmdutil.ExitOK || !strings.HasPrefix(got.stdout, "verified 1 agent with 5 versions") {
+		if got := cmdtest.Execute(t, f.Bin, "", env, "snapshot", "verify", file); got.Code != cmdutil.ExitOK || !strings.HasPrefix(got.Stdout, "verified 1 agent with 5 versions") {
 			t.Errorf("%+v", got)
 		}
 	}
-	if got := execute(t, f.bin, "", env, "snapshot", "extract", archive, planted, "-f", "-"); got.stdout != strings.Repeat(planted, 1000) {
-		t.Errorf("extracted %d bytes: %s", len(got.stdout), got.stderr)
+	if got := cmdtest.Execute(t, f.Bin, "", env, "snapshot", "extract", archive, planted, "-f", "-"); got.Stdout != strings.Repeat(planted, 1000) {
+		t.Errorf("extracted %d bytes: %s", len(got.Stdout), got.Stderr)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "more.hawser")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a refused command left a file: %v", err)
@@ -91,8 +92,8 @@ func TestEncryption_NodeAndArchives(t *testing.T) {
 	if err := f.Start(0); err != nil {
 		t.Fatal(err)
 	}
-	f.waitReady(t)
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", planted); got.stdout != strings.Repeat(planted, 1000) {
-		t.Errorf("restored %d bytes", len(got.stdout))
+	f.WaitReady(t)
+	if got := f.Want(t, cmdutil.ExitOK, "", "state", "restore", planted); got.Stdout != strings.Repeat(planted, 1000) {
+		t.Errorf("restored %d bytes", len(got.Stdout))
 	}
 }

@@ -132,28 +132,28 @@ func (o operator) eraseByCommand(name string) ([]string, string) {
 func (o operator) eraserOfBackups(dir string) eraser {
 	return func(name string) ([]string, string) {
 		got := o.run(nil, "snapshot", "purge", "-o", "json", dir, name)
-		if got.code != cmdutil.ExitNotFound {
+		if got.Code != cmdutil.ExitNotFound {
 			return o.reportOf(got)
 		}
-		_, hint, _ := strings.Cut(got.stderr, "are not purged: ")
-		return regexp.MustCompile(`[\w/:-]+`).FindAllString(strings.Split(hint, `"`)[0], -1), got.stderr
+		_, hint, _ := strings.Cut(got.Stderr, "are not purged: ")
+		return regexp.MustCompile(`[\w/:-]+`).FindAllString(strings.Split(hint, `"`)[0], -1), got.Stderr
 	}
 }
 
 // reportOf returns the remaining agents and the warnings of a command. It checks that the command has
 // failed if and only if agents remain.
-func (o operator) reportOf(got result) ([]string, string) {
+func (o operator) reportOf(got cmdtest.Result) ([]string, string) {
 	o.t.Helper()
 	var r thread.Remains
-	err := json.Unmarshal([]byte(got.stdout), &r)
+	err := json.Unmarshal([]byte(got.Stdout), &r)
 	remaining, want := slices.Concat(r.RestOfThreads, r.RestOfRuns), cmdutil.ExitOK
 	if len(remaining) > 0 {
 		want = cmdutil.ExitConflict
 	}
-	if err != nil || got.code != want {
-		o.t.Fatalf("the command exits with %d, want %d and JSON:\n%s%s", got.code, want, got.stdout, got.stderr)
+	if err != nil || got.Code != want {
+		o.t.Fatalf("the command exits with %d, want %d and JSON:\n%s%s", got.Code, want, got.Stdout, got.Stderr)
 	}
-	return remaining, got.stderr
+	return remaining, got.Stderr
 }
 
 // markers maps the name of an agent to the markers in its versions.

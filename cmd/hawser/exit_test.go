@@ -20,8 +20,8 @@ func TestUnavailable_NamesTheEndpoints(t *testing.T) {
 	for _, words := range []string{"state show a", "cluster status", "agent list", "state save a -f -"} {
 		args := append(strings.Fields(words), "--endpoints", "127.0.0.1:1,127.0.0.1:2", "--timeout", "200ms")
 		got := command(t, nil, args...)
-		if got.code != cmdutil.ExitUnavailable || !strings.Contains(got.stderr, "127.0.0.1:1, 127.0.0.1:2") || !strings.Contains(got.stderr, "HAWSER_ENDPOINTS") {
-			t.Errorf("%s: code %d, stderr %q", words, got.code, got.stderr)
+		if got.Code != cmdutil.ExitUnavailable || !strings.Contains(got.Stderr, "127.0.0.1:1, 127.0.0.1:2") || !strings.Contains(got.Stderr, "HAWSER_ENDPOINTS") {
+			t.Errorf("%s: code %d, stderr %q", words, got.Code, got.Stderr)
 		}
 	}
 }
@@ -56,8 +56,8 @@ func TestInvalidArguments(t *testing.T) {
 		{"server --log-format xml", "--log-format"},
 	} {
 		got := command(t, nil, strings.Fields(test.words)...)
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, test.text) {
-			t.Errorf("hawser %s: code %d, stderr %q; want %q", test.words, got.code, got.stderr, test.text)
+		if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, test.text) {
+			t.Errorf("hawser %s: code %d, stderr %q; want %q", test.words, got.Code, got.Stderr, test.text)
 		}
 	}
 }

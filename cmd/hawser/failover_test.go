@@ -37,7 +37,7 @@ func TestFailover_Trials(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("a process cannot be frozen here")
 	}
-	f := startCluster(t, 3)
+	f := cmdtest.StartCluster(t, 3)
 	for _, fault := range []struct {
 		name             string
 		middle, longest  time.Duration // limits for the median and the maximum of many trials on an idle machine
@@ -64,7 +64,7 @@ func TestFailover_Trials(t *testing.T) {
 		},
 	} {
 		t.Run(fault.name, func(t *testing.T) {
-			f.checkFailover(t, fault.middle, fault.longest, fault.strike, fault.recovery)
+			checkFailover(t, f, fault.middle, fault.longest, fault.strike, fault.recovery)
 		})
 	}
 }
@@ -99,17 +99,17 @@ func TestFailover_Cut(t *testing.T) {
 		return nil
 	}
 	dir := t.TempDir()
-	f := startClusterWith(t, dir, localcluster.PlanHosts(dir, hosts), network.Within, "--insecure")
-	f.checkFailover(t, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
+	f := cmdtest.StartClusterWith(t, dir, localcluster.PlanHosts(dir, hosts), network.Within, "--insecure")
+	checkFailover(t, f, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
 }
 
 // checkFailover injects one kind of fault repeatedly. With 30 or more trials, it checks the median and the
 // maximum of the times in which writes were unavailable. Those limits need an idle machine.
-func (f *testCluster) checkFailover(t *testing.T, median, longest time.Duration, inject, recovery func(int) error) {
+func checkFailover(t *testing.T, f *cmdtest.Cluster, median, longest time.Duration, inject, recovery func(int) error) {
 	t.Helper()
 	var gaps []time.Duration
 	for range *failoverTrials {
-		gaps = append(gaps, f.failover(t, inject, recovery))
+		gaps = append(gaps, measureFailover(t, f, inject, recovery))
 	}
 	slices.Sort(gaps)
 	p50, maxGap := gaps[len(gaps)/2], gaps[len(gaps)-1]
@@ -119,20 +119,20 @@ func (f *testCluster) checkFailover(t *testing.T, median, longest time.Duration,
 	}
 }
 
-// failover measures the longest time without an acknowledged write around one
+// measureFailover measures the longest time without an acknowledged write around one
 // fault of the leader.
-func (f *testCluster) failover(t *testing.T, inject, recovery func(int) error) time.Duration {
+func measureFailover(t *testing.T, f *cmdtest.Cluster, inject, recovery func(int) error) time.Duration {
 	t.Helper()
-	leader := f.leader(t)
+	leader := f.Leader(t)
 	struck := make(chan error, 1)
 	timer := time.AfterFunc(1500*time.Millisecond+rand.N(500*time.Millisecond), func() { struck <- inject(leader) })
 	defer timer.Stop()
-	got := f.want(t, cmdutil.ExitOK, "", "bench", "failover", "--duration", "4s", "-o", "json")
+	got := f.Want(t, cmdutil.ExitOK, "", "bench", "failover", "--duration", "4s", "-o", "json")
 	if err := <-struck; err != nil {
 		t.Fatal(err)
 	}
-	probe := f.dial(t, "probe").Agent("probe")
-	eventually(t, func() bool { // the leader is still down
+	probe := f.Dial(t, "probe").Agent("probe")
+	cmdtest.Eventually(t, func() bool { // the leader is still down
 		_, err := probe.Save(t.Context(), nil, client.Overwrite())
 		return err == nil
 	})
@@ -140,13 +140,13 @@ func (f *testCluster) failover(t *testing.T, inject, recovery func(int) error) t
 		t.Fatal(err)
 	}
 	var r benchcmd.FailoverResult
-	if err := json.Unmarshal([]byte(got.stdout), &r); err != nil {
+	if err := json.Unmarshal([]byte(got.Stdout), &r); err != nil {
 		t.Fatal(err)
 	}
 	if r.Writes == 0 || r.LongestGap <= 0 {
 		t.Fatalf("nothing was measured: %+v", r)
 	}
-	f.waitReady(t)
+	f.WaitReady(t)
 	return time.Duration(r.LongestGap * float64(time.Millisecond))
 }
 
@@ -156,8 +156,8 @@ func (f *testCluster) failover(t *testing.T, inject, recovery func(int) error) t
 func TestServer_MachineSuspended(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 3)
-	load := exec.CommandContext(t.Context(), f.bin, "bench", "save", "--clients", "32", "--duration", "15s")
+	f := cmdtest.StartCluster(t, 3)
+	load := exec.CommandContext(t.Context(), f.Bin, "bench", "save", "--clients", "32", "--duration", "15s")
 	load.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
 	if err := load.Start(); err != nil {
 		t.Fatal(err)

@@ -33,8 +33,8 @@ func TestFileNames_Invalid(t *testing.T) {
 		{[]string{"recover", "archive", "x", "--data-dir", "none"}, halt.Directory.ExitCode(), "not a node's data directory: node.json not found"},
 	} {
 		got := command(t, nil, c.words...)
-		if got.code != c.code || !strings.Contains(got.stderr, c.want) || got.stdout != "" {
-			t.Errorf("hawser %q: code %d, stdout %q, stderr %q; want %d, %q", c.words, got.code, got.stdout, got.stderr, c.code, c.want)
+		if got.Code != c.code || !strings.Contains(got.Stderr, c.want) || got.Stdout != "" {
+			t.Errorf("hawser %q: code %d, stdout %q, stderr %q; want %d, %q", c.words, got.Code, got.Stdout, got.Stderr, c.code, c.want)
 		}
 	}
 	if left, err := os.ReadDir("."); err != nil || len(left) > 0 {
@@ -45,7 +45,7 @@ func TestFileNames_Invalid(t *testing.T) {
 // Claim: a secret never overwrites another secret, and its file is private.
 func TestSecretGenerate_NeverOverwrites(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secret")
-	if got := command(t, nil, "secret", "generate", "-f", path); got.code != cmdutil.ExitOK {
+	if got := command(t, nil, "secret", "generate", "-f", path); got.Code != cmdutil.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	first, err := os.ReadFile(path)
@@ -53,22 +53,22 @@ func TestSecretGenerate_NeverOverwrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmdtest.WantFile(t, path, string(first), 0o600)
-	if got := command(t, nil, "secret", "generate", "-f", path); got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, path) {
+	if got := command(t, nil, "secret", "generate", "-f", path); got.Code != cmdutil.ExitFailure || !strings.Contains(got.Stderr, path) {
 		t.Errorf("%+v", got)
 	}
 	cmdtest.WantFile(t, path, string(first), 0o600)
-	if got := command(t, nil, "secret", "generate", "--if-missing", "-f", path); got.code != cmdutil.ExitOK {
+	if got := command(t, nil, "secret", "generate", "--if-missing", "-f", path); got.Code != cmdutil.ExitOK {
 		t.Errorf("a secret that is there is what was asked for: %+v", got)
 	}
 	cmdtest.WantFile(t, path, string(first), 0o600)
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := command(t, nil, "secret", "generate", "--if-missing", "-f", path); got.code == cmdutil.ExitOK {
+	if got := command(t, nil, "secret", "generate", "--if-missing", "-f", path); got.Code == cmdutil.ExitOK {
 		t.Errorf("an empty file is no secret: %+v", got)
 	}
 	a, b := command(t, nil, "secret", "generate"), command(t, nil, "secret", "generate")
-	if a.code != cmdutil.ExitOK || a.stdout == b.stdout || len(a.stdout) < 32 {
-		t.Errorf("%q, %q", a.stdout, b.stdout)
+	if a.Code != cmdutil.ExitOK || a.Stdout == b.Stdout || len(a.Stdout) < 32 {
+		t.Errorf("%q, %q", a.Stdout, b.Stdout)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: after files are replaced under a running node, a connected client's save is not
@@ -45,7 +46,7 @@ func TestFolder_ReplacedUnderItsNode(t *testing.T) {
 		if _ = conn.Close(); <-saved == nil {
 			t.Errorf("%s: a save was acknowledged", script)
 		}
-		if got := execute(t, f.bin, "", nil, "agent", "list", "--endpoints", f.url); !strings.Contains(got.stderr, "were replaced while its node was running") {
+		if got := cmdtest.Execute(t, f.bin, "", nil, "agent", "list", "--endpoints", f.url); !strings.Contains(got.Stderr, "were replaced while its node was running") {
 			t.Errorf("%s: %+v", script, got)
 		}
 		shell(`rm -r f; cp -a copy f`)
@@ -63,7 +64,7 @@ func TestFolder_LocksAreNotShared(t *testing.T) {
 	shellIn(t, "", []string{"F=" + f.path}, `mkdir "$F"; touch "$F/._.DS_Store"`)
 	node := f.attach()
 	shellIn(t, "", []string{"F=" + f.path, "V=" + view.path}, `mkdir "$V"; cd "$F"; ln owner token address "$V"; cp hawser-folder "$V"`)
-	if got := execute(t, f.bin, "", nil, "agent", "list", "--endpoints", view.url); !strings.Contains(got.stderr, "does not share file locks") {
+	if got := cmdtest.Execute(t, f.bin, "", nil, "agent", "list", "--endpoints", view.url); !strings.Contains(got.Stderr, "does not share file locks") {
 		t.Errorf("the second program: %+v", got)
 	}
 	shellIn(t, view.path, nil, `test -e address`)

@@ -37,7 +37,7 @@ type testFolder struct {
 func newTestFolder(t *testing.T, name string) *testFolder {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	f := &testFolder{t: t, bin: builtBinary(t), path: path, url: "file:" + path}
+	f := &testFolder{t: t, bin: cmdtest.Program(t), path: path, url: "file:" + path}
 	t.Cleanup(f.kill)
 	return f
 }
@@ -45,11 +45,11 @@ func newTestFolder(t *testing.T, name string) *testFolder {
 // hawser runs a command with the folder in HAWSER_URL. It must succeed.
 func (f *testFolder) hawser(stdin string, args ...string) string {
 	f.t.Helper()
-	got := execute(f.t, f.bin, stdin, []string{"HAWSER_URL=" + f.url}, args...)
-	if got.code != 0 {
+	got := cmdtest.Execute(f.t, f.bin, stdin, []string{"HAWSER_URL=" + f.url}, args...)
+	if got.Code != 0 {
 		f.t.Fatalf("hawser %v: %+v", args, got)
 	}
-	return got.stdout
+	return got.Stdout
 }
 
 func (f *testFolder) attach(flags ...string) (node folder.Node) {
@@ -90,11 +90,11 @@ func awaitFolderExit(t *testing.T, pid int) {
 
 func shellIn(t *testing.T, dir string, env []string, script string) string {
 	t.Helper()
-	got := executeIn(t, dir, "bash", "", env, "-ec", script)
-	if got.code != 0 {
+	got := cmdtest.ExecuteIn(t, dir, "bash", "", env, "-ec", script)
+	if got.Code != 0 {
 		t.Fatalf("%s: %+v", script, got)
 	}
-	return got.stdout
+	return got.Stdout
 }
 
 // Claim: processes that start at the same moment get one node. That node has the newest feature
@@ -161,7 +161,7 @@ func TestFolder_IsPrivate(t *testing.T) {
 		}
 	}
 	for _, args := range [][]string{{"cluster", "status", "--endpoints", node.Endpoint}, {"access", "disable", "--endpoints", f.url}} {
-		if got := execute(t, f.bin, "", nil, args...); got.code != 1 || got.stdout != "" {
+		if got := cmdtest.Execute(t, f.bin, "", nil, args...); got.Code != 1 || got.Stdout != "" {
 			t.Errorf("%v: %+v", args, got)
 		}
 	}
@@ -288,8 +288,8 @@ func TestFolder_Errors(t *testing.T) {
 			f.kill()
 		}
 		shellIn(t, filepath.Dir(f.path), nil, tt.script)
-		got := executeIn(t, filepath.Dir(f.path), f.bin, "", nil, "agent", "list", "--endpoints", "file:f")
-		if got.code != 2 || !strings.Contains(got.stderr, tt.want) || !strings.Contains(got.stderr, f.path) || strings.Count(got.stderr, "\n") != 1 {
+		got := cmdtest.ExecuteIn(t, filepath.Dir(f.path), f.bin, "", nil, "agent", "list", "--endpoints", "file:f")
+		if got.Code != 2 || !strings.Contains(got.Stderr, tt.want) || !strings.Contains(got.Stderr, f.path) || strings.Count(got.Stderr, "\n") != 1 {
 			t.Errorf("%s: %+v", tt.script, got)
 		}
 		if _, err := os.Stat(filepath.Join(f.path, "hawser-folder")); err == nil && !tt.used {
@@ -304,8 +304,8 @@ func TestFolder_UnusableParent(t *testing.T) {
 	for script, want := range map[string]string{`touch p`: "/p is a file", `ln -s missing p`: "/p is a broken symbolic link"} {
 		dir := t.TempDir()
 		shellIn(t, dir, nil, script)
-		got := executeIn(t, dir, builtBinary(t), "", nil, "agent", "list", "--endpoints", "file:p/a/f")
-		if got.code != 2 || !strings.Contains(got.stderr, want) {
+		got := cmdtest.ExecuteIn(t, dir, cmdtest.Program(t), "", nil, "agent", "list", "--endpoints", "file:p/a/f")
+		if got.Code != 2 || !strings.Contains(got.Stderr, want) {
 			t.Errorf("%s: %+v", script, got)
 		}
 	}
@@ -315,7 +315,7 @@ func TestFolder_UnusableParent(t *testing.T) {
 func TestFolder_SendCreatesTheRecipient(t *testing.T) {
 	t.Parallel()
 	f := newTestFolder(t, "f")
-	if got := execute(t, f.bin, "lost", []string{"HAWSER_URL=" + f.url}, "message", "send", "a"); !strings.Contains(got.stderr, "not found") {
+	if got := cmdtest.Execute(t, f.bin, "lost", []string{"HAWSER_URL=" + f.url}, "message", "send", "a"); !strings.Contains(got.Stderr, "not found") {
 		t.Errorf("without --create: %+v", got)
 	}
 	f.hawser("first", "message", "send", "a", "--create")
@@ -336,8 +336,8 @@ func TestConsole_RejectsPaths(t *testing.T) {
 	f := newTestFolder(t, "agents.hawser")
 	f.attach()
 	for _, path := range []string{"agents.hawser", "./new", "~/new", f.path} {
-		got := executeIn(t, filepath.Dir(f.path), f.bin, "", []string{"HAWSER_TOKEN=t"}, "console", "--print", path)
-		if got.code != 2 || got.stdout != "" || !strings.Contains(got.stderr, "is a path; write file:PATH") {
+		got := cmdtest.ExecuteIn(t, filepath.Dir(f.path), f.bin, "", []string{"HAWSER_TOKEN=t"}, "console", "--print", path)
+		if got.Code != 2 || got.Stdout != "" || !strings.Contains(got.Stderr, "is a path; write file:PATH") {
 			t.Errorf("%s: %+v", path, got)
 		}
 	}
@@ -395,7 +395,7 @@ func TestConsole(t *testing.T) {
 		"https://hawser.example/#token=t":  {"HAWSER_URL=https://hawser.example/,https://other.example", "HAWSER_TOKEN=t"},
 		"http://localhost:7480/":           {"HAWSER_URL=localhost"},
 	} {
-		if got := execute(t, f.bin, "", env, "console", "--print"); got.stdout != want+"\n" {
+		if got := cmdtest.Execute(t, f.bin, "", env, "console", "--print"); got.Stdout != want+"\n" {
 			t.Errorf("%v: %+v", env, got)
 		}
 	}
@@ -417,12 +417,12 @@ func TestFolder_MovesToThreeNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	commands := regexp.MustCompile("(?s)## Move to a cluster.*?```sh\n(.*?)```").FindSubmatch(guide)[1]
-	nodes := startCluster(t, 3)
+	nodes := cmdtest.StartCluster(t, 3)
 	env := []string{"PATH=" + filepath.Dir(f.bin) + ":" + os.Getenv("PATH"), "HAWSER_URL=file:agents.hawser", "HAWSER_ENDPOINTS=" + strings.Join(nodes.Endpoints(), ",")}
 	if got := shellIn(t, filepath.Dir(f.path), env, string(commands)); !strings.Contains(got, "0 added, 0 removed, 0 changed") {
 		t.Errorf("output: %s", got)
 	}
-	_ = syscall.Kill(nodes.Process(nodes.leader(t)).PID(), syscall.SIGKILL)
+	_ = syscall.Kill(nodes.Process(nodes.Leader(t)).PID(), syscall.SIGKILL)
 	got := shellIn(t, "", append(env, "HAWSER_TIMEOUT=1m"), `
 		hawser state restore a@1; hawser state restore a@2; hawser state restore b --namespace other
 		hawser agent run c -- hawser effect run c pay -- echo again
@@ -454,11 +454,11 @@ func TestFolder_Increments(t *testing.T) {
 		to + "encryption-key-command: true": "is not allowed",
 	} {
 		configure(settings + "\n")
-		if got := execute(t, f.bin, "", []string{"HAWSER_URL=" + f.url}, "agent", "list"); got.code == 0 || !strings.Contains(got.stderr, want) {
+		if got := cmdtest.Execute(t, f.bin, "", []string{"HAWSER_URL=" + f.url}, "agent", "list"); got.Code == 0 || !strings.Contains(got.Stderr, want) {
 			t.Errorf("%q: %+v", settings, got)
 		}
 	}
-	execute(t, f.bin, "", nil, "secret", "generate", "-f", key)
+	cmdtest.Execute(t, f.bin, "", nil, "secret", "generate", "-f", key)
 	configure(to + "backup-incremental-every: 1h\nencryption-key-file: " + key + "\n")
 	for _, name := range []string{"a", "b", "c"} {
 		node := f.attach("--idle", "2s")
@@ -474,12 +474,12 @@ func TestFolder_Increments(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, file := range files {
-		if got := execute(t, f.bin, "", nil, "snapshot", "verify", file); !strings.Contains(got.stderr, "provide key") {
+		if got := cmdtest.Execute(t, f.bin, "", nil, "snapshot", "verify", file); !strings.Contains(got.Stderr, "provide key") {
 			t.Errorf("%s is not encrypted: %+v", file, got)
 		}
 	}
-	got := execute(t, f.bin, "", nil, "backup", "drill", "--backup-to", backups, "--encryption-key-file", key)
-	if got.code != 0 || !strings.Contains(got.stdout, "restored 3 agents") || !strings.Contains(got.stdout, ".increment") {
+	got := cmdtest.Execute(t, f.bin, "", nil, "backup", "drill", "--backup-to", backups, "--encryption-key-file", key)
+	if got.Code != 0 || !strings.Contains(got.Stdout, "restored 3 agents") || !strings.Contains(got.Stdout, ".increment") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: a folder that is restored at every start keeps the tokens that users have created, but does not
@@ -36,8 +37,8 @@ func TestFolder_RestoredRepeatedly(t *testing.T) {
 			shellIn(t, t.TempDir(), nil, fmt.Sprintf(`mkdir %q; echo "backup-to: $PWD" > %q`, f.path, settings))
 		}
 		begun, _, _ := strings.Cut(files[0].Name(), "-")
-		got := execute(t, f.bin, "", []string{"HAWSER_URL=" + f.url}, "snapshot", "restore", backups, "--until", begun)
-		if got.code != 0 || strings.Contains(got.stderr, settings) == hasSettings {
+		got := cmdtest.Execute(t, f.bin, "", []string{"HAWSER_URL=" + f.url}, "snapshot", "restore", backups, "--until", begun)
+		if got.Code != 0 || strings.Contains(got.Stderr, settings) == hasSettings {
 			t.Fatalf("restore %d: %+v", i, got)
 		}
 		if tokens := f.hawser("", "token", "list"); strings.Count(tokens, "admin") != 1 || strings.Count(tokens, "reader") != 1 {

@@ -45,7 +45,7 @@ var (
 
 // growing is the cluster of TestGrowth, which stores many agents, together with its clients.
 type growing struct {
-	*testCluster
+	*cmdtest.Cluster
 	conns []*client.Client
 	// heads holds the newest version number of each agent. Only one client saves each agent.
 	heads []uint64
@@ -70,9 +70,6 @@ type stepper struct {
 // and a million agents, and prints the measurements.
 func TestGrowth(t *testing.T) {
 	testutil.Trial(t)
-	if *growthProgram != "" {
-		build = func() (string, error) { return *growthProgram, nil }
-	}
 	for _, agents := range slices.Compact([]int{1000, *growthAgents}) {
 		t.Run(fmt.Sprint(agents), func(t *testing.T) {
 			g := startGrowing(t, agents, nil)
@@ -85,7 +82,7 @@ func TestGrowth(t *testing.T) {
 			cmdtest.NoError(t, g.KillAll())
 			begin := time.Now()
 			cmdtest.NoError(t, g.StartAll())
-			g.waitReady(t)
+			g.WaitReady(t)
 			t.Logf("killed, and all ready again after %v", time.Since(begin).Round(time.Millisecond))
 			g.verify(t)
 		})
@@ -100,7 +97,7 @@ func startGrowing(t *testing.T, agents int, wrapper func(node int) []string) *gr
 	dir := t.TempDir()
 	plan, err := localcluster.PlanFree(dir, 3)
 	cmdtest.NoError(t, err)
-	g := &growing{testCluster: startClusterWith(t, dir, plan, wrapper), heads: slices.Repeat([]uint64{uint64(*growthVersions)}, agents)} //nolint:gosec // a small, non-negative count
+	g := &growing{Cluster: cmdtest.StartClusterOf(t, *growthProgram, dir, plan, wrapper), heads: slices.Repeat([]uint64{uint64(*growthVersions)}, agents)} //nolint:gosec // a small, non-negative count
 	cmdtest.NoError(t, g.StopAll(t.Context()))
 	g.adopt(t, store)
 	if wrapper != nil {
@@ -108,7 +105,7 @@ func startGrowing(t *testing.T, agents int, wrapper func(node int) []string) *gr
 	}
 	begin := time.Now()
 	cmdtest.NoError(t, g.StartAll())
-	g.waitReady(t)
+	g.WaitReady(t)
 	for range 4 {
 		cfg := client.Config{Endpoints: g.Endpoints(), Instance: "growth"}
 		if *growthDeltas {
@@ -222,7 +219,7 @@ func (g *growing) measureSaves(t *testing.T) {
 		save = g.step
 	}
 	g.measure(t, *growthTime/2, save)
-	leader := g.leader(t)
+	leader := g.Leader(t)
 	nodes := []int{leader, (leader + 1) % 3}
 	before := []nodeCost{g.cost(t, nodes[0]), g.cost(t, nodes[1])}
 	saves := g.measure(t, *growthTime, save)

@@ -43,7 +43,7 @@ func TestLargeStore(t *testing.T) {
 			rates = append(rates, g.report(t, "saves of active agents", g.step))
 			g.report(t, "restores of random agents", g.restore)
 			g.timeUntilReady(t, "restart of all nodes after a kill", func() error { return errors.Join(g.KillAll(), g.StartAll()) })
-			follower := (g.leader(t) + 1) % 3
+			follower := (g.Leader(t) + 1) % 3
 			g.timeUntilReady(t, "catch-up of a node with an empty disk", func() error {
 				return errors.Join(g.Process(follower).Kill(), os.RemoveAll(g.Nodes()[follower].Dir), g.Start(follower))
 			})

@@ -140,7 +140,7 @@ func runBash(t *testing.T, dir, script string) string {
 	cmd := exec.CommandContext(ctx, "bash", "-c", script)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "HAWSER_TIMEOUT="+cmdtest.CommandTimeout.String(),
-		"PATH="+filepath.Dir(builtBinary(t))+string(os.PathListSeparator)+os.Getenv("PATH"))
+		"PATH="+filepath.Dir(cmdtest.Program(t))+string(os.PathListSeparator)+os.Getenv("PATH"))
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the script stop its nodes
 	cmd.WaitDelay = 30 * time.Second
 	var stdout, stderr bytes.Buffer

@@ -27,16 +27,16 @@ func TestHelp_Golden(t *testing.T) {
 		if asked != flagged {
 			t.Errorf("hawser help %s and hawser %s --help differ", strings.Join(path, " "), strings.Join(path, " "))
 		}
-		if asked.code != cmdutil.ExitOK || asked.stderr != "" {
-			t.Errorf("help %v: code %d, stderr %q", path, asked.code, asked.stderr)
+		if asked.Code != cmdutil.ExitOK || asked.Stderr != "" {
+			t.Errorf("help %v: code %d, stderr %q", path, asked.Code, asked.Stderr)
 		}
-		for line := range strings.Lines(asked.stdout) {
+		for line := range strings.Lines(asked.Stdout) {
 			if utf8.RuneCountInString(strings.TrimSuffix(line, "\n")) > helpWidth {
 				t.Errorf("help %v has a line of more than %d columns: %s", path, helpWidth, line)
 			}
 		}
 		if name := strings.Join(path, " "); name == "" || name == "state" || name == "state save" {
-			samples.WriteString("$ hawser help " + name + "\n" + asked.stdout + "\n")
+			samples.WriteString("$ hawser help " + name + "\n" + asked.Stdout + "\n")
 		}
 	}
 	golden(t, "help.txt", samples.String())

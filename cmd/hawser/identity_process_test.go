@@ -26,7 +26,7 @@ import (
 func TestIdentity_TwoClustersInOneList(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	own, other, drill := startCluster(t, 3), startCluster(t, 1), startCluster(t, 1)
+	own, other, drill := cmdtest.StartCluster(t, 3), cmdtest.StartCluster(t, 1), cmdtest.StartCluster(t, 1)
 	var log bytes.Buffer
 	endpoints := append(append(own.Endpoints(), other.Endpoints()...), drill.Endpoints()...)
 	c, err := client.Dial(client.Config{Endpoints: endpoints, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))})
@@ -39,7 +39,7 @@ func TestIdentity_TwoClustersInOneList(t *testing.T) {
 		t.Fatal(err)
 	}
 	archive := filepath.Join(t.TempDir(), "all.hawser")
-	own.want(t, cmdutil.ExitOK, "", "snapshot", "save", archive, "--all-namespaces")
+	own.Want(t, cmdutil.ExitOK, "", "snapshot", "save", archive, "--all-namespaces")
 	if err := own.KillAll(); err != nil {
 		t.Fatal(err)
 	}
@@ -59,13 +59,13 @@ func TestIdentity_TwoClustersInOneList(t *testing.T) {
 		}
 	}
 	awaitRefusal()
-	if got := drill.want(t, cmdutil.ExitOK, "", "snapshot", "restore", archive); !strings.Contains(got.stderr, "--continues archive") {
-		t.Errorf("nothing is said of the clients: %q", got.stderr)
+	if got := drill.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", archive); !strings.Contains(got.Stderr, "--continues archive") {
+		t.Errorf("nothing is said of the clients: %q", got.Stderr)
 	}
 	awaitRefusal()
-	other.want(t, cmdutil.ExitUsage, "", "snapshot", "restore", archive, "--continues", "planner")
-	other.want(t, cmdutil.ExitOK, "", "snapshot", "restore", archive, "--continues", "archive") // the other cluster is still unused
-	other.want(t, cmdutil.ExitOK, "", "snapshot", "restore", archive, "--continues", "archive")
+	other.Want(t, cmdutil.ExitUsage, "", "snapshot", "restore", archive, "--continues", "planner")
+	other.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", archive, "--continues", "archive") // the other cluster is still unused
+	other.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", archive, "--continues", "archive")
 	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	cp, err := a.Restore(ctx)

@@ -39,7 +39,7 @@ func TestOutput_ConfirmationsAsJSON(t *testing.T) {
 		"txn forget x":                `{"namespace":"default","txn":"x","forgotten":true}`,
 	} {
 		args := append(strings.Fields(line), "-o", "json", "--timeout", "2m", "--endpoints", listener.Addr().String())
-		out := want(t, cmdutil.ExitOK, "", args...).stdout
+		out := want(t, cmdutil.ExitOK, "", args...).Stdout
 		if got := strings.Join(strings.Fields(out), ""); got != wanted {
 			t.Errorf("hawser %s prints %s, want %s", line, out, wanted)
 		}

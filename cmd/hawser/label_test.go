@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: the commands save and find a label whatever characters its key and value contain, and "%" is
@@ -20,15 +21,15 @@ func TestLabels_AcceptEveryCharacter(t *testing.T) {
 	pairs := [][2]string{{"a=b", "c"}, {"a", "b=c"}, {"a%3Db", "c"}, {"a", "100%"}, {"a=%", "%3D"}, {" ä=+, ", " c+d, e=f "}}
 	for _, pair := range pairs {
 		label := cmdutil.LabelArguments(pair[0], pair[1])
-		if got := o.run(strings.NewReader("{}"), append([]string{"state", "save", "a"}, label...)...); got.code != cmdutil.ExitOK {
-			t.Fatalf("save with %q: %s", label, got.stderr)
+		if got := o.run(strings.NewReader("{}"), append([]string{"state", "save", "a"}, label...)...); got.Code != cmdutil.ExitOK {
+			t.Fatalf("save with %q: %s", label, got.Stderr)
 		}
 	}
 	for _, pair := range pairs {
 		label := cmdutil.LabelArguments(pair[0], pair[1])
 		got := o.run(strings.NewReader(""), append([]string{"state", "versions", "a", "-o", "json"}, label...)...)
-		if found := decode[[]struct{ Labels map[string]string }](t, got.stdout); len(found) != 1 || !maps.Equal(found[0].Labels, map[string]string{pair[0]: pair[1]}) {
-			t.Errorf("%q lists %s, want one version with the label %q", label, got.stdout, pair)
+		if found := cmdtest.Decode[[]struct{ Labels map[string]string }](t, got.Stdout); len(found) != 1 || !maps.Equal(found[0].Labels, map[string]string{pair[0]: pair[1]}) {
+			t.Errorf("%q lists %s, want one version with the label %q", label, got.Stdout, pair)
 		}
 	}
 	o.types(cmdutil.ExitUsage, "", "state versions a --encoded-label a=100%", "write % as %25")

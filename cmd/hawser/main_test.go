@@ -9,29 +9,46 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // rewrite makes the golden tests update their files. Review the diff before you commit it.
 var rewrite = flag.Bool("rewrite", false, "write the golden files instead of comparing")
 
-// result is the outcome of one command line.
-type result struct {
-	code           int
-	stdout, stderr string
+func TestMain(m *testing.M) {
+	if os.Getenv(envCrew) != "" {
+		os.Exit(recovery.ExitCode(runCrew()))
+	}
+	cli.HelpFlag = sharedFlag{cli.HelpFlag.(*cli.BoolFlag)}
+	os.Exit(cmdtest.Main(m))
+}
+
+// sharedFlag is a flag that concurrent command lines can share. cli adds its global HelpFlag to every
+// command and writes to it while parsing, and the tests run many command lines in one process.
+type sharedFlag struct{ *cli.BoolFlag }
+
+// Apply registers a copy of the flag.
+func (f sharedFlag) Apply(set *flag.FlagSet) error {
+	own := *f.BoolFlag
+	return own.Apply(set)
 }
 
 // command runs one command line in this process, with the given environment and empty stdin.
-func command(t *testing.T, env map[string]string, args ...string) result {
+func command(t *testing.T, env map[string]string, args ...string) cmdtest.Result {
 	t.Helper()
 	return commandReading(t, "", env, args...)
 }
 
 // commandReading is like command with the given stdin.
-func commandReading(t *testing.T, stdin string, env map[string]string, args ...string) result {
+func commandReading(t *testing.T, stdin string, env map[string]string, args ...string) cmdtest.Result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	code := run(t.Context(), append([]string{"hawser"}, args...), strings.NewReader(stdin), &stdout, &stderr, func(k string) string { return env[k] })
-	return result{code, stdout.String(), stderr.String()}
+	return cmdtest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
 // golden compares text with a file of testdata.

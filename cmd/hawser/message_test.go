@@ -14,14 +14,15 @@ import (
 
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: "message ask" prints the agent's answer unchanged. The exit code reports a timeout, and an
 // agent that cannot be asked.
 func TestProcesses_MessageAsk(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	c := f.dial(t, "researcher")
+	f := cmdtest.StartCluster(t, 1)
+	c := f.Dial(t, "researcher")
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -40,13 +41,13 @@ func TestProcesses_MessageAsk(t *testing.T) {
 		}
 	})
 	owner(t, c, "researcher-7", "")
-	if got := f.want(t, cmdutil.ExitOK, "why?", "message", "ask", "researcher-7"); got.stdout != "re: why?" {
-		t.Errorf("answered %q", got.stdout)
+	if got := f.Want(t, cmdutil.ExitOK, "why?", "message", "ask", "researcher-7"); got.Stdout != "re: why?" {
+		t.Errorf("answered %q", got.Stdout)
 	}
-	if got := f.want(t, cmdutil.ExitUnavailable, "hush", "message", "ask", "researcher-7", "--wait", "500ms"); !strings.Contains(got.stderr, "did not answer in time") {
-		t.Errorf("said %q", got.stderr)
+	if got := f.Want(t, cmdutil.ExitUnavailable, "hush", "message", "ask", "researcher-7", "--wait", "500ms"); !strings.Contains(got.Stderr, "did not answer in time") {
+		t.Errorf("said %q", got.Stderr)
 	}
-	f.want(t, cmdutil.ExitNotFound, "why?", "message", "ask", "nobody")
+	f.Want(t, cmdutil.ExitNotFound, "why?", "message", "ask", "nobody")
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "question.json"), []byte(`{"why":1}`), 0o600); err != nil {
 		t.Fatal(err)
@@ -54,7 +55,7 @@ func TestProcesses_MessageAsk(t *testing.T) {
 	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		if leaf.HelpName == "hawser message ask" {
 			for _, example := range examplesOf(leaf) {
-				f.runExample(t, dir, example)
+				runExample(t, f, dir, example)
 			}
 		}
 	}
@@ -64,18 +65,18 @@ func TestProcesses_MessageAsk(t *testing.T) {
 // timeout by its exit code.
 func TestProcesses_MessageWait(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.want(t, cmdutil.ExitOK, "state", "state", "save", "poet")
-	f.want(t, cmdutil.ExitUnavailable, "", "message", "wait", "poet", "--wait", "100ms")
-	came := make(chan result)
-	go func() { came <- f.hawser(t, "", "message", "wait", "poet") }()
-	f.want(t, cmdutil.ExitOK, "a poem", "message", "send", "poet")
-	if got := <-came; got.code != cmdutil.ExitOK || got.stdout != "a poem" {
+	f := cmdtest.StartCluster(t, 1)
+	f.Want(t, cmdutil.ExitOK, "state", "state", "save", "poet")
+	f.Want(t, cmdutil.ExitUnavailable, "", "message", "wait", "poet", "--wait", "100ms")
+	came := make(chan cmdtest.Result)
+	go func() { came <- f.Hawser(t, "", "message", "wait", "poet") }()
+	f.Want(t, cmdutil.ExitOK, "a poem", "message", "send", "poet")
+	if got := <-came; got.Code != cmdutil.ExitOK || got.Stdout != "a poem" {
 		t.Errorf("waited and got %+v", got)
 	}
-	f.want(t, cmdutil.ExitOK, "another", "message", "send", "poet")
-	if m := decode[cmdutil.MessageView](t, f.want(t, cmdutil.ExitOK, "", "message", "wait", "poet", "--after", "1", "-o", "json").stdout); m.Message != 2 || m.Text != "another" {
+	f.Want(t, cmdutil.ExitOK, "another", "message", "send", "poet")
+	if m := cmdtest.Decode[cmdutil.MessageView](t, f.Want(t, cmdutil.ExitOK, "", "message", "wait", "poet", "--after", "1", "-o", "json").Stdout); m.Message != 2 || m.Text != "another" {
 		t.Errorf("after the first: %+v", m)
 	}
-	f.want(t, cmdutil.ExitUsage, "", "message", "wait", "poet", "--wait", "0s")
+	f.Want(t, cmdutil.ExitUsage, "", "message", "wait", "poet", "--wait", "0s")
 }

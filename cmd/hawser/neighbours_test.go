@@ -38,7 +38,7 @@ var (
 
 // neighbourhood is a cluster in which small saves are measured concurrently with other work.
 type neighbourhood struct {
-	*testCluster
+	*cmdtest.Cluster
 	conns []*client.Client
 	// large is a file with a large, random state.
 	large string
@@ -68,11 +68,11 @@ var works = []work{
 	}},
 	{"an archive is saved", nil, func(_ context.Context, t *testing.T, n *neighbourhood) {
 		t.Helper()
-		n.hawser(t, "snapshot", "save", filepath.Join(n.dir, "archive"), "--force", "--prefix", "large")
+		n.hawser(t, "snapshot", "save", filepath.Join(n.Dir, "archive"), "--force", "--prefix", "large")
 	}},
 	{"versions are verified", nil, func(_ context.Context, t *testing.T, n *neighbourhood) {
 		t.Helper()
-		n.want(t, cmdutil.ExitOK, "", "state", "verify", "large")
+		n.Want(t, cmdutil.ExitOK, "", "state", "verify", "large")
 	}},
 	{"a node catches up", nil, catchUp},
 	{"retention removes versions", makeOld, removeOld},
@@ -114,25 +114,22 @@ func TestNeighbours(t *testing.T) {
 
 func startNeighbourhood(t *testing.T) *neighbourhood {
 	t.Helper()
-	if *neighboursProgram != "" {
-		build = func() (string, error) { return *neighboursProgram, nil }
-	}
 	dir := t.TempDir()
 	plan, err := localcluster.PlanFree(dir, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &neighbourhood{testCluster: startClusterWith(t, dir, plan[:3], nil)}
-	n.joining = localcluster.NewCluster(localcluster.Config{Path: n.bin, Nodes: plan, BootstrapNodes: 3, SecretFile: n.secret})
+	n := &neighbourhood{Cluster: cmdtest.StartClusterOf(t, *neighboursProgram, dir, plan[:3], nil)}
+	n.joining = localcluster.NewCluster(localcluster.Config{Path: n.Bin, Nodes: plan, BootstrapNodes: 3, SecretFile: n.Secret})
 	t.Cleanup(func() {
 		if err := n.joining.KillAll(); err != nil {
 			t.Error(err)
 		}
 	})
 	for range benchcmd.ConnectionsFor(*neighboursClients) {
-		n.conns = append(n.conns, n.dial(t, "neighbours"))
+		n.conns = append(n.conns, n.Dial(t, "neighbours"))
 	}
-	n.large = filepath.Join(n.dir, "large")
+	n.large = filepath.Join(n.Dir, "large")
 	state := make([]byte, *neighboursLarge)
 	_, _ = rand.Read(state) // Read never fails
 	if err := os.WriteFile(n.large, state, 0o600); err != nil {
@@ -145,7 +142,7 @@ func startNeighbourhood(t *testing.T) *neighbourhood {
 // that measures the small saves.
 func (n *neighbourhood) hawser(t *testing.T, args ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), n.bin, args...)
+	cmd := exec.CommandContext(t.Context(), n.Bin, args...)
 	cmd.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(n.Endpoints(), ","))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("hawser %s: %v\n%s", strings.Join(args, " "), err, out)
@@ -200,7 +197,7 @@ func makeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 // removeOld makes retention remove the versions from makeOld. The stores are compacted soon after.
 func removeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 	t.Helper()
-	n.want(t, cmdutil.ExitOK, "", "retention", "set", fmt.Sprintf("old-%d", n.old), "--keep-last", "1") //nolint:contextcheck // commands have their own timeout
+	n.Want(t, cmdutil.ExitOK, "", "retention", "set", fmt.Sprintf("old-%d", n.old), "--keep-last", "1") //nolint:contextcheck // commands have their own timeout
 	<-ctx.Done()
 }
 
@@ -217,5 +214,5 @@ func catchUp(ctx context.Context, t *testing.T, n *neighbourhood) {
 	if err := errors.Join(n.joining.Ready(ready, joiner), n.joining.KillAll()); err != nil {
 		t.Fatal(err)
 	}
-	n.want(t, cmdutil.ExitOK, "", "cluster", "remove", node.Name) //nolint:contextcheck // commands have their own timeout
+	n.Want(t, cmdutil.ExitOK, "", "cluster", "remove", node.Name) //nolint:contextcheck // commands have their own timeout
 }

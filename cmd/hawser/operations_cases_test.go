@@ -32,7 +32,7 @@ func TestOperations_TimeInAGap(t *testing.T) {
 			"snapshot restore FILE --prefix crew":  cmdutil.ExitOK,
 		} {
 			got := s.try(append(strings.Fields(strings.Replace(line, "FILE", s.archive, 1)), "--at", at)...)
-			if got.code != code || !strings.Contains(got.stderr, "the nearest versions are 1, ") || s.head().Number != 3 {
+			if got.Code != code || !strings.Contains(got.Stderr, "the nearest versions are 1, ") || s.head().Number != 3 {
 				s.t.Errorf("%s: %+v", line, got)
 			}
 		}
@@ -62,7 +62,7 @@ func TestOperations_RestoredJournal(t *testing.T) {
 		s.save(s.name)
 		pending := s.send("unrelated")
 		restore := []string{"snapshot", "restore", s.archive, "--agent", "fork", "--as", s.name}
-		if got := s.try(restore...); got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, "pending message 1") {
+		if got := s.try(restore...); got.Code == cmdutil.ExitOK || !strings.Contains(got.Stderr, "pending message 1") {
 			s.t.Errorf("with a pending message: %+v", got)
 		}
 		s.save(s.name, client.Consume(pending))
@@ -122,7 +122,7 @@ func TestOperations_RestoreOverReusedEffect(t *testing.T) {
 			}
 			for _, flag := range []string{"--dry-run", "--dry-run=false"} {
 				got := s.hawser("snapshot", "restore", s.archive, "--agent", subjectName, flag)
-				if strings.Contains(got.stderr, "these effects: pay;") == isDeleted {
+				if strings.Contains(got.Stderr, "these effects: pay;") == isDeleted {
 					s.t.Errorf("deleted: %t, %s: %+v", isDeleted, flag, got)
 				}
 			}
@@ -171,7 +171,7 @@ func TestOperations_ForkOfAmbiguousName(t *testing.T) {
 	withScene(t, func(s *scene) {
 		s.save("crew/a@1")
 		s.hawser("agent", "fork", "crew/a@1", "fork")
-		if got, want := s.hawser("state", "get", "fork").stdout, s.hawser("state", "get", "crew/a@1").stdout; got != want {
+		if got, want := s.hawser("state", "get", "fork").Stdout, s.hawser("state", "get", "crew/a@1").Stdout; got != want {
 			s.t.Errorf("the fork has %q, want %q", got, want)
 		}
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -209,19 +210,19 @@ func (s *scene) retain(rules hawser.Retention) {
 	sure(s.conn.RemoveRetention(s.t.Context(), subjectName))
 }
 
-func (s *scene) try(args ...string) result {
+func (s *scene) try(args ...string) cmdtest.Result {
 	var stdout, stderr bytes.Buffer
 	env := map[string]string{"HAWSER_ENDPOINTS": s.endpoint}
 	ctx := cmdutil.WithDial(s.t.Context(), simtest.Client)
 	code := run(ctx, append([]string{"hawser"}, args...), strings.NewReader("yes\n"), &stdout, &stderr, func(key string) string { return env[key] })
 	s.output += stdout.String() + stderr.String()
-	return result{code, stdout.String(), stderr.String()}
+	return cmdtest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
-func (s *scene) hawser(args ...string) result {
+func (s *scene) hawser(args ...string) cmdtest.Result {
 	s.t.Helper()
 	got := s.try(args...)
-	if got.code != cmdutil.ExitOK {
+	if got.Code != cmdutil.ExitOK {
 		s.t.Fatalf("%q: %+v", args, got)
 	}
 	return got
@@ -231,7 +232,7 @@ func (s *scene) hawser(args ...string) result {
 func (s *scene) unlessLocked(args ...string) bool {
 	s.t.Helper()
 	got := s.try(args...)
-	if s.isRefused = got.code != cmdutil.ExitOK; s.isRefused && !strings.Contains(got.stderr, "transaction") {
+	if s.isRefused = got.Code != cmdutil.ExitOK; s.isRefused && !strings.Contains(got.Stderr, "transaction") {
 		s.t.Fatalf("%q: %+v", args, got)
 	}
 	return !s.isRefused

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
-	"github.com/hawserdb/hawser/internal/app/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -22,14 +21,14 @@ import (
 )
 
 // startArchiving starts nodes that write archives to a backup store.
-func startArchiving(t *testing.T, nodes int, place string, args ...string) *testCluster {
+func startArchiving(t *testing.T, nodes int, place string, args ...string) *cmdtest.Cluster {
 	t.Helper()
 	dir := t.TempDir()
 	plan, err := localcluster.PlanFree(dir, nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startClusterWith(t, dir, plan, nil, append(args, "--backup-to", place)...)
+	return cmdtest.StartClusterWith(t, dir, plan, nil, append(args, "--backup-to", place)...)
 }
 
 // archivesIn returns the complete archives of a directory, the newest first.
@@ -42,34 +41,17 @@ func archivesIn(t *testing.T, dir string) []backupstore.File {
 	return complete
 }
 
-func (*testCluster) await(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(cmdtest.CommandTimeout); !ok(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("in vain: " + what)
-		}
-	}
-}
-
 // archiveChanges repeatedly saves a change and waits until the newest archive contains it.
-func (f *testCluster) archiveChanges(t *testing.T, dir string, times int) {
+func archiveChanges(t *testing.T, f *cmdtest.Cluster, dir string, times int) {
 	t.Helper()
 	for range times {
 		state := time.Now().String()
-		f.await(t, "a save succeeds", func() bool { return f.hawser(t, state, "state", "save", "a").code == cmdutil.ExitOK })
-		f.await(t, "an archive has the save", func() bool {
+		cmdtest.Await(t, "a save succeeds", func() bool { return f.Hawser(t, state, "state", "save", "a").Code == cmdutil.ExitOK })
+		cmdtest.Await(t, "an archive has the save", func() bool {
 			all := archivesIn(t, dir)
-			return len(all) > 0 && command(t, nil, "snapshot", "extract", filepath.Join(dir, all[0].Name), "a", "-f", "-").stdout == state
+			return len(all) > 0 && command(t, nil, "snapshot", "extract", filepath.Join(dir, all[0].Name), "a", "-f", "-").Stdout == state
 		})
 	}
-}
-
-// awaitLevel waits for the feature level at which archives contain tokens and rules.
-func (f *testCluster) awaitLevel(t *testing.T) {
-	t.Helper()
-	f.await(t, "the new cluster has the newest feature level", func() bool {
-		return decode[cmdutil.StatusView](t, f.hawser(t, "", "cluster", "status", "-o", "json").stdout).FeatureLevel >= backupclient.ClockLevel
-	})
 }
 
 // Claim: an idle cluster writes no new archive and reports no problem. It keeps its last three
@@ -79,9 +61,9 @@ func TestOperator_Unchanged(t *testing.T) {
 	testutil.Long(t)
 	place := t.TempDir()
 	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "4s")
-	f.awaitLevel(t)
-	f.archiveChanges(t, place, 4)
-	f.await(t, "three archives are left, and the newest is too old", func() bool {
+	f.AwaitLevel(t)
+	archiveChanges(t, f, place, 4)
+	cmdtest.Await(t, "three archives are left, and the newest is too old", func() bool {
 		all := archivesIn(t, place)
 		return len(all) == 3 && time.Since(all[0].At) > 8*time.Second
 	})
@@ -92,19 +74,19 @@ func TestOperator_Unchanged(t *testing.T) {
 	if err := f.StartAll(); err != nil {
 		t.Fatal(err)
 	}
-	f.waitReady(t)
+	f.WaitReady(t)
 	restarted := time.Now()
-	f.await(t, "no node reports old archives, some intervals later", func() bool {
+	cmdtest.Await(t, "no node reports old archives, some intervals later", func() bool {
 		if time.Since(restarted) < 5*time.Second {
 			return false
 		}
-		got := f.hawser(t, "", "cluster", "status", "-o", "json")
-		return got.code == cmdutil.ExitOK && !strings.Contains(got.stdout, "backup-")
+		got := f.Hawser(t, "", "cluster", "status", "-o", "json")
+		return got.Code == cmdutil.ExitOK && !strings.Contains(got.Stdout, "backup-")
 	})
 	if all := archivesIn(t, place); !slices.Equal(all, last) {
 		t.Errorf("the archives were %v, and are %v", last, all)
 	}
-	f.archiveChanges(t, place, 1)
+	archiveChanges(t, f, place, 1)
 }
 
 // Claim: after a cluster recovery, the backup store contains archives of the old and the new
@@ -114,12 +96,12 @@ func TestOperator_DrillAfterRecovery(t *testing.T) {
 	testutil.Long(t)
 	place := t.TempDir()
 	f := startArchiving(t, 1, place, "--backup-every", "1s")
-	f.archiveChanges(t, place, 1)
+	archiveChanges(t, f, place, 1)
 	old, dir := archivesIn(t, place)[0], f.Nodes()[0].Dir
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
 	}
-	if made := f.want(t, cmdutil.ExitOK, "", "cluster", "recover", dir, "--into", dir+".new", "--yes").stdout; !strings.Contains(made, "--bootstrap-expect 1") {
+	if made := f.Want(t, cmdutil.ExitOK, "", "cluster", "recover", dir, "--into", dir+".new", "--yes").Stdout; !strings.Contains(made, "--bootstrap-expect 1") {
 		t.Errorf("the new node would not start as it says: %s", made)
 	}
 	for _, move := range [][2]string{{dir, dir + ".lost"}, {dir + ".new", dir}} {
@@ -130,10 +112,10 @@ func TestOperator_DrillAfterRecovery(t *testing.T) {
 	if err := f.StartAll(); err != nil {
 		t.Fatal(err)
 	}
-	f.waitReady(t)
-	f.archiveChanges(t, place, 1)
+	f.WaitReady(t)
+	archiveChanges(t, f, place, 1)
 	earlier := archivesIn(t, place)[0]
-	f.archiveChanges(t, place, 1)
+	archiveChanges(t, f, place, 1)
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
 	}
@@ -144,12 +126,12 @@ func TestOperator_DrillAfterRecovery(t *testing.T) {
 		}
 	}
 	link(earlier, earlier.Cluster, time.Now().AddDate(1, 0, 0))
-	got := f.want(t, cmdutil.ExitOK, "", "backup", "drill", "--backup-to", place, "-o", "json")
-	if view := decode[snapshotcmd.DrillView](t, got.stdout); view.Archive != newest.Name || newest.Cluster == old.Cluster {
+	got := f.Want(t, cmdutil.ExitOK, "", "backup", "drill", "--backup-to", place, "-o", "json")
+	if view := cmdtest.Decode[snapshotcmd.DrillView](t, got.Stdout); view.Archive != newest.Name || newest.Cluster == old.Cluster {
 		t.Errorf("the drill took %s, want %s", view.Archive, newest.Name)
 	}
 	link(old, "00000000", old.At)
-	if got := command(t, nil, "backup", "drill", "--backup-to", place); got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "several clusters") {
+	if got := command(t, nil, "backup", "drill", "--backup-to", place); got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, "several clusters") {
 		t.Errorf("beside another cluster: %+v", got)
 	}
 }
@@ -161,59 +143,59 @@ func TestOperator_AccessInArchives(t *testing.T) {
 	testutil.Long(t)
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
-	as := func(f *testCluster, who string, code int, args ...string) result {
+	as := func(f *cmdtest.Cluster, who string, code int, args ...string) cmdtest.Result {
 		t.Helper()
-		return f.want(t, code, "state", append(args, "--token-file", file(who))...)
+		return f.Want(t, code, "state", append(args, "--token-file", file(who))...)
 	}
-	old := startCluster(t, 1)
-	old.awaitLevel(t)
+	old := cmdtest.StartCluster(t, 1)
+	old.AwaitLevel(t)
 	for who, role := range map[string][]string{"alice": {"admin"}, "bob": {"operate", "--everywhere"}, "ci": {"write", "crew"}} {
-		old.want(t, cmdutil.ExitOK, "", "token", "create", who, "--expires", "1d", "--save-token", file(who))
-		old.want(t, cmdutil.ExitOK, "", append([]string{"access", "grant", who}, role...)...)
+		old.Want(t, cmdutil.ExitOK, "", "token", "create", who, "--expires", "1d", "--save-token", file(who))
+		old.Want(t, cmdutil.ExitOK, "", append([]string{"access", "grant", who}, role...)...)
 	}
 	as(old, "alice", cmdutil.ExitOK, "access", "enable")
 	as(old, "ci", cmdutil.ExitOK, "state", "save", "crew/a")
-	if got := as(old, "bob", cmdutil.ExitOK, "snapshot", "save", file("bob.hawser"), "--all-namespaces"); strings.Contains(got.stdout, "3 tokens") || !strings.Contains(got.stderr, "omits tokens") {
+	if got := as(old, "bob", cmdutil.ExitOK, "snapshot", "save", file("bob.hawser"), "--all-namespaces"); strings.Contains(got.Stdout, "3 tokens") || !strings.Contains(got.Stderr, "omits tokens") {
 		t.Errorf("by the role operate: %+v", got)
 	}
-	if got := as(old, "alice", cmdutil.ExitOK, "snapshot", "save", file("part.hawser")); strings.Contains(got.stdout, "3 tokens") {
+	if got := as(old, "alice", cmdutil.ExitOK, "snapshot", "save", file("part.hawser")); strings.Contains(got.Stdout, "3 tokens") {
 		t.Errorf("of one namespace: %+v", got)
 	}
-	saved := decode[snapshotcmd.SavedView](t, as(old, "alice", cmdutil.ExitOK, "backup", "now", "--backup-to", dir, "-o", "json").stdout)
+	saved := cmdtest.Decode[snapshotcmd.SavedView](t, as(old, "alice", cmdutil.ExitOK, "backup", "now", "--backup-to", dir, "-o", "json").Stdout)
 	archive, err := os.ReadFile(saved.File)
 	if err != nil || saved.Tokens != 3 || saved.Rules != 3 || bytes.Contains(archive, []byte("hwt_")) {
 		t.Fatalf("%+v, %v", saved, err)
 	}
-	old.want(t, cmdutil.ExitOK, "", "backup", "drill", "--backup-to", dir)
+	old.Want(t, cmdutil.ExitOK, "", "backup", "drill", "--backup-to", dir)
 
-	copied := startCluster(t, 1)
-	copied.want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--without-access")
-	if got := copied.want(t, cmdutil.ExitOK, "", "access", "list"); strings.Contains(got.stdout, "alice") {
-		t.Errorf("--without-access: %s", got.stdout)
+	copied := cmdtest.StartCluster(t, 1)
+	copied.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--without-access")
+	if got := copied.Want(t, cmdutil.ExitOK, "", "access", "list"); strings.Contains(got.Stdout, "alice") {
+		t.Errorf("--without-access: %s", got.Stdout)
 	}
 
-	next := startCluster(t, 1)
-	next.awaitLevel(t)
-	next.want(t, cmdutil.ExitOK, "", "token", "create", "admin", "--save-token", file("admin"))
-	next.want(t, cmdutil.ExitOK, "", "access", "grant", "admin", "admin")
-	if got := next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--dry-run"); !strings.Contains(got.stderr, "would enable access control") {
+	next := cmdtest.StartCluster(t, 1)
+	next.AwaitLevel(t)
+	next.Want(t, cmdutil.ExitOK, "", "token", "create", "admin", "--save-token", file("admin"))
+	next.Want(t, cmdutil.ExitOK, "", "access", "grant", "admin", "admin")
+	if got := next.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--dry-run"); !strings.Contains(got.Stderr, "would enable access control") {
 		t.Errorf("a dry run: %+v", got)
 	}
-	next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--continues", "archive")
-	if got := next.hawser(t, "", "snapshot", "restore", saved.File); !strings.Contains(got.stderr, "repeating it requires an administrator's token") {
+	next.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--continues", "archive")
+	if got := next.Hawser(t, "", "snapshot", "restore", saved.File); !strings.Contains(got.Stderr, "repeating it requires an administrator's token") {
 		t.Errorf("a repeat without a token: %+v", got)
 	}
-	refused := func(what string, got result) {
+	refused := func(what string, got cmdtest.Result) {
 		t.Helper()
-		if got.code == cmdutil.ExitOK {
+		if got.Code == cmdutil.ExitOK {
 			t.Errorf("%s: %+v", what, got)
 		}
 	}
-	refused("without a token", next.hawser(t, "", "state", "restore", "crew/a"))
-	refused("outside its prefix", next.hawser(t, "x", "state", "save", "other", "--token-file", file("ci")))
+	refused("without a token", next.Hawser(t, "", "state", "restore", "crew/a"))
+	refused("outside its prefix", next.Hawser(t, "x", "state", "save", "other", "--token-file", file("ci")))
 	as(next, "ci", cmdutil.ExitOK, "state", "restore", "crew/a")
-	revoked := strings.Fields(strings.Split(as(next, "admin", cmdutil.ExitOK, "token", "list", "ci").stdout, "\n")[1])[0]
+	revoked := strings.Fields(strings.Split(as(next, "admin", cmdutil.ExitOK, "token", "list", "ci").Stdout, "\n")[1])[0]
 	as(next, "alice", cmdutil.ExitOK, "token", "revoke", revoked)
 	as(next, "admin", cmdutil.ExitOK, "snapshot", "restore", saved.File)
-	refused("revoked before a repeat", next.hawser(t, "", "state", "restore", "crew/a", "--token-file", file("ci")))
+	refused("revoked before a repeat", next.Hawser(t, "", "state", "restore", "crew/a", "--token-file", file("ci")))
 }

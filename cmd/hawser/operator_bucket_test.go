@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // strictBucket is a fake S3 bucket that combines the restrictions of several vendors. It requires a
@@ -93,12 +94,12 @@ func TestOperator_Bucket(t *testing.T) {
 	var listed []snapshotcmd.BackupView
 	archived := func(state string) {
 		t.Helper()
-		f.want(t, cmdutil.ExitOK, state, "state", "save", "a")
-		f.await(t, "an archive has "+state, func() bool {
-			listed = decode[[]snapshotcmd.BackupView](t, f.want(t, cmdutil.ExitOK, "", "backup", "list", "--backup-to", "s3://backups/hawser"+query, "-o", "json").stdout)
+		f.Want(t, cmdutil.ExitOK, state, "state", "save", "a")
+		cmdtest.Await(t, "an archive has "+state, func() bool {
+			listed = cmdtest.Decode[[]snapshotcmd.BackupView](t, f.Want(t, cmdutil.ExitOK, "", "backup", "list", "--backup-to", "s3://backups/hawser"+query, "-o", "json").Stdout)
 			for _, v := range listed {
 				if v.Complete {
-					return f.hawser(t, "", "snapshot", "extract", "s3://backups/hawser/"+v.Name+query, "a", "-f", "-").stdout == state
+					return f.Hawser(t, "", "snapshot", "extract", "s3://backups/hawser/"+v.Name+query, "a", "-f", "-").Stdout == state
 				}
 			}
 			return false
@@ -111,7 +112,7 @@ func TestOperator_Bucket(t *testing.T) {
 	bucket.uploads["hawser/"+leftover], bucket.begun["hawser/"+leftover] = nil, died
 	bucket.mu.Unlock()
 	archived("the second save")
-	if got := f.want(t, cmdutil.ExitOK, "", "backup", "list", "--backup-to", "s3://backups/hawser"+query); !strings.Contains(got.stdout, leftover+" (unfinished)") {
-		t.Errorf("the upload is not seen:\n%s", got.stdout)
+	if got := f.Want(t, cmdutil.ExitOK, "", "backup", "list", "--backup-to", "s3://backups/hawser"+query); !strings.Contains(got.Stdout, leftover+" (unfinished)") {
+		t.Errorf("the upload is not seen:\n%s", got.Stdout)
 	}
 }

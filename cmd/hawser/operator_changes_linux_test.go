@@ -28,23 +28,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// featureLevel asks a node for the feature level of its cluster.
-func (f *testCluster) featureLevel(t *testing.T) uint32 {
-	t.Helper()
-	return decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--wait", "2m").stdout).FeatureLevel
-}
-
 // statusContains reports whether the cluster status contains text.
-func (f *testCluster) statusContains(t *testing.T, text string) bool {
+func statusContains(t *testing.T, f *cmdtest.Cluster, text string) bool {
 	t.Helper()
-	return strings.Contains(f.hawser(t, "", "cluster", "status", "-o", "json").stdout, text)
-}
-
-func (f *testCluster) wantState(t *testing.T, agent, state string) {
-	t.Helper()
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", agent).stdout; got != state {
-		t.Errorf("%s has the state %q, want %q", agent, got, state)
-	}
+	return strings.Contains(f.Hawser(t, "", "cluster", "status", "-o", "json").Stdout, text)
 }
 
 // Claim: an agent that was deleted while it ran can be undeleted completely, even if its program
@@ -52,9 +39,9 @@ func (f *testCluster) wantState(t *testing.T, agent, state string) {
 // delete.
 func TestOperator_UndeleteARunningAgent(t *testing.T) {
 	testutil.Long(t)
-	f := startCluster(t, 1)
-	eventually(t, func() bool { return f.featureLevel(t) == fsm.MaxLevel })
-	conn := f.dial(t, "crew")
+	f := cmdtest.StartCluster(t, 1)
+	cmdtest.Eventually(t, func() bool { return f.FeatureLevel(t) == fsm.MaxLevel })
+	conn := f.Dial(t, "crew")
 	run := func(state string) {
 		claim, err := conn.Agent("crew/a").Claim(t.Context(), client.TTL(cmdtest.CommandTimeout))
 		for i := 0; i < 117 && err == nil; i++ {
@@ -64,21 +51,21 @@ func TestOperator_UndeleteARunningAgent(t *testing.T) {
 			t.Fatal(err)
 		}
 		if state == "old " {
-			f.want(t, cmdutil.ExitOK, "", "agent", "delete", "crew/a")
+			f.Want(t, cmdutil.ExitOK, "", "agent", "delete", "crew/a")
 			_ = claim.Release(t.Context()) // the delete has already ended the claim
 		}
 	}
 	run("old ")
 	run("new ")
-	printed := f.want(t, cmdutil.ExitOK, "", "agent", "undelete", "crew/a").stdout
-	f.wantState(t, "crew/a", "new 117")
+	printed := f.Want(t, cmdutil.ExitOK, "", "agent", "undelete", "crew/a").Stdout
+	f.WantState(t, "crew/a", "new 117")
 	for line := range strings.Lines(printed) {
 		if words := strings.Fields(line); words[0] == "hawser" {
-			f.want(t, cmdutil.ExitOK, "", words[1:]...)
+			f.Want(t, cmdutil.ExitOK, "", words[1:]...)
 		}
 	}
-	f.wantState(t, "crew/a", "old 117")
-	f.wantState(t, "crew/a-117", "old 117")
+	f.WantState(t, "crew/a", "old 117")
+	f.WantState(t, "crew/a-117", "old 117")
 	if agent, err := conn.Agent("crew/a").Show(t.Context()); err != nil || agent.Versions != 2*117+1 {
 		t.Errorf("%d versions: %v", agent.Versions, err)
 	}
@@ -95,20 +82,20 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f := startClusterWith(t, dir, plan, func(i int) []string {
+			f := cmdtest.StartClusterWith(t, dir, plan, func(i int) []string {
 				if i < strict {
 					return []string{"env", "HAWSER_MIN_FREE_DISK=" + strconv.FormatInt(1<<60, 10)}
 				}
 				return []string{"env", "HAWSER_MIN_FREE_DISK=1"}
 			})
 			leader := plan[2*(strict-1)].Name // choose a leader whose --min-free-disk differs from that of the other two nodes
-			eventually(t, func() bool { return f.hawser(t, "", "cluster", "transfer", leader).code == cmdutil.ExitOK })
+			cmdtest.Eventually(t, func() bool { return f.Hawser(t, "", "cluster", "transfer", leader).Code == cmdutil.ExitOK })
 			if strict == 2 {
-				eventually(t, func() bool { return strings.Contains(f.hawser(t, "x", "state", "save", "a").stderr, "full") })
+				cmdtest.Eventually(t, func() bool { return strings.Contains(f.Hawser(t, "x", "state", "save", "a").Stderr, "full") })
 				return
 			}
 			for range 4 { // keep saving for a few seconds, because the leader checks the disks only once per second
-				f.want(t, cmdutil.ExitOK, "x", "state", "save", "a", "--timeout", "2m")
+				f.Want(t, cmdutil.ExitOK, "x", "state", "save", "a", "--timeout", "2m")
 				time.Sleep(time.Second)
 			}
 		})
@@ -119,18 +106,18 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 // restart.
 func TestOperator_MissedRotation(t *testing.T) {
 	testutil.Long(t)
-	f := startCluster(t, 3)
-	old, err := os.ReadFile(f.secret)
+	f := cmdtest.StartCluster(t, 3)
+	old, err := os.ReadFile(f.Secret)
 	if err = errors.Join(err, f.Process(2).Signal(syscall.SIGSTOP)); err != nil {
 		t.Fatal(err)
 	}
 	next := peer.NewSecret() + "\n"
 	for _, step := range []struct{ file, logged string }{{string(old) + next, "takes both"}, {next, "the cluster secret has changed"}} {
-		if err := errors.Join(os.WriteFile(f.secret, []byte(step.file), 0o600), f.Process(0).Signal(syscall.SIGHUP), f.Process(1).Signal(syscall.SIGHUP)); err != nil {
+		if err := errors.Join(os.WriteFile(f.Secret, []byte(step.file), 0o600), f.Process(0).Signal(syscall.SIGHUP), f.Process(1).Signal(syscall.SIGHUP)); err != nil {
 			t.Fatal(err)
 		}
 		for i := range 2 {
-			eventually(t, func() bool {
+			cmdtest.Eventually(t, func() bool {
 				time.Sleep(100 * time.Millisecond)
 				return strings.Contains(f.Process(i).Tail(1<<20), step.logged)
 			})
@@ -139,16 +126,16 @@ func TestOperator_MissedRotation(t *testing.T) {
 	if err := errors.Join(f.Process(2).Signal(syscall.SIGCONT), f.Process(0).Kill()); err != nil { // n2 needs n3 for a majority
 		t.Fatal(err)
 	}
-	f.want(t, cmdutil.ExitOK, "x", "state", "save", "a", "--timeout", "2m")
+	f.Want(t, cmdutil.ExitOK, "x", "state", "save", "a", "--timeout", "2m")
 }
 
 // Claim: agents that have had an owner can be restored from an archive. If the cluster rejects a
 // restore, the dry run reports the same error, and no agent changes.
 func TestOperator_RestoreOwnedAgents(t *testing.T) {
 	testutil.Long(t)
-	f := startCluster(t, 1)
-	eventually(t, func() bool { return f.featureLevel(t) == fsm.MaxLevel })
-	conn, names := f.dial(t, "worker"), []string{"crew/a", "crew/b", "crew/c"}
+	f := cmdtest.StartCluster(t, 1)
+	cmdtest.Eventually(t, func() bool { return f.FeatureLevel(t) == fsm.MaxLevel })
+	conn, names := f.Dial(t, "worker"), []string{"crew/a", "crew/b", "crew/c"}
 	own := func(name, state string) *client.Claim {
 		claim, err := conn.Agent(name).Claim(t.Context(), client.TTL(cmdtest.CommandTimeout))
 		if err == nil {
@@ -166,20 +153,20 @@ func TestOperator_RestoreOwnedAgents(t *testing.T) {
 			}
 		}
 	}
-	archive := filepath.Join(f.dir, "a.hawser")
+	archive := filepath.Join(f.Dir, "a.hawser")
 	restore := func(code int, state string, more ...string) {
 		t.Helper()
 		args := append([]string{"snapshot", "restore", archive, "--prefix", "crew"}, more...)
-		f.want(t, code, "", append(args, "--dry-run")...)
-		f.want(t, code, "", args...)
+		f.Want(t, code, "", append(args, "--dry-run")...)
+		f.Want(t, code, "", args...)
 		for _, name := range names {
-			f.wantState(t, name, state)
+			f.WantState(t, name, state)
 		}
 	}
 	run("good")
-	f.want(t, cmdutil.ExitOK, "", "snapshot", "save", archive, "--prefix", "crew")
+	f.Want(t, cmdutil.ExitOK, "", "snapshot", "save", archive, "--prefix", "crew")
 	run("broken")
-	f.want(t, cmdutil.ExitOK, "", "agent", "delete", "crew/b")
+	f.Want(t, cmdutil.ExitOK, "", "agent", "delete", "crew/b")
 	restore(cmdutil.ExitOK, "good")
 
 	run("broken")
@@ -188,12 +175,12 @@ func TestOperator_RestoreOwnedAgents(t *testing.T) {
 	if err := conn.Cluster().LimitNamespace(t.Context(), hawser.DefaultNamespace, hawser.Limits{Versions: 13}); err != nil { // the namespace has 11 versions
 		t.Fatal(err)
 	}
-	eventually(t, func() bool {
+	cmdtest.Eventually(t, func() bool {
 		limits, err := conn.Cluster().Limits(t.Context())
 		return err == nil && !limits[0].Counting
 	})
 	restore(cmdutil.ExitCode(&hawser.Error{Code: hawser.CodeStorageFull}), "broken", "--force")
-	f.want(t, cmdutil.ExitOK, "", "limits", "remove", "--namespace", hawser.DefaultNamespace)
+	f.Want(t, cmdutil.ExitOK, "", "limits", "remove", "--namespace", hawser.DefaultNamespace)
 	restore(cmdutil.ExitOK, "good", "--force")
 }
 
@@ -219,7 +206,7 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 	}
 	key := filepath.Join(dir, "key")
 	want(t, cmdutil.ExitOK, "", "secret", "generate", "-f", key)
-	s := &operatorRun{testCluster: startClusterWith(t, dir, plan, func(i int) []string {
+	s := &operatorRun{Cluster: cmdtest.StartClusterWith(t, dir, plan, func(i int) []string {
 		if i == nodes-1 { // the upgrade is held back even if only one node has --hold-upgrade
 			return []string{"env", "HAWSER_HOLD_UPGRADE=manual"}
 		}
@@ -231,13 +218,13 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 	if previous != "" {
 		s.upgradeAndDowngrade(t, previous)
 	}
-	eventually(t, func() bool { return s.statusContains(t, "upgrade-held") })
-	s.work(t, "held")
-	if level := s.featureLevel(t); level >= fsm.MaxLevel {
+	cmdtest.Eventually(t, func() bool { return statusContains(t, s.Cluster, "upgrade-held") })
+	writeAllKinds(t, s.Cluster, "held")
+	if level := s.FeatureLevel(t); level >= fsm.MaxLevel {
 		t.Fatalf("the level has risen to %d", level)
 	}
-	s.want(t, cmdutil.ExitOK, "", "cluster", "finish-upgrade", "--timeout", "2m")
-	eventually(t, func() bool { return s.featureLevel(t) == fsm.MaxLevel })
+	s.Want(t, cmdutil.ExitOK, "", "cluster", "finish-upgrade", "--timeout", "2m")
+	cmdtest.Eventually(t, func() bool { return s.FeatureLevel(t) == fsm.MaxLevel })
 	if previous == "" {
 		return
 	}
@@ -260,12 +247,12 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 // node, and upgrades it again.
 func (s *operatorRun) upgradeAndDowngrade(t *testing.T, previous string) {
 	t.Helper()
-	current := s.bin
+	current := s.Bin
 	use := func(program string) {
 		for i := range s.Nodes() {
 			s.Use(i, program)
 		}
-		s.bin = program
+		s.Bin = program
 	}
 	use(previous)
 	err := s.KillAll()
@@ -275,56 +262,56 @@ func (s *operatorRun) upgradeAndDowngrade(t *testing.T, previous string) {
 	if err = errors.Join(err, s.StartAll()); err != nil {
 		t.Fatal(err)
 	}
-	s.waitReady(t)
-	eventually(t, func() bool { return s.featureLevel(t) == fsm.MaxLevel-1 })
-	s.work(t, "before")
+	s.WaitReady(t)
+	cmdtest.Eventually(t, func() bool { return s.FeatureLevel(t) == fsm.MaxLevel-1 })
+	writeAllKinds(t, s.Cluster, "before")
 
 	use(current)
 	s.restartAll(t)
-	eventually(t, func() bool { return s.statusContains(t, "upgrade-held") })
-	s.work(t, "new")
-	old := decode[cmdutil.StatusView](t, s.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--endpoints", s.Nodes()[0].Client).stdout).Node
+	cmdtest.Eventually(t, func() bool { return statusContains(t, s.Cluster, "upgrade-held") })
+	writeAllKinds(t, s.Cluster, "new")
+	old := cmdtest.Decode[cmdutil.StatusView](t, s.Want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--endpoints", s.Nodes()[0].Client).Stdout).Node
 	if err := errors.Join(s.Process(0).Kill(), os.RemoveAll(s.Nodes()[0].Dir), s.Start(0)); err != nil { // wipe n1, so that the new version creates all of its files
 		t.Fatal(err)
 	}
-	eventually(t, func() bool {
+	cmdtest.Eventually(t, func() bool {
 		time.Sleep(200 * time.Millisecond)
 		return len(s.status(t).Members) == 4 || !slices.ContainsFunc(s.status(t).Members, func(m jsonview.Member) bool { return m.ID == old })
 	})
-	s.hawser(t, "", "cluster", "remove", old, "--force") // remove the old member now instead of waiting for the leader to remove it
+	s.Hawser(t, "", "cluster", "remove", old, "--force") // remove the old member now instead of waiting for the leader to remove it
 	s.awaitVoters(t, old)
-	eventually(t, func() bool {
-		return strings.Contains(s.hawser(t, "", "cluster", "history").stdout, "the old n1 ("+old+") was removed")
+	cmdtest.Eventually(t, func() bool {
+		return strings.Contains(s.Hawser(t, "", "cluster", "history").Stdout, "the old n1 ("+old+") was removed")
 	})
-	s.work(t, "replaced")
+	writeAllKinds(t, s.Cluster, "replaced")
 
 	s.Use(1, previous)
 	if err := errors.Join(s.Process(1).Kill(), s.Start(1)); err != nil {
 		t.Fatal(err)
 	}
-	s.waitReady(t)
-	eventually(t, func() bool { return !s.statusContains(t, "upgrade-held") })
-	if got := s.hawser(t, "", "cluster", "finish-upgrade", "--timeout", "2m"); got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, "earlier version") {
+	s.WaitReady(t)
+	cmdtest.Eventually(t, func() bool { return !statusContains(t, s.Cluster, "upgrade-held") })
+	if got := s.Hawser(t, "", "cluster", "finish-upgrade", "--timeout", "2m"); got.Code == cmdutil.ExitOK || !strings.Contains(got.Stderr, "earlier version") {
 		t.Fatalf("finished with a node that has gone back: %+v", got)
 	}
 	use(previous)
 	s.restartAll(t)
-	s.work(t, "back")
+	writeAllKinds(t, s.Cluster, "back")
 	for _, name := range []string{"before", "new", "replaced"} {
-		s.wantState(t, name+"/a", name)
-		s.want(t, cmdutil.ExitOK, "", "agent", "undelete", name+"/deleted")
-		s.want(t, cmdutil.ExitOK, "", "snapshot", "verify", filepath.Join(s.dir, name+".hawser"))
+		s.WantState(t, name+"/a", name)
+		s.Want(t, cmdutil.ExitOK, "", "agent", "undelete", name+"/deleted")
+		s.Want(t, cmdutil.ExitOK, "", "snapshot", "verify", filepath.Join(s.Dir, name+".hawser"))
 	}
-	s.want(t, cmdutil.ExitOK, "", "state", "verify")
-	s.want(t, cmdutil.ExitOK, "", "backup", "list", "--backup-to", filepath.Join(s.dir, "backups"))
+	s.Want(t, cmdutil.ExitOK, "", "state", "verify")
+	s.Want(t, cmdutil.ExitOK, "", "backup", "list", "--backup-to", filepath.Join(s.Dir, "backups"))
 
 	use(current)
 	s.restartAll(t)
 }
 
-// work writes many kinds of data below the given prefix, and saves an archive that is named after
+// writeAllKinds writes many kinds of data below the given prefix, and saves an archive that is named after
 // the prefix.
-func (f *testCluster) work(t *testing.T, name string) {
+func writeAllKinds(t *testing.T, f *cmdtest.Cluster, name string) {
 	t.Helper()
 	a := name + "/a"
 	for _, args := range [][]string{
@@ -336,9 +323,9 @@ func (f *testCluster) work(t *testing.T, name string) {
 		{"agent", "delete", name + "/deleted"},
 		{"agent", "run", a, "--", "true"},
 		{"retention", "set", name, "--keep-last", "10"},
-		{"snapshot", "save", filepath.Join(f.dir, name+".hawser")},
-		{"backup", "now", "--backup-to", filepath.Join(f.dir, "backups")},
+		{"snapshot", "save", filepath.Join(f.Dir, name+".hawser")},
+		{"backup", "now", "--backup-to", filepath.Join(f.Dir, "backups")},
 	} {
-		f.want(t, cmdutil.ExitOK, name, slices.Concat(args[:2], []string{"--timeout", "2m"}, args[2:])...)
+		f.Want(t, cmdutil.ExitOK, name, slices.Concat(args[:2], []string{"--timeout", "2m"}, args[2:])...)
 	}
 }

@@ -29,7 +29,7 @@ func TestOperator_ClockAhead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.archiveChanges(t, place, 4)
+	archiveChanges(t, f, place, 4)
 	for _, step := range []struct {
 		leader string
 		by     time.Duration
@@ -38,11 +38,11 @@ func TestOperator_ClockAhead(t *testing.T) {
 		if err := wall.Set(step.by); err != nil {
 			t.Fatal(err)
 		}
-		f.await(t, step.leader+" leads", func() bool {
-			f.hawser(t, "", "cluster", "transfer", step.leader)
-			return f.Nodes()[f.leader(t)].Name == step.leader
+		cmdtest.Await(t, step.leader+" leads", func() bool {
+			f.Hawser(t, "", "cluster", "transfer", step.leader)
+			return f.Nodes()[f.Leader(t)].Name == step.leader
 		})
-		f.archiveChanges(t, place, 2)
+		archiveChanges(t, f, place, 2)
 		after := archivesIn(t, place)
 		for _, a := range before {
 			if !slices.Contains(after, a) {
@@ -67,7 +67,7 @@ func TestOperator_AllClocksAhead(t *testing.T) {
 	testutil.Long(t)
 	place := t.TempDir()
 	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "30d")
-	f.archiveChanges(t, place, 1)
+	archiveChanges(t, f, place, 1)
 	var walls []*faultclock.Clock
 	for i := range f.Nodes() {
 		wall, err := faultclock.Attach(f.Process(i).PID())
@@ -75,19 +75,19 @@ func TestOperator_AllClocksAhead(t *testing.T) {
 		cmdtest.NoError(t, wall.Set(32*24*time.Hour))
 		walls = append(walls, wall)
 	}
-	isAhead := func(f *testCluster) bool {
-		got := f.hawser(t, "", "cluster", "status", "-o", "json")
-		if got.code != cmdutil.ExitOK {
+	isAhead := func(f *cmdtest.Cluster) bool {
+		got := f.Hawser(t, "", "cluster", "status", "-o", "json")
+		if got.Code != cmdutil.ExitOK {
 			return false
 		}
-		at, err := time.Parse(time.RFC3339Nano, decode[cmdutil.StatusView](t, got.stdout).MachineTime)
+		at, err := time.Parse(time.RFC3339Nano, cmdtest.Decode[cmdutil.StatusView](t, got.Stdout).MachineTime)
 		return err == nil && time.Until(at) > time.Hour
 	}
-	f.await(t, "a new leader moves the cluster's time", func() bool {
-		f.hawser(t, "", "cluster", "transfer")
+	cmdtest.Await(t, "a new leader moves the cluster's time", func() bool {
+		f.Hawser(t, "", "cluster", "transfer")
 		return isAhead(f)
 	})
-	f.archiveChanges(t, place, 4)
+	archiveChanges(t, f, place, 4)
 	for _, wall := range walls {
 		cmdtest.NoError(t, wall.Set(0))
 	}
@@ -97,12 +97,12 @@ func TestOperator_AllClocksAhead(t *testing.T) {
 		t.Fatalf("no archive from before the jump is left: %v", all)
 	}
 
-	next := startCluster(t, 1)
-	next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", filepath.Join(place, before[0].Name))
-	next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", filepath.Join(place, all[0].Name), "--prefix", "a")
-	got, want := next.want(t, cmdutil.ExitOK, "", "state", "restore", "a"), f.want(t, cmdutil.ExitOK, "", "state", "restore", "a")
-	if got.stdout != want.stdout || isAhead(next) {
-		t.Errorf("the new cluster has %q, want %q; is its time ahead? %v", got.stdout, want.stdout, isAhead(next))
+	next := cmdtest.StartCluster(t, 1)
+	next.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", filepath.Join(place, before[0].Name))
+	next.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", filepath.Join(place, all[0].Name), "--prefix", "a")
+	got, want := next.Want(t, cmdutil.ExitOK, "", "state", "restore", "a"), f.Want(t, cmdutil.ExitOK, "", "state", "restore", "a")
+	if got.Stdout != want.Stdout || isAhead(next) {
+		t.Errorf("the new cluster has %q, want %q; is its time ahead? %v", got.Stdout, want.Stdout, isAhead(next))
 	}
-	f.await(t, "the doctor names the cause", func() bool { return strings.Contains(f.hawser(t, "", "doctor").stdout, "cluster-time-ahead") })
+	cmdtest.Await(t, "the doctor names the cause", func() bool { return strings.Contains(f.Hawser(t, "", "doctor").Stdout, "cluster-time-ahead") })
 }

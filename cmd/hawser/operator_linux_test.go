@@ -33,7 +33,7 @@ var (
 
 // operatorRun is a cluster under load on which an operator performs tasks.
 type operatorRun struct {
-	*testCluster
+	*cmdtest.Cluster
 	*savers
 	round int
 }
@@ -62,13 +62,9 @@ func TestOperator(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	current := builtBinary(t)
-	if *operatorPrevious != "" {
-		build = func() (string, error) { return *operatorPrevious, nil }
-	}
-	s := &operatorRun{testCluster: startClusterWith(t, dir, plan, nil)}
-	build = func() (string, error) { return current, nil }
-	s.bin = current
+	current := cmdtest.Program(t)
+	s := &operatorRun{Cluster: cmdtest.StartClusterOf(t, *operatorPrevious, dir, plan, nil)}
+	s.Bin = current
 	conn, err := client.Dial(client.Config{Endpoints: s.Endpoints(), Instance: "load", RequestTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -134,7 +130,7 @@ func (s *operatorRun) replaceNode(t *testing.T) {
 
 func (s *operatorRun) status(t *testing.T) cmdutil.StatusView {
 	t.Helper()
-	return decode[cmdutil.StatusView](t, s.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--timeout", "30s").stdout)
+	return cmdtest.Decode[cmdutil.StatusView](t, s.Want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--timeout", "30s").Stdout)
 }
 
 // awaitVoters waits until the cluster consists of exactly three voters, and the member with the
@@ -163,13 +159,13 @@ func (s *operatorRun) awaitVoters(t *testing.T, gone string) {
 // restoreAgent saves an archive, overwrites an agent, and restores that agent.
 func (s *operatorRun) restoreAgent(t *testing.T) {
 	t.Helper()
-	file := filepath.Join(s.dir, fmt.Sprintf("backup-%d.hawser", s.round))
-	s.want(t, cmdutil.ExitOK, "well", "state", "save", "patient")
-	s.want(t, cmdutil.ExitOK, "", "snapshot", "save", file, "--all-namespaces")
-	s.want(t, cmdutil.ExitOK, "spoilt", "state", "save", "patient")
-	s.want(t, cmdutil.ExitOK, "", "snapshot", "verify", file)
-	s.want(t, cmdutil.ExitOK, "", "snapshot", "restore", file, "--agent", "patient")
-	if got := s.want(t, cmdutil.ExitOK, "", "state", "restore", "patient").stdout; got != "well" {
+	file := filepath.Join(s.Dir, fmt.Sprintf("backup-%d.hawser", s.round))
+	s.Want(t, cmdutil.ExitOK, "well", "state", "save", "patient")
+	s.Want(t, cmdutil.ExitOK, "", "snapshot", "save", file, "--all-namespaces")
+	s.Want(t, cmdutil.ExitOK, "spoilt", "state", "save", "patient")
+	s.Want(t, cmdutil.ExitOK, "", "snapshot", "verify", file)
+	s.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", file, "--agent", "patient")
+	if got := s.Want(t, cmdutil.ExitOK, "", "state", "restore", "patient").Stdout; got != "well" {
 		t.Errorf("the agent came back as %q", got)
 	}
 }
@@ -177,7 +173,7 @@ func (s *operatorRun) restoreAgent(t *testing.T) {
 // changeSecret rotates the secret on all nodes, through a file that contains both secrets.
 func (s *operatorRun) changeSecret(t *testing.T) {
 	t.Helper()
-	first, err := os.ReadFile(s.secret)
+	first, err := os.ReadFile(s.Secret)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +183,7 @@ func (s *operatorRun) changeSecret(t *testing.T) {
 		{next, "the cluster secret has changed"},
 	} {
 		before := s.countLogged(t, step.said)
-		if err := os.WriteFile(s.secret, []byte(step.secrets), 0o600); err != nil {
+		if err := os.WriteFile(s.Secret, []byte(step.secrets), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		for i := range s.Nodes() {
@@ -230,19 +226,19 @@ func (s *operatorRun) countLogged(t *testing.T, text string) []int {
 func (s *operatorRun) recover(t *testing.T) {
 	t.Helper()
 	i := (s.round + 1) % len(s.Nodes())
-	for _, old := range slices.Concat([]string{filepath.Join(s.dir, "lost")}, s.oldDirs()) {
+	for _, old := range slices.Concat([]string{filepath.Join(s.Dir, "lost")}, s.oldDirs()) {
 		if err := os.RemoveAll(old); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.followManual(t, i)
+	s.FollowManual(t, i)
 	s.awaitVoters(t, "")
-	file := filepath.Join(s.dir, fmt.Sprintf("lost-%d.hawser", s.round))
-	s.want(t, cmdutil.ExitOK, "", "recover", "archive", file, "--data-dir", filepath.Join(s.dir, "lost"))
+	file := filepath.Join(s.Dir, fmt.Sprintf("lost-%d.hawser", s.round))
+	s.Want(t, cmdutil.ExitOK, "", "recover", "archive", file, "--data-dir", filepath.Join(s.Dir, "lost"))
 	for _, w := range s.writers {
 		name := w.agent.ID().Name
-		had := s.want(t, cmdutil.ExitOK, "", "snapshot", "extract", file, name, "-f", "-").stdout
-		has := s.want(t, cmdutil.ExitOK, "", "state", "restore", name, "-f", "-").stdout
+		had := s.Want(t, cmdutil.ExitOK, "", "snapshot", "extract", file, name, "-f", "-").Stdout
+		has := s.Want(t, cmdutil.ExitOK, "", "state", "restore", name, "-f", "-").Stdout
 		if count(t, has) < count(t, had) {
 			t.Errorf("%s has %s: the directory had %s", name, has, had)
 		}

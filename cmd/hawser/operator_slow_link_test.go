@@ -58,32 +58,32 @@ func slowLink(t *testing.T, node string, rate int) string {
 // timeout, and an explicit --timeout is enforced. Method: 8 MB at 500 KB/s, to one node.
 func TestOperator_SlowLine(t *testing.T) {
 	testutil.Long(t)
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	state := randomState(1, 8_000_000)
-	f.want(t, cmdutil.ExitOK, state, "state", "save", "there", "--timeout", "2m")
+	f.Want(t, cmdutil.ExitOK, state, "state", "save", "there", "--timeout", "2m")
 	line := slowLink(t, f.Endpoints()[0], 500_000) + "," + slowLink(t, f.Endpoints()[0], 500_000) // gives the client a second endpoint to fail over to
-	over := func(stdin string, args ...string) result {
+	over := func(stdin string, args ...string) cmdtest.Result {
 		var stdout, stderr bytes.Buffer
 		code := run(t.Context(), append([]string{"hawser", "--endpoints", line}, args...), strings.NewReader(stdin), &stdout, &stderr, cmdtest.NoEnv)
-		return result{code, stdout.String(), stderr.String()}
+		return cmdtest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 	}
 	var commands sync.WaitGroup
 	commands.Go(func() {
-		if got := over(state, "state", "save", "new"); got.code != cmdutil.ExitOK {
-			t.Errorf("save: %s", got.stderr)
+		if got := over(state, "state", "save", "new"); got.Code != cmdutil.ExitOK {
+			t.Errorf("save: %s", got.Stderr)
 		}
 	})
 	commands.Go(func() {
-		if got := over("", "state", "restore", "there"); got.stdout != state {
-			t.Errorf("restored %d bytes: %s", len(got.stdout), got.stderr)
+		if got := over("", "state", "restore", "there"); got.Stdout != state {
+			t.Errorf("restored %d bytes: %s", len(got.Stdout), got.Stderr)
 		}
 	})
 	commands.Go(func() {
-		if got := over("", "snapshot", "save", filepath.Join(t.TempDir(), "all.hawser"), "--prefix", "there"); got.code != cmdutil.ExitOK {
-			t.Errorf("snapshot: %s", got.stderr)
+		if got := over("", "snapshot", "save", filepath.Join(t.TempDir(), "all.hawser"), "--prefix", "there"); got.Code != cmdutil.ExitOK {
+			t.Errorf("snapshot: %s", got.Stderr)
 		}
 	})
-	if got := over(state, "state", "save", "late", "--timeout", "2s"); got.code == cmdutil.ExitOK {
+	if got := over(state, "state", "save", "late", "--timeout", "2s"); got.Code == cmdutil.ExitOK {
 		t.Error("a save outlasted its --timeout")
 	}
 	commands.Wait()

@@ -100,7 +100,7 @@ func TestOperator_BadWeek(t *testing.T) {
 
 func beginBadWeek(t *testing.T) *badWeek {
 	t.Helper()
-	w, backups := &badWeek{bin: builtBinary(t), dir: t.TempDir()}, t.TempDir()
+	w, backups := &badWeek{bin: cmdtest.Program(t), dir: t.TempDir()}, t.TempDir()
 	t.Setenv("HAWSER_BACKUP_TO", backups)
 	t.Setenv("HAWSER_BACKUP_EVERY", "5s")
 	t.Setenv("HAWSER_BACKUP_KEEP", "30d")
@@ -124,7 +124,7 @@ func beginBadWeek(t *testing.T) *badWeek {
 	if w.Network == nil || w.Disks == nil || w.WithoutClocks != "" {
 		t.Skipf("SKIPPED: it needs links, disks and clocks that can fail: joined by %s; %s; %s", w.Joined, w.WithoutDisks, w.WithoutClocks)
 	}
-	w.cluster = decode[cmdutil.StatusView](t, w.must(t, "", "cluster", "status", "-o", "json")).ClusterID
+	w.cluster = cmdtest.Decode[cmdutil.StatusView](t, w.must(t, "", "cluster", "status", "-o", "json")).ClusterID
 	w.archives = filepath.Join(backups, "*-"+w.cluster[:8]+".hawser")
 	conn, err := w.Dial(client.Config{Instance: "load", RequestTimeout: time.Minute})
 	if err != nil {
@@ -136,20 +136,20 @@ func beginBadWeek(t *testing.T) *badWeek {
 }
 
 // hawser runs a command line as the administrator.
-func (w *badWeek) hawser(t *testing.T, stdin string, args ...string) result {
+func (w *badWeek) hawser(t *testing.T, stdin string, args ...string) cmdtest.Result {
 	t.Helper()
 	env := []string{"HAWSER_ENDPOINTS=" + strings.Join(w.Endpoints(), ","), "HAWSER_TLS_CA=" + w.Files.CA, "HAWSER_TOKEN_FILE=" + w.Files.Token}
-	return executeIn(t, w.dir, w.bin, stdin, env, args...)
+	return cmdtest.ExecuteIn(t, w.dir, w.bin, stdin, env, args...)
 }
 
 // must runs a command line that has to succeed, and returns what it prints.
 func (w *badWeek) must(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
 	got := w.hawser(t, stdin, args...)
-	if got.code != cmdutil.ExitOK {
+	if got.Code != cmdutil.ExitOK {
 		t.Fatalf("hawser %s: %+v", strings.Join(args, " "), got)
 	}
-	return got.stdout
+	return got.Stdout
 }
 
 func (*badWeek) until(t *testing.T, what string, is func() bool) {
@@ -296,7 +296,7 @@ func loseMajority(t *testing.T, w *badWeek) {
 	if err := errors.Join(w.Kill(i), w.Kill((i+1)%3)); err != nil {
 		t.Fatal(err)
 	}
-	if got := w.hawser(t, "alone", "state", "save", "minority", "--timeout", "3s"); got.code == cmdutil.ExitOK {
+	if got := w.hawser(t, "alone", "state", "save", "minority", "--timeout", "3s"); got.Code == cmdutil.ExitOK {
 		t.Errorf("one node of three has taken a save: %+v", got)
 	}
 }
@@ -334,12 +334,12 @@ func expireCertificates(t *testing.T, w *badWeek) {
 	renew("10s")
 	w.until(t, "the doctor says that the certificate has ended", func() bool {
 		got := w.hawser(t, "", "doctor")
-		return got.code != cmdutil.ExitOK && strings.Contains(got.stdout+got.stderr, "expired")
+		return got.Code != cmdutil.ExitOK && strings.Contains(got.Stdout+got.Stderr, "expired")
 	})
 	renew("1y")
 	for _, address := range w.Endpoints() {
 		w.until(t, fmt.Sprintf("%s has the new certificate", address), func() bool {
-			return w.hawser(t, "", "cluster", "status", "--endpoints", address, "--wait", "2s").code == cmdutil.ExitOK
+			return w.hawser(t, "", "cluster", "status", "--endpoints", address, "--wait", "2s").Code == cmdutil.ExitOK
 		})
 	}
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 var (
@@ -51,7 +52,7 @@ const (
 // applied to them.
 type outageRun struct {
 	t     *testing.T
-	store *testCluster
+	store *cmdtest.Cluster
 	conn  *client.Client
 	shops []*shop
 	lots  *rand.Rand
@@ -335,7 +336,7 @@ func TestOutages(t *testing.T) {
 	}
 	t.Logf("seed %d", seed)
 	started := time.Now()
-	o := &outageRun{t: t, store: startCluster(t, 3), lots: rand.New(rand.NewPCG(seed, 1)), logs: t.TempDir()}
+	o := &outageRun{t: t, store: cmdtest.StartCluster(t, 3), lots: rand.New(rand.NewPCG(seed, 1)), logs: t.TempDir()}
 	for i := range *outagesAgents {
 		if name := fmt.Sprintf("crew/%d", i+1); i%5 == 4 {
 			o.scribes = append(o.scribes, name)

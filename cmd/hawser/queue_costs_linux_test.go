@@ -53,9 +53,9 @@ func TestQueueCosts(t *testing.T) {
 // measureWakeUp compares a save with the time from the start of a send to the start of the step.
 func measureWakeUp(t *testing.T, nodes int) {
 	t.Helper()
-	f := startCluster(t, nodes)
+	f := cmdtest.StartCluster(t, nodes)
 	steps := serveChats(t, f)
-	c := f.dial(t, "sender")
+	c := f.Dial(t, "sender")
 	sender, saved := c.Sender(), c.Agent("saved")
 	var saves, wakeUps []time.Duration
 	for i := range queueCostSamples {
@@ -80,10 +80,10 @@ func measureWorkerStart(t *testing.T) {
 	labels := func(status string) client.SaveOption {
 		return client.Labels(map[string]string{"run": status, "workflow": workflow})
 	}
-	clusters := []*testCluster{startCluster(t, 1), startCluster(t, 1)}
+	clusters := []*cmdtest.Cluster{cmdtest.StartCluster(t, 1), cmdtest.StartCluster(t, 1)}
 	fillAgents(t, clusters[1], "runs/", *queueCostAgents, labels("done"), client.Finish())
 	time.Sleep(*queueCostTime)
-	starters := []*client.Client{clusters[0].dial(t, "starter"), clusters[1].dial(t, "starter")}
+	starters := []*client.Client{clusters[0].Dial(t, "starter"), clusters[1].Dial(t, "starter")}
 	var times [2][]time.Duration
 	for sample := range queueCostSamples {
 		for i, f := range clusters {
@@ -91,7 +91,7 @@ func measureWorkerStart(t *testing.T) {
 			_, err := run.Save(t.Context(), []byte("{}"), labels("open"))
 			cmdtest.NoError(t, err)
 			begin := time.Now()
-			worker := f.dial(t, "worker")
+			worker := f.Dial(t, "worker")
 			claims, err := worker.ClaimDue(t.Context(), client.DueRequest{Prefix: "runs", Topics: []client.Topic{{Name: workflow}}, Max: 8, Wait: time.Minute})
 			times[i] = append(times[i], time.Since(begin))
 			if err != nil || len(claims) != 1 || claims[0].Agent().ID() != run.ID() {
@@ -110,10 +110,10 @@ func measureWorkerStart(t *testing.T) {
 // The first settle periods are only logged, because the node may still verify and compact the new saves.
 func measureIdleCPU(t *testing.T, agents, settle int) (last time.Duration) {
 	t.Helper()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	serveChats(t, f)
 	fillAgents(t, f, "chat/", agents, client.WakeAt("chat", time.Now().Add(24*time.Hour)))
-	queues, err := f.dial(t, "operator").Queues(t.Context(), "chat")
+	queues, err := f.Dial(t, "operator").Queues(t.Context(), "chat")
 	if err != nil || agents > 0 && (len(queues) != 1 || queues[0].Sleeping != uint64(agents)) {
 		t.Fatalf("got the queues %+v (%v), want %d sleeping agents", queues, err, agents)
 	}
@@ -138,9 +138,9 @@ func measureIdleCPU(t *testing.T, agents, settle int) (last time.Duration) {
 
 // serveChats serves the prefix "chat" until the test ends. The channel receives the start time of each
 // step.
-func serveChats(t *testing.T, f *testCluster) <-chan time.Time {
+func serveChats(t *testing.T, f *cmdtest.Cluster) <-chan time.Time {
 	t.Helper()
-	c, steps := f.dial(t, "worker"), make(chan time.Time, queueCostSamples)
+	c, steps := f.Dial(t, "worker"), make(chan time.Time, queueCostSamples)
 	var worker sync.WaitGroup
 	t.Cleanup(worker.Wait)
 	worker.Go(func() {
@@ -159,7 +159,7 @@ func serveChats(t *testing.T, f *testCluster) <-chan time.Time {
 }
 
 // fillAgents creates n agents whose names begin with prefix.
-func fillAgents(t *testing.T, f *testCluster, prefix string, n int, opts ...client.SaveOption) {
+func fillAgents(t *testing.T, f *cmdtest.Cluster, prefix string, n int, opts ...client.SaveOption) {
 	t.Helper()
 	const batch, writers = 64, 8
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints(), Instance: "filler", MaxCachedBytes: -1})

@@ -28,7 +28,7 @@ func TestReasons(t *testing.T) {
 	t.Parallel()
 	program, dir := *reasonsProgram, t.TempDir()
 	if program == "" {
-		program = builtBinary(t)
+		program = cmdtest.Program(t)
 	}
 	plan, err := localcluster.PlanFree(dir, 3)
 	cmdtest.NoError(t, err)

@@ -23,8 +23,8 @@ import (
 func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 3)
-	nodes, kept := f.Nodes(), filepath.Join(f.dir, "copy")
+	f := cmdtest.StartCluster(t, 3)
+	nodes, kept := f.Nodes(), filepath.Join(f.Dir, "copy")
 	stop := func(i int) {
 		ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 		defer cancel()
@@ -44,13 +44,13 @@ func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f.want(t, cmdutil.ExitOK, "before", "state", "save", "scout")
+	f.Want(t, cmdutil.ExitOK, "before", "state", "save", "scout")
 	stop(1)
 	copyPrivately(t, nodes[1].Dir, kept)
 	start(1)
 	ready(1)
 	stop(2)
-	f.want(t, cmdutil.ExitOK, "acknowledged", "state", "save", "scout")
+	f.Want(t, cmdutil.ExitOK, "acknowledged", "state", "save", "scout")
 	if err := f.Process(0).Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -65,8 +65,8 @@ func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 	start(2)
 	ready(1)
 	ready(2)
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "scout"); got.stdout != "before" {
-		t.Fatalf("the cluster has %q: nothing was lost, and this test shows nothing", got.stdout)
+	if got := f.Want(t, cmdutil.ExitOK, "", "state", "restore", "scout"); got.Stdout != "before" {
+		t.Fatalf("the cluster has %q: nothing was lost, and this test shows nothing", got.Stdout)
 	}
 
 	start(0)
@@ -81,18 +81,18 @@ func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 	if text := f.Process(0).Tail(4000); !strings.Contains(text, "hawser recover archive FILE --data-dir "+nodes[0].Dir) {
 		t.Errorf("n1 does not say what to do:\n%s", text)
 	}
-	lost, now := filepath.Join(f.dir, "lost.hawser"), filepath.Join(f.dir, "now.hawser")
-	f.want(t, cmdutil.ExitOK, "", "recover", "archive", lost, "--data-dir", nodes[0].Dir)
-	f.want(t, cmdutil.ExitOK, "", "snapshot", "verify", lost)
-	f.want(t, cmdutil.ExitOK, "", "snapshot", "save", now, "--all-namespaces")
-	if got := f.want(t, cmdutil.ExitOK, "", "snapshot", "diff", now, lost); !strings.Contains(got.stdout, "1 changed") {
-		t.Errorf("the archives differ by\n%s", got.stdout)
+	lost, now := filepath.Join(f.Dir, "lost.hawser"), filepath.Join(f.Dir, "now.hawser")
+	f.Want(t, cmdutil.ExitOK, "", "recover", "archive", lost, "--data-dir", nodes[0].Dir)
+	f.Want(t, cmdutil.ExitOK, "", "snapshot", "verify", lost)
+	f.Want(t, cmdutil.ExitOK, "", "snapshot", "save", now, "--all-namespaces")
+	if got := f.Want(t, cmdutil.ExitOK, "", "snapshot", "diff", now, lost); !strings.Contains(got.Stdout, "1 changed") {
+		t.Errorf("the archives differ by\n%s", got.Stdout)
 	}
-	f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", lost, "--agent", "scout")
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "scout"); got.stdout != "acknowledged" {
-		t.Errorf("it came back as %q", got.stdout)
+	f.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", lost, "--agent", "scout")
+	if got := f.Want(t, cmdutil.ExitOK, "", "state", "restore", "scout"); got.Stdout != "acknowledged" {
+		t.Errorf("it came back as %q", got.Stdout)
 	}
-	if left, err := filepath.Glob(filepath.Join(f.dir, ".hawser-recover-*")); err != nil || len(left) > 0 {
+	if left, err := filepath.Glob(filepath.Join(f.Dir, ".hawser-recover-*")); err != nil || len(left) > 0 {
 		t.Errorf("the copy is left: %v, %v", left, err)
 	}
 }
@@ -120,13 +120,13 @@ func copyPrivately(t *testing.T, from, to string) {
 // Claim: a directory that is in use or is not a data directory is rejected by name.
 func TestRecoverArchive_Refuses(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	file := filepath.Join(f.dir, "a.hawser")
-	if got := f.want(t, halt.Directory.ExitCode(), "", "recover", "archive", file, "--data-dir", f.Nodes()[0].Dir); !strings.Contains(got.stderr, "in use") {
-		t.Error(got.stderr)
+	f := cmdtest.StartCluster(t, 1)
+	file := filepath.Join(f.Dir, "a.hawser")
+	if got := f.Want(t, halt.Directory.ExitCode(), "", "recover", "archive", file, "--data-dir", f.Nodes()[0].Dir); !strings.Contains(got.Stderr, "in use") {
+		t.Error(got.Stderr)
 	}
-	f.want(t, halt.Directory.ExitCode(), "", "recover", "archive", file, "--data-dir", t.TempDir())
-	f.want(t, cmdutil.ExitUsage, "", "recover", "archive", file)
+	f.Want(t, halt.Directory.ExitCode(), "", "recover", "archive", file, "--data-dir", t.TempDir())
+	f.Want(t, cmdutil.ExitUsage, "", "recover", "archive", file)
 }
 
 // Claim: if a directory is named twice, the error says so, instead of reporting that the directory
@@ -134,7 +134,7 @@ func TestRecoverArchive_Refuses(t *testing.T) {
 func TestClusterRecover_NamedTwice(t *testing.T) {
 	dir := t.TempDir()
 	got := command(t, nil, "cluster", "recover", dir, dir+string(filepath.Separator)+".")
-	if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "is specified twice") {
+	if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, "is specified twice") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -143,34 +143,34 @@ func TestClusterRecover_NamedTwice(t *testing.T) {
 func TestClusterRecover_InPlace(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	dir := f.Nodes()[0].Dir
-	f.want(t, cmdutil.ExitOK, "kept", "state", "save", "scout")
-	f.want(t, halt.Directory.ExitCode(), "", "cluster", "recover", dir, "--in-place", "--yes")
+	f.Want(t, cmdutil.ExitOK, "kept", "state", "save", "scout")
+	f.Want(t, halt.Directory.ExitCode(), "", "cluster", "recover", dir, "--in-place", "--yes")
 	if err := f.Process(0).Kill(); err != nil {
 		t.Fatal(err)
 	}
 	<-f.Process(0).Done()
-	f.want(t, cmdutil.ExitUsage, "", "cluster", "recover", dir, "--in-place", "--into", dir+".new")
-	first := f.want(t, cmdutil.ExitOK, "", "cluster", "recover", dir, "--in-place", "--yes").stdout
-	second := f.want(t, cmdutil.ExitOK, "", "cluster", "recover", dir, "--in-place", "--yes").stdout
+	f.Want(t, cmdutil.ExitUsage, "", "cluster", "recover", dir, "--in-place", "--into", dir+".new")
+	first := f.Want(t, cmdutil.ExitOK, "", "cluster", "recover", dir, "--in-place", "--yes").Stdout
+	second := f.Want(t, cmdutil.ExitOK, "", "cluster", "recover", dir, "--in-place", "--yes").Stdout
 	if !strings.Contains(second, "The old data is in "+filepath.Join(dir, "before-recovery-")) || !strings.HasSuffix(first, second) {
 		t.Errorf("first run:\n%s\nsecond run:\n%s", first, second)
 	}
 	if err := f.Start(0); err != nil {
 		t.Fatal(err)
 	}
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "scout").stdout; got != "kept" {
+	if got := f.Want(t, cmdutil.ExitOK, "", "state", "restore", "scout").Stdout; got != "kept" {
 		t.Errorf("restored %q", got)
 	}
-	checkRetentionPause(t, func(args ...string) string { return f.want(t, cmdutil.ExitOK, "", args...).stdout })
+	checkRetentionPause(t, func(args ...string) string { return f.Want(t, cmdutil.ExitOK, "", args...).Stdout })
 }
 
 // checkRetentionPause checks that the commands report a pause of retention until it is resumed.
 func checkRetentionPause(t *testing.T, run func(args ...string) string) {
 	t.Helper()
 	const paused = "retention is paused after a restore"
-	eventually(t, func() bool { return strings.Contains(run("retention", "show"), paused) }) // the feature level may still be rising
+	cmdtest.Eventually(t, func() bool { return strings.Contains(run("retention", "show"), paused) }) // the feature level may still be rising
 	for _, resumed := range []string{"resumed", "retention is not paused"} {
 		for _, args := range [][]string{{"retention", "show"}, {"retention", "set", "crew", "--keep-last", "1"}, {"cluster", "status"}, {"doctor"}} {
 			if got := run(args...); strings.Contains(got, paused) != (resumed == "resumed") {

@@ -31,7 +31,7 @@ func TestReference_CommandLine(t *testing.T) {
 	global := ""
 	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		path := strings.Fields(leaf.HelpName)[1:]
-		help := command(t, nil, append([]string{"help"}, path...)...).stdout
+		help := command(t, nil, append([]string{"help"}, path...)...).Stdout
 		help, flags, _ := strings.Cut(help, "\n"+cmdutil.GlobalCategory+":\n")
 		if len(flags) > len(global) { // keep the longest list, because the help of offline commands omits some global flags
 			global = flags

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -56,7 +57,7 @@ func TestReleased_Data(t *testing.T) {
 // compareAnswers checks that a cluster prints the answers in a recorded file.
 func compareAnswers(t *testing.T, c *hawsertest.Cluster, file string, isRestored bool) {
 	t.Helper()
-	answers := decode[[]releasedAnswer](t, string(compat.Read(t, file)))
+	answers := cmdtest.Decode[[]releasedAnswer](t, string(compat.Read(t, file)))
 	for _, a := range answers {
 		if isRestored && !a.Archived {
 			continue
@@ -103,14 +104,14 @@ func printed(t *testing.T, c *hawsertest.Cluster, line string) any {
 	t.Helper()
 	env := map[string]string{"HAWSER_ENDPOINTS": c.Endpoint(0), "HAWSER_OUTPUT": "json", "HAWSER_TIMEOUT": "2m"}
 	got := command(t, env, strings.Fields(line)...)
-	if got.code != cmdutil.ExitOK {
+	if got.Code != cmdutil.ExitOK {
 		t.Fatalf("hawser %s: %+v", line, got)
 	}
 	values := []any{}
-	for dec := json.NewDecoder(strings.NewReader(got.stdout)); dec.More(); {
+	for dec := json.NewDecoder(strings.NewReader(got.Stdout)); dec.More(); {
 		values = append(values, nil)
 		if dec.Decode(&values[len(values)-1]) != nil {
-			return got.stdout
+			return got.Stdout
 		}
 	}
 	return values

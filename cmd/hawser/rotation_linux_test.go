@@ -31,8 +31,8 @@ func TestRotation_LosesNoCall(t *testing.T) {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	want := func(args ...string) {
 		t.Helper()
-		if got := command(t, nil, args...); got.code != cmdutil.ExitOK {
-			t.Fatalf("%q: %s", args, got.stderr)
+		if got := command(t, nil, args...); got.Code != cmdutil.ExitOK {
+			t.Fatalf("%q: %s", args, got.Stderr)
 		}
 	}
 	for _, sub := range []string{"old", "new"} { // each directory gets a CA, a node certificate and a client certificate
@@ -69,7 +69,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := startClusterWith(t, dir, plan, nil, "--tls-cert", in("node"), "--tls-key", in("node"), "--tls-client-ca", in("ca"), "--tls-client-required")
+	f := cmdtest.StartClusterWith(t, dir, plan, nil, "--tls-cert", in("node"), "--tls-key", in("node"), "--tls-client-ca", in("ca"), "--tls-client-required")
 	conns, saves := make([]*client.Client, len(plan)), make([]atomic.Int64, len(plan))
 	ended, end := make(chan error, len(plan)), make(chan struct{})
 	for i, node := range f.Endpoints() {
@@ -155,7 +155,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 	if err := errors.Join(f.Process(0).Kill(), f.Start(0)); err != nil {
 		t.Fatal(err)
 	}
-	f.waitReady(t)
+	f.WaitReady(t)
 	for i, conn := range conns {
 		for deadline := time.Now().Add(cmdtest.CommandTimeout); ; time.Sleep(20 * time.Millisecond) {
 			status, err := conn.Cluster().Status(t.Context())

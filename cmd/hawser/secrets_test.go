@@ -17,7 +17,7 @@ func TestSecrets_AreNotPrinted(t *testing.T) {
 	token := settingtest.Load(t).Tokens[0].Want
 	env := map[string]string{"XDG_CONFIG_HOME": t.TempDir()}
 	command(t, env, "context", "add", "c", "--url", "http://me:SECRET@a.test")
-	for _, text := range []string{command(t, env, "context", "list").stdout, command(t, env, "agent", "list", "--token="+token).stderr} {
+	for _, text := range []string{command(t, env, "context", "list").Stdout, command(t, env, "agent", "list", "--token="+token).Stderr} {
 		if strings.Contains(text, "SECRET") || !strings.Contains(text, "[hidden]") {
 			t.Errorf("the secret is not hidden: %s", text)
 		}

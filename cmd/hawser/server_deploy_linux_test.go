@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
@@ -31,7 +32,7 @@ func TestServer_VolumeOfAGroup(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	bin := filepath.Join(dir, "hawser") // the test's binary may be in a directory that other users cannot read
-	built, err := os.ReadFile(builtBinary(t))
+	built, err := os.ReadFile(cmdtest.Program(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,8 +45,8 @@ func TestServer_VolumeOfAGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := command(t, nil, "secret", "generate", "-f", secret); got.code != cmdutil.ExitOK {
-		t.Fatal(got.stderr)
+	if got := command(t, nil, "secret", "generate", "-f", secret); got.Code != cmdutil.ExitOK {
+		t.Fatal(got.Stderr)
 	}
 	if err := errOr(os.Chown(secret, 0, group), os.Chmod(secret, 0o440)); err != nil {
 		t.Fatal(err)
@@ -160,9 +161,9 @@ func inNetwork(t *testing.T, script string) {
 	if out, err := exec.Command("unshare", append(namespace, "ip", "link", "set", "lo", "up")...).CombinedOutput(); err != nil {
 		t.Skipf("NOT TESTED: no namespaces here: %v: %s", err, out)
 	}
-	dir, bin := t.TempDir(), builtBinary(t)
-	if got := command(t, nil, "secret", "generate", "-f", filepath.Join(dir, "secret")); got.code != cmdutil.ExitOK {
-		t.Fatal(got.stderr)
+	dir, bin := t.TempDir(), cmdtest.Program(t)
+	if got := command(t, nil, "secret", "generate", "-f", filepath.Join(dir, "secret")); got.Code != cmdutil.ExitOK {
+		t.Fatal(got.Stderr)
 	}
 	out, err := exec.Command("unshare", append(namespace, "sh", "-c", script, "sh", dir, bin)...).CombinedOutput()
 	if err != nil {
@@ -178,16 +179,16 @@ func inNetwork(t *testing.T, script string) {
 // Claim: "crew/" lists the agents that a retention policy for "crew/" covers.
 func TestAgentList_AsRetentionTakesIt(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	for _, agent := range []string{"crew", "crew/a", "crewman"} {
-		f.want(t, 0, "1", "state", "save", agent)
+		f.Want(t, 0, "1", "state", "save", agent)
 	}
 	for _, prefix := range []string{"crew", "crew/"} {
-		if got := f.want(t, 0, "", "agent", "list", prefix, "-o", "json").stdout; strings.Count(got, `"head"`) != 2 || strings.Contains(got, "crewman") {
+		if got := f.Want(t, 0, "", "agent", "list", prefix, "-o", "json").Stdout; strings.Count(got, `"head"`) != 2 || strings.Contains(got, "crewman") {
 			t.Errorf("%s: %s", prefix, got)
 		}
 	}
-	f.want(t, cmdutil.ExitUsage, "", "agent", "list", "/")
+	f.Want(t, cmdutil.ExitUsage, "", "agent", "list", "/")
 }
 
 // reachedNode is a script like namedNodes, but its nodes listen on a non-loopback address. It runs

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 func configFile(t *testing.T, text string) string {
@@ -41,11 +42,11 @@ func TestSettings_MistakesComeTogether(t *testing.T) {
 			"line 1: data_dir is not a setting; did you mean data-dir?", "line 2: cluster-secret is not a setting; did you mean cluster-secret-file?",
 			"line 3: voters must be an integer", "line 4: name takes one value", "line 5: endpoints is not a setting", "line 6: stop-with-stdin is not a setting",
 		} {
-			if !strings.Contains(got.stderr, want) {
-				t.Errorf("%v: no %q in %s", more, want, got.stderr)
+			if !strings.Contains(got.Stderr, want) {
+				t.Errorf("%v: no %q in %s", more, want, got.Stderr)
 			}
 		}
-		if got.code != cmdutil.ExitUsage || strings.Contains(got.stderr, "hunter2") || !strings.Contains(got.stderr, file) {
+		if got.Code != cmdutil.ExitUsage || strings.Contains(got.Stderr, "hunter2") || !strings.Contains(got.Stderr, file) {
 			t.Errorf("%v: %+v", more, got)
 		}
 	}
@@ -55,12 +56,12 @@ func TestSettings_MistakesComeTogether(t *testing.T) {
 // origin is configured.
 func TestSettings_MalformedOrigin(t *testing.T) {
 	file := configFile(t, "http-origin: [https://app.example, app.example]\n")
-	for _, got := range []result{
+	for _, got := range []cmdtest.Result{
 		command(t, nil, "server", "--http-origin", "https://app.example,*"),
 		command(t, map[string]string{"HAWSER_HTTP_ORIGIN": "https://app.example, https://app.example/path"}, "server", "--check"),
 		command(t, nil, "server", "--check", "--config", file),
 	} {
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "--http-origin: origin 2 is malformed") {
+		if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, "--http-origin: origin 2 is malformed") {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -71,7 +72,7 @@ func TestSettings_MalformedOrigin(t *testing.T) {
 func TestSettings_UnreadableFile(t *testing.T) {
 	for _, path := range []string{t.TempDir(), filepath.Join(t.TempDir(), "none")} {
 		got := command(t, nil, "server", "--check", "--config", path)
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "errors in the configuration: 1\n- --config "+path) {
+		if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, "errors in the configuration: 1\n- --config "+path) {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -81,7 +82,7 @@ func TestSettings_UnreadableFile(t *testing.T) {
 func TestSettings_EmptyFile(t *testing.T) {
 	for _, text := range []string{"", "# name: n1\n"} {
 		file := configFile(t, text)
-		if got := command(t, nil, "server", "--check", "--config", file); got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, file+" has no settings") {
+		if got := command(t, nil, "server", "--check", "--config", file); got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, file+" has no settings") {
 			t.Errorf("%q: %+v", text, got)
 		}
 	}
@@ -93,14 +94,14 @@ func TestSettings_CheckOfAGoodFile(t *testing.T) {
 	file := configFile(t, "name: n1\nbootstrap-expect: 1\nmin-free-disk: -1\n"+
 		"client-addr: 127.0.0.1:0\npeer-addr: 127.0.0.1:0\ngossip-addr: 127.0.0.1:0\nhttp-addr: 127.0.0.1:0\ndata-dir: '"+dir+"'\n")
 	got := command(t, nil, "server", "--check", "--config", file)
-	if got.code != cmdutil.ExitOK || got.stderr != "" || !strings.Contains(got.stdout, "node n1 can start") {
+	if got.Code != cmdutil.ExitOK || got.Stderr != "" || !strings.Contains(got.Stdout, "node n1 can start") {
 		t.Errorf("%+v", got)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the data directory: %v", err)
 	}
 	got = command(t, nil, "server", "--check", "--config", file, "--backup-every", "1h")
-	if got.code != cmdutil.ExitOK || !strings.Contains(got.stderr, "--backup-to is not set") {
+	if got.Code != cmdutil.ExitOK || !strings.Contains(got.Stderr, "--backup-to is not set") {
 		t.Errorf("archives without a place: %+v", got)
 	}
 }
@@ -108,10 +109,10 @@ func TestSettings_CheckOfAGoodFile(t *testing.T) {
 // Claim: HAWSER_CHECK works like --check, and the configuration file rejects the setting.
 func TestSettings_CheckFromEnvironment(t *testing.T) {
 	got := command(t, map[string]string{"HAWSER_CHECK": "1"}, "server")
-	if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "errors in the configuration") {
+	if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, "errors in the configuration") {
 		t.Errorf("%+v", got)
 	}
-	if got := command(t, nil, "server", "--config", configFile(t, "check: true\n")); !strings.Contains(got.stderr, "check is not a setting") {
+	if got := command(t, nil, "server", "--config", configFile(t, "check: true\n")); !strings.Contains(got.Stderr, "check is not a setting") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -165,7 +166,7 @@ func TestServer_CheckResources(t *testing.T) {
 		t.Skip("the node knows its memory only on Linux")
 	}
 	got := command(t, nil, "server", "--check", "--cache-size", "900TiB", "--backup-to", t.TempDir(), "--backup-incremental-every", "60")
-	if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "--cache-size 900TiB: must be less than") || strings.Contains(got.stderr, "--backup-to is not set") {
+	if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, "--cache-size 900TiB: must be less than") || strings.Contains(got.Stderr, "--backup-to is not set") {
 		t.Errorf("%+v", got)
 	}
 }

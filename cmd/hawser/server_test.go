@@ -38,7 +38,7 @@ func singleNodeArgs(dir string, more ...string) []string {
 // startNode starts a process that is killed when the test ends.
 func startNode(t *testing.T, args ...string) *localcluster.Process {
 	t.Helper()
-	p, err := localcluster.Start(localcluster.Command{Path: builtBinary(t), Args: args, Log: filepath.Join(t.TempDir(), "log")})
+	p, err := localcluster.Start(localcluster.Command{Path: cmdtest.Program(t), Args: args, Log: filepath.Join(t.TempDir(), "log")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,29 +95,29 @@ func TestServer_PortTaken(t *testing.T) {
 // running.
 func TestServer_DirectoryInUseAndOfAnotherNode(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	dir := f.Nodes()[0].Dir
-	f.want(t, cmdutil.ExitOK, "one", "state", "save", "a")
+	f.Want(t, cmdutil.ExitOK, "one", "state", "save", "a")
 	second := startNode(t, singleNodeArgs(dir)...)
 	if code := waitExit(t, second); code != halt.Directory.ExitCode() || !strings.Contains(second.Tail(4000), dir) {
 		t.Errorf("directory in use: exit code %d\n%s", code, second.Tail(4000))
 	}
-	f.want(t, cmdutil.ExitOK, "two", "state", "save", "a")
+	f.Want(t, cmdutil.ExitOK, "two", "state", "save", "a")
 	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
 	if err := f.StopAll(ctx); err != nil {
 		t.Fatal(err)
 	}
-	other := startNode(t, singleNodeArgs(dir, "--name", "n9", "--cluster-secret-file", f.secret)...)
+	other := startNode(t, singleNodeArgs(dir, "--name", "n9", "--cluster-secret-file", f.Secret)...)
 	if code := waitExit(t, other); code != halt.Directory.ExitCode() || !strings.Contains(other.Tail(4000), "n9") {
 		t.Errorf("directory of another node: exit code %d\n%s", code, other.Tail(4000))
 	}
 	if err := f.StartAll(); err != nil {
 		t.Fatal(err)
 	}
-	f.waitReady(t)
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "a"); got.stdout != "two" {
-		t.Errorf("restored %q", got.stdout)
+	f.WaitReady(t)
+	if got := f.Want(t, cmdutil.ExitOK, "", "state", "restore", "a"); got.Stdout != "two" {
+		t.Errorf("restored %q", got.Stdout)
 	}
 }
 
@@ -125,26 +125,26 @@ func TestServer_DirectoryInUseAndOfAnotherNode(t *testing.T) {
 // cluster.
 func TestServer_WrongSecret(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	wrong := filepath.Join(t.TempDir(), "wrong")
-	if got := command(t, nil, "secret", "generate", "-f", wrong); got.code != cmdutil.ExitOK {
-		t.Fatal(got.stderr)
+	if got := command(t, nil, "secret", "generate", "-f", wrong); got.Code != cmdutil.ExitOK {
+		t.Fatal(got.Stderr)
 	}
 	stranger := startNode(t, "server", "--name", "n2", "--data-dir", t.TempDir(), "--client-addr", "127.0.0.1:0",
 		"--peer-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
 		"--cluster-secret-file", wrong, "--join", f.Nodes()[0].Peer)
 	waitLog(t, stranger, "secret")
-	members := decode[[]jsonview.Member](t, f.want(t, cmdutil.ExitOK, "", "cluster", "members", "-o", "json").stdout)
+	members := cmdtest.Decode[[]jsonview.Member](t, f.Want(t, cmdutil.ExitOK, "", "cluster", "members", "-o", "json").Stdout)
 	if len(members) != 1 {
 		t.Errorf("members: %+v", members)
 	}
-	f.want(t, cmdutil.ExitOK, "one", "state", "save", "a")
+	f.Want(t, cmdutil.ExitOK, "one", "state", "save", "a")
 }
 
 // Claim: invalid flags make the server exit with a usage error that names the field.
 func TestServer_InvalidFlags(t *testing.T) {
 	t.Parallel()
-	bin := builtBinary(t)
+	bin := cmdtest.Program(t)
 	for _, test := range []struct {
 		args []string
 		text string
@@ -159,9 +159,9 @@ func TestServer_InvalidFlags(t *testing.T) {
 		{singleNodeArgs(t.TempDir(), "--bootstrap-expect", "3"), "secret"},
 		{singleNodeArgs(t.TempDir(), "--bootstrap-expect", "0"), "join"},
 	} {
-		got := execute(t, bin, "", nil, test.args...)
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, test.text) {
-			t.Errorf("%v: exit code %d, stderr %q; want %q", test.args, got.code, got.stderr, test.text)
+		got := cmdtest.Execute(t, bin, "", nil, test.args...)
+		if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, test.text) {
+			t.Errorf("%v: exit code %d, stderr %q; want %q", test.args, got.Code, got.Stderr, test.text)
 		}
 	}
 }
@@ -172,11 +172,11 @@ func TestServer_EnvironmentAndSignal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	secret := filepath.Join(t.TempDir(), "secret")
-	if got := command(t, nil, "secret", "generate", "-f", secret); got.code != cmdutil.ExitOK {
-		t.Fatal(got.stderr)
+	if got := command(t, nil, "secret", "generate", "-f", secret); got.Code != cmdutil.ExitOK {
+		t.Fatal(got.Stderr)
 	}
 	p, err := localcluster.Start(localcluster.Command{
-		Path: builtBinary(t), Args: []string{"server", "--name", "n7"}, Log: filepath.Join(t.TempDir(), "log"),
+		Path: cmdtest.Program(t), Args: []string{"server", "--name", "n7"}, Log: filepath.Join(t.TempDir(), "log"),
 		Env: append(os.Environ(), "HAWSER_DATA_DIR="+dir, "HAWSER_NAME=ignored", "HAWSER_CLIENT_ADDR=127.0.0.1:0", "HAWSER_PEER_ADDR=127.0.0.1:0",
 			"HAWSER_GOSSIP_ADDR=127.0.0.1:0", "HAWSER_HTTP_ADDR=127.0.0.1:0", "HAWSER_BOOTSTRAP_EXPECT=1", "HAWSER_LOG_FORMAT=json",
 			"HAWSER_CLUSTER_SECRET_FILE="+secret, "HAWSER_LOG_LEVEL=debug"),
@@ -210,8 +210,8 @@ func TestServer_EnvironmentAndSignal(t *testing.T) {
 func TestProfiler_PortIsChecked(t *testing.T) {
 	for _, check := range [][]string{nil, {"--check"}} {
 		got := command(t, nil, append([]string{"server", "--data-dir", t.TempDir(), "--name", "n1", "--bootstrap-expect", "1", "--pprof", "70000"}, check...)...)
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "--pprof 70000: expected a port") {
-			t.Errorf("%v: code %d, %s", check, got.code, got.stderr)
+		if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, "--pprof 70000: expected a port") {
+			t.Errorf("%v: code %d, %s", check, got.Code, got.Stderr)
 		}
 	}
 }
@@ -228,8 +228,8 @@ func TestTraces_LeadToTheEngine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := startClusterWith(t, dir, plan, nil, "--trace-to", server.URL)
-	follower := f.Nodes()[1-f.leader(t)]
+	f := cmdtest.StartClusterWith(t, dir, plan, nil, "--trace-to", server.URL)
+	follower := f.Nodes()[1-f.Leader(t)]
 
 	recorded := tracetest.NewInMemoryExporter()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(recorded))

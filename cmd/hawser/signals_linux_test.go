@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // terminal returns both ends of a new terminal.
@@ -50,7 +51,7 @@ func TestDev_LeavesNothingWhenItsReaderGoes(t *testing.T) {
 	for _, where := range []string{"terminal", "pipe"} {
 		t.Run(where, func(t *testing.T) {
 			tmp := t.TempDir()
-			dev := exec.Command(builtBinary(t), "dev", "--base-port", strconv.Itoa(freeBase(t, 1)))
+			dev := exec.Command(cmdtest.Program(t), "dev", "--base-port", strconv.Itoa(freeBase(t, 1)))
 			dev.Env = append(os.Environ(), "TMPDIR="+tmp)
 			var reader, writer *os.File
 			if where == "terminal" {
@@ -97,9 +98,9 @@ func TestDev_LeavesNothingWhenItsReaderGoes(t *testing.T) {
 // A write to the connection of a dead node raises that signal.
 func TestHolding_SurvivesTheSIGPIPEOfAConnection(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	for _, holding := range [][]string{{"agent", "run", "a"}, {"lock", "a"}} {
-		run := exec.Command(f.bin, append(holding, "--", "sh", "-c", "kill -PIPE $PPID; sleep 0.5; exit 7")...)
+		run := exec.Command(f.Bin, append(holding, "--", "sh", "-c", "kill -PIPE $PPID; sleep 0.5; exit 7")...)
 		run.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
 		if out, err := run.CombinedOutput(); run.ProcessState.ExitCode() != 7 {
 			t.Errorf("%v: %v: %s", holding, err, out)
@@ -115,7 +116,7 @@ func TestHolding_AdoptsOrphans(t *testing.T) {
 	if out, err := exec.Command("unshare", append(namespace, "true")...).CombinedOutput(); err != nil {
 		t.Skipf("NOT TESTED: no namespaces of processes here: %v: %s", err, out)
 	}
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	for _, holding := range [][]string{{"agent", "run", "a"}, {"lock", "a"}} {
 		script := `[ $PPID = 1 ] || exit 3
 			for i in 1 2 3 4 5 6 7 8; do (sh -c 'sleep 0.01' &); done
@@ -126,7 +127,7 @@ func TestHolding_AdoptsOrphans(t *testing.T) {
 				sleep 0.1
 			done
 			exit 4`
-		run := exec.Command("unshare", append(append(append(namespace, f.bin), holding...), "--", "sh", "-c", script)...)
+		run := exec.Command("unshare", append(append(append(namespace, f.Bin), holding...), "--", "sh", "-c", script)...)
 		run.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
 		out, err := run.CombinedOutput()
 		if run.ProcessState.ExitCode() != 7 {
@@ -154,7 +155,7 @@ func TestServer_ReloadsAndOutlivesItsReader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := exec.Command(builtBinary(t), singleNodeArgs(t.TempDir(), "--log-level", level, "--cluster-secret-file", secret)...)
+	node := exec.Command(cmdtest.Program(t), singleNodeArgs(t.TempDir(), "--log-level", level, "--cluster-secret-file", secret)...)
 	node.Stderr = writer
 	if err := node.Start(); err != nil {
 		t.Fatal(err)

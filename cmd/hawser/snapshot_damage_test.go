@@ -59,12 +59,12 @@ func TestSnapshot_BadHead(t *testing.T) {
 		append(slices.Clone(restore), "--prefix", "researcher-7"),
 	} {
 		got := want(t, cmdutil.ExitFailure, good+"--agent researcher-7 --version 2\n", args...)
-		if !strings.Contains(got.stderr, "nothing was restored") || !strings.Contains(got.stderr, "marked as bad") || got.stdout != "" {
+		if !strings.Contains(got.Stderr, "nothing was restored") || !strings.Contains(got.Stderr, "marked as bad") || got.Stdout != "" {
 			t.Errorf("%+v", got)
 		}
 	}
 	want(t, cmdutil.ExitFailure, good+"--version 2\n", "snapshot", "extract", path, "researcher-7", "-f", out)
-	if got := want(t, cmdutil.ExitFailure, good+"--version 2\n", "snapshot", "extract", path, "researcher-7", "-d", filepath.Dir(out)); got.stdout != "" {
+	if got := want(t, cmdutil.ExitFailure, good+"--version 2\n", "snapshot", "extract", path, "researcher-7", "-d", filepath.Dir(out)); got.Stdout != "" {
 		t.Errorf("%+v", got)
 	}
 	if names := cmdtest.FilesIn(t, filepath.Dir(out)); len(names) != 0 {
@@ -86,13 +86,13 @@ func TestSnapshot_BadUnmarked(t *testing.T) {
 	for _, verb := range []string{"verify", "restore"} {
 		got := want(t, cmdutil.ExitFailure, "version 2 has SHA-256", "snapshot", verb, path)
 		for _, words := range []string{"default/researcher-7", "--agent NAME", "--version N", "--prefix", "save a new archive"} {
-			if !strings.Contains(got.stderr, words) {
-				t.Errorf("%s: %q is missing in %s", verb, words, got.stderr)
+			if !strings.Contains(got.Stderr, words) {
+				t.Errorf("%s: %q is missing in %s", verb, words, got.Stderr)
 			}
 		}
 	}
-	if got := want(t, cmdutil.ExitFailure, "", "snapshot", "verify", path); strings.Count(got.stdout, "default/researcher-7  2 ") != 1 {
-		t.Error(got.stdout)
+	if got := want(t, cmdutil.ExitFailure, "", "snapshot", "verify", path); strings.Count(got.Stdout, "default/researcher-7  2 ") != 1 {
+		t.Error(got.Stdout)
 	}
 	for _, args := range [][]string{{"--prefix", "crew"}, {"--agent", "researcher-7"}, {"--agent", "researcher-7", "--version", "1"}} {
 		args = append([]string{"snapshot", "restore", path, "--dry-run", "--endpoints", "127.0.0.1:1", "--timeout", "50ms"}, args...)
@@ -131,8 +131,8 @@ func TestSnapshot_HostileNames(t *testing.T) {
 	}
 	for _, args := range [][]string{{"inspect", path}, {"diff", path, cmdtest.ArchiveFile(t, cmdtest.Crew...)}} {
 		got := want(t, cmdutil.ExitOK, "evil", append([]string{"snapshot"}, args...)...)
-		if strings.ContainsAny(got.stdout+got.stderr, "\u009b\u202e\x7f\x1b") || strings.Contains(got.stdout, "\xff") {
-			t.Errorf("%q", got.stdout)
+		if strings.ContainsAny(got.Stdout+got.Stderr, "\u009b\u202e\x7f\x1b") || strings.Contains(got.Stdout, "\xff") {
+			t.Errorf("%q", got.Stdout)
 		}
 	}
 	want(t, cmdutil.ExitFailure, "a cluster would reject this item", "snapshot", "verify", path)
@@ -167,12 +167,12 @@ func TestSnapshotVerify_ByTheRulesOfTheRestore(t *testing.T) {
 		path := cmdtest.ArchiveOf(t, items)
 		for _, command := range []string{"verify", "restore"} {
 			got := piped(t, cluster, strings.NewReader(""), "snapshot", command, path)
-			if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "a cluster would reject item") || !strings.Contains(got.stderr, what) {
+			if got.Code != cmdutil.ExitFailure || !strings.Contains(got.Stderr, "a cluster would reject item") || !strings.Contains(got.Stderr, what) {
 				t.Errorf("%s: %+v", command, got)
 			}
 		}
 	}
-	if got := piped(t, cluster, strings.NewReader("state"), "state", "save", "a"); got.code != cmdutil.ExitOK {
+	if got := piped(t, cluster, strings.NewReader("state"), "state", "save", "a"); got.Code != cmdutil.ExitOK {
 		t.Errorf("%+v", got)
 	}
 }

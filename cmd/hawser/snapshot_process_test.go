@@ -28,71 +28,71 @@ import (
 func TestSnapshot_BetweenClusters(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 3)
+	f := cmdtest.StartCluster(t, 3)
 	dir := t.TempDir()
 	for i := range 5 {
 		state := strings.Repeat(fmt.Sprintf("line %d of the plan\n", i), 50*(i+1))
-		f.want(t, cmdutil.ExitOK, state, "state", "save", "crew/planner", "--label", fmt.Sprintf("step=%d", i))
+		f.Want(t, cmdutil.ExitOK, state, "state", "save", "crew/planner", "--label", fmt.Sprintf("step=%d", i))
 	}
-	f.want(t, cmdutil.ExitOK, string(noise(400<<10)), "state", "save", "large")
-	f.want(t, cmdutil.ExitOK, "", "agent", "fork", "crew/planner@3", "crew/fork")
-	f.want(t, cmdutil.ExitOK, "a change", "state", "save", "crew/fork")
-	f.want(t, cmdutil.ExitOK, "other", "state", "save", "crew/planner", "--namespace", "research")
-	f.want(t, cmdutil.ExitOK, "soon gone", "state", "save", "gone")
-	f.want(t, cmdutil.ExitOK, "", "agent", "delete", "gone")
+	f.Want(t, cmdutil.ExitOK, string(noise(400<<10)), "state", "save", "large")
+	f.Want(t, cmdutil.ExitOK, "", "agent", "fork", "crew/planner@3", "crew/fork")
+	f.Want(t, cmdutil.ExitOK, "a change", "state", "save", "crew/fork")
+	f.Want(t, cmdutil.ExitOK, "other", "state", "save", "crew/planner", "--namespace", "research")
+	f.Want(t, cmdutil.ExitOK, "soon gone", "state", "save", "gone")
+	f.Want(t, cmdutil.ExitOK, "", "agent", "delete", "gone")
 
 	all := filepath.Join(dir, "all.hawser")
 	for _, n := range f.Nodes() {
 		const counts = "4 agents (and 1 deleted) with 9 versions"
-		saved := f.want(t, cmdutil.ExitOK, "", "snapshot", "save", all, "--all-namespaces", "--force", "--endpoints", n.Client)
-		verified := f.want(t, cmdutil.ExitOK, "", "snapshot", "verify", all)
-		if !strings.HasPrefix(saved.stdout, "saved "+counts) || !strings.HasPrefix(verified.stdout, "verified "+counts) {
-			t.Fatalf("from %s: %s%s", n.Name, saved.stdout, verified.stdout)
+		saved := f.Want(t, cmdutil.ExitOK, "", "snapshot", "save", all, "--all-namespaces", "--force", "--endpoints", n.Client)
+		verified := f.Want(t, cmdutil.ExitOK, "", "snapshot", "verify", all)
+		if !strings.HasPrefix(saved.Stdout, "saved "+counts) || !strings.HasPrefix(verified.Stdout, "verified "+counts) {
+			t.Fatalf("from %s: %s%s", n.Name, saved.Stdout, verified.Stdout)
 		}
 	}
 
-	f.want(t, cmdutil.ExitOK, "wrong turn", "state", "save", "crew/planner")
-	f.want(t, cmdutil.ExitOK, "", "agent", "delete", "large")
-	dry := decode[[]snapshotcmd.RestoredView](t, f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--prefix", "crew", "--dry-run", "-o", "json").stdout)
+	f.Want(t, cmdutil.ExitOK, "wrong turn", "state", "save", "crew/planner")
+	f.Want(t, cmdutil.ExitOK, "", "agent", "delete", "large")
+	dry := cmdtest.Decode[[]snapshotcmd.RestoredView](t, f.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--prefix", "crew", "--dry-run", "-o", "json").Stdout)
 	if len(dry) != 2 || dry[0].Action != "unchanged" || dry[1].Action != "append" {
 		t.Errorf("%+v", dry)
 	}
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "crew/planner"); got.stdout != "wrong turn" {
+	if got := f.Want(t, cmdutil.ExitOK, "", "state", "restore", "crew/planner"); got.Stdout != "wrong turn" {
 		t.Error("a dry run changed something")
 	}
-	f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--prefix", "crew")
-	f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--agent", "large")
-	f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--agent", "crew/planner", "--version", "2", "--as", "crew/second")
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "crew/second"); got.stdout != strings.Repeat("line 1 of the plan\n", 100) {
-		t.Errorf("%q", got.stdout)
+	f.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--prefix", "crew")
+	f.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--agent", "large")
+	f.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--agent", "crew/planner", "--version", "2", "--as", "crew/second")
+	if got := f.Want(t, cmdutil.ExitOK, "", "state", "restore", "crew/second"); got.Stdout != strings.Repeat("line 1 of the plan\n", 100) {
+		t.Errorf("%q", got.Stdout)
 	}
-	shown := decode[cmdutil.VersionView](t, f.want(t, cmdutil.ExitOK, "", "state", "show", "crew/planner", "-o", "json").stdout)
+	shown := cmdtest.Decode[cmdutil.VersionView](t, f.Want(t, cmdutil.ExitOK, "", "state", "show", "crew/planner", "-o", "json").Stdout)
 	if shown.Version != 7 || shown.Labels["step"] != "4" || !strings.HasSuffix(shown.Labels["hawser.archive"], " default/crew/planner@5") {
 		t.Errorf("%+v", shown)
 	}
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "large"); got.stdout != string(noise(400<<10)) {
+	if got := f.Want(t, cmdutil.ExitOK, "", "state", "restore", "large"); got.Stdout != string(noise(400<<10)) {
 		t.Error("the large state came back as another")
 	}
-	f.want(t, cmdutil.ExitFailure, "", "snapshot", "restore", all) // the cluster is not empty
+	f.Want(t, cmdutil.ExitFailure, "", "snapshot", "restore", all) // the cluster is not empty
 
-	fresh := startCluster(t, 1)
-	fresh.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--dry-run")
-	if got := fresh.want(t, cmdutil.ExitOK, "", "snapshot", "restore", all); !strings.HasPrefix(got.stdout, "restored 4 agents (and 1 deleted) with 9 versions") {
-		t.Error(got.stdout)
+	fresh := cmdtest.StartCluster(t, 1)
+	fresh.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", all, "--dry-run")
+	if got := fresh.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", all); !strings.HasPrefix(got.Stdout, "restored 4 agents (and 1 deleted) with 9 versions") {
+		t.Error(got.Stdout)
 	}
 	again := filepath.Join(dir, "again.hawser")
-	fresh.want(t, cmdutil.ExitOK, "", "snapshot", "save", again, "--all-namespaces")
-	fresh.want(t, cmdutil.ExitOK, "", "snapshot", "verify", again)
-	if got := fresh.want(t, cmdutil.ExitOK, "", "snapshot", "diff", all, again); !strings.HasPrefix(got.stdout, "0 added, 0 removed, 0 changed") {
-		t.Error(got.stdout)
+	fresh.Want(t, cmdutil.ExitOK, "", "snapshot", "save", again, "--all-namespaces")
+	fresh.Want(t, cmdutil.ExitOK, "", "snapshot", "verify", again)
+	if got := fresh.Want(t, cmdutil.ExitOK, "", "snapshot", "diff", all, again); !strings.HasPrefix(got.Stdout, "0 added, 0 removed, 0 changed") {
+		t.Error(got.Stdout)
 	}
-	before := decode[snapshotcmd.ArchiveView](t, fresh.want(t, cmdutil.ExitOK, "", "snapshot", "inspect", all, "-o", "json").stdout)
-	after := decode[snapshotcmd.ArchiveView](t, fresh.want(t, cmdutil.ExitOK, "", "snapshot", "inspect", again, "-o", "json").stdout)
+	before := cmdtest.Decode[snapshotcmd.ArchiveView](t, fresh.Want(t, cmdutil.ExitOK, "", "snapshot", "inspect", all, "-o", "json").Stdout)
+	after := cmdtest.Decode[snapshotcmd.ArchiveView](t, fresh.Want(t, cmdutil.ExitOK, "", "snapshot", "inspect", again, "-o", "json").Stdout)
 	if before.Totals != after.Totals || after.Generation <= before.Generation || after.Revision <= before.Revision {
 		t.Errorf("before %+v\nafter  %+v", before, after)
 	}
-	if got := fresh.want(t, cmdutil.ExitOK, "more", "state", "save", "crew/planner", "--overwrite"); !strings.Contains(got.stdout, "version 6 ") {
-		t.Errorf("the chain does not go on: %s", got.stdout)
+	if got := fresh.Want(t, cmdutil.ExitOK, "more", "state", "save", "crew/planner", "--overwrite"); !strings.Contains(got.Stdout, "version 6 ") {
+		t.Errorf("the chain does not go on: %s", got.Stdout)
 	}
 }
 
@@ -102,10 +102,10 @@ func TestSnapshot_BetweenClusters(t *testing.T) {
 func TestSnapshotSave_EndedInBetween(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 1)
+	f := cmdtest.StartCluster(t, 1)
 	dir := t.TempDir()
 	for i := range 6 {
-		f.want(t, cmdutil.ExitOK, string(noise(8<<20)), "state", "save", fmt.Sprintf("large/%d", i))
+		f.Want(t, cmdutil.ExitOK, string(noise(8<<20)), "state", "save", fmt.Sprintf("large/%d", i))
 	}
 	for _, end := range []struct {
 		name    string
@@ -147,9 +147,9 @@ func TestSnapshotSave_EndedInBetween(t *testing.T) {
 }
 
 // endSave begins a save, stops it after a megabyte is written, and reports whether it failed.
-func endSave(t *testing.T, f *testCluster, path string, stop func(*os.Process) error) bool {
+func endSave(t *testing.T, f *cmdtest.Cluster, path string, stop func(*os.Process) error) bool {
 	t.Helper()
-	save := exec.CommandContext(t.Context(), f.bin, "snapshot", "save", path, "--endpoints", strings.Join(f.Endpoints(), ","))
+	save := exec.CommandContext(t.Context(), f.Bin, "snapshot", "save", path, "--endpoints", strings.Join(f.Endpoints(), ","))
 	var stderr bytes.Buffer
 	save.Stderr = &stderr
 	if err := save.Start(); err != nil {

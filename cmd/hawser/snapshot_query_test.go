@@ -31,10 +31,10 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 	run := func(line string, more ...string) string {
 		t.Helper()
 		got := commandReading(t, "text", map[string]string{"HAWSER_ENDPOINTS": nodes.Endpoint(0), "HAWSER_TIMEOUT": "1m"}, append(strings.Fields(line), more...)...)
-		if got.code != cmdutil.ExitOK {
+		if got.Code != cmdutil.ExitOK {
 			t.Fatalf("%s: %+v", line, got)
 		}
-		return got.stdout
+		return got.Stdout
 	}
 	run("state save a --label step=1")
 	run("state save b")
@@ -47,7 +47,7 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 		initiators.Go(func() {
 			_, _ = conn.Transact(ctx, client.Txn{ID: "pay-" + name, Once: true, Participants: []client.TxnTask{{Agent: name}}, Timeout: time.Minute})
 		})
-		eventually(t, func() bool {
+		cmdtest.Eventually(t, func() bool {
 			return conn.Agent(name).VoteYes(ctx, "pay-"+name, []byte("paid"), false, client.ExpectVersion(1)) == nil
 		})
 	}
@@ -76,7 +76,7 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 		for _, output := range []string{"table", "json"} {
 			words, live := strings.Fields(line+" -o "+output), run(line, "-o", output)
 			for _, source := range []string{file, backups} {
-				got := want(t, cmdutil.ExitOK, "", slices.Concat([]string{"snapshot"}, words[:2], []string{source}, words[2:])...).stdout
+				got := want(t, cmdutil.ExitOK, "", slices.Concat([]string{"snapshot"}, words[:2], []string{source}, words[2:])...).Stdout
 				if got != live || output == "table" && !strings.Contains(got, text) {
 					t.Errorf("%s of %s must contain %q:\n%s\nlive:\n%s", line, source, text, got, live)
 				}
@@ -112,11 +112,11 @@ func TestSnapshot_QueriesOfReleases(t *testing.T) {
 	shown := 0
 	for _, file := range append(compat.Files(t, "archive.hawser"), "../../snapshot/testdata/golden.hawser", "../../snapshot/testdata/golden-2.hawser") {
 		checkDump(t, file)
-		if strings.Contains(want(t, cmdutil.ExitOK, "", "snapshot", "inspect", file, "-o", "json").stdout, `"format": 1,`) {
+		if strings.Contains(want(t, cmdutil.ExitOK, "", "snapshot", "inspect", file, "-o", "json").Stdout, `"format": 1,`) {
 			want(t, cmdutil.ExitNotFound, "format 1", "snapshot", "txn", "list", file)
 			continue
 		}
-		for _, txn := range decode[[]jsonview.Transaction](t, want(t, cmdutil.ExitOK, "", "snapshot", "txn", "list", file, "--log", "-o", "json").stdout) {
+		for _, txn := range cmdtest.Decode[[]jsonview.Transaction](t, want(t, cmdutil.ExitOK, "", "snapshot", "txn", "list", file, "--log", "-o", "json").Stdout) {
 			want(t, cmdutil.ExitOK, txn.State, "snapshot", "txn", "show", file, txn.Txn, "-o", "json")
 			shown++
 		}
@@ -140,10 +140,10 @@ func TestSnapshotInspect_DataDirectory(t *testing.T) {
 // checkDump checks that the dump of an archive has as many records of each type as inspect counts.
 func checkDump(t *testing.T, file string) {
 	t.Helper()
-	totals := decode[struct{ Totals map[string]any }](t, want(t, cmdutil.ExitOK, "", "snapshot", "inspect", file, "-o", "json").stdout).Totals
+	totals := cmdtest.Decode[struct{ Totals map[string]any }](t, want(t, cmdutil.ExitOK, "", "snapshot", "inspect", file, "-o", "json").Stdout).Totals
 	counts := map[string]float64{}
-	for line := range strings.Lines(want(t, cmdutil.ExitOK, `"agent":{"name":`, "snapshot", "dump", file).stdout) {
-		counts[decode[archiveview.Record](t, line).Type]++
+	for line := range strings.Lines(want(t, cmdutil.ExitOK, `"agent":{"name":`, "snapshot", "dump", file).Stdout) {
+		counts[cmdtest.Decode[archiveview.Record](t, line).Type]++
 	}
 	for _, kind := range []string{"version", "content", "message", "session", "cut", "token", "rule", "decision"} {
 		if counts[kind] != totals[kind+"s"] {
@@ -162,7 +162,7 @@ func TestSnapshotSizes(t *testing.T) {
 	file := cmdtest.ArchiveFile(t, agents...)
 	for args, groups := range map[string]string{"": "a:3 a-b:3 a/:9", "--depth 0": ":15", "a/": "a/x/:6 a/y:3", "--limit 1": "a:3"} {
 		var got []string
-		for _, s := range decode[[]archiveview.Size](t, want(t, cmdutil.ExitOK, "", append([]string{"snapshot", "sizes", file, "-o", "json"}, strings.Fields(args)...)...).stdout) {
+		for _, s := range cmdtest.Decode[[]archiveview.Size](t, want(t, cmdutil.ExitOK, "", append([]string{"snapshot", "sizes", file, "-o", "json"}, strings.Fields(args)...)...).Stdout) {
 			got = append(got, fmt.Sprint(s.Prefix, ":", s.ContentBytes))
 		}
 		if strings.Join(got, " ") != groups {

@@ -23,15 +23,15 @@ import (
 )
 
 // want runs a command line, and fails the test unless it exits with code and prints words.
-func want(t *testing.T, code int, words string, args ...string) result {
+func want(t *testing.T, code int, words string, args ...string) cmdtest.Result {
 	t.Helper()
 	ports, err := freeport.Take(1) // no cluster listens here, so the test cannot reach a developer's own cluster
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := command(t, map[string]string{"HAWSER_ENDPOINTS": fmt.Sprint("127.0.0.1:", ports[0]), "HAWSER_TIMEOUT": "1s"}, args...)
-	if got.code != code || !strings.Contains(got.stdout+got.stderr, words) {
-		t.Fatalf("hawser %s: code %d, want %d and %q\nstdout: %s\nstderr: %s", strings.Join(args, " "), got.code, code, words, got.stdout, got.stderr)
+	if got.Code != code || !strings.Contains(got.Stdout+got.Stderr, words) {
+		t.Fatalf("hawser %s: code %d, want %d and %q\nstdout: %s\nstderr: %s", strings.Join(args, " "), got.Code, code, words, got.Stdout, got.Stderr)
 	}
 	return got
 }
@@ -42,31 +42,31 @@ func TestSnapshotInspect(t *testing.T) {
 	t.Parallel()
 	path := cmdtest.ArchiveFile(t, cmdtest.Crew...)
 	got := want(t, cmdutil.ExitOK, "researcher-7", "snapshot", "inspect", path)
-	golden(t, "inspect.txt", got.stdout)
-	view := decode[struct {
+	golden(t, "inspect.txt", got.Stdout)
+	view := cmdtest.Decode[struct {
 		snapshotcmd.ArchiveView
 		Agents []snapshotcmd.EntryView
-	}](t, want(t, cmdutil.ExitOK, "", "snapshot", "inspect", path, "-o", "json").stdout)
+	}](t, want(t, cmdutil.ExitOK, "", "snapshot", "inspect", path, "-o", "json").Stdout)
 	if view.Totals.Agents != 3 || view.Totals.Versions != 6 || view.Revision != 42 || len(view.Agents) != 3 ||
 		view.Agents[0].Agent != "crew/planner" || view.Agents[2].Version != 3 || view.Agents[2].ContentBytes != 5+10+1100 {
 		t.Errorf("%+v", view)
 	}
-	view = decode[struct {
+	view = cmdtest.Decode[struct {
 		snapshotcmd.ArchiveView
 		Agents []snapshotcmd.EntryView
-	}](t, want(t, cmdutil.ExitOK, "", "snapshot", "inspect", path, "crew", "-o", "json").stdout)
+	}](t, want(t, cmdutil.ExitOK, "", "snapshot", "inspect", path, "crew", "-o", "json").Stdout)
 	if len(view.Agents) != 2 || view.Totals.Agents != 3 {
 		t.Errorf("%+v", view.Agents)
 	}
-	view = decode[struct {
+	view = cmdtest.Decode[struct {
 		snapshotcmd.ArchiveView
 		Agents []snapshotcmd.EntryView
-	}](t, want(t, cmdutil.ExitNotFound, `agents below "default/none": not found`, "snapshot", "inspect", path, "none", "-o", "json").stdout)
+	}](t, want(t, cmdutil.ExitNotFound, `agents below "default/none": not found`, "snapshot", "inspect", path, "none", "-o", "json").Stdout)
 	if view.Agents == nil || len(view.Agents) != 0 {
 		t.Errorf("%+v", view.Agents)
 	}
-	if cut := want(t, cmdutil.ExitOK, "showing only the first 2", "snapshot", "inspect", path, "--limit", "2"); strings.Contains(cut.stdout, "researcher-7") {
-		t.Error(cut.stdout)
+	if cut := want(t, cmdutil.ExitOK, "showing only the first 2", "snapshot", "inspect", path, "--limit", "2"); strings.Contains(cut.Stdout, "researcher-7") {
+		t.Error(cut.Stdout)
 	}
 	want(t, cmdutil.ExitNotFound, "\"hawser snapshot inspect FILE\" lists all", "snapshot", "inspect", path, "--namespace", "other")
 	want(t, cmdutil.ExitOK, "agents", "snapshot", "inspect", cmdtest.ArchiveFile(t))
@@ -80,11 +80,11 @@ func TestSnapshotInspect_Long(t *testing.T) {
 		many = append(many, cmdtest.Agent{Name: fmt.Sprintf("agent-%06d", i), States: []string{"x"}})
 	}
 	path := cmdtest.ArchiveFile(t, many...)
-	text := want(t, cmdutil.ExitOK, "", "snapshot", "inspect", path, "--limit", "0").stdout
+	text := want(t, cmdutil.ExitOK, "", "snapshot", "inspect", path, "--limit", "0").Stdout
 	if n := strings.Count(text, "default/agent-"); n != len(many) {
 		t.Errorf("%d rows of %d", n, len(many))
 	}
-	view := decode[struct{ Agents []snapshotcmd.EntryView }](t, want(t, cmdutil.ExitOK, "", "snapshot", "inspect", path, "--limit", "0", "-o", "json").stdout)
+	view := cmdtest.Decode[struct{ Agents []snapshotcmd.EntryView }](t, want(t, cmdutil.ExitOK, "", "snapshot", "inspect", path, "--limit", "0", "-o", "json").Stdout)
 	if len(view.Agents) != len(many) {
 		t.Errorf("%d agents of %d", len(view.Agents), len(many))
 	}
@@ -95,7 +95,7 @@ func TestSnapshotVerify(t *testing.T) {
 	t.Parallel()
 	path := cmdtest.ArchiveFile(t, cmdtest.Crew...)
 	want(t, cmdutil.ExitOK, "verified 3 agents with 6 versions", "snapshot", "verify", path)
-	view := decode[snapshotcmd.ReportView](t, want(t, cmdutil.ExitOK, "", "snapshot", "verify", path, "-o", "json").stdout)
+	view := cmdtest.Decode[snapshotcmd.ReportView](t, want(t, cmdutil.ExitOK, "", "snapshot", "verify", path, "-o", "json").Stdout)
 	if !view.OK || view.First != nil || view.Bad == nil || !view.SHA256OK {
 		t.Errorf("%+v", view)
 	}
@@ -112,10 +112,10 @@ func TestSnapshotVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := want(t, cmdutil.ExitFailure, "at offset", "snapshot", "verify", path)
-	if !strings.Contains(got.stdout, "default/researcher-7") || strings.Contains(got.stdout, "crew") || !strings.Contains(got.stderr, path) {
+	if !strings.Contains(got.Stdout, "default/researcher-7") || strings.Contains(got.Stdout, "crew") || !strings.Contains(got.Stderr, path) {
 		t.Errorf("%+v", got)
 	}
-	broken := decode[snapshotcmd.ReportView](t, want(t, cmdutil.ExitFailure, "", "snapshot", "verify", path, "-o", "json").stdout)
+	broken := cmdtest.Decode[snapshotcmd.ReportView](t, want(t, cmdutil.ExitFailure, "", "snapshot", "verify", path, "-o", "json").Stdout)
 	if broken.OK || broken.First == nil || broken.First.Agent != "default/researcher-7" || len(broken.Bad) == 0 {
 		t.Errorf("%+v", broken)
 	}
@@ -146,8 +146,8 @@ func TestSnapshot_NoArchive(t *testing.T) {
 		{"restore", cut, "--prefix", "crew"},
 	} {
 		got := want(t, cmdutil.ExitFailure, "it was truncated", append([]string{"snapshot"}, args...)...)
-		if got.stdout != "" {
-			t.Errorf("%q printed %q", args, got.stdout)
+		if got.Stdout != "" {
+			t.Errorf("%q printed %q", args, got.Stdout)
 		}
 	}
 	want(t, cmdutil.ExitFailure, "no such file", "snapshot", "inspect", filepath.Join(dir, "none"))
@@ -165,8 +165,8 @@ func TestSnapshotExtract(t *testing.T) {
 	want(t, cmdutil.ExitOK, "crew%2Fplanner@2", "snapshot", "extract", path, "crew/planner", "-d", out)
 	cmdtest.WantFile(t, filepath.Join(out, "crew%2Fplanner@2"), "plan two", 0o600)
 	got := want(t, cmdutil.ExitFailure, "--force", "snapshot", "extract", path, "crew/planner", "-d", out, "--all")
-	if strings.Contains(got.stdout, "@2") {
-		t.Error(got.stdout)
+	if strings.Contains(got.Stdout, "@2") {
+		t.Error(got.Stdout)
 	}
 	want(t, cmdutil.ExitOK, "crew%2Fplanner@1", "snapshot", "extract", path, "crew/planner", "-d", out, "--all", "--force")
 	if names := cmdtest.FilesIn(t, out); !slices.Equal(names, []string{"crew%2Fplanner@1", "crew%2Fplanner@2"}) {
@@ -176,8 +176,8 @@ func TestSnapshotExtract(t *testing.T) {
 	want(t, cmdutil.ExitOK, "", "snapshot", "extract", path, "researcher-7", "--version", "2", "-f", file)
 	cmdtest.WantFile(t, file, "more notes", 0o600)
 	want(t, cmdutil.ExitFailure, "exists", "snapshot", "extract", path, "researcher-7", "-f", file)
-	if got := want(t, cmdutil.ExitOK, "", "snapshot", "extract", path, "researcher-7", "--version", "1", "-f", "-"); got.stdout != "notes" {
-		t.Errorf("%q", got.stdout)
+	if got := want(t, cmdutil.ExitOK, "", "snapshot", "extract", path, "researcher-7", "--version", "1", "-f", "-"); got.Stdout != "notes" {
+		t.Errorf("%q", got.Stdout)
 	}
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "extract", path, "nobody", "-f", "-")
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "extract", path, "researcher-7", "--version", "9", "-f", "-")
@@ -192,15 +192,15 @@ func TestSnapshotDiff(t *testing.T) {
 	to := cmdtest.ArchiveFile(t, cmdtest.Crew[0], cmdtest.Agent{Name: "new", States: []string{"x"}}, cmdtest.Agent{Name: "researcher-7", States: []string{"notes", "more notes", "other"}})
 	got := want(t, cmdutil.ExitOK, "1 added, 1 removed, 1 changed", "snapshot", "diff", from, to)
 	for _, line := range []string{"removed  default/crew/writer   1", "added    default/new                1", "changed  default/researcher-7  3    3"} {
-		if !strings.Contains(got.stdout, line) {
-			t.Errorf("%q is missing in\n%s", line, got.stdout)
+		if !strings.Contains(got.Stdout, line) {
+			t.Errorf("%q is missing in\n%s", line, got.Stdout)
 		}
 	}
 	want(t, cmdutil.ExitOK, "0 added, 0 removed, 0 changed", "snapshot", "diff", from, from)
-	view := decode[struct {
+	view := cmdtest.Decode[struct {
 		From    string
 		Changes []snapshotcmd.ChangeView
-	}](t, want(t, cmdutil.ExitOK, "", "snapshot", "diff", from, to, "-o", "json").stdout)
+	}](t, want(t, cmdutil.ExitOK, "", "snapshot", "diff", from, to, "-o", "json").Stdout)
 	if view.From != from || len(view.Changes) != 3 || view.Changes[0] != (snapshotcmd.ChangeView{Change: "removed", Namespace: "default", Agent: "crew/writer", OldVersion: 1}) {
 		t.Errorf("%+v", view)
 	}
@@ -213,7 +213,7 @@ func TestSnapshotSave_WarnsOfEmptyArchive(t *testing.T) {
 	_, err := c.Client().Agent("a").Save(t.Context(), []byte("x"), client.Overwrite())
 	cmdtest.NoError(t, err)
 	typo := command(t, nil, "snapshot", "save", filepath.Join(t.TempDir(), "typo"), "--prefix", "b", "--endpoints", c.Endpoint(0))
-	if typo.code != cmdutil.ExitOK || !strings.Contains(typo.stderr, "the archive contains no agents") {
+	if typo.Code != cmdutil.ExitOK || !strings.Contains(typo.Stderr, "the archive contains no agents") {
 		t.Errorf("an archive of nothing: %+v", typo)
 	}
 }

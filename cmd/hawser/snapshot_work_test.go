@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -28,10 +29,10 @@ import (
 // repeated.
 func TestSnapshot_Work(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	conn := f.dial(t, "test")
+	f := cmdtest.StartCluster(t, 1)
+	conn := f.Dial(t, "test")
 	for _, name := range []string{"a", "b", "c"} {
-		f.want(t, cmdutil.ExitOK, "one", "state", "save", name)
+		f.Want(t, cmdutil.ExitOK, "one", "state", "save", name)
 	}
 	session := hawser.NewSessionID()
 	if err := conn.OpenSession(t.Context(), session); err != nil {
@@ -41,13 +42,13 @@ func TestSnapshot_Work(t *testing.T) {
 	if _, err := conn.Sender().Send(t.Context(), "a", []byte("first"), sent); err != nil {
 		t.Fatal(err)
 	}
-	f.want(t, cmdutil.ExitOK, "second", "message", "send", "a", "--label", "kind=task")
-	f.want(t, cmdutil.ExitOK, "", "cut", "create", "before", "a", "b")
-	f.want(t, cmdutil.ExitOK, "two", "state", "save", "a")
+	f.Want(t, cmdutil.ExitOK, "second", "message", "send", "a", "--label", "kind=task")
+	f.Want(t, cmdutil.ExitOK, "", "cut", "create", "before", "a", "b")
+	f.Want(t, cmdutil.ExitOK, "two", "state", "save", "a")
 
-	f.want(t, cmdutil.ExitOK, "", "effect", "run", "a", "pay", "--", "echo", "paid")
-	f.want(t, cmdutil.ExitFailure, "", "effect", "run", "a", "mail", "--", "false")
-	f.want(t, cmdutil.ExitOK, "", "agent", "fork", "a", "fork")
+	f.Want(t, cmdutil.ExitOK, "", "effect", "run", "a", "pay", "--", "echo", "paid")
+	f.Want(t, cmdutil.ExitFailure, "", "effect", "run", "a", "mail", "--", "false")
+	f.Want(t, cmdutil.ExitOK, "", "agent", "fork", "a", "fork")
 
 	transact := func(id string, timeout time.Duration, agents ...string) {
 		t.Helper()
@@ -61,7 +62,7 @@ func TestSnapshot_Work(t *testing.T) {
 			_, err := conn.Transact(ctx, client.Txn{ID: id, Participants: tasks, Timeout: timeout})
 			done <- err
 		}()
-		eventually(t, func() bool {
+		cmdtest.Eventually(t, func() bool {
 			return conn.Agent(agents[0]).VoteYes(t.Context(), id, []byte(id), false, client.ExpectVersion(1)) == nil
 		})
 		cancel()
@@ -72,16 +73,16 @@ func TestSnapshot_Work(t *testing.T) {
 
 	dir := t.TempDir()
 	file := filepath.Join(dir, "all.hawser")
-	eventually(t, func() bool { // a new cluster raises its feature level after a short delay
-		saved := f.want(t, cmdutil.ExitOK, "", "snapshot", "save", file, "--all-namespaces", "--force")
-		return strings.HasPrefix(saved.stdout, "saved 4 agents with 6 versions, 2 messages, 2 effects, 2 transactions and 1 cut")
+	cmdtest.Eventually(t, func() bool { // a new cluster raises its feature level after a short delay
+		saved := f.Want(t, cmdutil.ExitOK, "", "snapshot", "save", file, "--all-namespaces", "--force")
+		return strings.HasPrefix(saved.Stdout, "saved 4 agents with 6 versions, 2 messages, 2 effects, 2 transactions and 1 cut")
 	})
-	f.want(t, cmdutil.ExitOK, "", "snapshot", "verify", file)
+	f.Want(t, cmdutil.ExitOK, "", "snapshot", "verify", file)
 
-	fresh := startCluster(t, 1)
-	interruptRestore(t, fresh.dial(t, "test"), file)
-	fresh.want(t, cmdutil.ExitOK, "", "snapshot", "restore", file)
-	conn = fresh.dial(t, "test")
+	fresh := cmdtest.StartCluster(t, 1)
+	interruptRestore(t, fresh.Dial(t, "test"), file)
+	fresh.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", file)
+	conn = fresh.Dial(t, "test")
 
 	var texts []string
 	for m, err := range conn.Agent("a").Messages(t.Context()) {
@@ -98,17 +99,17 @@ func TestSnapshot_Work(t *testing.T) {
 		t.Errorf("the first message again: %+v, %v", again, err)
 	}
 	for _, name := range []string{"a", "fork"} {
-		if got := fresh.want(t, cmdutil.ExitOK, "", "effect", "run", name, "pay", "--", "echo", "paid twice"); got.stdout != "paid\n" {
-			t.Errorf("%s pays again: %q", name, got.stdout)
+		if got := fresh.Want(t, cmdutil.ExitOK, "", "effect", "run", name, "pay", "--", "echo", "paid twice"); got.Stdout != "paid\n" {
+			t.Errorf("%s pays again: %q", name, got.Stdout)
 		}
-		fresh.want(t, cmdutil.ExitConflict, "", "effect", "run", name, "mail", "--", "echo", "sent")
+		fresh.Want(t, cmdutil.ExitConflict, "", "effect", "run", name, "mail", "--", "echo", "sent")
 	}
-	fresh.want(t, cmdutil.ExitOK, "", "cut", "rollback", "before")
-	if got := fresh.want(t, cmdutil.ExitOK, "", "state", "restore", "a"); got.stdout != "one" {
-		t.Errorf("after the rollback: %q", got.stdout)
+	fresh.Want(t, cmdutil.ExitOK, "", "cut", "rollback", "before")
+	if got := fresh.Want(t, cmdutil.ExitOK, "", "state", "restore", "a"); got.Stdout != "one" {
+		t.Errorf("after the rollback: %q", got.Stdout)
 	}
-	if got := fresh.want(t, cmdutil.ExitOK, "", "state", "restore", "c"); got.stdout != "decided" {
-		t.Errorf("the transaction that was committed left %q", got.stdout)
+	if got := fresh.Want(t, cmdutil.ExitOK, "", "state", "restore", "c"); got.Stdout != "decided" {
+		t.Errorf("the transaction that was committed left %q", got.Stdout)
 	}
 	if info, err := conn.Txn(t.Context(), "decided"); err != nil || info.State != hawser.TxnCommitted {
 		t.Errorf("%+v, %v", info, err)

@@ -76,7 +76,7 @@ func (j *journal) stop() {
 func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 3)
+	f := cmdtest.StartCluster(t, 3)
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints()})
 	if err != nil {
 		t.Fatal(err)
@@ -90,14 +90,14 @@ func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f.want(t, cmdutil.ExitOK, "", "agent", "fork", "crew/3", "fork")
+	f.Want(t, cmdutil.ExitOK, "", "agent", "fork", "crew/3", "fork")
 	want["fork"] = want["crew/3"]
-	f.want(t, cmdutil.ExitOK, "", "agent", "delete", "crew/9")
+	f.Want(t, cmdutil.ExitOK, "", "agent", "delete", "crew/9")
 	delete(want, "crew/9")
 
 	j := keepJournal(t, c)
 	j.more(t, 1)
-	leader := f.leader(t)
+	leader := f.Leader(t)
 	if err := f.Process((leader + 1) % 3).Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 	}
 	j.stop()
 
-	f.followManual(t, (leader+2)%3)
+	f.FollowManual(t, (leader+2)%3)
 
 	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 	defer cancel()
@@ -134,10 +134,10 @@ func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 func TestStale_AllMachinesArePutBack(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	f := startCluster(t, 3)
+	f := cmdtest.StartCluster(t, 3)
 	nodes := f.Nodes()
 	for i, state := range []string{"first", "second"} {
-		f.want(t, cmdutil.ExitOK, state, "state", "save", "planner")
+		f.Want(t, cmdutil.ExitOK, state, "state", "save", "planner")
 		ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 		defer cancel()
 		if err := f.Process(i).Stop(ctx); err != nil {
@@ -147,10 +147,10 @@ func TestStale_AllMachinesArePutBack(t *testing.T) {
 		if err := f.Start(i); err != nil {
 			t.Fatal(err)
 		}
-		f.waitReady(t)
+		f.WaitReady(t)
 	}
-	f.want(t, cmdutil.ExitOK, "newest", "state", "save", "planner")
-	f.awaitMarks(t, 2)
+	f.Want(t, cmdutil.ExitOK, "newest", "state", "save", "planner")
+	awaitMarks(t, f, 2)
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
 	}
@@ -172,17 +172,17 @@ func TestStale_AllMachinesArePutBack(t *testing.T) {
 			t.Errorf("%s ended with %d:\n%s", nodes[i].Name, code, output)
 		}
 	}
-	f = f.renewFromArchive(t)
-	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "planner"); got.stdout != "newest" {
-		t.Errorf("%q came back", got.stdout)
+	f = renewFromArchive(t, f)
+	if got := f.Want(t, cmdutil.ExitOK, "", "state", "restore", "planner"); got.Stdout != "newest" {
+		t.Errorf("%q came back", got.Stdout)
 	}
 }
 
 // awaitMarks waits until node i has recorded, in the file "marks" of its data directory, that every
 // peer has received all committed log entries.
-func (f *testCluster) awaitMarks(t *testing.T, i int) {
+func awaitMarks(t *testing.T, f *cmdtest.Cluster, i int) {
 	t.Helper()
-	committed := decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").stdout).CommitIndex
+	committed := cmdtest.Decode[cmdutil.StatusView](t, f.Want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").Stdout).CommitIndex
 	for late := time.Now().Add(cmdtest.CommandTimeout); ; time.Sleep(50 * time.Millisecond) {
 		text, err := os.ReadFile(filepath.Join(f.Nodes()[i].Dir, "marks"))
 		if err != nil {
@@ -202,83 +202,25 @@ func (f *testCluster) awaitMarks(t *testing.T, i int) {
 	}
 }
 
-// followManual follows docs/recovery.md, with node i as the only survivor. It runs the commands of
-// steps 3 and 4, and stops and starts the nodes itself, without systemd. It moves the
-// survivor's old data to the folder "lost", and checks that saves can be extracted from it.
-func (f *testCluster) followManual(t *testing.T, i int) {
-	t.Helper()
-	manual, err := os.ReadFile("../../docs/recovery.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(manual), "\n## 3. ")
-	section, _, _ = strings.Cut(section, "\n## 5. ")
-	if err := f.KillAll(); err != nil {
-		t.Fatal(err)
-	}
-	last := f.Nodes()[i]
-	lines := shellLines(strings.NewReplacer("sudo hawser ", "", "/var/lib/hawser", last.Dir).Replace(section))
-	if len(lines) != 2 {
-		t.Fatalf("the manual has %d commands", len(lines))
-	}
-	var output string
-	for step, line := range lines {
-		output = f.want(t, cmdutil.ExitOK, "", documentedWords(line)...).stdout
-		if step == 0 && !strings.Contains(output, " --in-place\n") {
-			t.Errorf("the output does not suggest the manual's next command:\n%s", output)
-		}
-		if !strings.Contains(output, "lost: ") {
-			t.Errorf("the output does not report what may be lost:\n%s", output)
-		}
-	}
-	_, cluster, _ := strings.Cut(output, "of the new cluster ")
-	cluster, _, _ = strings.Cut(cluster, "\n")
-	_, old, _ := strings.Cut(output, "The old data is in ")
-	old, _, _ = strings.Cut(old, ". Delete")
-	lost := filepath.Join(f.dir, "lost")
-	if err := os.Rename(old, lost); err != nil {
-		t.Fatal(err)
-	}
-	f.want(t, cmdutil.ExitOK, "", "recover", "archive", filepath.Join(t.TempDir(), "lost.hawser"), "--data-dir", lost)
-	if err := f.Start(i); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
-	defer cancel()
-	if err := f.Ready(ctx, i); err != nil {
-		t.Fatal(err)
-	}
-	f.want(t, cmdutil.ExitOK, "begins now", "state", "save", "newcomer", "--cluster", cluster) // the new cluster accepts writes before the other nodes rejoin
-	for j, n := range f.Nodes() {
-		if j == i {
-			continue
-		}
-		if err := errors.Join(os.Rename(n.Dir, n.Dir+".old"), f.Start(j)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f.waitReady(t)
-}
-
 // renewFromArchive saves an archive from the newest node, restores it into a new cluster, and
 // returns that cluster.
-func (f *testCluster) renewFromArchive(t *testing.T) *testCluster {
+func renewFromArchive(t *testing.T, f *cmdtest.Cluster) *cmdtest.Cluster {
 	t.Helper()
-	rescue := filepath.Join(f.dir, "rescue.hawser")
-	if got := f.want(t, cmdutil.ExitOK, "", "snapshot", "save", rescue, "--all-namespaces", "--stale"); !strings.Contains(got.stderr, "stale: ") {
-		t.Errorf("it does not say that it is stale: %s", got.stderr)
+	rescue := filepath.Join(f.Dir, "rescue.hawser")
+	if got := f.Want(t, cmdutil.ExitOK, "", "snapshot", "save", rescue, "--all-namespaces", "--stale"); !strings.Contains(got.Stderr, "stale: ") {
+		t.Errorf("it does not say that it is stale: %s", got.Stderr)
 	}
-	f = f.renew(t)
-	if got := f.want(t, cmdutil.ExitUnavailable, "begins anew", "state", "save", "newcomer", "--timeout", "1s"); !strings.Contains(got.stderr, "waits for its archive") {
-		t.Errorf("a program that comes too early is told %q", got.stderr)
+	f = renewCluster(t, f)
+	if got := f.Want(t, cmdutil.ExitUnavailable, "begins anew", "state", "save", "newcomer", "--timeout", "1s"); !strings.Contains(got.Stderr, "waits for its archive") {
+		t.Errorf("a program that comes too early is told %q", got.Stderr)
 	}
-	f.want(t, cmdutil.ExitOK, "", "snapshot", "restore", rescue, "--continues", "archive")
+	f.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", rescue, "--continues", "archive")
 	return f
 }
 
-// renew stops all nodes, moves their data directories aside, and starts them as a new cluster that
+// renewCluster stops all nodes, moves their data directories aside, and starts them as a new cluster that
 // waits for an archive.
-func (f *testCluster) renew(t *testing.T) *testCluster {
+func renewCluster(t *testing.T, f *cmdtest.Cluster) *cmdtest.Cluster {
 	t.Helper()
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
@@ -288,7 +230,7 @@ func (f *testCluster) renew(t *testing.T) *testCluster {
 			t.Fatal(err)
 		}
 	}
-	next := startClusterWith(t, t.TempDir(), f.Nodes(), nil, "--await-archive")
-	next.dir = f.dir
+	next := cmdtest.StartClusterWith(t, t.TempDir(), f.Nodes(), nil, "--await-archive")
+	next.Dir = f.Dir
 	return next
 }

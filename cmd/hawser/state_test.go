@@ -28,20 +28,20 @@ import (
 // documented exit codes.
 func TestProcesses_History(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.inProcess = true
-	f.want(t, 0, `{"step":1,"plan":["a"]}`, "state", "save", "planner")
-	f.want(t, 0, `{"step":2,"plan":["a","b"]}`, "state", "save", "planner")
-	f.want(t, 0, "binary\x00one", "state", "save", "worker", "--derived-from", "planner@1")
-	f.want(t, 0, "two", "state", "save", "labelled", "--namespace", "labels", "--label", "step=1", "--label", "model=small")
-	f.want(t, 0, "three", "state", "save", "labelled", "--namespace", "labels", "--label", "step=2")
-	found := decode[[]cmdutil.VersionView](t, f.want(t, 0, "", "state", "versions", "labelled", "--namespace", "labels", "--label", "step=1", "--label", "model=small", "-o", "json").stdout)
+	f := cmdtest.StartCluster(t, 1)
+	f.InProcess = commandReading
+	f.Want(t, 0, `{"step":1,"plan":["a"]}`, "state", "save", "planner")
+	f.Want(t, 0, `{"step":2,"plan":["a","b"]}`, "state", "save", "planner")
+	f.Want(t, 0, "binary\x00one", "state", "save", "worker", "--derived-from", "planner@1")
+	f.Want(t, 0, "two", "state", "save", "labelled", "--namespace", "labels", "--label", "step=1", "--label", "model=small")
+	f.Want(t, 0, "three", "state", "save", "labelled", "--namespace", "labels", "--label", "step=2")
+	found := cmdtest.Decode[[]cmdutil.VersionView](t, f.Want(t, 0, "", "state", "versions", "labelled", "--namespace", "labels", "--label", "step=1", "--label", "model=small", "-o", "json").Stdout)
 	if len(found) != 1 || found[0].Version != 1 {
 		t.Errorf("versions with two labels: %+v", found)
 	}
-	f.want(t, 2, "", "state", "versions", "labelled", "--namespace", "labels", "--label", "step")
+	f.Want(t, 2, "", "state", "versions", "labelled", "--namespace", "labels", "--label", "step")
 
-	d := decode[cmdutil.StateDiffView](t, f.want(t, 0, "", "state", "diff", "planner", "1", "2", "-o", "json").stdout)
+	d := cmdtest.Decode[cmdutil.StateDiffView](t, f.Want(t, 0, "", "state", "diff", "planner", "1", "2", "-o", "json").Stdout)
 	if d.Kind != "json" || len(d.Changes) != 2 || d.Changes[0].Path != "/step" && d.Changes[1].Path != "/step" {
 		t.Errorf("diff: %+v", d)
 	}
@@ -50,77 +50,77 @@ func TestProcesses_History(t *testing.T) {
 		"{\n\"cost\": NaN}":                   {Kind: "bytes", NotJSON: "version 2: line 2: invalid character 'N' looking for beginning of value"},
 	} {
 		agent := "saved-as-" + want.Kind
-		f.want(t, 0, `{"step":1,"plan":["a"]}`, "state", "save", agent, "--namespace", "forms")
-		f.want(t, 0, state, "state", "save", agent, "--namespace", "forms")
-		d := decode[cmdutil.StateDiffView](t, f.want(t, 0, "", "state", "diff", agent, "1", "2", "--namespace", "forms", "-o", "json").stdout)
+		f.Want(t, 0, `{"step":1,"plan":["a"]}`, "state", "save", agent, "--namespace", "forms")
+		f.Want(t, 0, state, "state", "save", agent, "--namespace", "forms")
+		d := cmdtest.Decode[cmdutil.StateDiffView](t, f.Want(t, 0, "", "state", "diff", agent, "1", "2", "--namespace", "forms", "-o", "json").Stdout)
 		if d.Kind != want.Kind || d.NotJSON != want.NotJSON || d.Kind == "json" && len(d.Changes) > 0 {
 			t.Errorf("diff with %q: %+v", state, d)
 		}
 	}
-	f.want(t, 1, "", "state", "diff", "planner", "1", "2", "--exit-code")
-	f.want(t, 0, "", "state", "diff", "planner", "2", "2", "--exit-code")
-	f.want(t, 3, "", "state", "diff", "planner", "1", "9")
-	f.want(t, 2, "", "state", "diff", "planner", "1", "x")
+	f.Want(t, 1, "", "state", "diff", "planner", "1", "2", "--exit-code")
+	f.Want(t, 0, "", "state", "diff", "planner", "2", "2", "--exit-code")
+	f.Want(t, 3, "", "state", "diff", "planner", "1", "9")
+	f.Want(t, 2, "", "state", "diff", "planner", "1", "x")
 
-	v := decode[cmdutil.VersionView](t, f.want(t, 0, "", "state", "rollback", "planner", "1", "-o", "json").stdout)
+	v := cmdtest.Decode[cmdutil.VersionView](t, f.Want(t, 0, "", "state", "rollback", "planner", "1", "-o", "json").Stdout)
 	if v.Version != 3 || v.Origin != "default/planner@1" || v.StoredSize != 0 {
 		t.Errorf("rollback: %+v", v)
 	}
-	if out := f.want(t, 0, "", "state", "restore", "planner").stdout; out != `{"step":1,"plan":["a"]}` {
+	if out := f.Want(t, 0, "", "state", "restore", "planner").Stdout; out != `{"step":1,"plan":["a"]}` {
 		t.Errorf("after the rollback: %q", out)
 	}
-	f.want(t, 4, "", "state", "rollback", "planner", "1", "--expect-version", "2")
+	f.Want(t, 4, "", "state", "rollback", "planner", "1", "--expect-version", "2")
 
-	v = decode[cmdutil.VersionView](t, f.want(t, 0, "", "agent", "fork", "planner@2", "planner-b", "-o", "json").stdout)
+	v = cmdtest.Decode[cmdutil.VersionView](t, f.Want(t, 0, "", "agent", "fork", "planner@2", "planner-b", "-o", "json").Stdout)
 	if v.Version != 1 || v.Origin != "default/planner@2" {
 		t.Errorf("fork: %+v", v)
 	}
-	f.want(t, 4, "", "agent", "fork", "planner", "planner-b")
-	f.want(t, 3, "", "agent", "fork", "nobody", "somebody")
-	f.want(t, 0, `{"step":3,"plan":["a","b"]}`, "state", "save", "planner-b")
-	if out := f.want(t, 0, "", "state", "restore", "planner", "--version", "2").stdout; out != `{"step":2,"plan":["a","b"]}` {
+	f.Want(t, 4, "", "agent", "fork", "planner", "planner-b")
+	f.Want(t, 3, "", "agent", "fork", "nobody", "somebody")
+	f.Want(t, 0, `{"step":3,"plan":["a","b"]}`, "state", "save", "planner-b")
+	if out := f.Want(t, 0, "", "state", "restore", "planner", "--version", "2").Stdout; out != `{"step":2,"plan":["a","b"]}` {
 		t.Errorf("the source after a save of the fork: %q", out)
 	}
 
-	if out := f.want(t, 0, "", "state", "get", "planner@2").stdout; out != `{"step":2,"plan":["a","b"]}` {
+	if out := f.Want(t, 0, "", "state", "get", "planner@2").Stdout; out != `{"step":2,"plan":["a","b"]}` {
 		t.Errorf("a version by AGENT@VERSION: %q", out)
 	}
-	f.want(t, 0, "an agent of that name", "state", "save", "planner@2")
-	if v = decode[cmdutil.VersionView](t, f.want(t, 0, "", "state", "show", "planner@2", "-o", "json").stdout); v.Agent != "planner@2" {
+	f.Want(t, 0, "an agent of that name", "state", "save", "planner@2")
+	if v = cmdtest.Decode[cmdutil.VersionView](t, f.Want(t, 0, "", "state", "show", "planner@2", "-o", "json").Stdout); v.Agent != "planner@2" {
 		t.Errorf("an agent whose name ends like a version is shown as %+v", v)
 	}
-	f.want(t, 3, "", "state", "show", "planner@99")
-	f.want(t, 0, strings.Repeat("no repetition: 0123456789", 9), "state", "save", "large")
-	bySize := decode[[]cmdutil.AgentView](t, f.want(t, 0, "", "agent", "list", "--sort", "size", "--limit", "2", "-o", "json").stdout)
+	f.Want(t, 3, "", "state", "show", "planner@99")
+	f.Want(t, 0, strings.Repeat("no repetition: 0123456789", 9), "state", "save", "large")
+	bySize := cmdtest.Decode[[]cmdutil.AgentView](t, f.Want(t, 0, "", "agent", "list", "--sort", "size", "--limit", "2", "-o", "json").Stdout)
 	if len(bySize) != 2 || bySize[0].StoredSize < bySize[1].StoredSize {
 		t.Errorf("the largest agents: %+v", bySize)
 	}
-	f.want(t, 2, "", "agent", "list", "--sort", "colour")
-	if out := f.want(t, 0, "", "namespace", "list", "-o", "json").stdout; !strings.Contains(out, `"default"`) || !strings.Contains(out, `"forms"`) {
+	f.Want(t, 2, "", "agent", "list", "--sort", "colour")
+	if out := f.Want(t, 0, "", "namespace", "list", "-o", "json").Stdout; !strings.Contains(out, `"default"`) || !strings.Contains(out, `"forms"`) {
 		t.Errorf("namespaces: %s", out)
 	}
-	everywhere := f.want(t, 0, "", "agent", "list", "--all-namespaces").stdout
+	everywhere := f.Want(t, 0, "", "agent", "list", "--all-namespaces").Stdout
 	if !strings.Contains(everywhere, "forms/saved-as-json") || !strings.Contains(everywhere, "default/planner") {
 		t.Errorf("agents of all namespaces:\n%s", everywhere)
 	}
-	f.want(t, 2, "", "agent", "list", "--all-namespaces", "--namespace", "forms")
-	if out := f.want(t, 0, "", "lock", "list", "-o", "json").stdout; out != "[]\n" {
+	f.Want(t, 2, "", "agent", "list", "--all-namespaces", "--namespace", "forms")
+	if out := f.Want(t, 0, "", "lock", "list", "-o", "json").Stdout; out != "[]\n" {
 		t.Errorf("lock list, while nobody holds one: %q", out)
 	}
 
-	if v = decode[cmdutil.VersionView](t, f.want(t, 0, "", "state", "pin", "planner", "2", "-o", "json").stdout); !v.Pinned {
+	if v = cmdtest.Decode[cmdutil.VersionView](t, f.Want(t, 0, "", "state", "pin", "planner", "2", "-o", "json").Stdout); !v.Pinned {
 		t.Errorf("pin: %+v", v)
 	}
-	f.want(t, 3, "", "state", "pin", "planner", "9")
-	if out := f.want(t, 0, "", "state", "versions", "planner").stdout; strings.Count(out, "live, pinned") != 1 {
+	f.Want(t, 3, "", "state", "pin", "planner", "9")
+	if out := f.Want(t, 0, "", "state", "versions", "planner").Stdout; strings.Count(out, "live, pinned") != 1 {
 		t.Errorf("versions: %s", out)
 	}
-	if out := f.want(t, 1, "", "state", "remove", "planner", "1", "2").stderr; !strings.Contains(out, "planner@2") || !strings.Contains(out, "state pin --remove") {
+	if out := f.Want(t, 1, "", "state", "remove", "planner", "1", "2").Stderr; !strings.Contains(out, "planner@2") || !strings.Contains(out, "state pin --remove") {
 		t.Errorf("remove a pinned version: %q", out)
 	}
-	f.want(t, 0, "", "state", "pin", "planner", "2", "--remove")
+	f.Want(t, 0, "", "state", "pin", "planner", "2", "--remove")
 
-	impact := decode[statecmd.ImpactView](t, f.want(t, 0, "", "state", "impact", "planner@1", "-o", "json").stdout)
+	impact := cmdtest.Decode[statecmd.ImpactView](t, f.Want(t, 0, "", "state", "impact", "planner@1", "-o", "json").Stdout)
 	agents := make([]string, 0, len(impact.Affected))
 	for _, a := range impact.Affected {
 		agents = append(agents, a.Agent)
@@ -128,18 +128,18 @@ func TestProcesses_History(t *testing.T) {
 	if got := strings.Join(agents, " "); !strings.Contains(got, "worker") || !strings.Contains(got, "planner") {
 		t.Errorf("impact: %+v", impact)
 	}
-	f.want(t, 2, "", "state", "impact", "planner")
+	f.Want(t, 2, "", "state", "impact", "planner")
 
-	verified := decode[statecmd.VerifyView](t, f.want(t, 0, "", "state", "verify", "-o", "json").stdout)
+	verified := cmdtest.Decode[statecmd.VerifyView](t, f.Want(t, 0, "", "state", "verify", "-o", "json").Stdout)
 	if verified.Agents != 5 || verified.Versions != 8 || len(verified.Bad) != 0 {
 		t.Errorf("verify: %+v", verified)
 	}
-	if out := f.want(t, 0, "", "state", "remove", "planner", "1", "2").stdout; out != "removed from default/planner: 1, 2\n" {
+	if out := f.Want(t, 0, "", "state", "remove", "planner", "1", "2").Stdout; out != "removed from default/planner: 1, 2\n" {
 		t.Errorf("remove: %q", out)
 	}
-	f.want(t, 3, "", "state", "show", "planner@1")
-	f.want(t, 2, "", "state", "remove", "planner")
-	f.want(t, 2, "", "state", "remove", "planner", "one")
+	f.Want(t, 3, "", "state", "show", "planner@1")
+	f.Want(t, 2, "", "state", "remove", "planner")
+	f.Want(t, 2, "", "state", "remove", "planner", "one")
 }
 
 // Claim: a dry run reports which versions a retention policy would remove, and the policy then
@@ -147,45 +147,45 @@ func TestProcesses_History(t *testing.T) {
 // not that it never existed.
 func TestProcesses_Retention(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.inProcess = true
+	f := cmdtest.StartCluster(t, 1)
+	f.InProcess = commandReading
 	for i := range 5 {
-		f.want(t, 0, strings.Repeat("x", i+1), "state", "save", "crew/a")
+		f.Want(t, 0, strings.Repeat("x", i+1), "state", "save", "crew/a")
 	}
-	f.want(t, 0, "", "state", "pin", "crew/a", "1")
-	f.want(t, 2, "", "retention", "set", "crew")
-	f.want(t, 2, "", "retention", "set", "crew", "--keep-all", "--keep-last", "1")
-	if out := f.want(t, 0, "", "retention", "set", "crew", "--keep-last", "2", "--dry-run").stdout; !strings.HasPrefix(out, "would remove 2 versions of 1 agent") {
+	f.Want(t, 0, "", "state", "pin", "crew/a", "1")
+	f.Want(t, 2, "", "retention", "set", "crew")
+	f.Want(t, 2, "", "retention", "set", "crew", "--keep-all", "--keep-last", "1")
+	if out := f.Want(t, 0, "", "retention", "set", "crew", "--keep-last", "2", "--dry-run").Stdout; !strings.HasPrefix(out, "would remove 2 versions of 1 agent") {
 		t.Errorf("dry run: %q", out)
 	}
-	f.want(t, 0, "", "retention", "set", "crew", "--keep-last", "2")
-	if out := f.want(t, 0, "", "retention", "show", "crew/a").stdout; !strings.Contains(out, "kept: last 2, by the policy of crew") {
+	f.Want(t, 0, "", "retention", "set", "crew", "--keep-last", "2")
+	if out := f.Want(t, 0, "", "retention", "show", "crew/a").Stdout; !strings.Contains(out, "kept: last 2, by the policy of crew") {
 		t.Errorf("show: %q", out)
 	}
-	eventually(t, func() bool {
-		return len(decode[[]cmdutil.VersionView](t, f.want(t, 0, "", "state", "versions", "crew/a", "-o", "json").stdout)) == 3
+	cmdtest.Eventually(t, func() bool {
+		return len(cmdtest.Decode[[]cmdutil.VersionView](t, f.Want(t, 0, "", "state", "versions", "crew/a", "-o", "json").Stdout)) == 3
 	})
-	if out := f.want(t, 0, "", "state", "restore", "crew/a", "--version", "1").stdout; out != "x" {
+	if out := f.Want(t, 0, "", "state", "restore", "crew/a", "--version", "1").Stdout; out != "x" {
 		t.Errorf("the pinned version: %q", out)
 	}
-	f.want(t, 3, "", "state", "restore", "crew/a", "--version", "2")
-	f.want(t, 0, "", "retention", "set", "crew", "--remove")
-	f.want(t, 0, "x", "state", "save", "threads/1")
-	f.want(t, 0, "x", "state", "save", "other") // advances the cluster time
-	f.want(t, 2, "", "retention", "set", "threads", "--remove", "--expire-after", "1ms")
-	if out := f.want(t, 0, "", "retention", "set", "threads", "--keep-all", "--expire-after", "1ms", "--dry-run").stdout; !strings.HasPrefix(out, "would remove 1 version of 1 agent,") {
+	f.Want(t, 3, "", "state", "restore", "crew/a", "--version", "2")
+	f.Want(t, 0, "", "retention", "set", "crew", "--remove")
+	f.Want(t, 0, "x", "state", "save", "threads/1")
+	f.Want(t, 0, "x", "state", "save", "other") // advances the cluster time
+	f.Want(t, 2, "", "retention", "set", "threads", "--remove", "--expire-after", "1ms")
+	if out := f.Want(t, 0, "", "retention", "set", "threads", "--keep-all", "--expire-after", "1ms", "--dry-run").Stdout; !strings.HasPrefix(out, "would remove 1 version of 1 agent,") {
 		t.Errorf("dry run of an expiry: %q", out)
 	}
-	f.want(t, 0, "", "retention", "set", "threads", "--keep-last", "3", "--expire-after", "90d")
-	if out := f.want(t, 0, "", "retention", "show", "threads").stdout; !strings.Contains(out, "kept: last 3; agents expire after 90d") {
+	f.Want(t, 0, "", "retention", "set", "threads", "--keep-last", "3", "--expire-after", "90d")
+	if out := f.Want(t, 0, "", "retention", "show", "threads").Stdout; !strings.Contains(out, "kept: last 3; agents expire after 90d") {
 		t.Errorf("show: %q", out)
 	}
-	f.want(t, 0, "", "retention", "set", "threads", "--keep-all", "--expire-after", "1ms")
-	eventually(t, func() bool {
-		return len(decode[[]cmdutil.AgentView](t, f.want(t, 0, "", "agent", "list", "threads", "-o", "json").stdout)) == 0
+	f.Want(t, 0, "", "retention", "set", "threads", "--keep-all", "--expire-after", "1ms")
+	cmdtest.Eventually(t, func() bool {
+		return len(cmdtest.Decode[[]cmdutil.AgentView](t, f.Want(t, 0, "", "agent", "list", "threads", "-o", "json").Stdout)) == 0
 	})
-	f.want(t, 0, "", "retention", "set", "threads", "--remove")
-	if out := f.want(t, 0, "", "retention", "show", "crew/a").stdout; out != "kept: last 1000, within 30d, by the default\n" {
+	f.Want(t, 0, "", "retention", "set", "threads", "--remove")
+	if out := f.Want(t, 0, "", "retention", "show", "crew/a").Stdout; out != "kept: last 1000, within 30d, by the default\n" {
 		t.Errorf("show: %q", out)
 	}
 }
@@ -193,30 +193,20 @@ func TestProcesses_Retention(t *testing.T) {
 // Claim: the rule for finished agents deletes those, even with unread messages, and no others.
 func TestProcesses_RetentionOfFinishedAgents(t *testing.T) {
 	t.Parallel()
-	f := startCluster(t, 1)
-	f.inProcess = true
-	f.want(t, 0, "x", "state", "save", "runs/sleeps", "--label", "run=sleeping")
-	f.want(t, 0, "x", "state", "save", "runs/done", "--label", "hawser.finished=true")
-	f.want(t, 0, "late", "message", "send", "runs/done")
-	f.want(t, 2, "", "retention", "set", "runs", "--remove", "--expire-finished-after", "1ms")
-	f.want(t, 0, "", "retention", "set", "runs", "--keep-all", "--expire-finished-after", "1ms")
-	if out := f.want(t, 0, "", "retention", "show", "runs").stdout; !strings.Contains(out, "all versions; finished agents expire after 1ms") {
+	f := cmdtest.StartCluster(t, 1)
+	f.InProcess = commandReading
+	f.Want(t, 0, "x", "state", "save", "runs/sleeps", "--label", "run=sleeping")
+	f.Want(t, 0, "x", "state", "save", "runs/done", "--label", "hawser.finished=true")
+	f.Want(t, 0, "late", "message", "send", "runs/done")
+	f.Want(t, 2, "", "retention", "set", "runs", "--remove", "--expire-finished-after", "1ms")
+	f.Want(t, 0, "", "retention", "set", "runs", "--keep-all", "--expire-finished-after", "1ms")
+	if out := f.Want(t, 0, "", "retention", "show", "runs").Stdout; !strings.Contains(out, "all versions; finished agents expire after 1ms") {
 		t.Errorf("show: %q", out)
 	}
-	eventually(t, func() bool {
-		return len(decode[[]cmdutil.AgentView](t, f.want(t, 0, "", "agent", "list", "runs", "-o", "json").stdout)) < 2
+	cmdtest.Eventually(t, func() bool {
+		return len(cmdtest.Decode[[]cmdutil.AgentView](t, f.Want(t, 0, "", "agent", "list", "runs", "-o", "json").Stdout)) < 2
 	})
-	f.want(t, 0, "", "state", "restore", "runs/sleeps")
-}
-
-// eventually waits until done returns true, for at most the timeout of one command.
-func eventually(t *testing.T, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(cmdtest.CommandTimeout); !done(); {
-		if time.Now().After(deadline) {
-			t.Fatal("it did not happen")
-		}
-	}
+	f.Want(t, 0, "", "state", "restore", "runs/sleeps")
 }
 
 // duringInput is a reader that calls a function before it returns the first byte.
@@ -234,12 +224,12 @@ func (d *duringInput) Read(b []byte) (int, error) {
 }
 
 // piped runs a command line against a cluster, with the given stdin.
-func piped(t *testing.T, cluster *hawsertest.Cluster, stdin io.Reader, args ...string) result {
+func piped(t *testing.T, cluster *hawsertest.Cluster, stdin io.Reader, args ...string) cmdtest.Result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	env := map[string]string{"HAWSER_ENDPOINTS": cluster.Endpoint(0)}
 	code := run(t.Context(), append([]string{"hawser"}, args...), stdin, &stdout, &stderr, func(k string) string { return env[k] })
-	return result{code, stdout.String(), stderr.String()}
+	return cmdtest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
 // Claim: a save from a pipe fails with a conflict if another writer saves while the input is being
@@ -254,14 +244,14 @@ func TestStateSave_NoticesWhoSavedWhileItRead(t *testing.T) {
 				t.Error(err)
 			}
 		}, strings.NewReader("mine")}, "state", "save", "a")
-		if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "--overwrite") {
+		if got.Code != cmdutil.ExitConflict || !strings.Contains(got.Stderr, "--overwrite") {
 			t.Errorf("%+v", got)
 		}
 		if restored, err := agent.Restore(t.Context()); err != nil || string(restored.State) != theirs {
 			t.Errorf("the head is %q, %v; want %q", restored.State, err, theirs)
 		}
 	}
-	if got := piped(t, cluster, strings.NewReader("mine"), "state", "save", "a"); got.code != cmdutil.ExitOK {
+	if got := piped(t, cluster, strings.NewReader("mine"), "state", "save", "a"); got.Code != cmdutil.ExitOK {
 		t.Errorf("%+v", got)
 	}
 }
@@ -280,7 +270,7 @@ func TestStateSave_StoresWhatIsNew(t *testing.T) {
 		}
 		for _, how := range [][]string{{}, {"--overwrite"}} {
 			state.WriteString(strings.Join(how, ""))
-			if got := piped(t, cluster, strings.NewReader(state.String()), append([]string{"state", "save", "a"}, how...)...); got.code != cmdutil.ExitOK {
+			if got := piped(t, cluster, strings.NewReader(state.String()), append([]string{"state", "save", "a"}, how...)...); got.Code != cmdutil.ExitOK {
 				t.Fatalf("%+v", got)
 			}
 		}
@@ -306,7 +296,7 @@ func TestEmptyInput(t *testing.T) {
 		"state save a", "state save a -f -", "state save a --overwrite", "message send a", "effect resolve a e --done --reason r -f -",
 	} {
 		got := piped(t, cluster, strings.NewReader(""), strings.Fields(words)...)
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "-f "+os.DevNull) {
+		if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, "-f "+os.DevNull) {
 			t.Errorf("%s: %+v", words, got)
 		}
 	}
@@ -314,7 +304,7 @@ func TestEmptyInput(t *testing.T) {
 		t.Errorf("restored %+v, %v", restored, err)
 	}
 	for _, words := range []string{"message send a --label wake=yes", "message send a -f " + os.DevNull, "state save a -f " + os.DevNull} {
-		if got := piped(t, cluster, strings.NewReader(""), strings.Fields(words)...); got.code != cmdutil.ExitOK {
+		if got := piped(t, cluster, strings.NewReader(""), strings.Fields(words)...); got.Code != cmdutil.ExitOK {
 			t.Errorf("%s: %+v", words, got)
 		}
 	}
@@ -328,11 +318,11 @@ func TestEmptyInput(t *testing.T) {
 func TestAt_RestoresPointInTime(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
-	run := func(code int, args ...string) result {
+	run := func(code int, args ...string) cmdtest.Result {
 		t.Helper()
 		got := command(t, map[string]string{"HAWSER_ENDPOINTS": c.Endpoint(0)}, args...)
-		if got.code != code {
-			t.Fatalf("%v: code %d, want %d\n%s%s", args, got.code, code, got.stdout, got.stderr)
+		if got.Code != code {
+			t.Fatalf("%v: code %d, want %d\n%s%s", args, got.Code, code, got.Stdout, got.Stderr)
 		}
 		return got
 	}
@@ -348,8 +338,8 @@ func TestAt_RestoresPointInTime(t *testing.T) {
 	at := func(d time.Duration) string { return cmdutil.FormatTime(first.Add(d)) }
 	run(cmdutil.ExitNotFound, "snapshot", "restore", file, "--agent", "crew/planner", "--at", at(-time.Second))
 	run(cmdutil.ExitUsage, "snapshot", "restore", file, "--agent", "crew/planner", "--at", at(0), "--version", "1")
-	if got := run(cmdutil.ExitOK, "snapshot", "restore", file, "--prefix", "crew", "--at", at(-time.Second)); !strings.Contains(got.stderr, "skipped 2 agents with no archived version from that time") {
-		t.Error(got.stderr)
+	if got := run(cmdutil.ExitOK, "snapshot", "restore", file, "--prefix", "crew", "--at", at(-time.Second)); !strings.Contains(got.Stderr, "skipped 2 agents with no archived version from that time") {
+		t.Error(got.Stderr)
 	}
 	holds("crew/planner", "")
 	run(cmdutil.ExitOK, "snapshot", "restore", file, "--prefix", "crew", "--at", at(59*time.Second))
@@ -362,11 +352,11 @@ func TestAt_RestoresPointInTime(t *testing.T) {
 
 	gone := &snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: "crew/gone"}, Head: 3, Created: 1}
 	later := cmdtest.ArchiveOf(t, append([][]byte{snapshot.AppendItem(nil, gone)}, cmdtest.Items(cmdtest.Crew[1])...))
-	if got := run(cmdutil.ExitOK, "snapshot", "restore", later, "--prefix", "crew", "--at", at(0)); !strings.Contains(got.stderr, "before the archive was created: default/crew/gone; try") {
-		t.Error(got.stderr)
+	if got := run(cmdutil.ExitOK, "snapshot", "restore", later, "--prefix", "crew", "--at", at(0)); !strings.Contains(got.Stderr, "before the archive was created: default/crew/gone; try") {
+		t.Error(got.Stderr)
 	}
-	if got := run(cmdutil.ExitFailure, "snapshot", "restore", file); !strings.Contains(got.stderr, "--prefix") {
-		t.Error(got.stderr)
+	if got := run(cmdutil.ExitFailure, "snapshot", "restore", file); !strings.Contains(got.Stderr, "--prefix") {
+		t.Error(got.Stderr)
 	}
 
 	agent := c.Client().Agent("own")
@@ -380,8 +370,8 @@ func TestAt_RestoresPointInTime(t *testing.T) {
 	}
 	run(cmdutil.ExitOK, "state", "rollback", "own", "--at", versions[1].CreatedAt.Format(time.RFC3339Nano))
 	holds("own", "state 1")
-	if got := run(cmdutil.ExitNotFound, "state", "rollback", "own", "--at", cmdutil.FormatTime(first)); !strings.Contains(got.stderr, "the oldest retained version is 1") {
-		t.Error(got.stderr)
+	if got := run(cmdutil.ExitNotFound, "state", "rollback", "own", "--at", cmdutil.FormatTime(first)); !strings.Contains(got.Stderr, "the oldest retained version is 1") {
+		t.Error(got.Stderr)
 	}
 	run(cmdutil.ExitUsage, "state", "rollback", "own")
 	run(cmdutil.ExitUsage, "state", "rollback", "own", "1", "--at", "00:00")
@@ -399,11 +389,11 @@ func TestRetention_BadAge(t *testing.T) {
 		"106751d24h": form, "15250w2d": form, "99999999999999h": form, "1d\x1b[31m": form,
 	} {
 		got := command(t, nil, "retention", "set", "--keep-within", text)
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, want) || !strings.Contains(got.stderr, "hawser help retention set") {
-			t.Errorf("%q: code %d, stderr %q; want %q", text, got.code, got.stderr, want)
+		if got.Code != cmdutil.ExitUsage || !strings.Contains(got.Stderr, want) || !strings.Contains(got.Stderr, "hawser help retention set") {
+			t.Errorf("%q: code %d, stderr %q; want %q", text, got.Code, got.Stderr, want)
 		}
-		if want == form && !strings.Contains(got.stderr, fmt.Sprintf("--keep-within %q", text)) {
-			t.Errorf("%q: stderr %q does not name it", text, got.stderr)
+		if want == form && !strings.Contains(got.Stderr, fmt.Sprintf("--keep-within %q", text)) {
+			t.Errorf("%q: stderr %q does not name it", text, got.Stderr)
 		}
 	}
 }

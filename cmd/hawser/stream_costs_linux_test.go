@@ -111,9 +111,9 @@ func percentileOf(times []time.Duration, percent int) time.Duration {
 // measureFirstChunk compares the latency of a save with the time that the first chunk of a stream
 // takes to reach a reader.
 func measureFirstChunk(t *testing.T) {
-	f := startCluster(t, 3)
-	f.awaitLevel(t)
-	c, leader := f.dial(t, "writer"), f.leader(t)
+	f := cmdtest.StartCluster(t, 3)
+	f.AwaitLevel(t)
+	c, leader := f.Dial(t, "writer"), f.Leader(t)
 	saved := c.Agent("saved")
 	for offset, place := range []string{"the leader", "a follower", "the other follower"} {
 		name := fmt.Sprint("chat/", offset)
@@ -225,9 +225,9 @@ func probeSavesBesideLoad(t *testing.T, a *client.Agent, cores float64) []time.D
 // measureManyStreams compares the saves of another client in three periods: alone, with streams, and
 // beside busy loops that use as much CPU time as the streams, their writers and their readers.
 func measureManyStreams(t *testing.T) {
-	f := startCluster(t, 3)
-	f.awaitLevel(t)
-	c, other := f.dial(t, "writer"), f.dial(t, "saver").Agent("saved")
+	f := cmdtest.StartCluster(t, 3)
+	f.AwaitLevel(t)
+	c, other := f.Dial(t, "writer"), f.Dial(t, "saver").Agent("saved")
 	writers, bodies := make([]*client.StreamWriter, *streamCostStreams), make([]*bufio.Reader, *streamCostStreams)
 	for i := range writers {
 		name := fmt.Sprint("chat/", i)
@@ -284,7 +284,7 @@ func measureIdleReaders(t *testing.T) {
 	dir := t.TempDir()
 	plan, err := localcluster.PlanFree(dir, 3)
 	cmdtest.NoError(t, err)
-	f := startClusterWith(t, dir, plan, nil, "--http-connections", strconv.Itoa(*streamCostReaders+200))
+	f := cmdtest.StartClusterWith(t, dir, plan, nil, "--http-connections", strconv.Itoa(*streamCostReaders+200))
 	memory := func(field string) float64 {
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", f.Process(0).PID()))
 		cmdtest.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: "stream follow" prints text as text, without terminal escapes, and exits at the end of the
@@ -26,23 +27,23 @@ func TestStreamFollow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	follow := func(args ...string) result {
+	follow := func(args ...string) cmdtest.Result {
 		return command(t, nil, append([]string{"--endpoints", c.Endpoint(0), "stream", "follow", "chat"}, args...)...)
 	}
 	got := follow()
-	if got.code != cmdutil.ExitOK || !strings.HasPrefix(got.stdout, "Hello\n\t") || !strings.HasSuffix(got.stdout, "[2J\n[1]\n") ||
-		strings.Contains(got.stdout, "\x1b") || got.stderr != "[finished]\n" {
+	if got.Code != cmdutil.ExitOK || !strings.HasPrefix(got.Stdout, "Hello\n\t") || !strings.HasSuffix(got.Stdout, "[2J\n[1]\n") ||
+		strings.Contains(got.Stdout, "\x1b") || got.Stderr != "[finished]\n" {
 		t.Errorf("%+v", got)
 	}
 	var first struct{ ID, Value string }
-	if err := json.Unmarshal([]byte(follow("-o", "json", "--count", "1").stdout), &first); err != nil || first.Value != "Hel" {
+	if err := json.Unmarshal([]byte(follow("-o", "json", "--count", "1").Stdout), &first); err != nil || first.Value != "Hel" {
 		t.Fatalf("%+v, %v", first, err)
 	}
-	if got := follow("--after", first.ID); !strings.HasPrefix(got.stdout, "lo\n") {
+	if got := follow("--after", first.ID); !strings.HasPrefix(got.Stdout, "lo\n") {
 		t.Errorf("%+v", got)
 	}
 	for _, flag := range []string{"--after=17", "--count=-1"} {
-		if got := follow(flag); got.code != cmdutil.ExitUsage {
+		if got := follow(flag); got.Code != cmdutil.ExitUsage {
 			t.Errorf("%s: %+v", flag, got)
 		}
 	}

@@ -74,7 +74,7 @@ func TestTerminal_StderrIsRecorded(t *testing.T) {
 	if got := onTerminal(t, append(at, "agent", "run", "a", "--ttl", "1m", "--restart", "on-failure", "--", "sh", "-c", script, "terminal")...); !strings.Contains(got, "terminal\r\n") {
 		t.Errorf("the terminal shows %q", got)
 	}
-	if got := command(t, nil, append(at, "agent", "decisions", "a")...); !strings.Contains(got.stdout, "last words: no key at a terminal") {
+	if got := command(t, nil, append(at, "agent", "decisions", "a")...); !strings.Contains(got.Stdout, "last words: no key at a terminal") {
 		t.Errorf("decisions: %+v", got)
 	}
 }

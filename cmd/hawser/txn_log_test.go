@@ -41,15 +41,15 @@ func TestTxnLog_Commands(t *testing.T) {
 		return err
 	}
 	cmdtest.NoError(t, errors.Join(transact("order-1", true), transact("plain-2", false)))
-	run := func(line string) result {
+	run := func(line string) cmdtest.Result {
 		return command(t, nil, append(strings.Fields(line), "--endpoints", c.Endpoint(0))...)
 	}
 	shows := func(line string) [2]bool {
 		got := run(line)
-		if got.code != cmdutil.ExitOK {
+		if got.Code != cmdutil.ExitOK {
 			t.Fatalf("%s: %+v", line, got)
 		}
-		return [2]bool{strings.Contains(got.stdout, "order-1"), strings.Contains(got.stdout, "plain-2")}
+		return [2]bool{strings.Contains(got.Stdout, "order-1"), strings.Contains(got.Stdout, "plain-2")}
 	}
 	for line, want := range map[string][2]bool{
 		"txn list --since 1h --agent alice": {true, true}, "txn list --log --limit 1": {true, false}, "txn list --until 1h": {}, "txn list --agent bob": {},
@@ -60,20 +60,20 @@ func TestTxnLog_Commands(t *testing.T) {
 		}
 	}
 	for _, line := range []string{"txn log set", "txn log set --keep 0s", "txn log set --keep 5s", "txn log set --max-size 0", "txn list --since 1h --until 2h"} {
-		if got := run(line); got.code != cmdutil.ExitUsage {
+		if got := run(line); got.Code != cmdutil.ExitUsage {
 			t.Errorf("%s: %+v", line, got)
 		}
 	}
 
 	shows("txn log set --max-size 100")
 	c.Eventually("the log has only its protected entry, and the doctor reports it", func() error {
-		report := run("doctor -o json --patience 30s").stdout
-		if shows("txn list --log") != [2]bool{true, false} || !slices.Contains(findingNames(decode[doctorcmd.ReportView](t, report).Findings), "txn-log-full default") {
+		report := run("doctor -o json --patience 30s").Stdout
+		if shows("txn list --log") != [2]bool{true, false} || !slices.Contains(findingNames(cmdtest.Decode[doctorcmd.ReportView](t, report).Findings), "txn-log-full default") {
 			return errors.New(report)
 		}
 		return nil
 	})
-	if got := run("txn list --since 1h"); !strings.Contains(got.stderr, "complete only since") {
+	if got := run("txn list --since 1h"); !strings.Contains(got.Stderr, "complete only since") {
 		t.Errorf("a list of the shortened log: %+v", got)
 	}
 	if err := transact("order-3", true); !errors.Is(err, hawser.ErrStorageFull) {
