@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/benchcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/benchload"
 	"github.com/hawserdb/hawser/internal/loadgen"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -126,7 +126,7 @@ func startNeighbourhood(t *testing.T) *neighbourhood {
 			t.Error(err)
 		}
 	})
-	for range benchcmd.ConnectionsFor(*neighboursClients) {
+	for range benchload.ConnectionsFor(*neighboursClients) {
 		n.conns = append(n.conns, n.Dial(t, "neighbours"))
 	}
 	n.large = filepath.Join(n.Dir, "large")
@@ -152,9 +152,9 @@ func (n *neighbourhood) hawser(t *testing.T, args ...string) {
 // measure runs the workload w, and adds the latencies of the concurrent small saves to latencies.
 func (n *neighbourhood) measure(t *testing.T, w work, latencies *loadgen.Tally) {
 	t.Helper()
-	plan := benchcmd.Plan{Clients: *neighboursClients, Agents: *neighboursClients, Size: 1024}
+	workers := benchload.NewWorkers(n.conns, *neighboursClients, *neighboursClients, 1024)
 	before := latencies.Count()
-	latencies.Run(t.Context(), plan.Clients, benchcmd.NewWorkers(plan, n.conns).Save, min(*neighboursTime, benchcmd.WarmUp), func() {
+	latencies.Run(t.Context(), len(workers), workers.Save, min(*neighboursTime, benchload.WarmUp), func() {
 		working, end := context.WithTimeout(t.Context(), *neighboursTime)
 		defer end()
 		for working.Err() == nil {
@@ -182,7 +182,7 @@ func makeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 	var group sync.WaitGroup
 	for i := range max(1, *neighboursOld/oldVersions) {
 		group.Go(func() {
-			w := benchcmd.Workers{{Agents: []*client.Agent{n.conns[0].Agent(fmt.Sprintf("old-%d/%d", n.old, i))}, State: make([]byte, 1024)}}
+			w := benchload.Workers{{Agents: []*client.Agent{n.conns[0].Agent(fmt.Sprintf("old-%d/%d", n.old, i))}, State: make([]byte, 1024)}}
 			for v := range oldVersions {
 				if err := w.Save(ctx, 0, v); err != nil {
 					t.Error(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/benchload"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
@@ -26,12 +27,6 @@ const (
 	maxBenchDuration = time.Hour
 	// maxBenchMemory limits the total size of the states of all clients.
 	maxBenchMemory = 4 << 30
-	// WarmUp is an unmeasured period that covers connection setup, cache fills and the first
-	// version of every agent.
-	WarmUp = time.Second
-	// clientsPerConnection is the number of goroutines that share one client, and thus one
-	// connection to each node.
-	clientsPerConnection = 64
 	// acquireConcurrency is the number of claims or locks that are acquired or released concurrently.
 	acquireConcurrency = 128
 )
@@ -72,11 +67,6 @@ func (plan Plan) check() error {
 	return nil
 }
 
-// ConnectionsFor returns the number of connections for the given number of clients.
-func ConnectionsFor(clients int) int {
-	return (clients + clientsPerConnection - 1) / clientsPerConnection
-}
-
 // withBench opens n connections, waits until the cluster is ready, and calls run. adjust, if not
 // nil, changes the configuration of the connections.
 func withBench(c *cli.Context, n int, adjust func(*client.Config), run func([]*client.Client) error) error {
@@ -100,14 +90,9 @@ func withBench(c *cli.Context, n int, adjust func(*client.Config), run func([]*c
 	return cmdutil.Explain(run(conns), cmdutil.Endpoints(c))
 }
 
-// benchNames returns the names of n agents or locks that no earlier run has used.
-func benchNames(n int) (prefix string, names []string) {
-	nonce := hawser.NewNonce()
-	prefix = fmt.Sprintf("bench/%x", nonce[:4])
-	for i := range n {
-		names = append(names, fmt.Sprintf("%s/%d", prefix, i))
-	}
-	return prefix, names
+// workers returns the plan's clients, with new agents.
+func (plan Plan) workers(conns []*client.Client) benchload.Workers {
+	return benchload.NewWorkers(conns, plan.Clients, plan.Agents, plan.Size)
 }
 
 // measure runs call in a loop on each client, for the warm-up and then for the plan's duration.
@@ -119,7 +104,7 @@ func (plan Plan) measure(ctx context.Context, call loadgen.Call) Result {
 // long as the callback takes to return.
 func (plan Plan) measureDuring(ctx context.Context, call loadgen.Call, during func()) Result {
 	var calls loadgen.Tally
-	return summarise(plan, &calls, calls.Run(ctx, plan.Clients, call, WarmUp, during))
+	return summarise(plan, &calls, calls.Run(ctx, plan.Clients, call, benchload.WarmUp, during))
 }
 
 // Result is the JSON form of a benchmark's result. Keys are stable: add, never rename.

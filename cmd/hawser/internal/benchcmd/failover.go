@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/benchload"
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
@@ -53,8 +54,8 @@ type FailoverResult struct {
 
 func runBenchFailover(env *cmdutil.Env, c *cli.Context) error {
 	return withPlan(c, func(plan Plan, conns []*client.Client) error {
-		w := NewWorkers(plan, conns)
-		begin := time.Now().Add(WarmUp)
+		w := plan.workers(conns)
+		begin := time.Now().Add(benchload.WarmUp)
 		var acks gapTracker
 		acks.restart(begin)
 		r := plan.measure(c.Context, func(ctx context.Context, i, n int) error {

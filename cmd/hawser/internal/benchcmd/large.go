@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/benchload"
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
@@ -73,10 +74,10 @@ func measureLarge(ctx context.Context, plan Plan, conns []*client.Client, size i
 	if err != nil {
 		return r, err
 	}
-	alone := plan.measure(ctx, NewWorkers(plan, conns).Save)
+	alone := plan.measure(ctx, plan.workers(conns).Save)
 	saved := 0
-	prefix, _ := benchNames(0)
-	beside := plan.measureDuring(ctx, NewWorkers(plan, conns).Save, func() {
+	prefix, _ := benchload.Names(0)
+	beside := plan.measureDuring(ctx, plan.workers(conns).Save, func() {
 		for begin := time.Now(); err == nil && (saved == 0 || time.Since(begin) < plan.duration); saved++ {
 			_, _ = rand.Read(state[:min(size, 4096)])
 			_, err = conn.Agent(fmt.Sprintf("%s/large-%d", prefix, saved)).Save(ctx, state)

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/benchload"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
@@ -55,7 +56,7 @@ func runBenchLeases(env *cmdutil.Env, c *cli.Context) error {
 	}
 	return withBench(c, 1, nil, func(conns []*client.Client) error {
 		r := leasesResult{Leases: n, TTL: ttl.Seconds(), DurationS: d.Seconds()}
-		_, names := benchNames(n)
+		_, names := benchload.Names(n)
 		locks, rate, err := acquireAll(c.Context, n, func(i int) (*client.Lock, error) { return conns[0].Lock(c.Context, names[i], client.TTL(ttl)) })
 		if err != nil {
 			return err
@@ -145,7 +146,7 @@ func runBenchAgents(env *cmdutil.Env, c *cli.Context) error {
 	}
 	return withBench(c, clients, nil, func(conns []*client.Client) error {
 		ttl, reporters := c.Duration(cmdutil.FlagTTL), make([]client.Reporter, n)
-		prefix, names := benchNames(n)
+		prefix, names := benchload.Names(n)
 		claims, rate, err := acquireAll(c.Context, n, func(i int) (*client.Claim, error) {
 			return conns[i%clients].Agent(names[i]).Claim(c.Context, client.TTL(ttl), client.Reports(&reporters[i]))
 		})

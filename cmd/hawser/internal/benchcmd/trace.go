@@ -18,6 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/benchload"
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
@@ -168,7 +169,7 @@ func (t *traceBench) run(c *cli.Context, agents int) (traceResult, error) {
 	if err != nil {
 		return traceResult{}, err
 	}
-	_, names := benchNames(agents)
+	_, names := benchload.Names(agents)
 	begin, sentBefore := time.Now(), t.sent.Load()
 	err = loadgen.Each(c.Context, agents, agents, func(i int) error {
 		return t.agent(c.Context, t.conn.Agent(names[i]), t.histories[i%len(t.histories)])

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/benchload"
 )
 
 // TxnCommand returns the "hawser bench txn" command.
@@ -45,8 +46,8 @@ func runBenchTxn(env *cmdutil.Env, c *cli.Context) error {
 	if participants < 1 || participants > min(plan.Agents, hawser.MaxParticipants) {
 		return cmdutil.UsageErrorf("--participants %d: must be between 1 and %d", participants, min(plan.Agents, hawser.MaxParticipants))
 	}
-	return withBench(c, ConnectionsFor(check.Agents), nil, func(conns []*client.Client) error {
-		_, names := benchNames(plan.Agents)
+	return withBench(c, benchload.ConnectionsFor(check.Agents), nil, func(conns []*client.Client) error {
+		_, names := benchload.Names(plan.Agents)
 		claims, _, err := acquireAll(c.Context, len(names), func(i int) (*client.Claim, error) { return conns[i%len(conns)].Agent(names[i]).Claim(c.Context) })
 		if err != nil {
 			return err

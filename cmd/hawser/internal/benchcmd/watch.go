@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/benchload"
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
@@ -71,7 +72,7 @@ func runBenchWatch(env *cmdutil.Env, c *cli.Context) error {
 	}
 	return withBench(c, 1, nil, func(conns []*client.Client) error {
 		b := &watchBench{sent: make([]atomic.Int64, n), saving: make([]sync.Mutex, n)}
-		_, names := benchNames(n)
+		_, names := benchload.Names(n)
 		for _, name := range names {
 			b.agents = append(b.agents, conns[0].Agent(name))
 		}
