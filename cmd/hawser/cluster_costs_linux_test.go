@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/loadgen"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -51,7 +50,7 @@ func TestClusterCosts(t *testing.T) {
 			args = append(args, "--clients", "16", "--duration", clusterCostTime.String(), "-o", "json")
 			return cmdtest.Decode[struct {
 				PerSecond float64 `json:"ops_s"`
-			}](t, three.Want(t, cmdutil.ExitOK, "", args...).Stdout).PerSecond
+			}](t, three.Want(t, 0, "", args...).Stdout).PerSecond
 		}
 		var saves, txns, bounds []float64
 		for range *clusterCostRounds {

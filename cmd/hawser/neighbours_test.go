@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/benchload"
 	"github.com/hawserdb/hawser/internal/loadgen"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
@@ -72,7 +71,7 @@ var works = []work{
 	}},
 	{"versions are verified", nil, func(_ context.Context, t *testing.T, n *neighbourhood) {
 		t.Helper()
-		n.Want(t, cmdutil.ExitOK, "", "state", "verify", "large")
+		n.Want(t, 0, "", "state", "verify", "large")
 	}},
 	{"a node catches up", nil, catchUp},
 	{"retention removes versions", makeOld, removeOld},
@@ -197,7 +196,7 @@ func makeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 // removeOld makes retention remove the versions from makeOld. The stores are compacted soon after.
 func removeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 	t.Helper()
-	n.Want(t, cmdutil.ExitOK, "", "retention", "set", fmt.Sprintf("old-%d", n.old), "--keep-last", "1") //nolint:contextcheck // commands have their own timeout
+	n.Want(t, 0, "", "retention", "set", fmt.Sprintf("old-%d", n.old), "--keep-last", "1") //nolint:contextcheck // commands have their own timeout
 	<-ctx.Done()
 }
 
@@ -214,5 +213,5 @@ func catchUp(ctx context.Context, t *testing.T, n *neighbourhood) {
 	if err := errors.Join(n.joining.Ready(ready, joiner), n.joining.KillAll()); err != nil {
 		t.Fatal(err)
 	}
-	n.Want(t, cmdutil.ExitOK, "", "cluster", "remove", node.Name) //nolint:contextcheck // commands have their own timeout
+	n.Want(t, 0, "", "cluster", "remove", node.Name) //nolint:contextcheck // commands have their own timeout
 }

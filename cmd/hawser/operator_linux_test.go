@@ -19,7 +19,6 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
@@ -128,9 +127,9 @@ func (s *operatorRun) replaceNode(t *testing.T) {
 	s.awaitVoters(t, old)
 }
 
-func (s *operatorRun) status(t *testing.T) cmdutil.StatusView {
+func (s *operatorRun) status(t *testing.T) cmdtest.Status {
 	t.Helper()
-	return cmdtest.Decode[cmdutil.StatusView](t, s.Want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--timeout", "30s").Stdout)
+	return cmdtest.Decode[cmdtest.Status](t, s.Want(t, 0, "", "cluster", "status", "-o", "json", "--timeout", "30s").Stdout)
 }
 
 // awaitVoters waits until the cluster consists of exactly three voters, and the member with the
@@ -160,12 +159,12 @@ func (s *operatorRun) awaitVoters(t *testing.T, gone string) {
 func (s *operatorRun) restoreAgent(t *testing.T) {
 	t.Helper()
 	file := filepath.Join(s.Dir, fmt.Sprintf("backup-%d.hawser", s.round))
-	s.Want(t, cmdutil.ExitOK, "well", "state", "save", "patient")
-	s.Want(t, cmdutil.ExitOK, "", "snapshot", "save", file, "--all-namespaces")
-	s.Want(t, cmdutil.ExitOK, "spoilt", "state", "save", "patient")
-	s.Want(t, cmdutil.ExitOK, "", "snapshot", "verify", file)
-	s.Want(t, cmdutil.ExitOK, "", "snapshot", "restore", file, "--agent", "patient")
-	if got := s.Want(t, cmdutil.ExitOK, "", "state", "restore", "patient").Stdout; got != "well" {
+	s.Want(t, 0, "well", "state", "save", "patient")
+	s.Want(t, 0, "", "snapshot", "save", file, "--all-namespaces")
+	s.Want(t, 0, "spoilt", "state", "save", "patient")
+	s.Want(t, 0, "", "snapshot", "verify", file)
+	s.Want(t, 0, "", "snapshot", "restore", file, "--agent", "patient")
+	if got := s.Want(t, 0, "", "state", "restore", "patient").Stdout; got != "well" {
 		t.Errorf("the agent came back as %q", got)
 	}
 }
@@ -234,11 +233,11 @@ func (s *operatorRun) recover(t *testing.T) {
 	s.FollowManual(t, i)
 	s.awaitVoters(t, "")
 	file := filepath.Join(s.Dir, fmt.Sprintf("lost-%d.hawser", s.round))
-	s.Want(t, cmdutil.ExitOK, "", "recover", "archive", file, "--data-dir", filepath.Join(s.Dir, "lost"))
+	s.Want(t, 0, "", "recover", "archive", file, "--data-dir", filepath.Join(s.Dir, "lost"))
 	for _, w := range s.writers {
 		name := w.agent.ID().Name
-		had := s.Want(t, cmdutil.ExitOK, "", "snapshot", "extract", file, name, "-f", "-").Stdout
-		has := s.Want(t, cmdutil.ExitOK, "", "state", "restore", name, "-f", "-").Stdout
+		had := s.Want(t, 0, "", "snapshot", "extract", file, name, "-f", "-").Stdout
+		has := s.Want(t, 0, "", "state", "restore", name, "-f", "-").Stdout
 		if count(t, has) < count(t, had) {
 			t.Errorf("%s has %s: the directory had %s", name, has, had)
 		}

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/jepsen/faultclock"
@@ -26,6 +25,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/faultnet"
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
+
+const day = 24 * time.Hour
 
 // badWeek simulates a week with many faults. It is a cluster with TLS, access control and scheduled
 // backups, whose disks and network links fail.
@@ -51,9 +52,9 @@ var weekFaults = []struct {
 }{
 	{"the leader freezes", false, freezeLeader},
 	{"all links are slow", false, slowLinks},
-	{"the leader's clock is 32 days ahead", false, wrongClock{offset: 32 * cmdutil.Day}.happen},
-	{"another clock is 32 days ahead", false, wrongClock{offset: 32 * cmdutil.Day, follower: true}.happen},
-	{"the leader's clock is 32 days behind", false, wrongClock{offset: -32 * cmdutil.Day}.happen},
+	{"the leader's clock is 32 days ahead", false, wrongClock{offset: 32 * day}.happen},
+	{"another clock is 32 days ahead", false, wrongClock{offset: 32 * day, follower: true}.happen},
+	{"the leader's clock is 32 days behind", false, wrongClock{offset: -32 * day}.happen},
 	{"the leader's disk is full", false, fillLeadersDisk},
 	{"all disks are full", true, fillAllDisks},
 	{"two nodes are away", true, loseMajority},
@@ -124,7 +125,7 @@ func beginBadWeek(t *testing.T) *badWeek {
 	if w.Network == nil || w.Disks == nil || w.WithoutClocks != "" {
 		t.Skipf("SKIPPED: it needs links, disks and clocks that can fail: joined by %s; %s; %s", w.Joined, w.WithoutDisks, w.WithoutClocks)
 	}
-	w.cluster = cmdtest.Decode[cmdutil.StatusView](t, w.must(t, "", "cluster", "status", "-o", "json")).ClusterID
+	w.cluster = cmdtest.Decode[cmdtest.Status](t, w.must(t, "", "cluster", "status", "-o", "json")).ClusterID
 	w.archives = filepath.Join(backups, "*-"+w.cluster[:8]+".hawser")
 	conn, err := w.Dial(client.Config{Instance: "load", RequestTimeout: time.Minute})
 	if err != nil {
@@ -146,31 +147,22 @@ func (w *badWeek) hawser(t *testing.T, stdin string, args ...string) cmdtest.Res
 func (w *badWeek) must(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
 	got := w.hawser(t, stdin, args...)
-	if got.Code != cmdutil.ExitOK {
+	if got.Code != 0 {
 		t.Fatalf("hawser %s: %+v", strings.Join(args, " "), got)
 	}
 	return got.Stdout
 }
 
-func (*badWeek) until(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for late := time.Now().Add(cmdtest.CommandTimeout); !is(); wait(t, 200*time.Millisecond) {
-		if time.Now().After(late) {
-			t.Fatalf("not so within %v: %s", cmdtest.CommandTimeout, what)
-		}
-	}
-}
-
 func (w *badWeek) leader(t *testing.T) (i int) {
 	t.Helper()
-	w.until(t, "a node leads", func() bool { i = w.Leader(t.Context()); return i >= 0 })
+	cmdtest.Await(t, "a node leads", func() bool { i = w.Leader(t.Context()); return i >= 0 })
 	return i
 }
 
 // awaitAllReady restarts the nodes that have exited, as systemd does, and waits until all are ready.
 func (w *badWeek) awaitAllReady(t *testing.T) {
 	t.Helper()
-	w.until(t, "all nodes are ready", func() bool {
+	cmdtest.Await(t, "all nodes are ready", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		if err := w.Revive(); err != nil {
@@ -197,7 +189,7 @@ func (w *badWeek) awaitArchive(t *testing.T) {
 		return len(files)
 	}
 	before := count()
-	w.until(t, "the schedule writes another archive", func() bool { return count() > before })
+	cmdtest.Await(t, "the schedule writes another archive", func() bool { return count() > before })
 }
 
 func freezeLeader(t *testing.T, w *badWeek) {
@@ -284,7 +276,7 @@ func (w *badWeek) fillDisks(t *testing.T, nodes ...int) {
 		w.Disks[i].Set(faultfs.Faults{Full: true})
 		defer w.Disks[i].Set(faultfs.Faults{})
 	}
-	w.until(t, "a full disk refuses a write", func() bool { return refused() > before })
+	cmdtest.Await(t, "a full disk refuses a write", func() bool { return refused() > before })
 	if len(nodes) == 1 {
 		w.awaitSaves(t)
 	}
@@ -296,7 +288,7 @@ func loseMajority(t *testing.T, w *badWeek) {
 	if err := errors.Join(w.Kill(i), w.Kill((i+1)%3)); err != nil {
 		t.Fatal(err)
 	}
-	if got := w.hawser(t, "alone", "state", "save", "minority", "--timeout", "3s"); got.Code == cmdutil.ExitOK {
+	if got := w.hawser(t, "alone", "state", "save", "minority", "--timeout", "3s"); got.Code == 0 {
 		t.Errorf("one node of three has taken a save: %+v", got)
 	}
 }
@@ -332,14 +324,14 @@ func expireCertificates(t *testing.T, w *badWeek) {
 		}
 	}
 	renew("10s")
-	w.until(t, "the doctor says that the certificate has ended", func() bool {
+	cmdtest.Await(t, "the doctor says that the certificate has ended", func() bool {
 		got := w.hawser(t, "", "doctor")
-		return got.Code != cmdutil.ExitOK && strings.Contains(got.Stdout+got.Stderr, "expired")
+		return got.Code != 0 && strings.Contains(got.Stdout+got.Stderr, "expired")
 	})
 	renew("1y")
 	for _, address := range w.Endpoints() {
-		w.until(t, fmt.Sprintf("%s has the new certificate", address), func() bool {
-			return w.hawser(t, "", "cluster", "status", "--endpoints", address, "--wait", "2s").Code == cmdutil.ExitOK
+		cmdtest.Await(t, fmt.Sprintf("%s has the new certificate", address), func() bool {
+			return w.hawser(t, "", "cluster", "status", "--endpoints", address, "--wait", "2s").Code == 0
 		})
 	}
 }

@@ -64,9 +64,7 @@ func StartClusterOf(t *testing.T, program, dir string, plan []localcluster.Node,
 	}
 	c := &Cluster{Bin: program, Dir: dir}
 	c.Secret = filepath.Join(c.Dir, "secret")
-	if got := Execute(t, c.Bin, "", nil, "secret", "generate", "-f", c.Secret); got.Code != 0 {
-		t.Fatal(got.Stderr)
-	}
+	GenerateSecret(t, c.Bin, c.Secret)
 	c.Cluster = localcluster.NewCluster(localcluster.Config{Path: c.Bin, Nodes: plan, SecretFile: c.Secret, Wrapper: within, Args: args})
 	t.Cleanup(func() {
 		for i := range plan {

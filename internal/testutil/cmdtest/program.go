@@ -94,6 +94,14 @@ func ExecuteIn(t *testing.T, dir, bin, stdin string, env []string, args ...strin
 	return Result{Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
+// GenerateSecret writes a new secret to file.
+func GenerateSecret(t *testing.T, bin, file string) {
+	t.Helper()
+	if got := Execute(t, bin, "", nil, "secret", "generate", "-f", file); got.Code != 0 {
+		t.Fatal(got.Stderr)
+	}
+}
+
 // Decode parses the JSON output of a command. Empty output gives the zero value.
 func Decode[T any](t *testing.T, text string) T {
 	t.Helper()
