@@ -36,9 +36,10 @@ calm: ## check that no election happens while a cluster is idle, loaded or starv
 	$(GO) test -count=1 -v -timeout 60m -run '^TestCalm$$' ./cmd/hawser -args -calm.duration=$(or $(DURATION),1m)
 
 operator: ## an operator's chores under load for DURATION (1h), and the faults of a bad week
+	$(GO) test -count=1 -v -timeout 30m -run '^TestOperator' ./cmd/hawser
 	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
 	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
-	$(GO) test -count=1 -v -timeout 3h -run '^TestOperator' ./cmd/hawser -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
+	$(GO) test -count=1 -v -timeout 3h -run '^TestOperator' ./tests/trials -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
 
 bench: ## run the benchmarks (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...
@@ -62,12 +63,12 @@ chat-clusters: build ## compare the chat turns of two clusters and of one, whose
 	PYTHONPATH=sdk/python/src:sdk/python/bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" examples/clusters/tests/measure.py
 
 neighbours: ## measure how much large saves, archives and other work slow the small saves of CLIENTS (1)
-	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \
+	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./tests/trials -args -neighbours.clients=$(or $(CLIENTS),1) \
 		-neighbours.duration=$(or $(DURATION),10s) -neighbours.rounds=$(or $(ROUNDS),3) -neighbours.large=104857600 -neighbours.old=40000
 
 # It first fills a store of 7 GB. In all it takes about 8 minutes, and 18 with DELTAS=1.
 growth: ## save and restore with a thousand agents and with AGENTS (1000000), with VERSIONS (10) each; DELTAS=1 saves differences
-	$(GO) test -count=1 -v -timeout 90m -run '^TestGrowth$$' ./cmd/hawser -args -growth.agents=$(or $(AGENTS),1000000) \
+	$(GO) test -count=1 -v -timeout 90m -run '^TestGrowth$$' ./tests/trials -args -growth.agents=$(or $(AGENTS),1000000) \
 		-growth.versions=$(or $(VERSIONS),10) -growth.clients=$(or $(CLIENTS),64) -growth.duration=$(or $(DURATION),60s) $(if $(DELTAS),-growth.deltas)
 
 increments: ## measure the bytes of increments, their time with AGENTS (1000000) idle agents, and saves during ROUNDS (12) of them
@@ -76,21 +77,21 @@ increments: ## measure the bytes of increments, their time with AGENTS (1000000)
 		-increments.clients=$(or $(CLIENTS),1) -increments.every=$(or $(EVERY),5s)
 
 large-store: ## save, restore, restart and catch up with a store of ten times a node's MEMORY (256 MiB; as root)
-	$(GO) test -count=1 -v -timeout 90m -run '^TestLargeStore$$' ./cmd/hawser -args -growth.memory=$(or $(MEMORY),256) \
+	$(GO) test -count=1 -v -timeout 90m -run '^TestLargeStore$$' ./tests/trials -args -growth.memory=$(or $(MEMORY),256) \
 		-growth.agents=$$((400 * $(or $(MEMORY),256))) -growth.versions=10 -growth.size=2500 -growth.clients=64 -growth.duration=$(or $(DURATION),20s)
 
 clusters: ## compare the saves of 1, 2 and 4 independent clusters whose nodes have equal CPU quotas (as root)
-	$(GO) test -count=1 -v -timeout 30m -run '^TestIndependentClusters$$' ./cmd/hawser -args -clusters.duration=$(or $(DURATION),8s) -clusters.rounds=$(or $(ROUNDS),3)
+	$(GO) test -count=1 -v -timeout 30m -run '^TestIndependentClusters$$' ./tests/trials -args -clusters.duration=$(or $(DURATION),8s) -clusters.rounds=$(or $(ROUNDS),3)
 
 queues: ## compare workers with AGENTS (1000000) finished runs or sleeping agents and with none, and a wake-up with a save; PART=sleeping runs one part
-	$(GO) test -count=1 -v -timeout 60m -run '^TestQueueCosts$$/$(PART)' ./cmd/hawser -args -queues.agents=$(or $(AGENTS),1000000) \
+	$(GO) test -count=1 -v -timeout 60m -run '^TestQueueCosts$$/$(PART)' ./tests/trials -args -queues.agents=$(or $(AGENTS),1000000) \
 		-queues.duration=$(or $(DURATION),60s) -queues.settle=$(or $(SETTLE),2)
 
 cluster-costs: ## compare three idle nodes with one, and voted transactions with saves, in ROUNDS (3) of DURATION (4s)
-	$(GO) test -count=1 -v -timeout 30m -run '^TestClusterCosts$$' ./cmd/hawser -args -costs.rounds=$(or $(ROUNDS),3) -costs.duration=$(or $(DURATION),4s)
+	$(GO) test -count=1 -v -timeout 30m -run '^TestClusterCosts$$' ./tests/trials -args -costs.rounds=$(or $(ROUNDS),3) -costs.duration=$(or $(DURATION),4s)
 
 streams: ## measure a first chunk, STREAMS (500) streams for ROUNDS (2) of DURATION (10s), and READERS (10000) idle readers
-	$(GO) test -count=1 -v -timeout 30m -run '^TestStreamCosts$$' ./cmd/hawser -args -streams.streams=$(or $(STREAMS),500) \
+	$(GO) test -count=1 -v -timeout 30m -run '^TestStreamCosts$$' ./tests/trials -args -streams.streams=$(or $(STREAMS),500) \
 		-streams.rounds=$(or $(ROUNDS),2) -streams.duration=$(or $(DURATION),10s) -streams.readers=$(or $(READERS),10000)
 
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
