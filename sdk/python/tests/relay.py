@@ -15,6 +15,8 @@ from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import urlsplit
 
+from wait import until
+
 from hawserdb import Hawser
 
 
@@ -120,12 +122,7 @@ class Relay:
 
     def heal(self, *, lost: int) -> None:
         """Resume forwarding after a total of ``lost`` responses have been dropped."""
-        end = time.monotonic() + 30
-        while self.lost < lost:
-            assert time.monotonic() < end, (
-                f"{self.lost} requests were executed of {lost} that were to lose their answers"
-            )
-            time.sleep(0.01)
+        until(lambda: self.lost >= lost, 30, what=f"{lost} responses have been dropped")
         self.faults = []
 
     def __enter__(self) -> Relay:

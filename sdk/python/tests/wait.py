@@ -9,9 +9,20 @@ import time
 from collections.abc import Callable
 
 
-def until(condition: Callable[[], object], limit: float = 120) -> None:
-    """Return when the condition holds; fail the test if that takes too long."""
+def until(
+    condition: Callable[[], object],
+    limit: float = 180,
+    *,
+    period: float = 0.01,
+    check: Callable[[], None] = lambda: None,
+    what: str = "the condition holds",
+) -> None:
+    """Poll ``condition`` every ``period`` seconds, and fail the test after ``limit`` seconds.
+
+    ``check`` runs after each unsuccessful poll, and raises if further waiting is useless.
+    """
     end = time.monotonic() + limit
     while not condition():
-        assert time.monotonic() < end, "it does not come about"
-        time.sleep(0.01)
+        check()
+        assert time.monotonic() < end, f"timed out after {limit} s while waiting until {what}"
+        time.sleep(period)

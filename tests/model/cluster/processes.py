@@ -11,6 +11,8 @@ import subprocess
 import sys
 import time
 
+from wait import until
+
 from model.layout import Layout
 from model.process import Process
 from model.stage import Stage
@@ -50,11 +52,13 @@ class Processes:
         """Send SIGTERM to a worker, and wait until the worker has logged that it drains."""
         process = self.running[name]
         self.stopped.add(process.pid)
-        size, deadline = process.log.stat().st_size, time.monotonic() + STOP_TIMEOUT
+        size = process.log.stat().st_size
         process.terminate()
-        while b"SIGTERM" not in process.log.read_bytes()[size:] and process.is_alive:
-            assert time.monotonic() < deadline, f"{name} ignores SIGTERM"
-            time.sleep(0.02)
+
+        def has_reacted() -> bool:
+            return b"SIGTERM" in process.log.read_bytes()[size:] or not process.is_alive
+
+        until(has_reacted, STOP_TIMEOUT, period=0.02, what=f"{name} reacts to SIGTERM")
 
     def await_exit(self, name: str) -> None:
         process = self.running[name]

@@ -19,18 +19,10 @@ from graphs import State, at
 from langgraph.config import get_config
 from langgraph.graph import START, StateGraph
 from langgraph.types import interrupt
+from wait import until
 
 from hawserdb import Hawser
 from hawserdb.langgraph import ConcurrentRun, HawserSaver
-
-
-def until(condition: Any) -> Any:
-    """Wait for a condition, and return its value."""
-    end = time.monotonic() + 180
-    while not (value := condition()):
-        assert time.monotonic() < end, "the condition was never met"
-        time.sleep(0.05)
-    return value
 
 
 def supervisor(saver: HawserSaver, folder: pathlib.Path, dies: str = "", **options: Any) -> Any:

@@ -9,7 +9,7 @@ import os
 import signal
 from dataclasses import dataclass
 
-from crashing import calls, until
+from crashing import calls
 from deepagents import create_deep_agent
 from graphs import at
 from langchain.tools import tool
@@ -19,6 +19,7 @@ from langchain_core.outputs import ChatGeneration, ChatResult
 from langgraph.runtime import get_runtime
 from langgraph.types import Command
 from test_langgraph_takeover import crashes, killed, labels, saver, start  # noqa: F401  # saver and start are fixtures
+from wait import until
 
 from hawserdb import Hawser
 from hawserdb.langgraph import HawserSaver

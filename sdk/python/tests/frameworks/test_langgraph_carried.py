@@ -16,7 +16,6 @@ import uuid
 from typing import Annotated, TypedDict
 
 import pytest
-from crashing import until
 from forking import new_process
 from graphs import at
 from langgraph.channels.delta import DeltaChannel
@@ -25,6 +24,7 @@ from langgraph.func import entrypoint, task
 from langgraph.graph import START, StateGraph
 from langgraph.types import Command, Send, interrupt
 from test_durable_releases import release, released_package  # noqa: F401  # fixtures
+from wait import until
 
 from hawserdb import Fenced, Hawser
 from hawserdb.langgraph import HawserSaver

@@ -16,13 +16,13 @@ import threading
 import uuid
 
 import pytest
-from crashing import until
 from graphs import State, at
 from langgraph.config import get_config
 from langgraph.errors import GraphDrained, GraphRecursionError
 from langgraph.graph import START, StateGraph
 from langgraph.runtime import RunControl, get_runtime
 from langgraph.types import interrupt
+from wait import until
 
 from hawserdb.langgraph import CannotResume, ConcurrentRun, HawserSaver
 from hawserdb.langgraph.record import CONTENT_TYPE, pack, unpack

@@ -9,7 +9,6 @@ import operator
 import os
 import secrets
 import signal
-import time
 from typing import Annotated, TypedDict
 
 import pytest
@@ -24,6 +23,7 @@ from langgraph.graph import START, MessagesState, StateGraph, add_messages
 from langgraph.types import Command, interrupt
 from streamed import LIMIT, read, trace
 from streaming import Scripted
+from wait import until
 
 from hawserdb import Hawser, Unavailable
 from hawserdb.langgraph import HawserSaver
@@ -298,11 +298,14 @@ def test_does_not_send_expired_answers_again(node, is_new_process):
     graph = chain(saver, says("trimmed", "a", "b"))
     for _ in range(3):
         graph.invoke(QUESTION, at())
-    earlier, end = events(saver), time.monotonic() + LIMIT
+    earlier = events(saver)
     node.advance(2 * 86400)
-    while len(saver.hawser.call("GET", "streams/langgraph/t", query={"offset": "-1"}).json()) > 1:
-        assert time.monotonic() < end
-        time.sleep(0.1)
+
+    def is_trimmed():
+        stream = saver.hawser.call("GET", "streams/langgraph/t", query={"offset": "-1"})
+        return len(stream.json()) <= 1
+
+    until(is_trimmed, LIMIT, period=0.1)
     for text in "cd":
         chain(another(saver) if is_new_process else saver, says(text)).invoke(QUESTION, at())
     chain(another(saver), says()).update_state(

@@ -17,10 +17,11 @@ import uuid
 
 import crashing
 import pytest
-from crashing import calls, supervisor, until
+from crashing import calls, supervisor
 from forking import new_process
 from graphs import at, echo
 from test_durable_releases import RELEASES, released_package  # noqa: F401  # a fixture
+from wait import until
 
 from hawserdb import Invalid
 from hawserdb._leases.hold import TTL
@@ -117,7 +118,8 @@ def release():
 
 def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_package):  # noqa: F811
     killed(start(crashing.stop_in_every_way))
-    assert list(until(lambda: crashes(saver))) == ["dies"]
+    until(lambda: crashes(saver))
+    assert list(crashes(saver)) == ["dies"]
     expected = {
         "done": "done",
         "asks": "waiting",

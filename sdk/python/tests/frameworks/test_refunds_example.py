@@ -12,9 +12,9 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 
 import pytest
+from wait import until
 
 import hawserdb
 
@@ -68,13 +68,11 @@ class Reader:
         self.wait(lambda: all(ready in log.read_text() for log, ready in self.processes.values()))
 
     def wait(self, condition):
-        deadline = time.monotonic() + 180
-        while not condition():
-            assert all(
-                process.poll() in (None, 0, -signal.SIGKILL) for process in self.processes
-            ), "a process has failed"
-            assert time.monotonic() < deadline, "timed out"
-            time.sleep(0.1)
+        until(condition, period=0.1, check=self.check_processes)
+
+    def check_processes(self):
+        for process in self.processes:
+            assert process.poll() in (None, 0, -signal.SIGKILL), "a process has failed"
 
     def curl(self, pattern, order=17):
         output = subprocess.run(
