@@ -169,7 +169,7 @@ job_projects() { # public LangGraph projects; ONLY selects, and PROJECTS_GIT nam
 	[ -z "${PROJECTS_GIT:-}" ] || PROJECTS_GIT=$(cd "$PROJECTS_GIT" && pwd)
 	use_hawser
 	use_python tests/langgraph-server/projects/requirements.txt
-	PYTHONPATH=sdk/python/src "$python" tests/langgraph-server/projects/run.py "${CACHE}hawser-projects" ${ONLY:-}
+	PYTHONPATH=sdk/python/src:sdk/python/tests "$python" tests/langgraph-server/projects/run.py "${CACHE}hawser-projects" ${ONLY:-}
 }
 
 job_server-oldest() { # the LangGraph server with the oldest releases that its extra allows

@@ -21,7 +21,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import traceback
 import urllib.error
 import urllib.request
@@ -33,6 +32,8 @@ from typing import Any
 from catalog import PROJECTS, USER, Case
 from installation import Installation
 from mock_apis import Json, MockApis
+from starter import ServerProcess
+from wait import until
 
 from hawserdb import testing
 
@@ -52,14 +53,14 @@ def kill_group(process: subprocess.Popen[bytes]) -> None:
 class Trial(contextlib.ExitStack):
     """One case, with a mock, a namespace, and one server process at a time."""
 
-    process: subprocess.Popen[bytes]
+    process: ServerProcess
     url: str
 
     def __init__(self, installation: Installation, case: Case, node_url: str) -> None:
         super().__init__()
         self.case = case
         self.log = installation.source / case.folder / "hawser-server.log"
-        self._command = [*installation.serve_command(), "--port", "0", "--ttl", TTL]
+        self._command = [*installation.serve_command(), "--ttl", TTL]
         self.mock = self.enter_context(MockApis(case.tools, case.values))
         threading.Thread(target=self.mock.serve_forever, daemon=True).start()
         self.callback(self.mock.shutdown)
@@ -76,15 +77,14 @@ class Trial(contextlib.ExitStack):
         }
 
     def spawn(self, *flags: str) -> None:
-        with self.log.open("w") as log:
-            process = subprocess.Popen(
-                [*self._command, *flags],
-                cwd=self.log.parent,
-                env=self._env,
-                stdout=log,
-                stderr=log,
-                start_new_session=True,
-            )
+        process = ServerProcess(
+            self.log,
+            *flags,
+            command=self._command,
+            cwd=self.log.parent,
+            env=self._env,
+            start_new_session=True,
+        )
         self.process = self.enter_context(process)
         self.callback(kill_group, process)
 
@@ -94,11 +94,7 @@ class Trial(contextlib.ExitStack):
         self.url = re.findall(r"URL: +(\S+)", self.log.read_text())[0]
 
     def until(self, condition: Callable[[], object]) -> None:
-        end = time.monotonic() + TIMEOUT
-        while not condition():
-            assert self.process.poll() is None, "the server has exited"
-            assert time.monotonic() < end, "the trial has timed out"
-            time.sleep(PERIOD)
+        until(condition, TIMEOUT, period=PERIOD, check=self.process.check_running)
 
     def call(self, path: str, body: Json | None = None, status: int = 200) -> Any:
         headers = {"content-type": "application/json", "authorization": "Bearer ada"}

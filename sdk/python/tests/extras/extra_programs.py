@@ -12,11 +12,11 @@ import asyncio
 import datetime
 import json
 import pathlib
-import re
-import subprocess
 import sys
 from collections.abc import Awaitable, Callable
 from typing import Any
+
+from starter import ServerProcess
 
 from hawserdb import Hawser, durable
 
@@ -113,22 +113,11 @@ def with_langgraph_server() -> None:
 
     config = {"graphs": {"agent": f"{__file__}:approval"}}
     pathlib.Path("langgraph.json").write_text(json.dumps(config))
-    command = [sys.executable, "-u", "-m", "hawserdb.langgraph", "serve", "--port", "0"]
-    with subprocess.Popen(
-        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
-    ) as server:
-        try:
-            log = ""
-            while not (address := re.search(r"running on (\S+)", log)):
-                line = server.stdout.readline()
-                assert line, log
-                log += line
-            client = get_sync_client(url=address[1], api_key=None)
-            thread = client.threads.create()["thread_id"]
-            client.runs.wait(thread, "agent", input={"messages": ["Hi"]})
-            state = client.runs.wait(thread, "agent", command={"resume": "yes"})
-        finally:
-            server.kill()
+    with ServerProcess(pathlib.Path("server.log")) as server:
+        client = get_sync_client(url=server.await_url(), api_key=None)
+        thread = client.threads.create()["thread_id"]
+        client.runs.wait(thread, "agent", input={"messages": ["Hi"]})
+        state = client.runs.wait(thread, "agent", command={"resume": "yes"})
     assert [message["content"] for message in state["messages"]] == ["Hi", "yes"]
 
 

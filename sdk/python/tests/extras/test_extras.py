@@ -54,7 +54,7 @@ def test_an_extra_works_with_the_newest_releases_that_it_allows(extra: str) -> N
         program = subprocess.run(
             [python, PROGRAMS, extra],
             cwd=folder,
-            env=env,
+            env={**env, "PYTHONPATH": str(PACKAGE / "tests")},
             capture_output=True,
             text=True,
             timeout=240,

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Starts processes of the LangGraph server on free ports."""
+"""A project for tests of the LangGraph server, with its processes and their clients."""
 
 from __future__ import annotations
 
@@ -9,13 +9,11 @@ import contextlib
 import json
 import os
 import pathlib
-import re
-import subprocess
-import sys
 import uuid
 
 import httpx
 from langgraph_sdk import get_sync_client
+from starter import ServerProcess
 from wait import until
 
 import hawserdb
@@ -58,24 +56,15 @@ class Deployment(contextlib.ExitStack):
             self.env.update(HAWSER_URL=node.url, HAWSER_NAMESPACE=self.hawser.namespace)
         (folder / "langgraph.json").write_text(json.dumps({"graphs": GRAPHS, **config}))
 
-    def spawn(self, *flags):
+    def spawn(self, *flags, **options):
         log = self.folder / f"{uuid.uuid4()}.log"
-        command = [sys.executable, "-m", "hawserdb.langgraph", "serve", "--port", "0", *flags]
-        with log.open("w") as file:
-            process = self.enter_context(
-                subprocess.Popen(command, cwd=self.folder, env=self.env, stdout=file, stderr=file)
-            )
-        self.callback(process.kill)
-        process.log = log
-        return process
+        process = ServerProcess(log, *flags, cwd=self.folder, env=self.env, **options)
+        return self.enter_context(process)
 
     def start(self, *flags):
         """Return a process that listens, with its ``url`` and its clients ``sdk`` and ``http``."""
         process = self.spawn(*flags)
-        until(lambda: "running on" in process.log.read_text() or process.poll() is not None)
-        found = re.search(r"running on (\S+)", process.log.read_text())
-        assert found, process.log.read_text()
-        process.url, process.deployment = found[1], self
+        process.url, process.deployment = process.await_url(), self
         process.sdk = self.client(process)
         process.http = self.enter_context(httpx.Client(base_url=process.url, timeout=TIMEOUT))
         return process

@@ -8,7 +8,6 @@ That holds with every durability, and in the forms that frontends send.
 
 from __future__ import annotations
 
-import re
 import subprocess
 import sys
 
@@ -229,25 +228,9 @@ def test_a_shutdown_stops_a_run_unless_it_would_lose_a_value(hawser, tmp_path):
 @pytest.mark.full
 def test_an_embedded_server_lets_a_long_node_finish(hawser, tmp_path):
     with Deployment(tmp_path, hawser, graphs={"slow": "server_safety:slow"}) as deployment:
-        log, hold = tmp_path / "log", deployment.hold()
-        command = [
-            sys.executable,
-            "-m",
-            "uvicorn",
-            "--factory",
-            "hawserdb.langgraph.server:create_app",
-            "--port",
-            "0",
-        ]
-        output = deployment.enter_context(log.open("w"))
-        process = deployment.enter_context(
-            subprocess.Popen(command, cwd=tmp_path, env=deployment.env, stderr=output)
-        )
-        deployment.callback(process.kill)
-        until(lambda: "running on" in log.read_text())
-        with get_sync_client(
-            url=re.findall(r"running on (\S+)", log.read_text())[0], api_key=None
-        ) as sdk:
+        hold, factory = deployment.hold(), "hawserdb.langgraph.server:create_app"
+        process = deployment.spawn(command=[sys.executable, "-m", "uvicorn", "--factory", factory])
+        with get_sync_client(url=process.await_url(), api_key=None) as sdk:
             thread = sdk.threads.create()["thread_id"]
             sdk.runs.create(thread, "slow", input={"name": hold.text})
         hold.await_workers()
