@@ -29,7 +29,7 @@ COMMANDS = {
 }
 
 
-class Trial:
+class Scenario:
     """Three nodes of 0.4.0, and one process with writers for each language."""
 
     def __init__(self, system: System, previous: str):
@@ -118,42 +118,44 @@ class Trial:
         return total
 
 
-def upgrade(trial):
+def upgrade(scenario):
     print("all nodes run 0.4.0")
-    trial.add_client("early", trial.leader())
-    trial.await_shared("early", "refused")
-    trial.await_turns()
+    scenario.add_client("early", scenario.leader())
+    scenario.await_shared("early", "refused")
+    scenario.await_turns()
 
     print("a new follower passes shared appends to a leader of 0.4.0")
-    follower = min(trial.old - {trial.leader()})
-    trial.replace(follower, kills=False)
-    trial.add_client("mixed", follower)
-    trial.await_shared("mixed", "answered")
-    trial.await_turns()
+    follower = min(scenario.old - {scenario.leader()})
+    scenario.replace(follower, kills=False)
+    scenario.add_client("mixed", follower)
+    scenario.await_shared("mixed", "answered")
+    scenario.await_turns()
 
     print("the leader of 0.4.0 is killed")
-    leader = trial.leader()
-    assert leader in trial.old, "the new node has become the leader too early; run the trial again"
-    trial.replace(leader, kills=True)
-    trial.replace(trial.old.pop(), kills=False)
+    leader = scenario.leader()
+    assert leader in scenario.old, (
+        "the new node has become the leader too early; run the suite again"
+    )
+    scenario.replace(leader, kills=True)
+    scenario.replace(scenario.old.pop(), kills=False)
 
     print("the new leader is killed while it serves shared requests")
-    leader = trial.leader()
-    trial.add_client("late", leader)
-    trial.await_turns()
-    trial.await_shared("late", "answered")
-    trial.replace(leader, kills=True)
+    leader = scenario.leader()
+    scenario.add_client("late", leader)
+    scenario.await_turns()
+    scenario.await_shared("late", "answered")
+    scenario.replace(leader, kills=True)
 
     print("all clients share their requests")
     for name in ("early", "mixed", "late"):
-        trial.await_shared(name, "answered")
-    print(f"{len(trial.agents)} streams with {trial.check_streams()} values are complete")
+        scenario.await_shared(name, "answered")
+    print(f"{len(scenario.agents)} streams with {scenario.check_streams()} values are complete")
 
 
 def main():
     with System("Hawser") as system:
         try:
-            upgrade(Trial(system, sys.argv[1]))
+            upgrade(Scenario(system, sys.argv[1]))
         except BaseException:
             print((system.directory / "log").read_text(errors="replace")[-6000:])
             raise

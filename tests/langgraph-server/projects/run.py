@@ -50,7 +50,7 @@ def kill_group(process: subprocess.Popen[bytes]) -> None:
         os.killpg(process.pid, signal.SIGKILL)
 
 
-class Trial(contextlib.ExitStack):
+class Scenario(contextlib.ExitStack):
     """One case, with a mock, a namespace, and one server process at a time."""
 
     process: ServerProcess
@@ -209,12 +209,12 @@ def serve(installation: Installation, node_url: str) -> bool:
     setup = f"{installation.tool}, LangGraph {installation.release_of('langgraph')}"
     for case in project.cases:
         title = f"{Path(project.name, case.folder)}, graph {case.graph}, {setup}"
-        with Trial(installation, case, node_url) as trial:
+        with Scenario(installation, case, node_url) as scenario:
             try:
-                print(f"ok    {title}: {trial.play()}", flush=True)
+                print(f"ok    {title}: {scenario.play()}", flush=True)
             except (AssertionError, OSError, subprocess.SubprocessError):
                 print(
-                    f"FAIL  {title}\n{traceback.format_exc()}\n{trial.log.read_text()[-5000:]}",
+                    f"FAIL  {title}\n{traceback.format_exc()}\n{scenario.log.read_text()[-5000:]}",
                     flush=True,
                 )
                 has_passed = False
