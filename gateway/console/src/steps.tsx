@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The steps of a durable run, from its state. The Python package writes that state (durable/steps.py).
+// The steps of a durable run, from its state. The Python package writes that state (_engine/records.py).
 
 import type { Version } from "./api";
 import { Name } from "./components";

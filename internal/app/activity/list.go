@@ -4,7 +4,7 @@
 // Package activity lists the conversations and runs of a namespace by their last activity.
 //
 // No index has that order for all kinds, so a [Lister] scans the names, labels and tags of the namespace's
-// agents, and caches the result if the namespace is large. Package thread/layout defines the agents of a
+// agents, and caches the result if the namespace is large. Package layout defines the agents of a
 // conversation.
 package activity
 

@@ -32,7 +32,7 @@ func TestExitCode_EveryCode(t *testing.T) {
 	for _, code := range hawser.Codes() {
 		wanted, known := want[code]
 		if !known {
-			t.Errorf("code %q has no expected exit code: add it here and to exit.go", code)
+			t.Errorf("code %q has no expected exit code: add it here and to errors.go", code)
 		}
 		if got := ExitCode(fmt.Errorf("outer: %w", &hawser.Error{Code: code})); got != wanted {
 			t.Errorf("%s: exit code %d, want %d", code, got, wanted)
