@@ -246,15 +246,9 @@ def test_only_the_name_without_a_registry_is_never_pulled():
             "imagePullPolicy"
         ]
 
-    assert (
-        policy(),
-        policy(repository="registry.example/hawser"),
-        policy(pullPolicy="Always"),
-    ) == (
-        "Never",
-        "IfNotPresent",
-        "Always",
-    )
+    assert policy() == "Never"
+    assert policy(repository="registry.example/hawser") == "IfNotPresent"
+    assert policy(pullPolicy="Always") == "Always"
 
 
 def test_nodes_are_promoted_unless_the_values_set_the_voters():
@@ -264,10 +258,8 @@ def test_nodes_are_promoted_unless_the_values_set_the_voters():
 
 def test_old_kubernetes_gets_no_sleep_action():
     assert "lifecycle" in pod(render({})["StatefulSet/hawser"])["containers"][0]
-    assert (
-        "lifecycle"
-        not in pod(render({}, "--kube-version", "1.29")["StatefulSet/hawser"])["containers"][0]
-    )
+    old = pod(render({}, "--kube-version", "1.29")["StatefulSet/hawser"])
+    assert "lifecycle" not in old["containers"][0]
 
 
 def test_network_policy_admits_the_jobs():

@@ -301,10 +301,8 @@ def test_lost_majority(site, watched):
     inspect, recover, start = manual("Recover from a lost majority")
 
     def check_applied():
-        assert (
-            site.release.ask(f"cluster status --endpoints {POD_NAMES[0]}:7420")["applied_index"]
-            >= committed
-        )
+        status = site.release.ask(f"cluster status --endpoints {POD_NAMES[0]}:7420")
+        assert status["applied_index"] >= committed
 
     def check_diagnosis():
         assert "majority-lost" in shell.refused("kubectl exec hawser-0 -- hawser doctor")
@@ -333,13 +331,9 @@ def test_uninstall(site, watched):
     shell.run("helm get values hawser -o yaml >values.yaml")
     with watched("and install again", is_planned=False):
         shell.type(uninstall)
-        assert (
-            shell.run(
-                "kubectl get all,configmap,networkpolicy,pdb -l "
-                "app.kubernetes.io/instance=hawser -o name"
-            )
-            == ""
-        )
+        kinds = "all,configmap,networkpolicy,pdb"
+        remaining = shell.run(f"kubectl get {kinds} -l app.kubernetes.io/instance=hawser -o name")
+        assert remaining == ""
         shell.type("helm install hawser deploy/hawser -f values.yaml --wait\n")
     site.size = 0
     shell.type(uninstall, delete_data)

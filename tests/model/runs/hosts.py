@@ -91,10 +91,8 @@ def call(at: Probe, op: str, stream: bool = False) -> str:
 
 def call_after_subprocess(at: Probe, op: str, stream: bool = False) -> str:
     with _guard(at, op):
-        assert (
-            subprocesses.run(["echo", op], capture_output=True, check=True).stdout
-            == f"{op}\n".encode()
-        )
+        echo = subprocesses.run(["echo", op], capture_output=True, check=True)
+        assert echo.stdout == f"{op}\n".encode()
     return call(at, op, stream)
 
 
