@@ -4,26 +4,24 @@
 """Runs the LangGraph server, durable runs and session stores, and archives them in activity.hawser.
 
 pip install "./sdk/python[langgraph-server,openai,claude,adk,pydantic-ai]"
-HAWSER_BINARY=bin/hawser python gateway/console/test/recorded/activity.py
+export HAWSER_BINARY=bin/hawser PYTHONPATH=sdk/python/tests
+python gateway/console/test/recorded/activity.py
 """
 
 import asyncio
-import contextlib
 import json
 import os
 import subprocess
 import sys
 import tempfile
-import time
-from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
 
-import httpx
 from google.adk.events import Event
 from google.genai import types
 from langgraph_sdk import get_sync_client
 from pydantic_ai import Agent, Conversation
+from starter import ServerProcess
 
 from hawserdb import Hawser, testing
 from hawserdb.adk import HawserSessionService
@@ -33,25 +31,18 @@ from hawserdb.pydantic_ai import HawserConversationStore
 
 HERE = Path(__file__).resolve().parent
 HTTP_OFFSET = 60  # from a node's port for commands to its HTTP port
-SERVER = "http://127.0.0.1:2024"
 
 
-@contextlib.contextmanager
-def process(instance: str, *args: str) -> Iterator[subprocess.Popen[bytes]]:
-    """Run Python beside the recorded programs."""
-    env = {**os.environ, "HAWSER_INSTANCE": instance, "PYTHONDONTWRITEBYTECODE": "1"}
-    with subprocess.Popen([sys.executable, *args], cwd=HERE, env=env) as child:
-        try:
-            yield child
-        finally:
-            child.terminate()
+def environment(instance: str) -> dict[str, str]:
+    """Return the variables of a recorded process."""
+    return {**os.environ, "HAWSER_INSTANCE": instance, "PYTHONDONTWRITEBYTECODE": "1"}
 
 
 def durable_runs() -> None:
     """Run an order whose first process is killed, a run that fails, and two runs that wait."""
+    command = [sys.executable, "-c", "import shop; shop.main()"]
     for instance in ("worker-1", "worker-2"):
-        with process(instance, "-c", "import shop; shop.main()") as worker:
-            worker.wait()
+        subprocess.run(command, cwd=HERE, env=environment(instance), check=False)
 
 
 def server_threads(config: Path) -> None:
@@ -61,12 +52,9 @@ def server_threads(config: Path) -> None:
         "auth": {"path": f"{HERE}/support.py:auth"},
     }
     config.write_text(json.dumps(project))
-    with process("server-1", "-m", "hawserdb.langgraph", "serve", "--config", str(config)) as server:
-        while server.poll() is None:
-            with contextlib.suppress(httpx.TransportError):
-                httpx.get(f"{SERVER}/ok")
-                break
-            time.sleep(0.5)
+    log, env = config.with_name("server.log"), environment("server-1")
+    with ServerProcess(log, "--config", str(config), cwd=HERE, env=env) as server:
+        url = server.await_url()
         for number, (user, *texts) in enumerate(
             [
                 ("anna", "Where is my order?", "Can it come on Friday?"),
@@ -76,12 +64,14 @@ def server_threads(config: Path) -> None:
             ],
             start=1,
         ):
-            client = get_sync_client(url=SERVER, headers={"Authorization": user})
+            client = get_sync_client(url=url, headers={"Authorization": user})
             thread = f"00000000-0000-4000-8000-00000000000{number}"
             client.threads.create(thread_id=thread)
             for text in texts:
                 message = {"messages": [{"role": "user", "content": text}]}
                 client.runs.wait(thread, "support", input=message, raise_error=False)
+        server.terminate()
+        server.wait()
 
 
 async def sessions(hawser: Hawser) -> None:
