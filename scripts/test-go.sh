@@ -54,11 +54,12 @@ medium)
 	;;
 long)
 	# One package runs at a time, because some of these tests check how soon things happen.
+	# Results are not cached, because go test does not notice changes of a program that a test builds.
 	tests=$(marked Long | in_folders)
 
 	for folder in $(cut -d' ' -f1 <<<"$tests" | uniq); do
 		names=$(awk -v folder="$folder" '$1 == folder { print $2 }' <<<"$tests" | paste -sd'|')
-		(set -x && "${GO:-go}" test -vet=off -exec 'env GOGC=100' -parallel "${PARALLEL:-4}" -timeout "${TEST_TIMEOUT:-30m}" -run "^($names)\$" "$folder")
+		(set -x && "${GO:-go}" test -count=1 -vet=off -exec 'env GOGC=100' -parallel "${PARALLEL:-4}" -timeout "${TEST_TIMEOUT:-30m}" -run "^($names)\$" "$folder")
 	done
 	;;
 *)

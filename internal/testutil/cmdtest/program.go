@@ -83,7 +83,7 @@ func ExecuteIn(t *testing.T, dir, bin, stdin string, env []string, args ...strin
 	defer cancel()
 	cmd := exec.CommandContext(ctx, bin, args...)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), env...)
+	cmd.Env = append(os.Environ(), env...) //nolint:forbidigo // the program inherits the test's environment
 	cmd.Stdin = strings.NewReader(stdin)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
