@@ -250,18 +250,48 @@ def test_a_step_may_be_cancelled_after_it_has_acted_on_its_answer(program):
     assert (program.answer("yes"), calls) == (None, ["pay"])
 
 
-def test_a_timeout_passes_no_refusal_that_its_branch_still_holds(program):
+HOLDING = (
+    "asked, gate = asyncio.Event(), asyncio.Event()",
+    "async def review():",
+    f"    try: {ASK}",
+    "    finally: asked.set()",
+    "    await gate.wait()",
+)
+POLL = "asyncio.wait([task], timeout=0.01)"
+
+
+@pytest.mark.parametrize("call", ["review()", "run.step('a', review)"])
+@pytest.mark.parametrize(
+    "wait",
+    [
+        POLL,
+        f"asyncio.create_task({POLL})",
+        "asyncio.wait_for(asyncio.sleep(120), 0.01)",
+        "asyncio.to_thread(threading.Event().wait, 0.01)",
+    ],
+)
+def test_a_timeout_passes_no_refusal_that_its_branch_still_holds(program, call, wait):
     lines = (
-        "asked = asyncio.Event()",
-        "async def review():",
-        f"    try: {ASK}",
-        "    finally: asked.set()",
-        "    await asyncio.Event().wait()",
-        "task = asyncio.create_task(review())",
-        "await asked.wait(), await asyncio.wait([task], timeout=0.01)",
+        f"task = asyncio.create_task({call})",
+        "await (task if first else asked.wait())",
+        f"try: await {wait}",
+        "except asyncio.TimeoutError: pass",
     )
-    deploy(program, *lines, f"task.result() if task.done() else {PAY}")
+    deploy(program, *HOLDING, *lines, "gate.set(), await task", PAY)
     assert (LEFT in program.answer("no"), calls) == (True, [])
+
+
+@pytest.mark.parametrize("call", ["review()", "run.step('a', review)"])
+def test_a_workflow_may_poll_a_branch_that_works_after_its_answer(program, call):
+    lines = f"task = asyncio.create_task({call})", f"await asked.wait(), await {POLL}, gate.set()"
+    deploy(
+        program,
+        *HOLDING,
+        *lines,
+        "await asyncio.wait([task], timeout=120), await task",
+        f"return {PAY}",
+    )
+    assert program.answer("yes") == "pay"
 
 
 FAILING = "def review(): 1 / world['first']; return run.sync.ask('Allow?')"

@@ -26,7 +26,7 @@ from .journal import (
     name_of_question,
     short_digest,
 )
-from .labels import ANY, MAIN, UNNUMBERED, Branch, label_of
+from .labels import ANY, MAIN, UNNUMBERED, Branch, Undelivered, label_of
 from .operation import Operation
 from .program import TaskView
 from .records import (
@@ -144,25 +144,21 @@ class Expected:
         if name in self._steps and not _has_lost_answer(self._scope.journal.step(name) or {}):
             del self._steps[name]
 
-    def undelivered(self, waiter: Branch) -> dict[str, int]:
-        """Return the lead of each answer, or step with one, that may still be passed to a branch.
+    def undelivered(self, waiter: Branch) -> list[Undelivered]:
+        """Return the answers, and the steps with answers, that may still be passed to a branch.
 
         A branch that has yet to reach a record of its own has not waited here for a later one.
         """
-        pending = {
-            name: missed.location.get("lead", 0)
-            for name, missed in self._decisions.items()
-            if self._is_undelivered(name, missed, waiter)
-        }
+        pending = [*self._in_other_branches(waiter)]
         if not pending:
-            return {}
+            return []
         own = (
             self._ranks[name]
             for name, missed in (self._answers | self._steps).items()
             if label_of(missed.location) != UNNUMBERED and missed.keeper(waiter) == waiter.name
         )
         limit = min(own, default=(len(self._records), 0))
-        return {name: lead for name, lead in pending.items() if self._ranks[name] < limit}
+        return [each for each in pending if self._ranks[each.name] < limit]
 
     @functools.cached_property
     def _ranks(self) -> dict[str, tuple[int, int]]:
@@ -175,16 +171,18 @@ class Expected:
             ranks[name] = position, number
         return ranks
 
-    def _is_undelivered(self, name: str, missed: Missed, waiter: Branch) -> bool:
+    def _in_other_branches(self, waiter: Branch) -> Iterator[Undelivered]:
         shared = self._scope.shared
-        if label_of(missed.location) != UNNUMBERED and missed.keeper(waiter) in waiter.lineage:
-            return False  # no other running branch holds the answer
-        if name in self._answers or name in self._steps:
-            return True
-        if missed.contains_answer and undelivered_inside(shared, name):
-            return True
-        asker = shared.unused.get(self._scope.outer, {}).get(missed.name)
-        return asker is not None and asker.name in waiter.running and waiter.name in asker.lineage
+        unused = shared.unused.get(self._scope.outer, {})
+        for name, missed in self._decisions.items():
+            lead = missed.location.get("lead", 0)
+            is_elsewhere = missed.keeper(waiter) not in waiter.lineage
+            if not (is_elsewhere or label_of(missed.location) == UNNUMBERED):
+                continue
+            if name in self._answers or name in self._steps or unreached_inside(shared, name):
+                yield Undelivered(name, lead, is_reached=False)
+            elif is_elsewhere and (missed.name in unused or undelivered_inside(shared, name)):
+                yield Undelivered(name, lead, is_reached=True)
 
     def note_answer(self, name: str, branch: Branch) -> None:
         """Record that a branch gets an answer, or the outcome of a step that contains one."""

@@ -65,6 +65,14 @@ class Branch(NamedTuple):
         return self.label not in (UNNUMBERED, label_of(location))
 
 
+class Undelivered(NamedTuple):
+    """An answer, or a step that contains one, that another branch may still pass on."""
+
+    name: str  # as in Branch.abandoned
+    lead: int  # as in Location.lead
+    is_reached: bool  # that branch has got the answer in this replay
+
+
 def label_of(location: Location) -> str:
     """Return the label of the task or thread that has recorded an operation or a question."""
     if "branch" in location:

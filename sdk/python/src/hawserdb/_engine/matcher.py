@@ -31,7 +31,7 @@ from .journal import (
     recorded_with,
 )
 from .keys import Loan
-from .labels import ANY, UNNUMBERED, Branch, label_of
+from .labels import ANY, UNNUMBERED, Branch, Undelivered, label_of
 from .operation import AgentStep
 from .order import Order
 from .program import TaskView
@@ -190,12 +190,12 @@ class Matcher(Scope):
         """Return the fields that record the code and the futures that have led to a location."""
         return self.shared.revision.stamp(location, modules) | self.completions.stamp(location)
 
-    def undelivered(self, waiter: Branch) -> dict[str, int]:
+    def undelivered(self, waiter: Branch) -> list[Undelivered]:
         for step in itertools.chain(self.held, self.attempting):
             branch = step.op.branch
             expects_timeout = was_cancelled(step.record) and waiter.name in branch.lineage
             if expects_timeout or branch.name == waiter.name:
-                return {}  # the timeout cancels this step; see on_recorded_cancel
+                return []  # the timeout cancels this step; see on_recorded_cancel
         return self._expected.undelivered(waiter)
 
     def on_recorded_cancel(self, step: StepState) -> None:

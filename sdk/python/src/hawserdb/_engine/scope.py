@@ -18,7 +18,7 @@ from .commands import Ask, Command
 from .completions import Completions
 from .events import Answered, Asked, Flow, Returned
 from .journal import KEEP_OR_AGAIN, MAX_SHOWN, JournalView, name_of_question
-from .labels import Branch
+from .labels import Branch, Undelivered
 from .operation import AgentStep, Operation, Settings
 from .program import Program, TaskView
 from .records import AgentPlace, Records, StepRecord
@@ -204,9 +204,9 @@ class Scope(abc.ABC):
         """Record that the workflow has reached a question."""
         self.reach(name_of_question(asked.question), self.lead(), is_handler=asked.is_handler)
 
-    def undelivered(self, waiter: Branch) -> dict[str, int]:
-        """Return the field "lead" of each answer that a branch would miss by a timeout, by name."""
-        return {}
+    def undelivered(self, waiter: Branch) -> list[Undelivered]:
+        """Return the answers that a branch would miss if its wait timed out now."""
+        return []
 
     def on_return(self, returned: Returned) -> Ask | None:
         """Return a question that a person must answer before the run may succeed, if any."""

@@ -15,6 +15,7 @@ import contextlib
 import contextvars
 import functools
 import inspect
+import os
 import queue
 import sys
 import threading
@@ -123,9 +124,12 @@ def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None
     Return None outside of runs, or if that attempt or execution has ended.
     """
     run = context.get(active_run) if context else None
-    if not (context and run) or run._own_execution.closed.done():
+    if not (context and run):
         return None
     execution, attempt = run._own_execution, context.get(inside)
+    # A forked process may have inherited the execution's locks while they were held.
+    if execution.pid != os.getpid() or execution.closed.done():
+        return None
     if attempt and attempt.execution is execution and attempt not in execution.attempts:
         return None  # a task that has outlived its step
     return attempt if attempt and attempt.execution is execution else execution

@@ -23,6 +23,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from .._concurrency.tasks import END_OF_SLEEP
 from .._concurrency.timers import RECHECK
 from .._driver.execution import Execution, inside, previous
 from .branching import scope_of_caller
@@ -125,7 +126,9 @@ class BaseLoop(_PlatformLoop):
             return self._set_timer(when, callback, *args, context=context)
         call_at = functools.partial(self._set_timer, context=context)
         scope = scope_of_caller()
-        wait = TimedWait(scope) if scope else None
+        if not scope:  # the execution or the attempt has ended
+            return call_at(when, callback, *args)
+        wait = None if callback is END_OF_SLEEP else TimedWait(scope)
         if tenant.is_outside_of_steps():
             return tenant.execution.timers.schedule(
                 call_at, self.time, when, lambda: callback(*args), previous.get() or "", wait

@@ -4,13 +4,15 @@
 """Keeps a timeout from overtaking a recorded answer.
 
 The subject of a wait for an event, a queue or an asyncio timer is unknown, so it may be any answer
-that another branch holds. Such a timeout is postponed until those answers are delivered. If that
+of another branch. Such a timeout is postponed until the replay has reached those answers. If that
 takes too long, it expires, and the branch asks a person before its next new operation.
+
+A timeout also misses a reached answer whose branch has neither ended nor called an operation since.
+That branch may work for any time, so the timeout is not postponed, and a later wait replaces it.
 """
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import functools
 import queue
@@ -18,7 +20,8 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .._concurrency.tasks import Awaits, awaits, branch_of_caller
+from ..._engine.labels import Undelivered
+from .._concurrency.tasks import branch_of_caller
 from .._concurrency.timers import RECHECK
 from .._driver.execution import Attempt, Execution
 from .._journal.sources import application_module
@@ -35,62 +38,62 @@ class TimedWait:
     def __init__(self, owner: Attempt | Execution) -> None:
         self._owner = owner
         self._execution = owner.execution if isinstance(owner, Attempt) else owner
-        self._caller = branch_of_caller()
-        self._label = owner.labels.of_caller(is_side=self._caller != owner.branch)
-        self._answers: dict[str, int] = {}  # the last result of _undelivered
+        self._label = owner.labels.of_caller(is_side=branch_of_caller() != owner.branch)
+        self._answers: list[Undelivered] = []  # at the last call of is_early
+        self._leads: list[int] = []  # of those answers for which the timeout is postponed
         self._until = 0.0
+        owner.labels.wait_again(self._label)
 
     def is_early(self) -> bool:
-        """Report whether the timeout, which is due, must be postponed."""
+        """Report whether the timeout, which is due, must be postponed.
+
+        The time allowed begins at the first call, and again whenever an answer has been reached.
+        """
         execution = self._execution
-        answers = self._undelivered()
-        has_changed = answers != self._answers
-        self._answers = answers
-        if has_changed and not self._has_given_up():
+        given_up = self._owner.labels.branch(self._label).abandoned
+        self._answers = self._undelivered()
+        unreached = (each for each in self._answers if not each.is_reached)
+        leads = [each.lead for each in unreached if each.name not in given_up]
+        if leads != self._leads:
+            self._leads = leads
             grace = execution.replay.shared.settings.grace
-            self._until = execution.now() + (grace + max(answers.values()) if answers else HANDOVER)
-        return execution.now() < self._until and not execution.is_ending()
+            self._until = execution.now() + (grace + max(leads) if leads else HANDOVER)
+        return execution.now() < self._until and not execution.closed.done()
 
     def expire(self) -> bool:
         """Record that the timeout expires, and report whether later replays may repeat that."""
-        if self._is_sleep():
-            return True
-        self._owner.labels.abandon(self._label, self._answers)
+        self._owner.labels.miss(self._label, self._answers)
         # An open question has stopped the other branches, so they could not end in time.
         return not (self._answers or self._execution.ending.is_waiting)
 
-    def _has_given_up(self) -> bool:
-        """Report whether an earlier timeout of this branch has expired without these answers."""
-        abandoned = self._owner.labels.branch(self._label).abandoned
-        return bool(self._answers) and abandoned.issuperset(self._answers)
-
-    def _is_sleep(self) -> bool:
-        return isinstance(self._caller, asyncio.Task) and awaits(self._caller) is Awaits.SLEEP
-
-    def _undelivered(self) -> dict[str, int]:
+    def _undelivered(self) -> list[Undelivered]:
         owner, execution = self._owner, self._execution
         key = owner.key if isinstance(owner, Attempt) else ""
         askers = execution.replay.shared.recorded_questions
-        if not any(asker.startswith(key) for asker in askers) or self._is_sleep():
-            return {}
+        if not any(asker.startswith(key) for asker in askers):
+            return []
         scope = execution.scope_of(owner) if isinstance(owner, Attempt) else execution.replay.root
         with execution.journal.changing:
             return scope.undelivered(owner.labels.branch(self._label))
 
 
-def _extensions(owner: Attempt | Execution | None) -> Iterator[float]:
+def _extensions(wait: TimedWait | None) -> Iterator[float]:
     """Yield further timeouts for a thread whose wait has timed out, until the wait may expire."""
-    if owner:
-        wait = TimedWait(owner)
+    if wait:
         while wait.is_early():
             yield RECHECK
         wait.expire()
 
 
-def _is_called_by_application() -> bool:
-    """Report whether a wrapper was called by code other than Hawser and the standard library."""
-    caller = sys._getframe(1).f_back
-    return bool(caller and application_module(caller.f_globals.get("__name__")))
+def _begin(owner: Attempt | Execution | None) -> TimedWait | None:
+    """Return the wait of a wrapper's caller, unless that is Hawser or the standard library."""
+    caller = sys._getframe(1).f_back if owner else None
+    if not (owner and caller):
+        return None
+    is_submitted = caller.f_code.co_name == "call_in_run"  # as by to_thread(event.wait, 1)
+    if is_submitted or application_module(caller.f_globals.get("__name__")):
+        return TimedWait(owner)
+    return None
 
 
 def wrap_blocking(
@@ -103,10 +106,11 @@ def wrap_blocking(
 
     @functools.wraps(wait)
     def wait_in_run(self: Any, timeout: float | None = None) -> Any:
+        timed = None if timeout is None else _begin(owner())
         result = wait(self, timeout)
-        if timeout is None or has_ended(self, result) or not _is_called_by_application():
+        if not timed or has_ended(self, result):
             return result
-        for seconds in _extensions(owner()):
+        for seconds in _extensions(timed):
             result = wait(self, seconds)
             if has_ended(self, result):
                 break
@@ -120,13 +124,13 @@ def wrap_get(get: Callable[..., Any], owner: Owner) -> Any:
 
     @functools.wraps(get)
     def get_in_run(self: Any, block: bool = True, timeout: float | None = None) -> Any:
+        timed = _begin(owner()) if block and timeout is not None else None
         try:
             return get(self, block, timeout)
         except queue.Empty:
-            if block and _is_called_by_application():
-                for seconds in _extensions(owner()):
-                    with contextlib.suppress(queue.Empty):
-                        return get(self, block, seconds)
+            for seconds in _extensions(timed):
+                with contextlib.suppress(queue.Empty):
+                    return get(self, block, seconds)
             raise
 
     return get_in_run

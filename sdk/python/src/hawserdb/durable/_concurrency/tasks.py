@@ -21,10 +21,17 @@ import weakref
 from collections.abc import Iterator
 from typing import Any
 
-if not (hasattr(asyncio.Task, "_fut_waiter") and hasattr(asyncio.tasks, "_GatheringFuture")):
+END_OF_SLEEP = getattr(asyncio.futures, "_set_result_unless_cancelled", None)
+"""The callback of the timer that ``asyncio.sleep`` sets."""
+
+if not (
+    END_OF_SLEEP
+    and hasattr(asyncio.Task, "_fut_waiter")
+    and hasattr(asyncio.tasks, "_GatheringFuture")
+):
     raise ImportError(
         f"durable runs do not work with Python {platform.python_version()}: "
-        "asyncio lacks Task._fut_waiter or "
+        "asyncio lacks futures._set_result_unless_cancelled, Task._fut_waiter or "
         "tasks._GatheringFuture; upgrade hawserdb, or use Python 3.10 to 3.14"
     )
 

@@ -51,7 +51,7 @@ class Expiry(Protocol):
         """Report whether the timer must be postponed."""
 
     def expire(self) -> bool:
-        """Note that the timer fires, and report whether to record it."""
+        """Note that the timer fires, just after ``is_early``, and report whether to record it."""
 
 
 @dataclass(eq=False)
@@ -62,7 +62,7 @@ class _Timer:
     callback: Callable[[], object]
     call_later: Callable[[float, Callable[[], None]], asyncio.TimerHandle]
     number: int  # the timer's sequence number within the execution
-    expiry: Expiry | None  # None if the timer was set after the end of the execution
+    expiry: Expiry | None  # None for a sleep
     handle: asyncio.TimerHandle | None = None  # the handle that the timer's owner may cancel
     early: asyncio.TimerHandle | None = None  # fires the timer at its recorded time
     is_kept: bool = False  # the timer is to be recorded when it fires, or when the run is suspended
@@ -325,7 +325,8 @@ class Timers:
         if timer.is_pending:
             timer.has_fired = True
             self.fired += self._outlasts(timer)
-            if not timer.is_recorded and timer.expiry and timer.expiry.expire() and timer.is_kept:
+            is_new = not timer.is_recorded and (not timer.expiry or timer.expiry.expire())
+            if is_new and timer.is_kept:
                 self._record(timer, self.now())
             timer.callback()
 

@@ -20,7 +20,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import NamedTuple
 
 from ..._engine.journal import short_digest
-from ..._engine.labels import MAIN, UNNUMBERED, Branch
+from ..._engine.labels import MAIN, UNNUMBERED, Branch, Undelivered
 from ..._engine.operation import AgentCall, AgentStep
 from .._journal.claim import log
 from .._journal.functions import place_of_caller
@@ -76,6 +76,8 @@ class BranchLabels:
         self._starts: dict[str, _Start] = {}
         self._abandoned: dict[str, frozenset[str]] = {}  # Branch.abandoned, by label
         self._abandoning = threading.Lock()
+        self._reached: set[str] = set()  # the answers that a timeout missed after they were reached
+        self._unreached: set[str] = set()  # and those that a timeout missed before that
         self._sizes: collections.Counter[str] = collections.Counter()  # branches begun per group
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
@@ -128,6 +130,20 @@ class BranchLabels:
         if added := frozenset(names):
             with self._abandoning:
                 self._abandoned[label] = added.union(self._abandoned.get(label, ()))
+
+    def miss(self, label: str, answers: Sequence[Undelivered]) -> None:
+        """Record that a timeout of a branch has expired before some answers were delivered."""
+        with self._abandoning:
+            for each in answers:
+                (self._reached if each.is_reached else self._unreached).add(each.name)
+        self.abandon(label, [each.name for each in answers])
+
+    def wait_again(self, label: str) -> None:
+        """Record that a branch begins a timed wait, in which reached answers can still arrive."""
+        if self._reached:
+            with self._abandoning:
+                pending = self._reached - self._unreached
+                self._abandoned[label] = self._abandoned_by(label) - pending
 
     def collect(self, calls: Iterable[str]) -> None:
         """Record that a wait for the pool calls with some labels has ended in time."""
