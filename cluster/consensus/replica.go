@@ -178,7 +178,7 @@ func (r *Replica) raftConfig() *raft.Config {
 	c.LocalID = raft.ServerID(r.cfg.ID)
 	c.HeartbeatTimeout, c.ElectionTimeout = t.Heartbeat, t.Heartbeat
 	c.LeaderLeaseTimeout, c.CommitTimeout = t.Lease, t.Commit
-	c.MaxAppendEntries, c.BatchApplyCh = 16, true
+	c.MaxAppendEntries, c.BatchApplyCh = raftBatchEntries, true
 	c.SnapshotInterval, c.SnapshotThreshold = neverInterval, neverThreshold
 	c.TrailingLogs = 0 // the log store decides what to keep
 	c.ShutdownOnRemove = false

@@ -39,6 +39,7 @@ const maxRPCsInFlight = 1
 //   - Vote, pre-vote and TimeoutNow RPCs are retried if a pooled connection is stale. Raft would
 //     count the error as a rejection and wait a whole election timeout.
 //   - Batch sizes and RPC timeouts adapt to the speed of the link; see linkRate.
+//   - A member that lags receives more entries per request than raft sends; see extendBatch.
 //   - Requests and heartbeats without new information are delayed; see transport_idle.go.
 //   - The leader sends commands while it writes them to its own log; see transport_early.go.
 //   - A request commits no entry that it does not confirm; see limitCommitIndex.
@@ -138,6 +139,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		t.delayHeartbeat(string(id), args.Term)
 	} else {
 		t.delayIfIdle(string(id), args)
+		t.extendBatch(target, args)
 	}
 	if err := t.failStop.Err(); err != nil {
 		return err
