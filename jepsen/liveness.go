@@ -139,6 +139,7 @@ func (h *livenessRun) runAll(ctx context.Context, faults []nemesis.Lasting) (err
 		if progress.Checked++; !l.good() {
 			progress.Violations = append(progress.Violations, l.verdict())
 		}
+		r.Watchdog.Expect("the recovery from "+f.Name, runner.RecoverTime)
 		if err := awaitHealthy(ctx, r); err != nil {
 			return fmt.Errorf("after %s: %w", f.Name, err)
 		}
@@ -162,6 +163,8 @@ func lastingFaults(names []string) (chosen []nemesis.Lasting, err error) {
 // runFault runs the probe clients during one fault, and then heals the fault.
 func (h *livenessRun) runFault(ctx context.Context, r *testcluster.Cluster, f nemesis.Lasting, rng *rand.Rand) livenessResult {
 	l := livenessResult{name: f.Name, within: max(f.Within, progressTimeout)}
+	hold := max(h.hold, l.within+time.Second)
+	r.Watchdog.Expect("the end of "+f.Name, hold+runner.RecoverTime)
 	saving, cancel := context.WithCancel(ctx)
 	defer cancel()
 	p := &prober{recorder: h.recorder, fault: f.Name}
@@ -181,7 +184,7 @@ func (h *livenessRun) runFault(ctx context.Context, r *testcluster.Cluster, f ne
 	}
 	begin := h.recorder.Now()
 	l.what = injury.What
-	async.Sleep(ctx, max(h.hold, l.within+time.Second))
+	async.Sleep(ctx, hold)
 	l.saves, l.first, l.gap = p.gaps(begin, h.recorder.Now())
 	cancel()
 	if injury.Proof != nil {

@@ -79,11 +79,10 @@ func command(ctx context.Context, args []string) (code int, err error) {
 	}
 	o.plan.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	code, err = o.run(ctx)
-	interrupted := ctx.Err() != nil && code != codeViolation
-	if interrupted {
-		code, err = codeInterrupted, errors.New("interrupted; the run is inconclusive")
+	if ctx.Err() != nil && code != codeViolation {
+		code, err = codeInterrupted, fmt.Errorf("interrupted; the run is inconclusive, and its files are in %s", o.plan.Dir)
 	}
-	if o.out == "" && o.soakDuration == 0 && (interrupted || code == codeOK) {
+	if o.out == "" && o.soakDuration == 0 && code == codeOK {
 		err = errors.Join(err, os.RemoveAll(o.plan.Dir))
 	}
 	return code, err

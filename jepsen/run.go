@@ -84,6 +84,7 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	run := &run{Plan: p, cluster: r, recorder: recorder, report: report, runner: &runner.Runner{
 		Seed: p.Seed, Cluster: clusterAdapter{r}, Recorder: recorder, Log: p.Log, Clients: p.Clients, ExternalClients: true, Token: r.Token, ForeignNode: r.ForeignNode(),
 	}}
+	r.Watchdog.Expect("the watchers and clients to start", time.Duration(p.Nodes+1)*runner.RecoverTime)
 	if r.Resource, err = clientproc.StartResource(ctx, p.Dir, recorder); err == nil {
 		err = run.execute(ctx)
 	}
@@ -143,6 +144,12 @@ type run struct {
 	others []check.Verdict
 }
 
+// These timeouts cover phases of several steps, most of which may take runner.RecoverTime.
+const (
+	drainTime   = workload.DrainTime + 4*runner.RecoverTime
+	inspectTime = 6 * runner.RecoverTime
+)
+
 // execute runs the workloads under faults, and then inspects the final state.
 func (r *run) execute(ctx context.Context) error {
 	n, err := r.choose()
@@ -159,9 +166,11 @@ func (r *run) execute(ctx context.Context) error {
 	if err = errors.Join(err, r.cluster.Resource.Close(ctx)); err != nil {
 		return err
 	}
+	r.cluster.Watchdog.Expect("the final state and the digests of the nodes", inspectTime)
 	if err := r.runner.Inspect(ctx); err != nil {
-		return err
+		return r.cluster.Watchdog.Wrap(err)
 	}
+	r.cluster.Watchdog.Expect("the events of the other cluster", runner.RecoverTime)
 	v, err := r.checkForeignCluster(ctx)
 	if err == nil {
 		r.others = append(r.others, v)
@@ -235,8 +244,9 @@ func (r *run) faults(ctx, working context.Context, n *nemesis.Nemesis) error {
 	// The first part of the run has no faults. This gives every checker something to check, even if
 	// the faults later leave no majority.
 	if err == nil && async.Sleep(working, min(r.Duration/5, 6*time.Second)) {
-		err = n.Run(working)
+		err = n.Run(ctx, working)
 	}
+	r.cluster.Watchdog.Expect("the clients to stop, and the workloads to finish", drainTime)
 	return errors.Join(err, r.stopClientProcesses(ctx))
 }
 

@@ -103,9 +103,7 @@ job_sim-mutants() { # the simulator finds the known defects
 }
 
 job_jepsen-short() { # jepsen with the committed seed
-	local limit=
-	if command -v timeout >/dev/null; then limit='timeout --signal=INT --kill-after=20 240'; fi # an interrupt lets jepsen clean up
-	$limit "$GO" run ./jepsen -duration 30s -seed "$TEST_SEED"
+	"$GO" run ./jepsen -duration 30s -seed "$TEST_SEED"
 }
 
 job_jepsen-liveness() { # clients keep saving during lasting faults that leave a majority connected

@@ -42,7 +42,9 @@ func lostWrites() Fault {
 			what += ", and its mark is lost too"
 		}
 		r.Disks[i].Change(func(f *faultfs.Faults) { f.SyncLies = l.files })
-		l.first = lastIndex(ctx, l.rig, l.node)
+		probing, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+		l.first = lastIndex(probing, l.rig, l.node)
 		proof := evidence(func() bool { return l.lost != 0 }, "nothing was lost")
 		return ActiveFault{
 			What: what, Heal: restart(r, i), Finish: l.finish, Proof: proof,

@@ -51,7 +51,7 @@ func addRemove() Fault {
 		}
 		what, leads := names([]int{r.Spare()})+" joins, votes and is removed", -1
 		if theLeader {
-			if leads = r.Leader(ctx); leads >= 0 && leads < r.Size() && r.Risk(leads) {
+			if leads = probeLeader(ctx, r); leads >= 0 && leads < r.Size() && r.Risk(leads) {
 				what = fmt.Sprintf("%s joins and votes, %s is removed", names([]int{r.Spare()}), r.ID(leads))
 			} else {
 				leads = -1

@@ -85,22 +85,23 @@ const (
 	finishTime = 4 * time.Minute
 )
 
-// Run injects faults until ctx is done, and heals all of them. It stops early with an error if the
-// harness fails or a node does not come back.
-func (n *Nemesis) Run(ctx context.Context) error {
+// Run injects faults until working is done, and heals all of them. It stops early with an error if the
+// harness fails or a node does not come back. If ctx is done, it does not wait for the cluster to recover.
+func (n *Nemesis) Run(ctx, working context.Context) error {
 	for {
-		if !async.Sleep(ctx, between(n.Rng, minPause, maxPause)) {
+		n.Cluster.Watchdog.Expect("the next fault", maxPause)
+		if !async.Sleep(working, between(n.Rng, minPause, maxPause)) {
 			return nil
 		}
 		count := 1 + n.Rng.IntN(2)
-		if err := n.runRound(ctx, count); err != nil {
+		if err := n.runRound(ctx, working, count); err != nil {
 			return err
 		}
 	}
 }
 
 // runRound injects count faults at once, and heals them in the same order.
-func (n *Nemesis) runRound(ctx context.Context, count int) error {
+func (n *Nemesis) runRound(ctx, working context.Context, count int) error {
 	var there []*injection
 	var errs []error
 	for _, i := range n.draw(count) {
@@ -109,20 +110,22 @@ func (n *Nemesis) runRound(ctx context.Context, count int) error {
 		// Give each fault its own generator. The number of values that a fault draws depends on the
 		// cluster's state, and must not affect later faults.
 		rng := rand.New(rand.NewPCG(n.Rng.Uint64(), n.Rng.Uint64())) //nolint:gosec // the sequence must be reproducible
-		active, err := f.Inject(ctx, n.Cluster, rng)
+		n.Cluster.Watchdog.Expect("the injection of "+f.Name, healTime)
+		active, err := f.Inject(working, n.Cluster, rng)
 		if err != nil {
-			if ctx.Err() == nil {
+			if working.Err() == nil {
 				errs = append(errs, fmt.Errorf("inject %s: %w", f.Name, err))
 			}
 			continue
 		}
 		n.Log.Info("fault", "fault", f.Name, "what", active.What)
-		there = append(there, &injection{ActiveFault: active, event: n.note(Event{Fault: f.Name, What: active.What, Begin: begin})})
+		there = append(there, &injection{ActiveFault: active, name: f.Name, event: n.note(Event{Fault: f.Name, What: active.What, Begin: begin})})
 	}
-	async.Sleep(ctx, between(n.Rng, minFault, maxFault))
+	async.Sleep(working, between(n.Rng, minFault, maxFault))
 	healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTime)
 	defer cancel()
 	for _, i := range there {
+		n.Cluster.Watchdog.Expect("the healing of "+i.name, healTime)
 		if i.err = i.Heal(healing); i.Finish == nil || i.err != nil {
 			n.recordEnd(i)
 		}
@@ -132,7 +135,8 @@ func (n *Nemesis) runRound(ctx context.Context, count int) error {
 	errs = append(errs, n.Cluster.Revive())
 	for _, i := range there {
 		if i.Finish != nil && i.err == nil {
-			i.err = i.finish(ctx)
+			n.Cluster.Watchdog.Expect("the recovery from "+i.name, finishTime)
+			i.err = n.Cluster.Watchdog.Wrap(i.finish(ctx))
 			n.recordEnd(i)
 		}
 		errs = append(errs, i.err)
@@ -173,14 +177,19 @@ func before(a, b bool) int {
 type injection struct {
 	ActiveFault
 
+	name  string
 	event int
 	err   error
 }
 
 func (i *injection) finish(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTime)
+	finishing, cancel := context.WithTimeout(ctx, finishTime)
 	defer cancel()
-	return i.Finish(ctx)
+	err := i.Finish(finishing)
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("%w: %s", context.Cause(ctx), err.Error()) // the cluster is not at fault, so drop the error's type
+	}
+	return err
 }
 
 // recordEnd records the end of a fault, and whether it had an effect.

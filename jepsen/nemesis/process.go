@@ -29,7 +29,7 @@ var (
 	}}
 	leader = chooser{"leader", func(ctx context.Context, r *testcluster.Cluster, _ *rand.Rand) []int {
 		for end := time.Now().Add(leaderTimeout); ; {
-			if i := r.Leader(ctx); i >= 0 {
+			if i := probeLeader(ctx, r); i >= 0 {
 				return []int{i}
 			}
 			if !electable(r) || time.Now().After(end) || !async.Sleep(ctx, 20*time.Millisecond) {
@@ -56,6 +56,16 @@ var (
 // leaderTimeout is the time that a leader fault waits for a leader, because another fault may have
 // removed the last one.
 const leaderTimeout = 5 * time.Second
+
+// probeTimeout limits a request during an injection, when another fault may keep a node from responding.
+const probeTimeout = 2 * time.Second
+
+// probeLeader returns the index of the leader, or -1 if no leader responds within probeTimeout.
+func probeLeader(ctx context.Context, r *testcluster.Cluster) int {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	return r.Leader(ctx)
+}
 
 // electable reports whether enough nodes run to have a leader.
 func electable(r *testcluster.Cluster) bool {

@@ -73,7 +73,11 @@ func (c *staleCopy) finish(ctx context.Context) error {
 	}
 	first := lastIndex(ctx, r, c.node)
 	async.Sleep(ctx, progressDelay)
-	grown := lastIndex(ctx, r, c.node) > first
+	last := lastIndex(ctx, r, c.node)
+	if (first == 0 || last == 0) && r.Running(c.node) {
+		return &testcluster.BehaviorError{What: names([]int{c.node}) + " is ready, but does not report the end of its log"}
+	}
+	grown := last > first
 	defer r.Damaged(c.node)()
 	if err := r.PutBack(c.node, c.files); err != nil {
 		return err

@@ -97,8 +97,11 @@ func awaitCatchUp(ctx context.Context, r *testcluster.Cluster, i int) error {
 		if first == 0 {
 			first = last
 		}
-		leader := r.Leader(ctx)
-		if last != 0 && (last >= first+followed || leader >= 0 && last >= lastIndex(ctx, r, leader)) {
+		target := uint64(0) // stays 0 unless a leader responds
+		if leader := r.Leader(ctx); leader >= 0 {
+			target = lastIndex(ctx, r, leader)
+		}
+		if last != 0 && (last >= first+followed || target != 0 && last >= target) {
 			return nil
 		}
 		if !async.Sleep(ctx, retryDelay) {

@@ -268,7 +268,7 @@ func (t *Runner) highest(ctx context.Context, metric string) (newest uint64, err
 
 // Metric asks the node at an HTTP address for one of its metrics.
 func Metric(ctx context.Context, c *http.Client, address, name string) (float64, error) {
-	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx, ResponseTime)
 	defer cancel()
 	return localcluster.Metric(ctx, c, address, name)
 }

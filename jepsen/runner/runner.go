@@ -23,6 +23,10 @@ import (
 // RecoverTime is the max time for a cluster to serve again after all faults are healed.
 const RecoverTime = 30 * time.Second
 
+// ResponseTime is the max time for a healthy node to respond to the harness. On a busy machine a response
+// can take seconds, and a shorter timeout would then fail every attempt of a poll.
+const ResponseTime = 10 * time.Second
+
 // Cluster is the cluster under test.
 type Cluster interface {
 	// Nodes returns the intended members of the cluster.

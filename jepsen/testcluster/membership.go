@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/jepsen/runner"
 )
 
 const (
@@ -125,11 +126,12 @@ func (r *Cluster) clear(i int) error {
 // voters, and all other members are removed. It replaces nodes that refuse to run. No fault may be
 // active.
 func (r *Cluster) RestoreMembership(ctx context.Context) error {
-	conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
+	conn, err := r.Dial(client.Config{RequestTimeout: runner.ResponseTime})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
+	var reason error
 	for {
 		if err := r.fillSlots(); err != nil {
 			return err
@@ -138,8 +140,12 @@ func (r *Cluster) RestoreMembership(ctx context.Context) error {
 		if open == nil {
 			break
 		}
+		if reason == nil || ctx.Err() == nil { // an attempt that ctx has ended reveals nothing about the cluster
+			reason = open
+			r.Watchdog.note(reason)
+		}
 		if !async.Sleep(ctx, retryDelay) {
-			return &BehaviorError{What: "the cluster does not regain all its members", Err: open}
+			return &BehaviorError{What: "the cluster does not regain all its members", Err: reason}
 		}
 	}
 	return r.stopSpare(ctx)
@@ -170,7 +176,7 @@ func (r *Cluster) reconcile(ctx context.Context, cluster *client.Cluster) error 
 	// Ask the leader, because a node that has missed its own removal still lists the old members.
 	leader := r.Leader(ctx)
 	if leader < 0 {
-		return errors.New("no node is the leader")
+		return errors.New("no node responds as the leader")
 	}
 	status, err := r.Status(ctx, leader)
 	if err != nil {
@@ -225,7 +231,7 @@ func (r *Cluster) identify(ctx context.Context) ([]string, error) {
 
 // Status fetches the status directly from node i.
 func (r *Cluster) Status(ctx context.Context, i int) (client.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, runner.ResponseTime)
 	defer cancel()
 	node := r.Nodes()[i]
 	conn, err := r.Dial(client.Config{Endpoints: []string{node.Client}})

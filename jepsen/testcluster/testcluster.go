@@ -14,7 +14,9 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -50,6 +52,8 @@ type Config struct {
 type Cluster struct {
 	*localcluster.Cluster
 
+	// Watchdog bounds the phases of a run. The caller begins each phase between Start and Close.
+	Watchdog *Watchdog
 	// Network connects the nodes and this process, whose host index is Hosts(). It is nil if the
 	// nodes use loopback. Joined describes how the nodes are connected and, if they fell back to
 	// loopback, why.
@@ -78,6 +82,7 @@ type Cluster struct {
 	program string
 	slots   *slotTable
 	foreign *localcluster.Cluster
+	metrics http.Client
 }
 
 // Timeouts for starting and stopping a cluster.
@@ -88,7 +93,8 @@ const (
 
 // Start starts a cluster and waits until it is ready. The caller closes it.
 func Start(ctx context.Context, cfg Config) (*Cluster, error) {
-	r := &Cluster{}
+	r := &Cluster{Watchdog: newWatchdog(cfg.Log, cfg.Dir)}
+	r.Watchdog.Expect("the cluster to start", startTimeout)
 	if err := r.start(ctx, cfg); err != nil {
 		return nil, errors.Join(err, r.Close(ctx))
 	}
@@ -196,19 +202,28 @@ func (r *Cluster) Spare() int { return r.Size() }
 // Hosts returns the number of network hosts available to nodes.
 func (r *Cluster) Hosts() int { return len(r.Nodes()) }
 
-// Leader returns the index of a node that claims to be the leader, or -1.
+// Leader returns the index of a node that claims to be the leader, or -1. It asks all nodes at once, so
+// that a silent follower does not delay the result.
 func (r *Cluster) Leader(ctx context.Context) int {
-	for i := range r.Nodes() {
-		if value, err := r.Metric(ctx, i, "hawser_leader"); err == nil && value == 1 {
-			return i
-		}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	isLeader := make([]bool, len(r.Nodes()))
+	var requests sync.WaitGroup
+	for i := range isLeader {
+		requests.Go(func() {
+			if value, err := r.Metric(ctx, i, "hawser_leader"); err == nil && value == 1 {
+				isLeader[i] = true
+				cancel()
+			}
+		})
 	}
-	return -1
+	requests.Wait()
+	return slices.Index(isLeader, true)
 }
 
 // Metric asks a node for one of its metrics.
 func (r *Cluster) Metric(ctx context.Context, i int, name string) (float64, error) {
-	return runner.Metric(ctx, http.DefaultClient, r.Nodes()[i].HTTP, name)
+	return runner.Metric(ctx, &r.metrics, r.Nodes()[i].HTTP, name)
 }
 
 // Running reports whether the current process of node i is running.
@@ -329,6 +344,8 @@ func (r *Cluster) Kill(i int) (err error) {
 // Close stops all nodes and removes the network, even if ctx is done. It returns an error for any
 // unexplained node exit, before or during Close.
 func (r *Cluster) Close(ctx context.Context) error {
+	r.Watchdog.Expect("the nodes to stop, and their disks and network to be removed", 2*stopTimeout)
+	defer r.Watchdog.stop()
 	var errs []error
 	for _, d := range r.Disks {
 		d.Set(faultfs.Faults{})

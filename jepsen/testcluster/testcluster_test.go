@@ -26,6 +26,7 @@ func startScript(t *testing.T, script string) *Cluster {
 	}
 	within := func(int) []string { return []string{"sh", "-c", script} }
 	r := &Cluster{Cluster: localcluster.NewCluster(localcluster.Config{Path: "hawser", Nodes: nodes, Wrapper: within}), slots: newSlotTable(1, 1)}
+	r.Watchdog = newWatchdog(slog.New(slog.DiscardHandler), t.TempDir())
 	if err := r.Start(0); err != nil {
 		t.Fatal(err)
 	}
