@@ -127,16 +127,20 @@ class Scheduler:
             loop.add_reader(descriptor, wait.end)
 
         def finish() -> None:
-            if threading.get_ident() != thread:
-                loop.call_soon_threadsafe(finish)
-                return
             if descriptor >= 0:
                 loop.remove_reader(descriptor)  # before the job can close the socket
             if timer:
                 timer.cancel()
             self.tasks.submit(job)
 
-        wait.on_end(finish)
+        # A function that scheduled itself would be a reference cycle, and keep the job's data.
+        def finish_on_loop() -> None:
+            if threading.get_ident() == thread:
+                finish()
+            else:
+                loop.call_soon_threadsafe(finish)
+
+        wait.on_end(finish_on_loop)
 
 
 # A forked process keeps the entry of its parent, because closing that event loop would change the
@@ -176,6 +180,9 @@ class Task(Generic[T]):
             self._scheduler.after(self._context.run(self._advance), self._resume)
         except StopIteration as end:
             self.outcome.set_result(end.value)
+        except asyncio.CancelledError as error:
+            # The traceback refers to this task, and that cycle would keep the caller's context.
+            self.outcome.set_exception(error.with_traceback(None))
         except BaseException as error:
             self.outcome.set_exception(error)
 

@@ -333,7 +333,10 @@ class Transport:
                     self._search_leader(index, exchange.role, closes)
                 return error
             if error.retry == "never" or (interrupt and interrupt.fired.is_set()):
-                raise error
+                try:
+                    raise error
+                finally:
+                    del error  # a reference cycle would keep the data of all callers
             sent += exchange.sent and error.retry == "same-id"
             attempts += not is_shortcut
             spent = min(now() - sent_at, limit) if is_shortcut else 0
