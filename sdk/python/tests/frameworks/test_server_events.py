@@ -15,7 +15,6 @@ import types
 import pytest
 
 from hawserdb.errors import NotFound
-from hawserdb.langgraph.server._storage import periods as _periods
 from hawserdb.langgraph.server._storage.events import (
     MAX_INLINE,
     EventDecoder,
@@ -23,6 +22,7 @@ from hawserdb.langgraph.server._storage.events import (
     Part,
     _common_ends,
 )
+from hawserdb.langgraph.server._storage.periods import Periods
 
 RUN = {"thread_id": "thread", "run_id": "run", "protocol": "run", "request": {}}
 LARGE = "x" * MAX_INLINE
@@ -45,6 +45,7 @@ class Store:
         self.may_save, self.saved, self.chunks = asyncio.Event(), [], []
         self.has_large, self.opened = False, []
         self._error, self.tails = error, {}
+        self.periods, self._stream_pause = Periods(), 0
 
     async def open_large(self, *_, may_create=True):
         self.opened.append(may_create)
@@ -59,8 +60,8 @@ class Store:
         self.saved.append(data)
         return types.SimpleNamespace(number=len(self.saved))
 
-    async def _stream_and_notify(self, chunk, on_stored):
-        self.chunks.append(chunk)
+    async def _stream_batch(self, data, on_stored, *, is_urgent):
+        self.chunks.append(json.loads(data))
 
 
 @pytest.mark.parametrize(
@@ -133,29 +134,3 @@ def test_a_reader_decodes_the_events_that_were_written():
         return [Part(event.mode, json.loads(event.text)) for event in events]
 
     assert asyncio.run(write_and_read()) == parts
-
-
-@pytest.mark.parametrize(
-    ("writers", "lag", "period"), [(32, 0, 0.1), (32, 0.02, 0.2), (32, 5, 0.4), (1, 5, 0.1)]
-)
-def test_writers_share_a_period_that_grows_only_under_load(monkeypatch, writers, lag, period):
-    clock, ends = types.SimpleNamespace(now=1.0), []
-
-    async def sleep(seconds):
-        ends.append(end := clock.now + seconds)
-        clock.now += 0.001  # the next writer begins to wait later
-        await asyncio.sleep(0)
-        clock.now = end + lag
-
-    loop = types.SimpleNamespace(time=lambda: clock.now)
-    monkeypatch.setattr(
-        _periods, "asyncio", types.SimpleNamespace(sleep=sleep, get_running_loop=lambda: loop)
-    )
-
-    async def wait_twice():
-        periods = _periods.Periods()
-        for _ in range(2):
-            await asyncio.gather(*(periods.wait() for _ in range(writers)))
-
-    asyncio.run(wait_twice())
-    assert ends == pytest.approx([1.1] * writers + [1.1 + lag + period] * writers)

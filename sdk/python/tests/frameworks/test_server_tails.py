@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import json
 import time
+import types
 import uuid
 
 import pytest
@@ -17,12 +18,16 @@ from streamed import fill_streams
 from hawserdb import AsyncHawser, AsyncTurn, HawserError, Turn
 from hawserdb._tasks.waits import block
 from hawserdb.langgraph.server._common.tasks import background
-from hawserdb.langgraph.server._storage import tails
+from hawserdb.langgraph.server._storage import chunk_reader, tails
 from hawserdb.langgraph.server._storage.chunk_reader import ChunkReader
 from hawserdb.langgraph.server._storage.events import EventWriter, Part
 from hawserdb.langgraph.server._storage.records import ServerRecords
 
 LIMIT = 120  # seconds
+
+
+class LocalChunk(dict):
+    """A chunk that the reader has decoded from a tail."""
 
 
 class Chat(contextlib.AsyncExitStack):
@@ -70,7 +75,7 @@ class Chat(contextlib.AsyncExitStack):
 
     def _describe(self, chunk):
         [[*_, (_, text, _)]] = chunk["events"]
-        is_local = any(chunk is own for own in self._writer._tail._chunks.values())
+        is_local = isinstance(chunk, LocalChunk)
         return f"{json.loads(text)} from the {'tail' if is_local else 'cluster'}"
 
     def end_silence(self):
@@ -81,6 +86,8 @@ class Chat(contextlib.AsyncExitStack):
 @pytest.fixture
 def play(hawser, monkeypatch):
     monkeypatch.setattr(tails, "MAX_SILENCE", 2 * LIMIT)
+    decoder = types.SimpleNamespace(loads=lambda text: LocalChunk(json.loads(text)))
+    monkeypatch.setattr(chunk_reader, "orjson", decoder)
 
     async def run(scenario):
         async with AsyncHawser(hawser.url, timeout=LIMIT) as db, Chat(db) as chat:

@@ -41,7 +41,8 @@ from .._store.agent import Agent, Owned
 from .._store.effect import Policy, Scalar, bind
 from .._store.message import Message
 from .._store.receipt import GRACE_PERIOD
-from .._store.stream_writer import StreamWriter
+from .._store.stream_sender import sender_of
+from .._store.stream_writer import Encoded, StreamWriter
 from .._store.streams import StreamEvent, StreamReader
 from .._store.transaction import Transaction
 from .._store.watch import Event, Watch
@@ -599,13 +600,25 @@ class AsyncTurn(Generic[S]):
         """
         await _throttle(self.sync._stream.add(value))
 
-    async def _stream_and_notify(self, value: Any, on_stored: Callable[[], object] | None) -> None:
-        """Stream a value, and call ``on_stored`` once the cluster has confirmed it.
+    async def _stream_batch(
+        self, data: bytes, on_stored: Callable[[], object], *, is_urgent: bool
+    ) -> None:
+        """Stream JSON, and call ``on_stored`` once the cluster has confirmed it.
 
         The calls follow the order of the stream. They run on a thread of the package, and must not
         block. A reset can still follow.
+
+        An urgent batch is sent without a pause, so the caller must observe ``_stream_pause``.
         """
-        await _throttle(self.sync._stream.add(value, on_stored))
+        writer = self.sync._stream.add(Encoded(data), on_stored)
+        if is_urgent:
+            writer.hurry()
+        await _throttle(writer)
+
+    @property
+    def _stream_pause(self) -> float:
+        """The seconds that the cluster has last requested between two appends."""
+        return sender_of(self.sync.agent._db).pause
 
     async def save(self) -> None:
         """Save the state in the middle of the step.

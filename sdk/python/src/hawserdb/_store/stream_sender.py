@@ -103,6 +103,11 @@ class StreamSender:
         self._round: AppendCall | None = None  # the call that began the newest round
         self._pause = 0.0  # seconds from the start of one round to the next
 
+    @property
+    def pause(self) -> float:
+        """The seconds that the cluster has last requested between two rounds."""
+        return self._pause
+
     def add(self, writer: Writer) -> None:
         """Schedule the next append of a writer that has none waiting or in flight."""
         with self._lock:

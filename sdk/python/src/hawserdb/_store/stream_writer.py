@@ -41,9 +41,18 @@ OnStored = Callable[[], object] | None
 log = logging.getLogger("hawserdb")
 
 
+class Encoded(NamedTuple):
+    """A streamed value that is already JSON."""
+
+    data: bytes
+
+
 def encode_chunk(value: Any) -> bytes:
     """Return the JSON of a streamed value, or raise Invalid or TooLarge."""
-    data, content_type = _state.encode(value, "the streamed value")
+    if isinstance(value, Encoded):
+        data, content_type = value.data, _state.JSON
+    else:
+        data, content_type = _state.encode(value, "the streamed value")
     if content_type != _state.JSON:
         raise Invalid("cannot stream bytes: decode them, or encode them as a base64 string")
     if len(data) > MAX_VALUE:
@@ -230,15 +239,20 @@ class StreamWriter:
             with blocking():
                 block(self.await_capacity())
 
+    def hurry(self) -> None:
+        """Send the queued items without a pause."""
+        with self._lock:
+            self._urgent = self._queued
+        sender_of(self.db).hurry(self)
+
     async def flush(self) -> None:
         """Wait until all queued items are stored or have failed.
 
         :meth:`Output.check` raises the failures.
         """
-        with self._lock:
-            self._urgent = target = self._queued
+        target = self._queued
         if self._done < target:
-            sender_of(self.db).hurry(self)
+            self.hurry()
             await self._changed.wait_for(lambda: self._done >= target)
 
     def part(self) -> Part | None:

@@ -177,7 +177,9 @@ class Loop:
     def __init__(self, loop: Any, frame: FrameType | None) -> None:
         self._loop, self._frame = loop, frame
         names = frame.f_locals if frame else {}
-        self._queue: Any = getattr(names.get("stream"), "_queue", ())
+        self.output: object = names.get("stream")
+        """The queue of the events that the graph has not yet yielded."""
+        self._queue: Any = getattr(self.output, "_queue", ())
         self.manager: BaseRunManager = loop.manager
         self.input: object = getattr(loop, "input", None)
         self.name: str | None = getattr(names.get("self"), "name", None)

@@ -8,6 +8,7 @@ They have no public API for a server.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import dataclasses
 import functools
@@ -53,6 +54,7 @@ _LANGGRAPH_PARTS = {
     f"{_NODE}.triggers": "",
     "langgraph._internal._constants.PULL": "=" + PULL,
     "langgraph._internal._constants.PUSH": "=" + PUSH,
+    "langgraph._internal._queue.AsyncQueue.wait": "",
     "langgraph.graph.state._CHANNEL_BRANCH_TO": "=" + BRANCH + "{}",
     "langgraph.pregel._algo._xxhash_str": "namespace",
     "langgraph.pregel._algo.task_path_str": "",
@@ -77,6 +79,7 @@ with LANGGRAPH.checked(_LANGGRAPH_PARTS):
 
 with LANGCHAIN_CORE.checked({}):
     from langchain_core.language_models._compat_bridge import message_to_events as message_to_events
+    from langchain_core.messages import AIMessageChunk
     from langchain_core.runnables.config import var_child_runnable_config
 
 _SDK_PARTS = (
@@ -302,6 +305,37 @@ def guard_tasks(guard: Callable[[Any], contextlib.AbstractContextManager[None]])
             return await arun(task, *args, **options)
 
     runner.run_with_retry, runner.arun_with_retry = run_guarded, arun_guarded
+
+
+def gather_tokens(queue: Any, is_wanted: asyncio.Event) -> None:
+    """Leave a model's tokens in a graph's output queue while ``is_wanted`` is clear.
+
+    Waking the graph's stream costs more than encoding a token, so several tokens share a wakeup.
+    Any other event sets ``is_wanted``. LangGraph also empties the queue whenever a task ends.
+    """
+    if not isinstance(queue, asyncio.Queue):
+        return
+    hooked: Any = queue
+    put, wait, items = hooked._put, hooked.wait, hooked._queue
+
+    def put_and_wake(item: Any) -> None:
+        put(item)
+        if not _is_token(item):
+            is_wanted.set()
+
+    async def wait_until_wanted() -> None:
+        await wait()
+        if all(map(_is_token, items)):
+            await is_wanted.wait()
+
+    hooked._put, hooked.wait = put_and_wake, wait_until_wanted
+
+
+def _is_token(item: object) -> bool:
+    match item:
+        case (_, "messages", (AIMessageChunk(), _)):
+            return True
+    return False
 
 
 class _NoSave:

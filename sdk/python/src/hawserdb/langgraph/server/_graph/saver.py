@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextvars
 import datetime
 import functools
@@ -34,7 +35,7 @@ from ...place import place_of
 from ...store import HawserStore
 from .._access.local import check_run
 from .._common.wire import Json, listed
-from ..compat import drain_only_root, next_interrupt_id
+from ..compat import drain_only_root, gather_tokens, next_interrupt_id
 from . import changes
 from .changes import GraphChanged
 from .delivery import Delivery
@@ -74,6 +75,8 @@ class ServedRun(NamedTuple):
     """Notices a removed node that a task selects."""
     stops_again: bool
     """Whether the root graph goes back to a breakpoint, and must not pass it."""
+    wants_tokens: asyncio.Event
+    """Is clear while the root graph may leave tokens in its output queue."""
 
 
 class SavedAnswers(NamedTuple):
@@ -169,6 +172,7 @@ class ServerSaver(StepsSaver):
             drain_only_root(
                 loop.ref(), lambda: run.is_stopping() and not run.untracked.would_lose(steps)
             )
+            gather_tokens(loop.output, run.wants_tokens)
             if run.stops_again and saved and scope:
                 # This labels the fork, so that a takeover stops at the breakpoint too.
                 scope.progress.stops_after = saved.metadata["step"] + 1

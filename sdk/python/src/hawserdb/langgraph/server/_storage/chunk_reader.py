@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
+import orjson
+
 from ....errors import HawserError
 from .events import SPAN, EventChunk
 from .records import ServerRecords
@@ -54,7 +56,7 @@ class ChunkReader:
             return False
         return True
 
-    async def _follow_cluster(self) -> tuple[Tail[EventChunk], int] | None:
+    async def _follow_cluster(self) -> tuple[Tail, int] | None:
         """Deliver chunks until one is in a tail, and return the tail and the chunk's number."""
         async with self._work.follow_stream(after=self._position) as events:
             async for event in events:
@@ -67,8 +69,9 @@ class ChunkReader:
                     return tail, number
         return None
 
-    async def _follow_tail(self, tail: Tail[EventChunk], number: int) -> None:
-        while chunk := await tail.get(number + 1):
+    async def _follow_tail(self, tail: Tail, number: int) -> None:
+        while data := await tail.get(number + 1):
+            chunk: EventChunk = orjson.loads(data)
             number += 1
             self._local_seq = _last_seq(chunk)
             await self._deliver(chunk)

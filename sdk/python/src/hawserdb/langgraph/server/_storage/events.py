@@ -26,7 +26,6 @@ from .._common.log import log
 from .._common.tasks import background, is_set_within
 from .._common.wire import Json, encode
 from .._schema.run import RunProtocol, StoredRun, stream_modes
-from .periods import periods
 from .records import LargeEvents, ServerRecords, retried
 from .tails import Tail
 
@@ -39,8 +38,7 @@ GAP = "gap"
 SPAN = 1 << 24  # an event's seq is its attempt times SPAN, plus its number
 END_NUMBER = SPAN - (1 << 16)  # the thread protocol uses the later numbers for interrupts
 MAX_INLINE, MAX_CHUNK = 8 << 10, 56 << 10  # bytes
-# The seconds that the first batch waits for a token. The cluster paces all appends except the
-# first.
+# The seconds that the first batch waits for a token, so that both need only one append.
 FIRST_DELAY = 0.25
 MAX_TOKEN = 24  # characters of a difference that is not worth minimizing
 
@@ -149,7 +147,7 @@ class EventWriter:
         self._previous: dict[str, str] = {}  # the JSON of the last event, by mode
         self._ends = 0, 0  # the last common prefix and suffix, which most tokens repeat
         self._large = records.large_events[run["run_id"], attempt] = LargeEvents()
-        self._tail = records.tails[run["run_id"]] = Tail[EventChunk]()
+        self._tail = records.tails[run["run_id"]] = Tail()
         self._large_agents: dict[str, AsyncAgent] = {}  # by mode
         self._has_values = run["protocol"] != "run" or VALUES in stream_modes(run["request"])
         self._opening: asyncio.Task[None] | None = None  # opens the large agent of VALUES
@@ -159,6 +157,12 @@ class EventWriter:
         self._number = self._size = 0
         self._has_failed = False
         self._has_events, self._has_token = asyncio.Event(), asyncio.Event()
+        self.wants_tokens = asyncio.Event()
+        """Is clear while an empty batch waits for the end of its period.
+
+        Tokens that are added right after that end are sent just as soon as earlier ones.
+        """
+        self.wants_tokens.set()
 
     @contextlib.asynccontextmanager
     async def sending(self) -> AsyncIterator[None]:
@@ -193,9 +197,10 @@ class EventWriter:
         self._previous[part.mode] = text
         self._size += size
         self._has_events.set()
+        self.wants_tokens.set()
         if part.is_token and not self._has_token.is_set():
             self._has_token.set()
-            await self._send()
+            await self._send(is_urgent=True)
 
     async def _add_large(self, item: ChunkItem, mode: str, data: bytes) -> None:
         """Replace an item's content by the version that stores its JSON.
@@ -250,12 +255,21 @@ class EventWriter:
 
     async def _send_batches(self) -> None:
         if await is_set_within(self._has_token, FIRST_DELAY):
-            await periods.wait()
+            await self._await_period()
         while await self._has_events.wait():
-            await self._send()
-            await periods.wait()
+            # A period includes the cluster's pause, so its batches need not wait again.
+            await self._send(is_urgent=self._records.periods.has_just_ended)
+            await self._await_period()
 
-    async def _send(self) -> None:
+    async def _await_period(self) -> None:
+        if self._has_token.is_set() and not self._batch:
+            self.wants_tokens.clear()
+        try:
+            await self._records.periods.wait(self._turn._stream_pause)
+        finally:
+            self.wants_tokens.set()
+
+    async def _send(self, *, is_urgent: bool = False) -> None:
         await self._await_first_large()
         batch = self._batch
         self._batch = []
@@ -270,8 +284,10 @@ class EventWriter:
             "millis": int(1000 * self._records.now()),
             "events": batch,
         }
+        data = encode(chunk)
+        on_stored = self._tail.add(data.decode())  # orjson's bytes occupy several KiB more
         try:
-            await self._turn._stream_and_notify(chunk, on_stored=self._tail.add(chunk))
+            await self._turn._stream_batch(data, on_stored, is_urgent=is_urgent)
         except HawserError as error:
             self._fail(error)
 

@@ -42,6 +42,7 @@ from .index import (
     required_by,
     summary_check,
 )
+from .periods import Periods
 from .reindex import reindex
 from .run_tags import run_tags
 from .search import Searchable, SearchableT, is_visible, matches
@@ -136,8 +137,10 @@ class ServerRecords:
 
         An entry lives as long as its writer.
         """
-        self.tails = weakref.WeakValueDictionary[str, Tail[Any]]()
+        self.tails = weakref.WeakValueDictionary[str, Tail]()
         """The newest chunks of the runs that this process executes, by run id."""
+        self.periods = Periods()
+        """Times the batches of those runs."""
 
     def timestamp(self) -> str:
         """Return the cluster's time as a timestamp."""

@@ -15,9 +15,8 @@ import contextlib
 import functools
 import weakref
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
-T = TypeVar("T")
+import orjson
 
 MAX_CHUNKS = 16  # of a tail
 MAX_SILENCE = 1.0  # seconds; longer than the period of batches, and shorter than a feed's LATE
@@ -49,17 +48,20 @@ class _LoopCalls:
 _loop_calls = weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _LoopCalls]()
 
 
-class Tail(Generic[T]):
-    """The newest chunks that one attempt has sent. They are numbered from 1."""
+class Tail:
+    """The newest chunks that one attempt has sent. They are numbered from 1.
+
+    They stay JSON, because decoded chunks would add hundreds of objects to each garbage collection.
+    """
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._calls = _loop_calls.setdefault(self._loop, _LoopCalls())
-        self._chunks: dict[int, T] = {}  # by number
+        self._chunks: dict[int, str] = {}  # by number
         self._sent = self._stored = 0
         self._changed = asyncio.Event()
 
-    def add(self, chunk: T) -> Callable[[], None]:
+    def add(self, chunk: str) -> Callable[[], None]:
         """Add a chunk, and return the function with which any thread reports it as stored."""
         self._sent += 1
         self._chunks[self._sent] = chunk
@@ -76,11 +78,13 @@ class Tail(Generic[T]):
         self._changed.set()
         self._changed.clear()
 
-    def number_of(self, chunk: T) -> int:
+    def number_of(self, chunk: object) -> int:
         """Return the number of a chunk from the stream, or 0 if the tail does not contain it."""
-        return next((number for number, own in self._chunks.items() if own == chunk), 0)
+        return next(
+            (number for number, own in self._chunks.items() if orjson.loads(own) == chunk), 0
+        )
 
-    async def get(self, number: int) -> T | None:
+    async def get(self, number: int) -> str | None:
         """Return a chunk once it is stored. Return None after a silence, or if it is too old."""
         while (stored := self._stored) < number:
             timer = self._loop.call_later(MAX_SILENCE, self._wake_readers)

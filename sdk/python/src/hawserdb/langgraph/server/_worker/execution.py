@@ -230,6 +230,7 @@ class GraphExecution:
             untracked=Untracked(self.run["run_id"], self.entry["attempt"], request),
             targets=Targets(halt),
             stops_again=stops_again,
+            wants_tokens=self.events.wants_tokens,
         )
         served_run.set(served)
         result = Result({"status": "success"}, is_idle=True)
