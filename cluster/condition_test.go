@@ -11,22 +11,18 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
-	"github.com/hawserdb/hawser/jepsen/faultfs"
 )
 
 // lines is a log that may be read while it is written.
@@ -154,42 +150,6 @@ func TestConditions_CertificateEnds(t *testing.T) {
 			}
 			return nil
 		})
-	})
-}
-
-// A disk on which each sync takes 300 ms is reported, and saves only become slower. The test needs
-// root and FUSE.
-func TestConditions_SlowDisk(t *testing.T) {
-	testutil.Long(t)
-	disk, err := faultfs.Mount(t.TempDir())
-	if err != nil {
-		t.Skipf("SKIPPED: nothing can be mounted here: %v", err)
-	}
-	c := hawsertest.StartCluster(t, 1)
-	t.Cleanup(func() { _ = disk.Close() })
-	c.Stop(0)
-	c.Configure(0, func(cfg *cluster.Config) { cfg.DataDir = filepath.Join(disk.Path(), "n1") })
-	c.Restart(0)
-	t.Cleanup(func() { c.Stop(0) })
-	conn, err := client.Dial(client.Config{Endpoints: []string{c.Endpoint(0)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.Close() }()
-	disk.Set(faultfs.Faults{SyncDelay: 300 * time.Millisecond})
-	defer disk.Set(faultfs.Faults{})
-	c.Eventually("the node tells that its disk is slow", func() error {
-		if _, err := conn.Agent("a").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
-			return err
-		}
-		told, err := conditionsAt(t.Context(), c.Node(0), false)
-		for _, held := range told {
-			if held.GetName() == "disk-slow" {
-				t.Log(held)
-				return nil
-			}
-		}
-		return errors.Join(fmt.Errorf("it tells %v", told), err)
 	})
 }
 

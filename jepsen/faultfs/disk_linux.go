@@ -61,6 +61,9 @@ type Counts struct {
 }
 
 // Mount creates a disk in dir and mounts it at dir/disk. It requires root and /dev/fuse.
+//
+// A node on the disk needs a process of its own, because it maps files into memory. In this process,
+// a page fault would wait for the disk's goroutines while the garbage collector has stopped them.
 func Mount(dir string) (*Disk, error) {
 	d := &Disk{backing: filepath.Join(dir, "behind"), mount: filepath.Join(dir, "disk"), hanging: make(chan struct{})}
 	lost := filepath.Join(dir, "removed")
