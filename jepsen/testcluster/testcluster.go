@@ -98,6 +98,7 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err := r.start(ctx, cfg); err != nil {
 		return nil, errors.Join(err, r.Close(ctx))
 	}
+	r.Watchdog.stop() // the caller names its own phases, if any
 	return r, nil
 }
 

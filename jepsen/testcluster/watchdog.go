@@ -19,7 +19,7 @@ const (
 )
 
 // Watchdog bounds the waits that no context can end, such as those for a killed process, an unmount or
-// a client's goroutine. From its start until it is closed, a cluster is always in one named phase. If a
+// a client's goroutine. A named phase lasts until the next one begins, or the cluster is closed. If a
 // phase overruns, the Watchdog ends the program with the phase's name and the stacks of all goroutines.
 // It is safe for concurrent use.
 type Watchdog struct {
