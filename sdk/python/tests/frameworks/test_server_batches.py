@@ -122,9 +122,9 @@ class Attempt(InMemorySaver):
     async def _stream_batch(self, data, on_stored, *, is_urgent):
         self.sent.append((millis(), len(json.loads(data)["events"]), is_urgent))
 
-    async def play(self, script):
+    async def play(self, script, model=Model):
         async def answer(_):
-            await Model(script=script).ainvoke("question")
+            await model(script=script).ainvoke("question")
 
         graph = StateGraph(MessagesState).add_node(answer).set_entry_point("answer").compile(self)
         arguments = {"input": {"messages": []}, "config": {"configurable": {"thread_id": "t"}}}
@@ -160,3 +160,20 @@ def test_a_failure_loses_no_token():
 
 def test_a_token_after_a_silence_waits_only_for_the_pause_of_the_cluster():
     assert play({0: "a", 550: "b", 900: "c"}).sent[1] == (550, 1, False)
+
+
+def test_a_node_cannot_change_a_token_that_waits():
+    def block(text):
+        return [{"type": "text", "text": text}]
+
+    class Editor(Model):
+        async def ainvoke(self, question):
+            async for chunk in self.astream(question):
+                await asyncio.sleep(0.005)
+                if isinstance(chunk.content, list) and chunk.content:
+                    chunk.content[0]["text"] = "edited"
+                else:
+                    chunk.content = "edited"
+
+    attempt = Clock().run(Attempt().play({0: "a", 20: "b", 40: block("c")}, Editor))
+    assert [content for content, _ in attempt.read] == ["a", "b", block("c")]

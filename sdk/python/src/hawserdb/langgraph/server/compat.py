@@ -319,8 +319,11 @@ def gather_tokens(queue: Any, is_wanted: asyncio.Event) -> None:
     put, wait, items = hooked._put, hooked.wait, hooked._queue
 
     def put_and_wake(item: Any) -> None:
-        put(item)
-        if not _is_token(item):
+        if _is_token(item):
+            namespace, mode, (chunk, metadata) = item
+            put((namespace, mode, (_snapshot(chunk), metadata)))
+        else:
+            put(item)
             is_wanted.set()
 
     async def wait_until_wanted() -> None:
@@ -336,6 +339,23 @@ def _is_token(item: object) -> bool:
         case (_, "messages", (AIMessageChunk(), _)):
             return True
     return False
+
+
+def _snapshot(chunk: AIMessageChunk) -> AIMessageChunk:
+    """Copy a token, because its node receives the same object and may change it."""
+    copied = chunk.model_copy()
+    with contextlib.suppress(RecursionError):  # encoding a cycle fails the run later
+        vars(copied).update(_copy_containers(vars(chunk)))
+    return copied
+
+
+def _copy_containers(value: Any) -> Any:
+    """Copy nested lists and dicts. ``deepcopy`` is slower, and fails for some objects."""
+    if type(value) is dict:  # a sync node can add a key during the iteration
+        return {key: _copy_containers(item) for key, item in value.copy().items()}
+    if type(value) is list:
+        return [_copy_containers(item) for item in value]
+    return value
 
 
 class _NoSave:
