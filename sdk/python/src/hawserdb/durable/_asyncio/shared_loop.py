@@ -159,8 +159,14 @@ class BaseLoop(_PlatformLoop):
         """Call a function on a thread."""
         tenant = current_tenant.get()
         executor = executor or (tenant.executor if tenant else None)
-        future = super().run_in_executor(executor, func, *args)
-        if tenant and tenant.is_outside_of_steps():
+        if not (tenant and executor):
+            return super().run_in_executor(executor, func, *args)
+        call = executor.submit(func, *args)
+        future = asyncio.wrap_future(call, loop=self)
+        scope = scope_of_caller()
+        if scope and (label := scope.labels.by_caller.get(call)):
+            scope.labels.by_caller[future] = label  # as_completed identifies the future by it
+        if tenant.is_outside_of_steps():
             tenant.tasks.threads.add(future)
             future.add_done_callback(tenant.tasks.threads.discard)
         return future
