@@ -277,20 +277,18 @@ def test_a_timeout_passes_no_refusal_that_its_branch_still_holds(program, call, 
         f"try: await {wait}",
         "except asyncio.TimeoutError: pass",
     )
-    deploy(program, *HOLDING, *lines, "gate.set(), await task", PAY)
+    deploy(program, *HOLDING, *lines, "gate.set(), await asyncio.wait_for(task, 120)", PAY)
     assert (LEFT in program.answer("no"), calls) == (True, [])
 
 
 @pytest.mark.parametrize("call", ["review()", "run.step('a', review)"])
 def test_a_workflow_may_poll_a_branch_that_works_after_its_answer(program, call):
-    lines = f"task = asyncio.create_task({call})", f"await asked.wait(), await {POLL}, gate.set()"
-    deploy(
-        program,
-        *HOLDING,
-        *lines,
-        "await asyncio.wait([task], timeout=120), await task",
-        f"return {PAY}",
+    lines = (
+        f"task = asyncio.create_task({call})",
+        "await asked.wait()",
+        "for limit in (0.01, 120): await asyncio.wait([task], timeout=limit), gate.set()",
     )
+    deploy(program, *HOLDING, *lines, "await task", f"return {PAY}")
     assert program.answer("yes") == "pay"
 
 

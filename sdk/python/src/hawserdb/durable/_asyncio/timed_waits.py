@@ -8,7 +8,7 @@ of another branch. Such a timeout is postponed until the replay has reached thos
 takes too long, it expires, and the branch asks a person before its next new operation.
 
 A timeout also misses a reached answer whose branch has neither ended nor called an operation since.
-That branch may work for any time, so the timeout is not postponed, and a later wait replaces it.
+That branch may work for any time, so the timeout is not postponed, and a loop may poll for it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from ..._engine.labels import Undelivered
 from .._concurrency.tasks import branch_of_caller
 from .._concurrency.timers import RECHECK
 from .._driver.execution import Attempt, Execution
-from .._journal.sources import application_module
+from .._journal.sources import application_module, call_stack
 
 HANDOVER = 1.0  # seconds in which the result of a branch may travel to the code that waits for it
 
@@ -42,7 +42,8 @@ class TimedWait:
         self._answers: list[Undelivered] = []  # at the last call of is_early
         self._leads: list[int] = []  # of those answers for which the timeout is postponed
         self._until = 0.0
-        owner.labels.wait_again(self._label)
+        self._stack = call_stack() if self._execution.replay.shared.recorded_questions else ""
+        owner.labels.miss(self._label, self._stack, ())  # a loop that polls has missed nothing yet
 
     def is_early(self) -> bool:
         """Report whether the timeout, which is due, must be postponed.
@@ -62,7 +63,7 @@ class TimedWait:
 
     def expire(self) -> bool:
         """Record that the timeout expires, and report whether later replays may repeat that."""
-        self._owner.labels.miss(self._label, self._answers)
+        self._owner.labels.miss(self._label, self._stack, self._answers)
         # An open question has stopped the other branches, so they could not end in time.
         return not (self._answers or self._execution.ending.is_waiting)
 

@@ -76,8 +76,8 @@ class BranchLabels:
         self._starts: dict[str, _Start] = {}
         self._abandoned: dict[str, frozenset[str]] = {}  # Branch.abandoned, by label
         self._abandoning = threading.Lock()
-        self._reached: set[str] = set()  # the answers that a timeout missed after they were reached
-        self._unreached: set[str] = set()  # and those that a timeout missed before that
+        # For each label, the reached answers that its timeouts have missed, by the wait's stack.
+        self._missed: dict[str, dict[str, Sequence[str]]] = {}
         self._sizes: collections.Counter[str] = collections.Counter()  # branches begun per group
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
@@ -117,6 +117,7 @@ class BranchLabels:
         if abandoned := self._abandoned_by(label):  # the parent gets this branch's result
             self.abandon(self.branch(label).lineage[1], abandoned)
         self._abandoned.pop(label, None)
+        self._missed.pop(label, None)
         self._running.discard(label)
         self.ended.add(label)
 
@@ -131,19 +132,15 @@ class BranchLabels:
             with self._abandoning:
                 self._abandoned[label] = added.union(self._abandoned.get(label, ()))
 
-    def miss(self, label: str, answers: Sequence[Undelivered]) -> None:
-        """Record that a timeout of a branch has expired before some answers were delivered."""
-        with self._abandoning:
-            for each in answers:
-                (self._reached if each.is_reached else self._unreached).add(each.name)
-        self.abandon(label, [each.name for each in answers])
+    def miss(self, label: str, stack: str, answers: Sequence[Undelivered]) -> None:
+        """Record the answers that a branch's last wait with a call stack has missed.
 
-    def wait_again(self, label: str) -> None:
-        """Record that a branch begins a timed wait, in which reached answers can still arrive."""
-        if self._reached:
-            with self._abandoning:
-                pending = self._reached - self._unreached
-                self._abandoned[label] = self._abandoned_by(label) - pending
+        Unreached answers stay missed when the branch repeats that wait.
+        """
+        self.abandon(label, [each.name for each in answers if not each.is_reached])
+        reached = [each.name for each in answers if each.is_reached]
+        if reached or label in self._missed:
+            self._missed[label] = self._missed.get(label, {}) | {stack: reached}
 
     def collect(self, calls: Iterable[str]) -> None:
         """Record that a wait for the pool calls with some labels has ended in time."""
@@ -154,7 +151,9 @@ class BranchLabels:
                     self._abandoned[label] = abandoned - collected
 
     def _abandoned_by(self, label: str) -> frozenset[str]:
-        return self._abandoned.get(label, frozenset())
+        calls = self._abandoned.get(label, frozenset())
+        missed = self._missed.get(label)
+        return calls.union(*missed.values()) if missed else calls
 
     def branch(self, label: str) -> Branch:
         """Describe the task or thread with a label for the replay engine."""

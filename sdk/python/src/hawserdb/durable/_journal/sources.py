@@ -12,6 +12,7 @@ import importlib.machinery
 import importlib.util
 import pathlib
 import sys
+import traceback
 import types
 from typing import NamedTuple
 
@@ -46,6 +47,15 @@ def call_site(parent: CallSite) -> CallSite:
                 own_line = own_line or f"{file}:{frame.f_lineno}"
         frame = frame.f_back
     return CallSite(modules, own_line or parent.where or library_line)
+
+
+def call_stack() -> str:
+    """Return the files and lines of the application's code that have led to the caller."""
+    return " ".join(
+        f"{frame.f_code.co_filename}:{line}"
+        for frame, line in traceback.walk_stack(sys._getframe(1))
+        if application_module(frame.f_globals.get("__name__"))
+    )
 
 
 @functools.lru_cache(maxsize=1000)
