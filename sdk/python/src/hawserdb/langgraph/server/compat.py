@@ -54,6 +54,7 @@ _LANGGRAPH_PARTS = {
     f"{_NODE}.triggers": "",
     "langgraph._internal._constants.PULL": "=" + PULL,
     "langgraph._internal._constants.PUSH": "=" + PUSH,
+    "langgraph._internal._queue.AsyncQueue._put": "",
     "langgraph._internal._queue.AsyncQueue.wait": "",
     "langgraph.graph.state._CHANNEL_BRANCH_TO": "=" + BRANCH + "{}",
     "langgraph.pregel._algo._xxhash_str": "namespace",
