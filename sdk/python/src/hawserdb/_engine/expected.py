@@ -179,9 +179,13 @@ class Expected:
             is_elsewhere = missed.keeper(waiter) not in waiter.lineage
             if not (is_elsewhere or label_of(missed.location) == UNNUMBERED):
                 continue
-            if name in self._answers or name in self._steps or unreached_inside(shared, name):
+            is_step = missed.contains_answer
+            is_expected = name in self._answers or name in self._steps
+            if is_expected or (is_step and unreached_inside(shared, name)):
                 yield Undelivered(name, lead, is_reached=False)
-            elif is_elsewhere and (missed.name in unused or undelivered_inside(shared, name)):
+            elif is_elsewhere and (
+                missed.name in unused or (is_step and undelivered_inside(shared, name))
+            ):
                 yield Undelivered(name, lead, is_reached=True)
 
     def note_answer(self, name: str, branch: Branch) -> None:
