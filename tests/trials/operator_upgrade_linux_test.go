@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
@@ -111,8 +110,7 @@ func (s *operatorRun) upgradeAndDowngrade(t *testing.T, previous string) {
 	if err := errors.Join(s.Process(0).Kill(), os.RemoveAll(s.Nodes()[0].Dir), s.Start(0)); err != nil { // wipe n1, so that the new version creates all of its files
 		t.Fatal(err)
 	}
-	cmdtest.Eventually(t, func() bool {
-		time.Sleep(200 * time.Millisecond)
+	cmdtest.Await(t, "the wiped node has joined as a new member", func() bool {
 		return len(s.status(t).Members) == 4 || !slices.ContainsFunc(s.status(t).Members, func(m jsonview.Member) bool { return m.ID == old })
 	})
 	s.Hawser(t, "", "cluster", "remove", old, "--force") // remove the old member now instead of waiting for the leader to remove it
