@@ -29,15 +29,21 @@ func Dial(
 ) (*client.Client, error) {
 	renewing := &renewals{recorder: r, workload: w.Name(), id: id, leases: map[hawser.LeaseID]opened{}}
 	options := slices.Concat(site.Through(id), renewing.options(), headerOptions(), groupOptions(id), resendOptions(), more)
+	cfg := client.Config{
+		Endpoints: endpoints, Instance: "client-" + strconv.Itoa(id), Namespace: site.Namespace, Files: site.Files, DialOptions: options,
+	}
 	for {
-		conn, err := client.Dial(client.Config{
-			Endpoints: endpoints, Instance: "client-" + strconv.Itoa(id), Namespace: site.Namespace, Files: site.Files, DialOptions: options,
-		})
+		conn, err := client.Dial(cfg)
 		if err != nil {
 			return nil, err
 		}
-		if s, err := conn.Cluster().Status(ctx); err == nil && s.ClusterID == site.Cluster {
-			return conn, nil
+		if s, err := conn.Cluster().Status(ctx); err == nil {
+			if s.ClusterID == site.Cluster {
+				return conn, nil
+			}
+			// On a busy machine the other cluster would always respond first, and the repeated TLS
+			// handshakes would keep the machine busy.
+			cfg.Cluster = site.Cluster
 		}
 		_ = conn.Close()
 		if !async.Sleep(ctx, 100*time.Millisecond) {

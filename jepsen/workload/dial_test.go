@@ -8,12 +8,16 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -69,4 +73,47 @@ func TestDialNode_AsksNoOther(t *testing.T) {
 	if f, l := follower.asked.Load(), leader.asked.Load(); f != 20 || l != 0 {
 		t.Errorf("the node was asked %d times, and the leader %d times", f, l)
 	}
+}
+
+// Claim: a client starts even if a node of another cluster always responds long before its own.
+func TestDial_ForeignNodeIsFaster(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		const foreignAddress = "127.0.0.1:1"
+		own, foreign := fakecluster.Start(t, 3), fakecluster.Start(t, 1)
+		direct, err := client.Dial(client.Config{Endpoints: own.Endpoints(), DialOptions: own.DialOptions()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = direct.Close() }()
+
+		site := workload.Site{Cluster: clusterID(t, direct)}
+		site.Connect = func(ctx context.Context, _ int, address string) (net.Conn, error) {
+			if address == foreignAddress {
+				return foreign.Dial(ctx, foreign.Endpoints()[0])
+			}
+			if !async.Sleep(ctx, time.Second) {
+				return nil, ctx.Err()
+			}
+			return own.Dial(ctx, address)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		conn, err := workload.Dial(ctx, nil, site, workload.All(nil, site)[0], 0, append(own.Endpoints(), foreignAddress))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = conn.Close() }()
+		if got := clusterID(t, conn); got != site.Cluster {
+			t.Errorf("the client uses cluster %s, want %s", got, site.Cluster)
+		}
+	})
+}
+
+func clusterID(t *testing.T, conn *client.Client) string {
+	t.Helper()
+	status, err := conn.Cluster().Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return status.ClusterID
 }
