@@ -80,6 +80,7 @@ func TestDial_ForeignNodeIsFaster(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const foreignAddress = "127.0.0.1:1"
 		own, foreign := fakecluster.Start(t, 3), fakecluster.Start(t, 1)
+		foreign.Advertise(0, foreignAddress)
 		direct, err := client.Dial(client.Config{Endpoints: own.Endpoints(), DialOptions: own.DialOptions()})
 		if err != nil {
 			t.Fatal(err)
@@ -91,14 +92,15 @@ func TestDial_ForeignNodeIsFaster(t *testing.T) {
 			if address == foreignAddress {
 				return foreign.Dial(ctx, foreign.Endpoints()[0])
 			}
-			if !async.Sleep(ctx, time.Second) {
+			if !async.Sleep(ctx, 1800*time.Millisecond) {
 				return nil, ctx.Err()
 			}
 			return own.Dial(ctx, address)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		conn, err := workload.Dial(ctx, nil, site, workload.All(nil, site)[0], 0, append(own.Endpoints(), foreignAddress))
+		endpoints := append([]string{foreignAddress}, own.Endpoints()...)
+		conn, err := workload.Dial(ctx, nil, site, workload.All(nil, site)[0], 0, endpoints)
 		if err != nil {
 			t.Fatal(err)
 		}
