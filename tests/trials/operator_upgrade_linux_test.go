@@ -111,7 +111,9 @@ func (s *operatorRun) upgradeAndDowngrade(t *testing.T, previous string) {
 		t.Fatal(err)
 	}
 	cmdtest.Await(t, "the wiped node has joined as a new member", func() bool {
-		return len(s.status(t).Members) == 4 || !slices.ContainsFunc(s.status(t).Members, func(m jsonview.Member) bool { return m.ID == old })
+		// The absence of the old member proves nothing: the wiped node lists no members until it joins.
+		others := slices.DeleteFunc(s.status(t).Members, func(m jsonview.Member) bool { return m.ID == old })
+		return len(others) == len(s.Nodes())
 	})
 	s.Hawser(t, "", "cluster", "remove", old, "--force") // remove the old member now instead of waiting for the leader to remove it
 	s.awaitVoters(t, old)
