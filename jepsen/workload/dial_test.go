@@ -81,13 +81,7 @@ func TestDial_ForeignNodeIsFaster(t *testing.T) {
 		const foreignAddress = "127.0.0.1:1"
 		own, foreign := fakecluster.Start(t, 3), fakecluster.Start(t, 1)
 		foreign.Advertise(0, foreignAddress)
-		direct, err := client.Dial(client.Config{Endpoints: own.Endpoints(), DialOptions: own.DialOptions()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = direct.Close() }()
-
-		site := workload.Site{Cluster: clusterID(t, direct)}
+		site := workload.Site{Cluster: own.ID.String()}
 		site.Connect = func(ctx context.Context, _ int, address string) (net.Conn, error) {
 			if address == foreignAddress {
 				return foreign.Dial(ctx, foreign.Endpoints()[0])
@@ -105,17 +99,12 @@ func TestDial_ForeignNodeIsFaster(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = conn.Close() }()
-		if got := clusterID(t, conn); got != site.Cluster {
-			t.Errorf("the client uses cluster %s, want %s", got, site.Cluster)
+		status, err := conn.Cluster().Status(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if status.ClusterID != site.Cluster {
+			t.Errorf("the client uses cluster %s, want %s", status.ClusterID, site.Cluster)
 		}
 	})
-}
-
-func clusterID(t *testing.T, conn *client.Client) string {
-	t.Helper()
-	status, err := conn.Cluster().Status(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return status.ClusterID
 }
