@@ -67,7 +67,17 @@ func TestUpgrade_ReleaseIfNew(t *testing.T) {
 	for _, test := range []struct {
 		founder, name string
 		level, due    uint32
-	}{{"4d792ae", "n3", 1, 1}, {"bc06c10a", "n1", 1, fsm.MaxLevel}, {"bc06c10a", "n1", 2, 2}, {"8fa9f673", "n1", 1, fsm.MaxLevel}, {"8fa9f673", "n1", 3, 3}, {"3e359e39", "n1", 4, 4}, {"0c0f2053", "n1", 5, 5}, {"aa4609b9", "n1", 6, 6}} {
+	}{
+		{"4d792ae", "n3", 1, 1},
+		{"bc06c10a", "n1", 1, fsm.MaxLevel},
+		{"bc06c10a", "n1", 2, 2},
+		{"8fa9f673", "n1", 1, fsm.MaxLevel},
+		{"8fa9f673", "n1", 3, 3},
+		{"3e359e39", "n1", 4, 4},
+		{"0c0f2053", "n1", 5, 5},
+		{"aa4609b9", "n1", 6, 6},
+		{"0f5879d2", "n1", 7, 7},
+	} {
 		state, _, err := datadir.Inspect(compat.Data(t, test.founder), test.name)
 		if err != nil {
 			t.Fatal(err)

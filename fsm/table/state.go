@@ -102,6 +102,8 @@ const (
 	Level5 uint32 = 5
 	// Level6 is the level of release 0.5.0.
 	Level6 uint32 = 6
-	// Level7 is the level of everything added since 0.5.0.
+	// Level7 is the level of release 0.6.0.
 	Level7 uint32 = 7
+	// Level8 is the level of everything added since 0.6.0.
+	Level8 uint32 = 8
 )

@@ -41,6 +41,7 @@ RELEASES = {
     "0.3.0": Release("3e359e39", 3, "v3::order", "a different run 'a' already exists"),
     "0.4.0": Release("0c0f2053", 4, "v4::order", "a different run 'a' already exists"),
     "0.5.0": Release("aa4609b9", 4, "v4::order", "a different run 'a' already exists"),
+    "0.6.0": Release("0f5879d2", 4, "v4::order", "a different run 'a' already exists"),
 }
 JOBS = """
 import asyncio
