@@ -140,6 +140,47 @@ func (v *View) Rewrites(id hawser.AgentID, before uint64) (rewrites []Rewrite, n
 	return v.rewrites(id, before, maxRewriteReads)
 }
 
+// recentRewriteReads is the number of versions that [View.RecentRewrites] reads. It covers the
+// newest segment.
+const recentRewriteReads = 2 * record.MaxChain
+
+// RecentRewrites is like [View.Rewrites] for an agent's newest versions only.
+func (v *View) RecentRewrites(id hawser.AgentID) ([]Rewrite, error) {
+	rewrites, _, err := v.rewrites(id, 0, recentRewriteReads)
+	return rewrites, err
+}
+
+// RewritesAfter is like [View.Rewrites] for only the first restorable version after the given
+// number. If a range of versions up to that number was removed, that version's segment holds their
+// remaining bytes.
+func (v *View) RewritesAfter(id hawser.AgentID, number uint64) ([]Rewrite, error) {
+	a, _, err := table.ReadAgent(v.Snap, new([]byte), id)
+	if err != nil {
+		return nil, err
+	}
+	var first candidate
+	s := retentionScan{v: v}
+	err = s.oldestFirst(id, max(number+1, a.Floor+1, a.Oldest), a.Live, func(c candidate) bool {
+		if !c.bad {
+			first = c
+		}
+		return c.bad
+	})
+	if err != nil || first.number == 0 {
+		return nil, err
+	}
+	r, ok, err := v.rewrite(id, first)
+	if err != nil || !ok {
+		return nil, err
+	}
+	head, err := v.chain(id, a.Live)
+	if err != nil {
+		return nil, err
+	}
+	r.Grows = head.Segment == r.Segment
+	return []Rewrite{r}, nil
+}
+
 func (v *View) rewrites(id hawser.AgentID, before uint64, reads int) (rewrites []Rewrite, next uint64, err error) {
 	a, err := v.agent(id)
 	if errors.Is(err, hawser.ErrNotFound) || err == nil && a.Live == 0 {

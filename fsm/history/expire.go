@@ -153,6 +153,12 @@ func (c Histories) isNeeded(id hawser.AgentID, a *table.AgentRecord, ignoreMessa
 // time now. It scans up to limit agents after the given one, and fewer if they have very many
 // versions. If more is true, the scan should continue after last.
 func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []Expire, last hawser.AgentID, more bool, err error) {
+	return v.Scanner(nil).Expired(after, limit, now)
+}
+
+// Expired is like [View.Expired].
+func (sc Scanner) Expired(after hawser.AgentID, limit int, now time.Time) (list []Expire, last hawser.AgentID, more bool, err error) {
+	v := sc.v
 	policies, err := v.policies("")
 	if err != nil {
 		return nil, after, false, err
@@ -168,7 +174,7 @@ func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []E
 	if err != nil || len(ids) == 0 {
 		return nil, after, false, err
 	}
-	s := retentionScan{v: v, now: now}
+	s := sc.at(now)
 	for i, id := range ids {
 		a, err := v.agent(id)
 		if err != nil {
@@ -192,6 +198,12 @@ func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []E
 // Expiry is like [View.Expired] for one agent, which need not exist. It reports whether the agent
 // has expired.
 func (v *View) Expiry(id hawser.AgentID, now time.Time) (e Expire, expired bool, err error) {
+	return v.Scanner(nil).Expiry(id, now)
+}
+
+// Expiry is like [View.Expiry].
+func (sc Scanner) Expiry(id hawser.AgentID, now time.Time) (e Expire, expired bool, err error) {
+	v := sc.v
 	if !table.ValidAgent(id) || v.State.Importing {
 		return e, false, nil
 	}
@@ -203,7 +215,7 @@ func (v *View) Expiry(id hawser.AgentID, now time.Time) (e Expire, expired bool,
 	if err != nil {
 		return e, false, err
 	}
-	s := retentionScan{v: v, now: now}
+	s := sc.at(now)
 	e = Expire{Agent: id, Head: a.Live, Stamp: v.State.Retention}
 	expired, e.Finished, err = s.isExpired(id, a, rules)
 	return e, expired, err
@@ -240,12 +252,28 @@ func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules 
 			return false, false, err
 		}
 	}
-	held := false
-	err = s.newestFirst(id, max(a.Floor+1, a.Oldest), a.Head, func(c candidate) bool {
-		held = held || c.pinned // c.pinned is set for a pin or a cut; the agent has no pins, so here it means that a cut contains the version
-		return !held
-	})
+	held, err := s.isHeld(id, &a)
 	return !held, finished, err
+}
+
+// isHeld reports whether any version of an agent is pinned or in a cut. It first checks the version
+// that the previous scan has found.
+func (s *retentionScan) isHeld(id hawser.AgentID, a *table.AgentRecord) (held bool, err error) {
+	mark := s.bookmark(id, a)
+	if mark == nil {
+		mark = &bookmark{}
+	}
+	find := func(c candidate) bool {
+		held = c.pinned
+		mark.held = c.number
+		return !held
+	}
+	oldest := max(a.Floor+1, a.Oldest)
+	if err := s.newestFirst(id, max(oldest, mark.held), mark.held, find); err != nil || held {
+		return held, err
+	}
+	err = s.newestFirst(id, oldest, a.Head, find)
+	return held, err
 }
 
 // hasActiveParent reports whether an agent's head names a parent that exists and is not finished.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 const (
@@ -36,20 +37,24 @@ type Prunable struct {
 func (s *retentionScan) add(p *Prunable, v candidate) {
 	p.Versions++
 	p.Bytes += v.bytes
-	if s.totalsOnly {
-		return
+	if !s.totalsOnly {
+		p.Ranges = addNumber(p.Ranges, v.number)
 	}
-	if n := len(p.Ranges); n > 0 {
-		switch r := &p.Ranges[n-1]; v.number {
+}
+
+// addNumber extends the last range by number if they are adjacent, and otherwise appends a range.
+func addNumber(ranges []NumberRange, number uint64) []NumberRange {
+	if n := len(ranges); n > 0 {
+		switch r := &ranges[n-1]; number {
 		case r.To + 1:
-			r.To = v.number
-			return
+			r.To = number
+			return ranges
 		case r.From - 1:
-			r.From = v.number
-			return
+			r.From = number
+			return ranges
 		}
 	}
-	p.Ranges = append(p.Ranges, NumberRange{From: v.number, To: v.number})
+	return append(ranges, NumberRange{From: number, To: number})
 }
 
 // full reports whether p already holds the maximum number of version ranges, maxDueRanges.
@@ -58,6 +63,12 @@ func (p *Prunable) full() bool { return len(p.Ranges) >= maxDueRanges }
 // Prunable returns the versions of an agent that retention does not keep at cluster time now. It
 // returns hawser.ErrNotFound for an agent without a live version.
 func (v *View) Prunable(id hawser.AgentID, now time.Time) (Prunable, error) {
+	return v.Scanner(nil).Prunable(id, now)
+}
+
+// Prunable is like [View.Prunable].
+func (sc Scanner) Prunable(id hawser.AgentID, now time.Time) (Prunable, error) {
+	v := sc.v
 	a, err := v.agent(id)
 	if err != nil {
 		return Prunable{}, err
@@ -69,7 +80,7 @@ func (v *View) Prunable(id hawser.AgentID, now time.Time) (Prunable, error) {
 	if err != nil {
 		return Prunable{}, err
 	}
-	s := retentionScan{v: v, now: now}
+	s := sc.at(now)
 	return s.due(id, a, rules)
 }
 
@@ -78,7 +89,12 @@ func (v *View) Prunable(id hawser.AgentID, now time.Time) (Prunable, error) {
 // scans up to limit agents (0 selects a default), and fewer if they have very many versions. If
 // more is true, the scan should continue after last.
 func (v *View) PruneScan(after hawser.AgentID, limit int, now time.Time) (items []Prunable, last hawser.AgentID, more bool, err error) {
-	return v.pruneScan(retentionScan{v: v, now: now}, after, limit)
+	return v.Scanner(nil).PruneScan(after, limit, now)
+}
+
+// PruneScan is like [View.PruneScan].
+func (sc Scanner) PruneScan(after hawser.AgentID, limit int, now time.Time) (items []Prunable, last hawser.AgentID, more bool, err error) {
+	return sc.v.pruneScan(sc.at(now), after, limit)
 }
 
 // PruneCount is like PruneScan, but its items have complete totals and no ranges.
@@ -100,6 +116,8 @@ func (v *View) PruneDryRun(namespace, prefix string, rules *hawser.Retention, af
 type retentionScan struct {
 	v   *View
 	now time.Time
+	// marks is nil if the scan neither uses nor leaves bookmarks.
+	marks *Bookmarks
 	// policies holds all retention policies. In a dry run, the field try names the prefix whose
 	// policy would change, and the field rules holds the proposed rules, or nil if the policy would
 	// be removed.
@@ -215,8 +233,11 @@ func (s *retentionScan) due(id hawser.AgentID, a table.AgentRecord, rules hawser
 	if keepsAll(&a, rules, s.now) {
 		return p, nil
 	}
-	if rules.KeepHourly == 0 && rules.KeepDaily == 0 && rules.KeepWeekly == 0 {
-		return p, s.dueOldest(&p, a, rules)
+	if mark := s.bookmark(id, &a); mark != nil {
+		return s.resume(id, &a, rules, &mark.progress)
+	}
+	if !thins(rules) { // even without a bookmark, only the oldest versions are read
+		return s.resume(id, &a, rules, &progress{})
 	}
 	k := newRetentionFilter(rules, s.now)
 	err = s.newestFirst(id, a.Floor+1, a.Head, func(v candidate) bool {
@@ -236,27 +257,6 @@ func keepsAll(a *table.AgentRecord, rules hawser.Retention, now time.Time) bool 
 		rules.KeepWithin > 0 && a.Created >= since(rules.KeepWithin, now)
 }
 
-// dueOldest finds an agent's prunable versions if the retention rules keep one unbroken run of the
-// newest versions. With such rules, it needs to read only the oldest versions.
-func (s *retentionScan) dueOldest(p *Prunable, a table.AgentRecord, rules hawser.Retention) error {
-	restorable, err := s.newestRestorable(p.Agent, a)
-	if err != nil {
-		return err
-	}
-	from := since(rules.KeepWithin, s.now)
-	newer := a.Versions
-	return s.oldestFirst(p.Agent, max(a.Oldest, a.Floor+1), a.Head, func(v candidate) bool {
-		newer--
-		if newer < rules.KeepLast || rules.KeepWithin > 0 && v.created >= from || p.full() {
-			return false
-		}
-		if !v.pinned && v.number != a.Live && v.number != restorable && v.number > a.Spared(s.now.UnixNano()) {
-			s.add(p, v)
-		}
-		return true
-	})
-}
-
 // newestRestorable returns the number of the newest version that is not bad, or 0.
 func (s *retentionScan) newestRestorable(id hawser.AgentID, a table.AgentRecord) (number uint64, err error) {
 	err = s.newestFirst(id, a.Floor+1, a.Live, func(v candidate) bool {
@@ -270,11 +270,23 @@ func (s *retentionScan) newestRestorable(id hawser.AgentID, a table.AgentRecord)
 
 // newestFirst yields the existing versions in [from, to], newest first, until yield returns false.
 func (s *retentionScan) newestFirst(id hawser.AgentID, from, to uint64, yield func(candidate) bool) error {
+	return s.each(id, from, to, (*engine.Iterator).Next, yield)
+}
+
+// oldestFirst is like newestFirst in ascending order.
+func (s *retentionScan) oldestFirst(id hawser.AgentID, from, to uint64, yield func(candidate) bool) error {
+	return s.each(id, from, to, (*engine.Iterator).Prev, yield)
+}
+
+func (s *retentionScan) each(id hawser.AgentID, from, to uint64, move func(*engine.Iterator) bool, yield func(candidate) bool) error {
+	if from > to {
+		return nil
+	}
 	it, err := s.v.Snap.Iter(table.VersionKey(nil, id, to), append(table.VersionKey(nil, id, from), 0))
 	if err != nil {
 		return err
 	}
-	for more := true; more && err == nil && it.Next(); {
+	for more := true; more && err == nil && move(it); {
 		s.reads++
 		v, exists, ok := parseCandidate(it.Value())
 		switch {
@@ -285,21 +297,6 @@ func (s *retentionScan) newestFirst(id hawser.AgentID, from, to uint64, yield fu
 		}
 	}
 	return errors.Join(err, it.Close())
-}
-
-// maxCandidates limits the versions held in memory while iterating oldest first.
-const maxCandidates = 1 << 14
-
-// oldestFirst is like newestFirst in ascending order.
-func (s *retentionScan) oldestFirst(id hawser.AgentID, from, to uint64, yield func(candidate) bool) error {
-	load := func(dst []candidate, from, to uint64) ([]candidate, error) {
-		err := s.newestFirst(id, from, to, func(v candidate) bool {
-			dst = append(dst, v)
-			return len(dst) <= maxCandidates
-		})
-		return dst, err
-	}
-	return ascend(from, to, maxCandidates, load, func(v candidate) (bool, error) { return yield(v), nil })
 }
 
 // parseCandidate decodes the fields of a stored record that retention needs, and reports whether

@@ -28,6 +28,8 @@ type DB struct {
 	opening   openState
 	// deletes counts the deletes that were committed.
 	deletes atomic.Uint64
+	// reads is the counter behind Metrics.Reads.
+	reads atomic.Uint64
 	// sinceFlush counts the bytes that were committed since the last flush began.
 	sinceFlush atomic.Int64
 	// separates is set once [DB.SeparateLongValues] has enabled storing large values in blob files.
@@ -83,6 +85,7 @@ func (d *DB) Get(key []byte) (value []byte, ok bool, err error) {
 }
 
 func get(d *DB, r pebble.Reader, key []byte) (out []byte, ok bool, err error) {
+	d.reads.Add(1)
 	err = guard(func() error {
 		value, closer, err := r.Get(key)
 		if err != nil {
@@ -175,6 +178,8 @@ type Metrics struct {
 	GarbageBytes uint64
 	// Deletes counts key and range deletions since Open.
 	Deletes uint64
+	// Reads counts lookups of keys, and the moves of closed iterators, since Open.
+	Reads uint64
 	// L0Tables is the number of tables in level 0.
 	L0Tables int64
 	// CacheHits and CacheMisses count the hits and misses of the block cache.
@@ -194,6 +199,7 @@ func (d *DB) Metrics() Metrics {
 		Flushes:       m.Flush.Count,
 		GarbageBytes:  m.Table.Garbage.PointDeletionsBytesEstimate + m.Table.Garbage.RangeDeletionsBytesEstimate,
 		Deletes:       d.deletes.Load(),
+		Reads:         d.reads.Load(),
 		L0Tables:      m.Levels[0].TablesCount,
 		CacheHits:     m.BlockCache.Hits,
 		CacheMisses:   m.BlockCache.Misses,

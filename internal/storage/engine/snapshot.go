@@ -111,6 +111,7 @@ type Iterator struct {
 	d       *DB
 	it      opaque
 	started bool
+	moves   uint32
 	err     error
 }
 
@@ -157,10 +158,22 @@ func (i *Iterator) Last() (more bool) {
 	return i.move(func() bool { return pebbleIterator(i).Last() })
 }
 
+// Prev moves to the previous key, or to the last key on the first call. It returns false at the
+// start or after an error, which Close returns.
+//
+//go:noinline
+func (i *Iterator) Prev() (more bool) {
+	if !i.started {
+		return i.Last()
+	}
+	return i.move(func() bool { return pebbleIterator(i).Prev() })
+}
+
 func (i *Iterator) move(move func() bool) (more bool) {
 	if i.err != nil {
 		return false
 	}
+	i.moves++
 	i.err = guard(func() error {
 		more, i.started = move(), true
 		return nil
@@ -188,6 +201,7 @@ func (i *Iterator) Value() (value []byte) {
 
 // Close releases the iterator and returns the first error that occurred.
 func (i *Iterator) Close() error {
+	i.d.reads.Add(uint64(i.moves))
 	err := guard(func() error { return errors.Join(pebbleIterator(i).Error(), pebbleIterator(i).Close()) })
 	if i.err != nil {
 		err = i.err
