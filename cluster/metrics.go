@@ -251,7 +251,7 @@ func (n *Node) metrics() (*callMetrics, gatherers, error) {
 		}, read))
 	}
 	registry.MustRegister(monitor.ConditionMetrics(n.board)...)
-	registry.MustRegister(memberMetrics{n}, queueMetrics{n}, alertMetrics{n.machine}, n.hotAgents, n.writes)
+	registry.MustRegister(memberMetrics{n}, queueMetrics{n}, leaderMetrics{n}, alertMetrics{n.machine}, n.hotAgents, n.writes)
 	calls := &callMetrics{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hawser_calls_total", Help: "Total number of calls on the client port, by method and outcome.",

@@ -29,6 +29,7 @@ func TestMetrics_AreDocumented(t *testing.T) {
 	for _, v := range queueValues {
 		rows[v.name+"{queue,topic}"] = v.help
 	}
+	rows[cleanupName+"{name}"] = cleanupHelp
 	rows[writeSecondsName+"{stage}"] = writeSecondsHelp
 	for name, help := range rows {
 		if row := "| `" + name + "` | " + help + " |"; !strings.Contains(string(guide), row) {

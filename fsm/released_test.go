@@ -23,10 +23,11 @@ import (
 // own reads, caches or encodings.
 var notRules = []string{
 	"MaxLevel", "actionLabel", "allMessages", "defaultAgentBytes", "defaultScan", "digestStep", "firstChunk", "inboxBytes",
-	"inboxMessages", "isKept", "isWaiting", "keepRebuilt", "lineLength", "maxCandidates", "maxDistinct", "maxDueRanges", "maxEvents",
+	"inboxMessages", "isKept", "isWaiting", "keepRebuilt", "lineLength", "maxDistinct", "maxDueRanges", "maxEvents",
 	"maxExported", "maxImpactReads", "maxLabelled", "maxLinks", "maxListedDecisions", "maxListedWaiters", "maxRandom", "maxRecent",
 	"maxRecentVersion", "maxRewriteReads", "maxScan", "maxScanReads", "maxVerify", "maxWholly", "mayRun", "minPacked", "packedHead",
 	"packedPage", "minPreload", "preloadStep", "records", "runLabel", "runs", "sampled", "samples", "scanWaiting", "valueBytes", "waitingEach",
+	"bookmarkTTL", "maxBookmarks", "minBookmarked", "recentRewriteReads",
 }
 
 // Claim: every constant that determines replicated behavior has the same value as in the releases.

@@ -106,6 +106,13 @@ var conditions = []rule{
 		More:    "operations.md#remove-a-node",
 	}, false, logLong},
 	{condition.Kind{
+		Name:    "cleanup-stalled",
+		Help:    "A cleanup task of the leader, such as retention, has been working or failing for 15 minutes without finishing a round.",
+		Follows: "Data stays for longer than intended, and the disks fill up. After a large deletion or a stricter policy, the condition ends once the task has caught up.",
+		Do:      "journalctl -u hawser | grep janitor   # on the leader's machine\nhawser cluster transfer   # if its CPU or disk is overloaded",
+		More:    "reference/history.md#retention-rules",
+	}, true, cleanupStalled},
+	{condition.Kind{
 		Name:    "backup-old",
 		Help:    "The newest archive is too old, or there is none.",
 		Follows: "If a majority of the voters lose their disks, everything saved since the last backup is lost.",

@@ -66,6 +66,9 @@ var triggers = map[string]struct {
 	"clocks-apart":    {func(s *monitor.Snapshot) { s.Members[1].Last.Wall += int64(-90 * time.Second) }, "n3", "is 1m30s behind the clocks of n1 and n2"},
 	"gossip-blocked":  {func(s *monitor.Snapshot) { s.Members[1].Liveness = policy.Dead }, "n3", "open its gossip port"},
 	"versions-differ": {func(s *monitor.Snapshot) { s.Members[0].Version = "0.9" }, "n2", "runs version 0.9, and the leader 1"},
+	"cleanup-stalled": {func(s *monitor.Snapshot) {
+		s.Cleanup = map[string]time.Duration{"events": time.Minute, "retention": time.Hour}
+	}, "n1", "a round: retention for 1h0m0s."},
 	"cluster-time-ahead": {func(s *monitor.Snapshot) {
 		s.Now, s.TimeAhead = time.Now().Add(time.Hour), time.Hour
 	}, "", "is 1h0m0s ahead of the clocks of most voters"},

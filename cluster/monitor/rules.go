@@ -159,6 +159,22 @@ func logLong(s *Snapshot) []condition.Finding {
 	return s.finding("its log has %d MiB, kept for a member that is behind: bring that member back, or remove it", s.LogBytes>>20)
 }
 
+// maxCleanupRound is the longest tolerated round of a cleanup task. Most rounds are due every minute.
+const maxCleanupRound = 15 * time.Minute
+
+func cleanupStalled(s *Snapshot) []condition.Finding {
+	var stalled []string
+	for _, task := range slices.Sorted(maps.Keys(s.Cleanup)) {
+		if age := s.Cleanup[task]; age >= maxCleanupRound {
+			stalled = append(stalled, fmt.Sprintf("%s for %v", task, age.Round(time.Minute)))
+		}
+	}
+	if len(stalled) == 0 {
+		return nil
+	}
+	return s.finding("cleanup tasks have not finished a round: %s. Check this node's log, CPU and disk", strings.Join(stalled, ", "))
+}
+
 func backupOld(s *Snapshot) []condition.Finding    { return s.findingIf(s.BackupOverdue) }
 func backupAhead(s *Snapshot) []condition.Finding  { return s.findingIf(s.BackupAhead) }
 func backupForked(s *Snapshot) []condition.Finding { return s.findingIf(s.BackupForked) }

@@ -60,6 +60,8 @@ type Snapshot struct {
 	Now    time.Time
 	// WebhookFailure is the reason why the leader cannot post alerts to the webhook, or "".
 	WebhookFailure string
+	// Cleanup holds, by task of the leader's janitor, the age of the task's unfinished round.
+	Cleanup map[string]time.Duration
 	// TimeAhead is how far Now is ahead of the leader's wall clock.
 	TimeAhead time.Duration
 	// UnencryptedBytes is the number of bytes that are not yet encrypted with the newest key.

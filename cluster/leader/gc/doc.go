@@ -14,6 +14,13 @@
 //   - It resumes retention when the pause after a restore has ended.
 //   - It raises the feature level once every member supports the level.
 //
+// Each task has its own goroutine, and the tasks take turns at proposing, so no task can starve
+// another. [Janitor.Unfinished] reports tasks that fall behind.
+//
+// The cost of a pass does not depend on the length of a history. Scans resume at bookmarks (see
+// history.Bookmarks), and only the segment after a removed range is checked for a rewrite. Whole
+// histories are read once per term.
+//
 // With many agents, most passes read only the agents that have changed or whose time is near; see
 // search.go.
 //

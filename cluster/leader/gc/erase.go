@@ -13,7 +13,6 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/async"
 )
 
 // eraseInterval is the interval at which the janitor scans for the contents of versions that a user
@@ -32,20 +31,22 @@ type eraseScan struct {
 	// freed is set if the scan has erased a sequence of removed versions, which may make other such
 	// sequences erasable.
 	freed bool
+	// skipped is set if an erasure of the scan has failed.
+	skipped bool
 	// stuck holds, by segment, the runs of removed versions that cannot be erased. Erasing a run
 	// replaces it with one delta, and for these runs that delta would be too large.
 	stuck map[uint64]history.Erasure
 }
 
 // erase frees the stored bytes of versions that a user removed explicitly, even if that frees
-// little space. It reports whether more work may remain.
-func (j *Janitor) erase(ctx context.Context) bool {
+// little space.
+func (j *Janitor) erase(ctx context.Context) outcome {
 	scan := &j.erasing
 	if scan.after == (table.Place{}) && !scan.freed && time.Since(scan.ended) < eraseInterval {
-		return false
+		return notDue
 	}
 	if scan.after == (table.Place{}) {
-		scan.freed = false
+		scan.freed, scan.skipped = false, false
 	}
 	var list []history.Erasure
 	err := j.view(func(v view) (err error) {
@@ -55,7 +56,7 @@ func (j *Janitor) erase(ctx context.Context) bool {
 	if err != nil {
 		j.term.Logger.Warn("failed to scan for removed versions to erase", "error", err)
 		scan.after, scan.freed, scan.ended = table.Place{}, false, time.Now()
-		return false
+		return failed
 	}
 	for _, e := range list {
 		if scan.stuck[e.Segment] == e {
@@ -63,13 +64,14 @@ func (j *Janitor) erase(ctx context.Context) bool {
 		}
 		freed, err := j.eraseRun(ctx, e)
 		if ctx.Err() != nil {
-			return false
+			return failed
 		}
 		switch {
 		case errors.Is(err, hawser.ErrTooLarge):
 			scan.markStuck(e)
 			j.term.Logger.Info("removed versions cannot be erased until the earlier versions are removed", "agent", e.Agent, "before", e.Next, "error", err)
 		case err != nil: // the scrubber handles versions that cannot be rebuilt
+			scan.skipped = true
 			j.term.Logger.Warn("failed to erase a removed version; retrying", "agent", e.Agent, "before", e.Next, "error", err)
 		}
 		scan.freed = scan.freed || freed
@@ -77,7 +79,10 @@ func (j *Janitor) erase(ctx context.Context) bool {
 	if scan.after == (table.Place{}) {
 		scan.ended = time.Now()
 	}
-	return scan.freed || scan.after != (table.Place{})
+	if scan.freed || scan.after != (table.Place{}) {
+		return unfinished
+	}
+	return finished.orFailed(!scan.skipped)
 }
 
 // markStuck records that the sequence of removed versions in e cannot be erased, so that scans skip
@@ -92,13 +97,17 @@ func (l *eraseScan) markStuck(e history.Erasure) {
 // eraseRun frees the bytes of one run of consecutive removed versions, unless their segment has
 // changed in the meantime.
 func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, err error) {
+	j.building.take()
+	defer j.building.release()
 	c, staged, err := j.erasure(ctx, e)
-	if err != nil || !staged {
+	if err != nil {
 		return false, err
 	}
-	start := time.Now()
-	err = j.propose(ctx, j.withAgent(c, e.Agent)).Err
-	if !async.Sleep(ctx, j.pace.observe(time.Since(start))) || errors.Is(err, hawser.ErrRefused) {
+	if !staged {
+		return false, errors.New("the upload of the replacement failed")
+	}
+	err = j.proposePaced(ctx, j.withAgent(c, e.Agent))[0].Err
+	if errors.Is(err, hawser.ErrRefused) {
 		return false, nil
 	}
 	return err == nil, err

@@ -38,30 +38,29 @@ const (
 	sessionBatchSize = 256
 )
 
-// reclaim frees a bounded amount of the storage of deleted agents, and reports whether more may
-// remain.
-func (j *Janitor) reclaim(ctx context.Context) bool {
+// reclaim frees a bounded amount of the storage of deleted agents.
+func (j *Janitor) reclaim(ctx context.Context) outcome {
 	agents, err := j.Garbage(reclaimAgents)
 	if err != nil {
 		j.term.Logger.Warn("failed to scan for deleted versions", "error", err)
-		return false
+		return failed
 	}
 	if len(agents) == 0 {
-		return false
+		return finished
 	}
 	commands := make([]fsm.Command, len(agents))
 	for i, agent := range agents {
 		commands[i] = &history.Reclaim{Agent: agent, Limit: uint32(reclaimRecords / len(agents))} //nolint:gosec // at most reclaimRecords
 	}
 	_, ok := j.submitAll(ctx, commands)
-	return ok
+	return unfinished.orFailed(ok)
 }
 
-// trim removes one batch of events that are past their retention, and reports whether more may
-// remain. A busy cluster produces many batches per minute.
-func (j *Janitor) trim(ctx context.Context) bool {
+// trim removes one batch of events that are past their retention.
+// A busy cluster produces many batches per minute.
+func (j *Janitor) trim(ctx context.Context) outcome {
 	if time.Since(j.trimmed) < expireInterval {
-		return false
+		return notDue
 	}
 	var before hawser.Revision
 	err := j.view(func(v view) (err error) {
@@ -71,76 +70,120 @@ func (j *Janitor) trim(ctx context.Context) bool {
 	switch {
 	case err != nil:
 		j.term.Logger.Warn("failed to scan for old events", "error", err)
+		return failed
 	case before != 0:
-		return j.submit(ctx, &fsm.TrimEvents{Before: before})
-	default:
-		j.trimmed = time.Now()
+		return unfinished.orFailed(j.submit(ctx, &fsm.TrimEvents{Before: before}))
 	}
-	return false
+	j.trimmed = time.Now()
+	return finished
 }
 
-// expire removes abandoned uploads, old trash, old tombstones and expired sessions. It scans all of
-// them on each call, and reports whether more may remain. While retention is paused, it keeps the
-// tombstones, and also the trash unless the disks are full.
-func (j *Janitor) expire(ctx context.Context) bool {
-	if time.Since(j.expired) < expireInterval {
-		return false
+// expiryTimes holds the time of the next scan for each element of expiryScans.
+type expiryTimes map[int]time.Time
+
+// expiryScans lists the kinds of records that expire.
+var expiryScans = [...]struct {
+	// find returns the commands that remove a page of expired records, and the number of records.
+	find func(j *Janitor, v view, now time.Time) ([]fsm.Command, int, error)
+	// maxInterval limits the interval between two scans, which grows with the time that they take.
+	maxInterval time.Duration
+}{
+	{(*Janitor).expiredUploads, expireInterval},
+	{(*Janitor).expiredTrash, expireInterval},
+	{(*Janitor).expiredTombstones, maxIdleInterval},
+	{(*Janitor).expiredSessions, expireInterval},
+}
+
+// expire ends an expired pause of retention, and removes one page of each kind of expired records.
+// A failure with one kind does not affect the other kinds.
+func (j *Janitor) expire(ctx context.Context) outcome {
+	j.resumeRetention(ctx)
+	result, ok := finished, true
+	for kind := range expiryScans {
+		page := j.expirePage(ctx, kind)
+		ok = ok && page != failed
+		if page == unfinished {
+			result = unfinished
+		}
 	}
-	now := j.term.Now()
-	trashCutoff, isFull := now.Add(-trashTTL), j.Full != nil && j.Full()
-	if isFull {
-		trashCutoff = now
+	return result.orFailed(ok)
+}
+
+// expirePage removes one page of the records that expiryScans[kind] finds.
+func (j *Janitor) expirePage(ctx context.Context, kind int) outcome {
+	start := time.Now()
+	if start.Before(j.expiring[kind]) {
+		return notDue
 	}
-	var uploads [][16]byte
-	var trashed, tombstones []hawser.AgentID
-	var sessions []inbox.SessionRef
-	err := j.view(func(v view) error {
-		listed, err := v.Uploads(hawser.MaxPage)
-		for _, u := range listed {
-			if now.Sub(u.TouchedAt) > uploadTTL {
-				uploads = append(uploads, u.ID)
-			}
-		}
-		if err == nil {
-			sessions, err = v.ExpiredSessions(now, hawser.MaxPage)
-		}
-		if err == nil && !isPaused(v) {
-			tombstones, err = v.Tombstones(now.Add(-tombstoneTTL), hawser.MaxPage)
-		}
-		if err == nil && (isFull || !isPaused(v)) {
-			trashed, err = v.Trashed(trashCutoff, hawser.MaxPage)
+	var commands []fsm.Command
+	var found int
+	err := j.view(func(v view) (err error) {
+		if !v.Info().Importing {
+			commands, found, err = expiryScans[kind].find(j, v, j.term.Now())
 		}
 		return err
 	})
 	if err != nil {
 		j.term.Logger.Warn("failed to scan for expired records", "error", err)
-		return false
+		return failed
 	}
-	more := len(uploads) == hawser.MaxPage || len(tombstones) == hawser.MaxPage || len(trashed) == hawser.MaxPage || len(sessions) == hawser.MaxPage
-	for chunk := range slices.Chunk(uploads, 1) { // one upload per command, because each may have thousands of parts
-		if !j.submit(ctx, &history.ExpireUploads{Uploads: chunk, Before: now.Add(-uploadTTL).UnixNano()}) {
-			return false
+	interval := min(max(idleScanFactor*time.Since(start), expireInterval), expiryScans[kind].maxInterval)
+	for _, c := range commands {
+		if !j.submit(ctx, c) {
+			return failed
 		}
 	}
-	for chunk := range slices.Chunk(trashed, tombstoneBatchSize) {
-		if !j.submit(ctx, &history.EmptyTrash{Agents: chunk, Before: trashCutoff.UnixNano()}) {
-			return false
+	if found == hawser.MaxPage {
+		return unfinished
+	}
+	j.expiring[kind] = time.Now().Add(interval)
+	return finished
+}
+
+// expiredUploads uses one command per upload, because each may have thousands of parts.
+func (*Janitor) expiredUploads(v view, now time.Time) (commands []fsm.Command, found int, err error) {
+	uploads, err := v.Uploads(hawser.MaxPage)
+	for _, u := range uploads {
+		if now.Sub(u.TouchedAt) > uploadTTL {
+			commands = append(commands, &history.ExpireUploads{Uploads: [][16]byte{u.ID}, Before: now.Add(-uploadTTL).UnixNano()})
 		}
 	}
-	for chunk := range slices.Chunk(tombstones, tombstoneBatchSize) {
-		if !j.submit(ctx, &history.PruneTombstones{Agents: chunk, Before: now.Add(-tombstoneTTL).UnixNano()}) {
-			return false
-		}
+	return commands, len(commands), err
+}
+
+// expiredTrash finds all of the trash if the disks are full, even while retention is paused.
+func (j *Janitor) expiredTrash(v view, now time.Time) (commands []fsm.Command, found int, err error) {
+	cutoff := now.Add(-trashTTL)
+	if j.Full != nil && j.Full() {
+		cutoff = now
+	} else if isPaused(v) {
+		return nil, 0, nil
 	}
+	agents, err := v.Trashed(cutoff, hawser.MaxPage)
+	for chunk := range slices.Chunk(agents, tombstoneBatchSize) {
+		commands = append(commands, &history.EmptyTrash{Agents: chunk, Before: cutoff.UnixNano()})
+	}
+	return commands, len(agents), err
+}
+
+func (*Janitor) expiredTombstones(v view, now time.Time) (commands []fsm.Command, found int, err error) {
+	if isPaused(v) {
+		return nil, 0, nil
+	}
+	cutoff := now.Add(-tombstoneTTL)
+	agents, err := v.Tombstones(cutoff, hawser.MaxPage)
+	for chunk := range slices.Chunk(agents, tombstoneBatchSize) {
+		commands = append(commands, &history.PruneTombstones{Agents: chunk, Before: cutoff.UnixNano()})
+	}
+	return commands, len(agents), err
+}
+
+func (*Janitor) expiredSessions(v view, now time.Time) (commands []fsm.Command, found int, err error) {
+	sessions, err := v.ExpiredSessions(now, hawser.MaxPage)
 	for chunk := range slices.Chunk(sessions, sessionBatchSize) {
-		if !j.submit(ctx, &inbox.ExpireSessions{Sessions: chunk}) {
-			return false
-		}
+		commands = append(commands, &inbox.ExpireSessions{Sessions: chunk})
 	}
-	if !more {
-		j.expired = time.Now()
-	}
-	return more
+	return commands, len(sessions), err
 }
 
 // expireBatchSize is the max number of agents that one log entry deletes.
@@ -153,21 +196,23 @@ type idleScan struct {
 	running bool
 	// deleted counts the agents that the scan has deleted.
 	deleted int
+	// skipped is set if a proposal of the scan has failed.
+	skipped bool
 }
 
-// expireAgents deletes agents that have expired, and reports whether there may be more.
-func (j *Janitor) expireAgents(ctx context.Context) bool {
+// expireAgents scans the next agents, and deletes those that have expired.
+func (j *Janitor) expireAgents(ctx context.Context) outcome {
 	scan := &j.idle
 	start := time.Now()
 	var list []history.Expire
 	var more bool
 	err := j.view(func(v view) (err error) {
 		if isPaused(v) {
-			return errNothing
+			return errPaused
 		}
 		if !scan.running {
 			if v.RetentionStamp() == j.expirable.stamp && time.Since(scan.ended) < j.expirable.interval(v.Info().Revision) {
-				return errNothing
+				return errNotDue
 			}
 			if err := j.expirable.begin(v, j.term.Now()); err != nil {
 				return err
@@ -176,10 +221,13 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 		list, more, err = j.expirable.next(v, j.term.Now())
 		return err
 	})
-	if errors.Is(err, errNothing) {
-		return false
-	}
-	if err != nil {
+	switch {
+	case errors.Is(err, errPaused):
+		return finished
+	case errors.Is(err, errNotDue):
+		return notDue
+	case err != nil:
+		scan.skipped = true
 		j.term.Logger.Warn("failed to scan for expired agents", "error", err)
 	}
 	for some := range slices.Chunk(list, expireBatchSize) {
@@ -192,18 +240,22 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 		for _, res := range results {
 			if res.Err == nil {
 				scan.deleted++
+			} else if !errors.Is(res.Err, hawser.ErrRefused) {
+				scan.skipped = true
 			}
 		}
 		if ctx.Err() != nil {
-			return false
+			return failed
 		}
 	}
 	if scan.running = err == nil && more; !scan.running {
 		if scan.deleted > 0 {
 			j.term.Logger.Info("agents expired", "agents", scan.deleted)
 		}
+		result := finished.orFailed(!scan.skipped)
 		*scan = idleScan{ended: time.Now()}
-		return false
+		return result
 	}
-	return async.Sleep(ctx, pauseFactor*time.Since(start))
+	async.Sleep(ctx, pauseFactor*time.Since(start))
+	return unfinished
 }

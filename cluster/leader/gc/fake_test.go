@@ -269,6 +269,13 @@ func (v fakeView) Rewrites(id hawser.AgentID, before uint64) (list []history.Rew
 	return list, 0, nil
 }
 
+func (v fakeView) RewritesAfter(id hawser.AgentID, _ uint64) ([]history.Rewrite, error) {
+	list, _, err := v.Rewrites(id, 1)
+	return list, err
+}
+
+func (fakeView) RecentRewrites(hawser.AgentID) ([]history.Rewrite, error) { return nil, nil }
+
 // tooLong is the last version number of the only sequence of removed versions that the fake machine
 // refuses to erase.
 const tooLong = 65

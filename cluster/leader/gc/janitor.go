@@ -35,6 +35,8 @@ type view interface {
 	AgentsAfter(after hawser.AgentID, limit int) ([]hawser.AgentID, error)
 	Agent(id hawser.AgentID) (hawser.Agent, error)
 	Rewrites(id hawser.AgentID, before uint64) (list []history.Rewrite, next uint64, err error)
+	RecentRewrites(id hawser.AgentID) ([]history.Rewrite, error)
+	RewritesAfter(id hawser.AgentID, number uint64) ([]history.Rewrite, error)
 	Erasures(after table.Place) (list []history.Erasure, last table.Place, err error)
 	Erase(e history.Erasure) (c *history.Erase, parts [][]byte, err error)
 	Materialise(id hawser.AgentID, number uint64) (hawser.Version, []byte, error)
@@ -44,6 +46,24 @@ type view interface {
 	ExpiredSessions(now time.Time, limit int) ([]inbox.SessionRef, error)
 	EventsToTrim(keep uint64, before time.Time) (hawser.Revision, error)
 	Close() error
+}
+
+// resumingView is a view whose scans for retention are those of the Scanner.
+type resumingView struct {
+	*fsm.View
+	history.Scanner
+}
+
+// withBookmarks returns a function that opens views which share one set of bookmarks.
+func withBookmarks(open func() (*fsm.View, error)) func() (view, error) {
+	marks := &history.Bookmarks{}
+	return func() (view, error) {
+		v, err := open()
+		if err != nil {
+			return nil, err
+		}
+		return resumingView{View: v, Scanner: v.Scanner(marks)}, nil
+	}
 }
 
 // Janitor is the leader's garbage collection job; see the package comment. Its fields are required,
@@ -60,31 +80,38 @@ type Janitor struct {
 	Pacer *flowcontrol.Pacer
 
 	counts counts
-
-	// Only the job's goroutine uses the following fields.
+	rounds rounds
 
 	term leader.Term
 	// open returns a view of the latest state.
 	open func() (view, error)
-	pace pace
+	// proposing is held for one log entry and the pause after it, so that all tasks share one pace.
+	// building is held while a rebuilt state is in memory, and is taken first.
+	proposing, building turn
+	paceMu              sync.Mutex // guards pace
+	pace                pace
+	rewriting           rewriteQueue
+
+	// Each of the following fields belongs to the goroutine of one task.
+
 	pass pass
 	// prunable finds the versions that retention no longer keeps, and expirable finds the agents
 	// that have been idle for too long.
-	prunable  search[history.Prunable, pruneQuery]
-	expirable search[history.Expire, expiryQuery]
-	// rewriting queues the agents whose segments may contain unused bytes, oldest first.
-	rewriting []hawser.AgentID
-	// walked is the last agent that the background scan over all agents has visited. walkedAt is
-	// when that scan took its last step.
-	walked   hawser.AgentID
-	walkedAt time.Time
-	erasing  eraseScan
+	prunable  pruneSearch
+	expirable expirySearch
+	walking   walkState
+	erasing   eraseScan
 	// idle is the scan for idle agents.
-	idle idleScan
-	// expired is when uploads and tombstones were last checked. trimmed is when events were last
-	// checked.
-	expired, trimmed time.Time
+	idle     idleScan
+	expiring expiryTimes
+	// trimmed is when events were last checked.
+	trimmed time.Time
 }
+
+type (
+	pruneSearch  = search[history.Prunable, pruneQuery]
+	expirySearch = search[history.Expire, expiryQuery]
+)
 
 // counts holds the counters behind [Stats].
 type counts struct{ pruned, rewrites, freed atomic.Int64 }
@@ -105,46 +132,40 @@ func (j *Janitor) Stats() Stats {
 
 // Run is the janitor's [leader.Job].
 func (j *Janitor) Run(ctx context.Context, t leader.Term) {
-	j.begin(t, func() (view, error) { return t.View() })
+	j.begin(t, withBookmarks(t.View))
 	j.run(ctx)
+	j.open = nil // frees the bookmarks
 }
 
 func (j *Janitor) run(ctx context.Context) {
 	j.raiseLevel(ctx) // try at once, so that a single-node cluster need not wait for the first tick
-	j.term.Every(ctx, tickInterval, func(hasJumped bool) {
-		if hasJumped { // repeat every search now, although its interval has not passed
-			j.begin(j.term, j.open)
-			j.expired, j.trimmed = time.Time{}, time.Time{}
-		}
-		j.raiseLevel(ctx)
-		j.work(ctx)
-	})
+	var running sync.WaitGroup
+	for _, t := range j.tasks() {
+		running.Go(func() {
+			j.term.Every(ctx, tickInterval, func(hasJumped bool) {
+				if hasJumped && t.reset != nil {
+					t.reset()
+				}
+				j.work(ctx, t)
+			})
+		})
+	}
+	running.Wait()
+	j.rounds.reset(nil)
 }
 
 // begin starts a term, and discards the pending work of the previous term.
 func (j *Janitor) begin(t leader.Term, open func() (view, error)) {
-	j.term, j.open, j.pace, j.pass, j.rewriting, j.erasing, j.idle = t, open, newPace(j.Pacer), pass{}, nil, eraseScan{}, idleScan{}
-	j.prunable, j.expirable = search[history.Prunable, pruneQuery]{}, search[history.Expire, expiryQuery]{}
-}
-
-// work runs all tasks round-robin, one small step at a time, until none has work left. A task that
-// is idle or has failed waits for the next tick.
-func (j *Janitor) work(ctx context.Context) {
-	j.resumeRetention(ctx)
-	kinds := []func(context.Context) bool{j.reclaim, j.trim, j.expire, j.expireAgents, j.prune, j.erase, j.rewrite}
-	walk := walkAgents
-	for len(kinds) > 0 {
-		left := kinds[:0]
-		for _, step := range kinds {
-			if ctx.Err() != nil {
-				return
-			}
-			if step(ctx) {
-				left = append(left, step)
-			}
-		}
-		if kinds = left; len(kinds) == 0 && walk > 0 && j.walk(walk) {
-			kinds, walk = append(kinds, j.rewrite), 0
+	j.term, j.open = t, open
+	j.proposing, j.building = make(turn, 1), make(turn, 1)
+	j.pace = newPace(j.Pacer)
+	j.rewriting = rewriteQueue{}
+	j.rewriting.missed.Store(true) // the previous leader's queue is lost
+	tasks := j.tasks()
+	j.rounds.reset(tasks)
+	for _, task := range tasks {
+		if task.reset != nil {
+			task.reset()
 		}
 	}
 }
@@ -163,14 +184,20 @@ func (j *Janitor) view(use func(view) error) error {
 }
 
 // raiseLevel raises the cluster's feature level to the highest permitted level.
-func (j *Janitor) raiseLevel(ctx context.Context) {
+func (j *Janitor) raiseLevel(ctx context.Context) outcome {
 	level, have := j.Level(), uint32(0)
-	if err := j.view(func(v view) error { have = v.Info().Level; return nil }); err != nil || level <= have {
-		return
+	if err := j.view(func(v view) error { have = v.Info().Level; return nil }); err != nil {
+		return failed
 	}
-	if j.submit(ctx, &fsm.RaiseLevel{Level: level}) {
-		j.term.Logger.Info("feature level raised", "level", level)
+	if level <= have {
+		return finished
 	}
+	// The command does not wait for a turn, during which a member with a lower level could join.
+	if j.propose(ctx, &fsm.RaiseLevel{Level: level}).Err != nil {
+		return failed
+	}
+	j.term.Logger.Info("feature level raised", "level", level)
+	return finished
 }
 
 // submit proposes a command, sleeps for the pacing delay, and reports whether the command
@@ -183,13 +210,7 @@ func (j *Janitor) submit(ctx context.Context, c fsm.Command) bool {
 // submitAll proposes commands concurrently, so that they can share one log entry, and then sleeps
 // for the pacing delay. It reports whether all of them succeeded.
 func (j *Janitor) submitAll(ctx context.Context, commands []fsm.Command) ([]fsm.Result, bool) {
-	results := make([]fsm.Result, len(commands))
-	start := time.Now()
-	var wg sync.WaitGroup
-	for i, c := range commands {
-		wg.Go(func() { results[i] = j.propose(ctx, c) })
-	}
-	wg.Wait()
+	results := j.proposePaced(ctx, commands...)
 	ok := true
 	for _, res := range results {
 		if res.Err == nil {
@@ -203,11 +224,32 @@ func (j *Janitor) submitAll(ctx context.Context, commands []fsm.Command) ([]fsm.
 			j.term.Logger.Warn("the state machine rejected a cleanup command", "error", res.Err)
 		}
 	}
-	return results, async.Sleep(ctx, j.pace.observe(time.Since(start))) && ok
+	return results, ok && ctx.Err() == nil
+}
+
+// proposePaced waits for the task's turn, proposes commands concurrently, and then pauses.
+func (j *Janitor) proposePaced(ctx context.Context, commands ...fsm.Command) []fsm.Result {
+	j.proposing.take()
+	defer j.proposing.release()
+	results := make([]fsm.Result, len(commands))
+	start := time.Now()
+	var wg sync.WaitGroup
+	for i, c := range commands {
+		wg.Go(func() { results[i] = j.propose(ctx, c) })
+	}
+	wg.Wait()
+	j.paceMu.Lock()
+	pause := j.pace.observe(time.Since(start))
+	j.paceMu.Unlock()
+	async.Sleep(ctx, pause)
+	return results
 }
 
 // propose proposes a command. It returns any proposal error in the result's Err.
 func (j *Janitor) propose(ctx context.Context, c fsm.Command) fsm.Result {
+	if err := ctx.Err(); err != nil {
+		return fsm.Result{Err: err}
+	}
 	result, err := j.term.Submit(ctx, c)
 	result.Err = err
 	return result

@@ -219,16 +219,14 @@ func TestJanitor_Rewrites(t *testing.T) {
 	m.dead[agentID("a2")] = few
 	m.due[agentID("a0")] = []history.NumberRange{{From: 1, To: 8}}
 	j := m.janitor()
-	if !j.scan() || !j.rewrite(t.Context()) || len(of[*history.Replace](m)) != 0 {
+	if j.scan() != unfinished || j.rewrite(t.Context()) != finished || len(of[*history.Replace](m)) != 0 {
 		t.Fatal("rewritten before it was pruned")
 	}
-	if !j.prune(t.Context()) || !j.rewrite(t.Context()) || len(of[*history.Replace](m)) != 1 {
+	if j.prune(t.Context()) != unfinished || j.rewrite(t.Context()) != finished || len(of[*history.Replace](m)) != 1 {
 		t.Fatal("not rewritten after it was pruned")
 	}
-	for j.walk(2) {
-		for j.rewrite(t.Context()) {
-			continue
-		}
+	for j.walk(t.Context()) != notDue {
+		continue
 	}
 	if len(m.dead) != 1 || j.Stats().Rewrites != 2 || j.Stats().Freed < 1<<20 {
 		t.Fatalf("left %v, %+v", m.dead, j.Stats())

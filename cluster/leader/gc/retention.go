@@ -40,13 +40,20 @@ type pass struct {
 	stamp uint64
 	// due lists the versions that the pass has found to be removable but has not yet removed.
 	due []history.Prunable
+	// gaps lists the ends of the ranges in due. They are queued for rewrites once due is empty.
+	gaps []gaps
+	// skipped is set if the pass has left versions to the next pass, because a proposal failed.
+	skipped bool
 	// ending is set once the retention pass has scanned the last agent.
 	ending bool
 	pruned uint64
 }
 
-// isPaused reports whether retention is paused after a restore or a recovery.
-func isPaused(v view) bool { return !v.Info().RetentionPausedUntil.IsZero() }
+// isPaused reports whether retention is paused during a restore, or after a restore or a recovery.
+func isPaused(v view) bool {
+	info := v.Info()
+	return info.Importing || !info.RetentionPausedUntil.IsZero()
+}
 
 // resumeRetention ends a pause of retention whose time has passed.
 func (j *Janitor) resumeRetention(ctx context.Context) {
@@ -61,13 +68,19 @@ func (j *Janitor) resumeRetention(ctx context.Context) {
 
 // prune runs one step of a retention pass: it either scans more agents or removes a batch of
 // versions.
-func (j *Janitor) prune(ctx context.Context) bool {
+func (j *Janitor) prune(ctx context.Context) outcome {
 	if len(j.pass.due) == 0 {
 		start := time.Now()
-		return j.scan() && async.Sleep(ctx, j.pauseAfterScan(time.Since(start)))
+		result := j.scan()
+		if result == unfinished {
+			async.Sleep(ctx, j.pauseAfterScan(time.Since(start)))
+		}
+		return result
 	}
+	j.paceMu.Lock()
 	j.pace.speedup = j.pass.speedup()
 	group := j.pass.group(j.pace.batchSize, maxGroup*j.pace.speedup)
+	j.paceMu.Unlock()
 	commands := make([]fsm.Command, len(group))
 	for i := range group {
 		commands[i] = &group[i]
@@ -80,6 +93,9 @@ func (j *Janitor) prune(ctx context.Context) bool {
 		j.pass.pruned += res.Pruned
 		j.counts.pruned.Add(int64(res.Pruned))
 	}
+	if !ok || len(j.pass.due) == 0 {
+		j.rewriting.push(j.pass.gaps)
+	}
 	switch {
 	case refused: // a retention policy has changed, so discard the current pass
 		j.pass = pass{}
@@ -88,8 +104,9 @@ func (j *Janitor) prune(ctx context.Context) bool {
 		// and leave these to the next retention pass. If the pass restarted after each failure, it
 		// would never reach the last of a million agents under load.
 		j.pass.due = nil
+		j.pass.skipped = true
 	}
-	return ok && ctx.Err() == nil
+	return unfinished.orFailed(ok)
 }
 
 // pauseAfterScan returns the pause after a scan of the given duration. While the node is busy with
@@ -103,23 +120,25 @@ func (j *Janitor) pauseAfterScan(took time.Duration) time.Duration {
 }
 
 // scan searches the next agents for versions that retention no longer keeps. It ends or starts a
-// pass over all agents as necessary, and reports whether more work remains.
-func (j *Janitor) scan() bool {
+// pass over all agents as necessary.
+func (j *Janitor) scan() outcome {
 	p := &j.pass
+	if p.ending {
+		if p.pruned > 0 {
+			j.term.Logger.Info("retention removed versions", "versions", p.pruned, "duration", time.Since(p.started).Round(time.Millisecond))
+		}
+		result := finished.orFailed(!p.skipped)
+		*p = pass{started: p.started, stamp: p.stamp}
+		return result
+	}
 	err := j.view(func(v view) error {
 		if isPaused(v) {
-			return errNothing
+			return errPaused
 		}
 		stamp := v.RetentionStamp()
-		if p.running && p.ending {
-			if p.pruned > 0 {
-				j.term.Logger.Info("retention removed versions", "versions", p.pruned, "duration", time.Since(p.started).Round(time.Millisecond))
-			}
-			*p = pass{started: p.started, stamp: p.stamp}
-		}
 		if !p.running || p.stamp != stamp {
 			if stamp == p.stamp && time.Since(p.started) < j.prunable.interval(v.Info().Revision) {
-				return errNothing
+				return errNotDue
 			}
 			if err := j.prunable.begin(v, j.term.Now()); err != nil {
 				return err
@@ -133,20 +152,24 @@ func (j *Janitor) scan() bool {
 		p.due, p.ending = items, !more
 		return nil
 	})
-	if err != nil && !errors.Is(err, errNothing) {
+	switch {
+	case errors.Is(err, errPaused):
+		return finished
+	case errors.Is(err, errNotDue):
+		return notDue
+	case err != nil:
 		j.term.Logger.Warn("failed to scan for versions to remove", "error", err)
+		return failed
 	}
-	if err != nil {
-		return false
-	}
-	for _, item := range p.due {
-		j.queueRewrite(item.Agent)
-	}
-	return true
+	p.gaps = gapsOf(p.due)
+	return unfinished
 }
 
-// errNothing ends a scan early when no retention pass is due.
-var errNothing = errors.New("nothing to do")
+// These errors end a scan early.
+var (
+	errNotDue = errors.New("no pass is due")
+	errPaused = errors.New("retention is paused")
+)
 
 // speedup returns the factor by which the retention pass increases its pace. A pass that outlasts
 // the interval between passes is not keeping up with new saves, and the disks would fill.

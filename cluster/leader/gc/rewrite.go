@@ -10,119 +10,124 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 const (
-	// maxRewriting limits the queue of agents whose segments are checked for unused bytes. If the
-	// queue is full, the periodic walk over all agents finds the remaining agents.
-	maxRewriting = 10_000
-	// walkAgents is the number of agents that the janitor's background scan over all agents visits
-	// per step, and walkPause is the time between two steps. A large step costs less per agent.
-	walkAgents = 200
-	walkPause  = 10 * time.Second
-	// walkInterval is the time from the end of one background scan over all agents to the start of
-	// the next.
-	walkInterval = 10 * time.Minute
+	// maxRewriting limits the elements of a rewriteQueue, and maxGaps limits the numbers in each.
+	maxRewriting = 50_000
+	maxGaps      = 64
 )
 
-// queueRewrite schedules a check of whether rewriting the segments of an agent that is being pruned
-// would free enough space.
-func (j *Janitor) queueRewrite(id hawser.AgentID) {
-	if n := len(j.rewriting); n < maxRewriting && (n == 0 || j.rewriting[n-1] != id) {
-		j.rewriting = append(j.rewriting, id)
-	}
+// gaps lists the last number of each range that retention has removed from an agent's history.
+type gaps struct {
+	agent hawser.AgentID
+	ends  []uint64
 }
 
-// walk continues the background scan over all agents. It queues the next agents for a check of
-// their unused space, and reports whether there were any.
-func (j *Janitor) walk(agents int) bool {
-	pause := walkPause
-	if j.walked.IsZero() {
-		pause = walkInterval
-	}
-	if !j.walkedAt.IsZero() && time.Since(j.walkedAt) < pause {
-		return false
-	}
-	var ids []hawser.AgentID
-	err := j.view(func(v view) (err error) {
-		ids, err = v.AgentsAfter(j.walked, agents)
-		return err
-	})
-	if err != nil {
-		j.term.Logger.Warn("failed to scan the agents", "error", err)
-		return false
-	}
-	if len(ids) == 0 {
-		j.walked, j.walkedAt = hawser.AgentID{}, time.Now()
-		return false
-	}
-	j.walked, j.walkedAt = ids[len(ids)-1], time.Now()
-	j.rewriting = append(j.rewriting, ids...)
-	return true
-}
-
-// rewrite takes the next agent from the queue, and rewrites those of its segments in which that
-// frees enough bytes. It postpones an agent whose versions are still being pruned. It reports
-// whether more agents may be queued.
-func (j *Janitor) rewrite(ctx context.Context) bool {
-	due := func(id hawser.AgentID) bool {
-		return slices.ContainsFunc(j.pass.due, func(p history.Prunable) bool { return p.Agent == id })
-	}
-	switch {
-	case len(j.rewriting) == 0:
-		return false
-	case due(j.rewriting[0]):
-		return true // retry after the agent has been pruned
-	}
-	id := j.rewriting[0]
-	j.rewriting = j.rewriting[1:]
-	for before, more := uint64(0), true; more && ctx.Err() == nil; more = before != 0 {
-		found, next, idle, err := j.rewriteCandidates(id, before)
-		if err != nil {
-			j.term.Logger.Warn("failed to scan for segments to rewrite", "agent", id, "error", err)
-			return true
+// gapsOf returns the gaps that pruning the items leaves.
+func gapsOf(items []history.Prunable) (list []gaps) {
+	for _, item := range items {
+		for ranges := range slices.Chunk(item.Ranges, maxGaps) {
+			g := gaps{agent: item.Agent}
+			for _, r := range ranges {
+				g.ends = append(g.ends, r.To)
+			}
+			list = append(list, g)
 		}
-		for _, r := range found {
-			if shouldRewrite(r, r.Keyframe, idle) && !j.replace(ctx, r, idle) {
-				return true
+	}
+	return list
+}
+
+// rewriteQueue holds the gaps after which a segment may contain unused bytes. It is safe for
+// concurrent use.
+type rewriteQueue struct {
+	mu   sync.Mutex // guards list
+	list []gaps
+	// missed is set if a gap was dropped. The next walk then reads whole histories.
+	missed atomic.Bool
+}
+
+func (q *rewriteQueue) push(list []gaps) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.list)+len(list) > maxRewriting {
+		q.missed.Store(true)
+		return
+	}
+	q.list = append(q.list, list...)
+}
+
+// drain empties the queue and returns its elements.
+func (q *rewriteQueue) drain() []gaps {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	list := q.list
+	q.list = nil
+	return list
+}
+
+// rewrite checks the segment after each queued gap. After a failure it queues the remaining gaps
+// again, with the failed ones last.
+func (j *Janitor) rewrite(ctx context.Context) outcome {
+	list := j.rewriting.drain()
+	for i, g := range list {
+		for _, end := range g.ends {
+			if !j.rewriteFound(ctx, func(v view) ([]history.Rewrite, error) { return v.RewritesAfter(g.agent, end) }) {
+				j.rewriting.push(list[i+1:])
+				j.rewriting.push(list[i : i+1])
+				return failed
 			}
 		}
-		before = next
 	}
-	return true
+	return finished
 }
 
-// rewriteCandidates returns one page of an agent's rewrite candidates, the cursor of the next page, and
-// the time since the agent last saved.
-func (j *Janitor) rewriteCandidates(id hawser.AgentID, before uint64) (found []history.Rewrite, next uint64, idle time.Duration, err error) {
-	err = j.view(func(v view) error {
-		var err error
-		if found, next, err = v.Rewrites(id, before); err != nil || len(found) == 0 {
-			return err
-		}
-		a, err := v.Agent(id)
-		if errors.Is(err, hawser.ErrNotFound) || err == nil && a.Version == nil {
-			found, next = nil, 0
+// rewriteFound calls find for the candidates of one agent, and rewrites the segments in which that
+// frees enough bytes. It reports whether it succeeded.
+func (j *Janitor) rewriteFound(ctx context.Context, find func(view) ([]history.Rewrite, error)) bool {
+	var found []history.Rewrite
+	var idle time.Duration
+	err := j.view(func(v view) (err error) {
+		if v.Info().Importing {
 			return nil
 		}
-		if err == nil {
+		if found, err = find(v); err != nil || len(found) == 0 {
+			return err
+		}
+		a, err := v.Agent(found[0].Agent)
+		if err == nil && a.Version != nil {
 			idle = j.term.Now().Sub(a.Version.CreatedAt)
 		}
 		return err
 	})
-	return found, next, idle, err
+	if err != nil {
+		j.term.Logger.Warn("failed to scan for segments to rewrite", "error", err)
+		return false
+	}
+	for _, r := range found {
+		if shouldRewrite(r, r.Keyframe, idle) && !j.replace(ctx, r, idle) {
+			return false
+		}
+	}
+	return ctx.Err() == nil
 }
 
 // replace builds the keyframe for r and proposes it, if the rewrite still pays off at the
 // keyframe's actual size. It reports whether the janitor should continue with the agent.
 func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Duration) bool {
+	j.building.take()
+	defer j.building.release()
 	content, parts, err := j.keyframe(r)
+	if errors.Is(err, hawser.ErrVersionGone) || errors.Is(err, hawser.ErrNotFound) {
+		return true // the version was removed in the meantime
+	}
 	if err != nil {
 		// The scrubber handles versions that cannot be rebuilt.
 		j.term.Logger.Warn("failed to build a keyframe", "agent", r.Agent, "version", r.Number, "error", err)
@@ -138,11 +143,8 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 	if len(parts) > 0 && !j.stage(ctx, content.Upload, parts) {
 		return false
 	}
-	start := time.Now()
-	err = j.propose(ctx, j.withAgent(&history.Replace{Segment: r.Segment, Position: r.Position, Stamp: r.Stamp, Content: content}, r.Agent)).Err
-	if !async.Sleep(ctx, j.pace.observe(time.Since(start))) {
-		return false
-	}
+	c := &history.Replace{Segment: r.Segment, Position: r.Position, Stamp: r.Stamp, Content: content}
+	err = j.proposePaced(ctx, j.withAgent(c, r.Agent))[0].Err
 	if err != nil { // usually the segment has changed in the meantime; a later check finds the segment again
 		j.term.Logger.Debug("failed to rewrite a segment", "agent", r.Agent, "error", err)
 		return hawser.CodeOf(err) == hawser.CodeRefused

@@ -52,6 +52,8 @@ type machine struct {
 	*fsm.Machine
 	t     *testing.T
 	index uint64
+	// now is the time of the next entry, apart from one nanosecond per entry.
+	now int64
 }
 
 func newMachine(t *testing.T) *machine {
@@ -67,7 +69,7 @@ func newMachine(t *testing.T) *machine {
 func (m *machine) submit(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	m.t.Helper()
 	m.index++
-	batch := fsm.AppendBatch(nil, fsm.BatchID{}, int64(m.index), [][]byte{fsm.AppendCommand(nil, c)})
+	batch := fsm.AppendBatch(nil, fsm.BatchID{}, m.now+int64(m.index), [][]byte{fsm.AppendCommand(nil, c)})
 	out, err := m.Apply([]fsm.Entry{{Index: m.index, Term: 1, Kind: fsm.EntryCommand, Data: batch}})
 	if err != nil {
 		m.t.Fatal(err)
@@ -104,7 +106,7 @@ func TestJanitor_Shrunken(t *testing.T) {
 
 	j := &Janitor{Pacer: &flowcontrol.Pacer{}}
 	j.begin(leader.Term{Submit: m.submit, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}, func() (view, error) { return m.View() })
-	j.queueRewrite(id)
+	j.rewriting.push([]gaps{{agent: id, ends: []uint64{1}}})
 	j.rewrite(t.Context())
 	if s := j.Stats(); s.Rewrites != 1 || s.Freed < int64(len(large)-len(small)) {
 		t.Errorf("%+v", s)

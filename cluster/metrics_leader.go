@@ -1,0 +1,31 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import "github.com/prometheus/client_golang/prometheus"
+
+const (
+	cleanupName = "hawser_cleanup_round_seconds"
+	cleanupHelp = "Time for which a cleanup task of the leader has been working or failing without finishing a round, in seconds."
+)
+
+var cleanupDesc = prometheus.NewDesc(cleanupName, cleanupHelp, []string{"name"}, nil)
+
+// leaderMetrics collects the metrics of the leader's background jobs. Only the leader exports them.
+type leaderMetrics struct{ node *Node }
+
+// Describe implements prometheus.Collector.
+func (leaderMetrics) Describe(descs chan<- *prometheus.Desc) {
+	descs <- cleanupDesc
+}
+
+// Collect implements prometheus.Collector.
+func (c leaderMetrics) Collect(metrics chan<- prometheus.Metric) {
+	if !c.node.hasJoined() {
+		return
+	}
+	for task, age := range c.node.janitor.Unfinished() {
+		metrics <- prometheus.MustNewConstMetric(cleanupDesc, prometheus.GaugeValue, age.Seconds(), task)
+	}
+}
