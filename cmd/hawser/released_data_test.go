@@ -103,7 +103,12 @@ func containsReleased(now, was any, isRestored bool) bool {
 func printed(t *testing.T, c *hawsertest.Cluster, line string) any {
 	t.Helper()
 	env := map[string]string{"HAWSER_ENDPOINTS": c.Endpoint(0), "HAWSER_OUTPUT": "json", "HAWSER_TIMEOUT": "2m"}
-	got := command(t, env, strings.Fields(line)...)
+	return decodePrinted(t, line, command(t, env, strings.Fields(line)...))
+}
+
+// decodePrinted is like [printed] for a command line that has already run.
+func decodePrinted(t *testing.T, line string, got cmdtest.Result) any {
+	t.Helper()
 	if got.Code != cmdutil.ExitOK {
 		t.Fatalf("hawser %s: %+v", line, got)
 	}

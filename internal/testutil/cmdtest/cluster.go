@@ -59,6 +59,17 @@ func StartClusterWith(t *testing.T, dir string, plan []localcluster.Node, within
 // program selects [Program].
 func StartClusterOf(t *testing.T, program, dir string, plan []localcluster.Node, within func(int) []string, args ...string) *Cluster {
 	t.Helper()
+	c := prepareCluster(t, program, dir, plan, within, args)
+	if err := c.StartAll(); err != nil {
+		t.Fatal(err)
+	}
+	c.WaitReady(t)
+	return c
+}
+
+// prepareCluster is like [StartClusterOf], but starts no node.
+func prepareCluster(t *testing.T, program, dir string, plan []localcluster.Node, within func(int) []string, args []string) *Cluster {
+	t.Helper()
 	if program == "" {
 		program = Program(t)
 	}
@@ -76,10 +87,6 @@ func StartClusterOf(t *testing.T, program, dir string, plan []localcluster.Node,
 			t.Error(err)
 		}
 	})
-	if err := c.StartAll(); err != nil {
-		t.Fatal(err)
-	}
-	c.WaitReady(t)
 	return c
 }
 
