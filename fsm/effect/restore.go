@@ -180,6 +180,9 @@ func (f *Effects) restore(e Archived) (refusal, err error) {
 		rec.finished = min(e.Finished, now)
 		rec.digest = (&outcome{failed: e.State == hawser.EffectFailed, result: e.Result}).digest()
 		rec.since = max(f.a.Head, SinceStart) + 1
+		if f.a.Live == 0 && f.c.State.Level >= table.Level8 {
+			rec.since = f.a.Head + 2 // the version after the restored one
+		}
 		if e.Included {
 			rec.since = SinceStart
 		}

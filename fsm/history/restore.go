@@ -43,8 +43,13 @@ func (r *RestoredFrom) record(c Histories, a *table.Agent) error {
 		return nil
 	}
 	to := min(r.Version, a.Live-1)
-	if err := c.Journals.Rewind(a, a.Live, max(to, effect.SinceStart)); err != nil {
-		return err
+	// The first version of a name follows numbers that it has only inherited, so it undoes no effect.
+	// The transaction log may still remember an agent whose tombstone is gone.
+	isFirst := c.State.Level >= table.Level8 && a.Floor == a.Live-1 && a.MissingUpTo == a.Floor
+	if !isFirst {
+		if err := c.Journals.Rewind(a, a.Live, max(to, effect.SinceStart)); err != nil {
+			return err
+		}
 	}
 	return txnlog.RecordRollback(c.Tx, a.ID, a.Live, to)
 }

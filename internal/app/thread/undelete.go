@@ -91,7 +91,7 @@ func lostAgents(ctx context.Context, c *client.Client, t layout.Thread, stored [
 		return nil, nil
 	}
 	tombstone, err := show(ctx, c.Agent(t.Checkpoints()))
-	if tombstone.Head == 0 { // no run has saved a checkpoint
+	if tombstone.CreatedAt.Unix() <= 0 { // no run has saved a checkpoint; Head may come from the namespace's floor
 		return nil, err
 	}
 	return []string{t.Checkpoints()}, nil
