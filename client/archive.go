@@ -64,9 +64,10 @@ func (c *Client) Export(ctx context.Context, namespace, prefix string, start fun
 
 // ExportAll is like [Client.Export], but also streams the agents' pending work if the node supports
 // that: unconsumed messages and effects and, for whole namespaces, sender sessions, transactions,
-// cuts and transaction logs. Only ExportAll names the transaction of each version.
+// cuts and transaction logs. Only ExportAll names the transaction of each version, and records
+// whether each agent is fenced.
 func (c *Client) ExportAll(ctx context.Context, namespace, prefix string, start func(ExportStart) error, items func([][]byte) error, opts ...ReadOption) error {
-	return c.export(ctx, &hawserv1.ExportRequest{Namespace: namespace, Prefix: prefix, Work: true, TransactionLog: true}, start, items, opts)
+	return c.export(ctx, &hawserv1.ExportRequest{Namespace: namespace, Prefix: prefix, Work: true, TransactionLog: true, Fences: true}, start, items, opts)
 }
 
 // countTime is the extra time that an export gets for its first step, counting the agents. A busy

@@ -158,8 +158,17 @@ func (a *Agent) Unclaim(ctx context.Context, reason string) error {
 	if err != nil {
 		return err
 	}
-	req := &hawserv1.UnclaimRequest{Agent: wire.AgentToProto(a.id), Epoch: found.Epoch, Reason: reason, Generation: a.client.generation.Load()}
-	_, err = hawserv1.NewCoordinationClient(a.client.change("unclaim", a.id.String())).Unclaim(ctx, req)
+	return a.UnclaimAt(ctx, found.Epoch, reason)
+}
+
+// UnclaimAt is like [Agent.Unclaim] for the epoch that [Agent.Owner] has returned. It never revokes a
+// later claim: it fails with hawser.ErrFenced if the agent has been claimed since.
+func (a *Agent) UnclaimAt(ctx context.Context, epoch uint64, reason string) error {
+	if a.err != nil {
+		return a.err
+	}
+	req := &hawserv1.UnclaimRequest{Agent: wire.AgentToProto(a.id), Epoch: epoch, Reason: reason, Generation: a.client.generation.Load()}
+	_, err := hawserv1.NewCoordinationClient(a.client.change("unclaim", a.id.String())).Unclaim(ctx, req)
 	return err
 }
 

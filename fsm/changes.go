@@ -103,7 +103,7 @@ func (c *Changes) Header(at time.Time) increment.Header {
 	info := c.v.Info()
 	return increment.Header{
 		ClusterID: info.ClusterID, Continues: info.Continues, Generation: info.Generation, Revision: info.Revision, CreatedAt: at, From: c.From, To: c.To,
-		TxnLog: c.v.HasTxnLog(),
+		TxnLog: c.v.HasTxnLog(), Fences: c.v.HasFences(),
 	}
 }
 

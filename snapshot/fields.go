@@ -88,6 +88,15 @@ func (f *fields) flags(values ...*bool) {
 	}
 }
 
+// trailingFlag encodes or decodes the last field of an item: the byte 1 if v is set, and otherwise
+// nothing. It leaves any other byte unread.
+func (f *fields) trailingFlag(v *bool) {
+	setDecoded(f, v, string(f.Buffer()) == "\x01")
+	if *v {
+		f.flags(v)
+	}
+}
+
 // time encodes or decodes times as Unix nanoseconds, or 0 for the zero time.
 func (f *fields) time(values ...*time.Time) {
 	for _, v := range values {

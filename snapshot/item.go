@@ -87,6 +87,9 @@ type Agent struct {
 	Versions uint64
 	// Created and Deleted are unix nanoseconds, 0 for never.
 	Created, Deleted int64
+	// Fenced is set if the agent accepts writes only under a claim. It is always false in an archive
+	// without [Header].Fences.
+	Fenced bool
 }
 
 // Segment is a sequence of keyframes and deltas ("contents") at consecutive positions. Its Content

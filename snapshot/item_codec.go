@@ -53,6 +53,7 @@ func (a *Agent) fields(f *fields) {
 	f.check(a.Head > 0 && a.Live <= a.Head && a.Floor <= a.Head, "its numbers are not in order")
 	f.check((a.Live == 0) == (a.Versions == 0) && (a.Live == 0 || a.Live > a.Floor && a.Versions <= a.Live-a.Floor),
 		"it cannot have so many versions")
+	f.trailingFlag(&a.Fenced)
 }
 
 func (s *Segment) fields(f *fields) {

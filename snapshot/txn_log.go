@@ -8,7 +8,10 @@ import "github.com/hawserdb/hawser"
 // TxnLogMarker declares that the items come from a cluster that keeps transaction logs. It follows
 // the items of [Access], and precedes all others. It gives an archive format 5, and lets a cluster
 // that would lose the logs refuse an import at its start.
-type TxnLogMarker struct{}
+type TxnLogMarker struct {
+	// Fences declares that each [Agent] records whether it is fenced. It gives the archive format 6.
+	Fences bool
+}
 
 // TxnLog holds the settings and the reach of a namespace's transaction log.
 type TxnLog struct {
@@ -66,7 +69,7 @@ func NeedsTxnLog(item Item) bool {
 // modify item.
 func WithoutTxnLog(item Item) Item {
 	if !NeedsTxnLog(item) {
-		return item
+		return WithoutFences(item)
 	}
 	switch item := item.(type) {
 	case *Version:
@@ -83,10 +86,13 @@ func WithoutTxnLog(item Item) Item {
 	return nil
 }
 
-// checkFormat returns an error if item needs format 5, and h has an earlier format.
+// checkFormat returns an error if item needs a later format than h has.
 func (h Header) checkFormat(item Item) error {
 	if !h.TxnLog && NeedsTxnLog(item) {
 		return corruptItem("this %s item requires archive format %d", item.itemType(), txnLogFormat)
+	}
+	if !h.Fences && NeedsFences(item) {
+		return corruptItem("this %s item requires archive format %d", item.itemType(), fenceFormat)
 	}
 	return nil
 }
@@ -96,7 +102,7 @@ func (*TxnLog) itemType() itemType       { return typeTxnLog }
 func (*TxnRollback) itemType() itemType  { return typeTxnRollback }
 func (*Decision) itemType() itemType     { return typeDecision }
 
-func (*TxnLogMarker) fields(*fields) {}
+func (m *TxnLogMarker) fields(f *fields) { f.trailingFlag(&m.Fences) }
 
 func (l *TxnLog) fields(f *fields) {
 	f.names(&l.Namespace)

@@ -234,7 +234,7 @@ func (v *verifier) agent(e Entry) error {
 		return err
 	}
 	if h.agent != nil {
-		if err := CheckNames(h.agent); err != nil {
+		if err := v.checkItem(h.agent); err != nil {
 			v.badFrom(h, 0, e.Versions, err)
 		}
 	}

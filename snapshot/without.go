@@ -125,7 +125,7 @@ func (r *remover) raiseFloorAbove(e Entry) error {
 	if !ok {
 		return inFrame(p, corruptItem("a section begins with an unexpected %s", item.itemType()))
 	}
-	r.raise(Floor{agent.ID.Namespace, agent.Head, agent.Epoch})
+	r.raise(r.a.header.FloorAbove(agent))
 	return nil
 }
 

@@ -83,6 +83,9 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 			return hawser.Errorf(hawser.CodeUnimplemented, "export", "",
 				"a retention policy has a rule for finished agents, which needs archive format 4; use hawser 0.3.0 or newer")
 		}
+		if !wantsFences(r) {
+			item = snapshot.WithoutFences(item)
+		}
 		if !wantsTxnLog(r) {
 			if item = snapshot.WithoutTxnLog(item); item == nil {
 				return nil
@@ -102,6 +105,9 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 
 // wantsTxnLog reports whether the caller can read the items of archive format 5.
 func wantsTxnLog(r *hawserv1.ExportRequest) bool { return r.GetWork() && r.GetTransactionLog() }
+
+// wantsFences reports whether the caller can read the items of archive format 6.
+func wantsFences(r *hawserv1.ExportRequest) bool { return wantsTxnLog(r) && r.GetFences() }
 
 // describeExport returns the number of agents in an export, and the position at which increments can
 // continue it. The position is zero unless the export contains all data.
@@ -259,10 +265,15 @@ func (b *Backend) restoreArchive(
 // awaitLevel waits until the cluster's feature level is high enough for command c. A new cluster
 // raises its level within a few seconds of starting.
 func (b *Backend) awaitLevel(ctx context.Context, c fsm.Command) error {
+	return b.awaitLevelNumber(ctx, fsm.LevelOf(c))
+}
+
+// awaitLevelNumber is like awaitLevel for a given level.
+func (b *Backend) awaitLevelNumber(ctx context.Context, level uint32) error {
 	budget, cancel := withBudget(ctx, routeBudget)
 	defer cancel()
 	for {
-		err := fsm.CheckLevel(c, b.Machine.Info().Level)
+		err := fsm.RequireLevel(level, b.Machine.Info().Level)
 		if err == nil || pause(budget) != nil {
 			return err
 		}

@@ -32,6 +32,8 @@ type importer struct {
 	// access holds the tokens and access rules received so far. They do not count as items of the
 	// archive.
 	access snapshot.Access
+	// hasAwaitedLevel is set once the import has waited for a new cluster to raise its level.
+	hasAwaitedLevel bool
 }
 
 // take restores the next items, skipping any that are already stored. It submits one entry at a
@@ -41,8 +43,17 @@ func (r *importer) take(ctx context.Context, items [][]byte) error {
 }
 
 // awaitItemLevel waits for the feature level that an item needs. Members of earlier releases cannot
-// decode the rule ExpireFinishedAfter or the transaction log, and would lose tags.
+// decode the rule ExpireFinishedAfter, the transaction log or fences, and would lose tags.
 func (r *importer) awaitItemLevel(ctx context.Context, item snapshot.Item) error {
+	if f, ok := item.(*snapshot.Floor); ok && f.Epoch > 0 && !r.hasAwaitedLevel {
+		// Below level 8, the import fences the agents that have inherited this epoch. Let a new cluster
+		// leave its first level, but do not refuse the archive if older members prevent that.
+		_ = r.b.awaitLevelNumber(ctx, table.Level2)
+		r.hasAwaitedLevel = true
+	}
+	if snapshot.NeedsFences(item) {
+		return r.b.awaitLevelNumber(ctx, table.Level8)
+	}
 	if snapshot.NeedsTxnLog(item) {
 		return r.b.awaitLevel(ctx, &txnlog.Configure{})
 	}

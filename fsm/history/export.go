@@ -47,7 +47,7 @@ func (v *View) Export(ctx context.Context, namespace, prefix string, yield func(
 		defer func() { err = errors.Join(err, (*it).Close()) }()
 	}
 	if v.HasTxnLog() {
-		if err := x.emit(&snapshot.TxnLogMarker{}); err != nil {
+		if err := x.emit(&snapshot.TxnLogMarker{Fences: v.HasFences()}); err != nil {
 			return err
 		}
 	}
@@ -60,9 +60,12 @@ func (v *View) Export(ctx context.Context, namespace, prefix string, yield func(
 	return v.selected(s, func(id hawser.AgentID, a table.AgentRecord) error { return x.agent(ctx, id, a) })
 }
 
-// HasTxnLog reports whether an archive of the view has format 5. That is so from [table.Level7] on,
-// because older members cannot read the format.
+// HasTxnLog reports whether an archive of the view has at least format 5. That is so from
+// [table.Level7] on, because older members cannot read the format.
 func (v *View) HasTxnLog() bool { return v.State.Level >= table.Level7 }
+
+// HasFences is like [View.HasTxnLog] for format 6 and [table.Level8].
+func (v *View) HasFences() bool { return v.State.Level >= table.Level8 }
 
 // CountAgents returns how many agents [View.Export] yields, deleted ones
 // included. It reads their records.
@@ -208,7 +211,7 @@ func (x *exporter) floors(s table.Selection) error {
 
 // agent yields an agent, the keyframes and deltas that its versions need, and the versions.
 func (x *exporter) agent(ctx context.Context, id hawser.AgentID, a table.AgentRecord) error {
-	if err := x.emit(agentItem(id, a)); err != nil || a.Live == 0 {
+	if err := x.emit(x.v.agentItem(id, a)); err != nil || a.Live == 0 {
 		return err
 	}
 	if err := x.segments(ctx, id, a); err != nil {
@@ -217,9 +220,10 @@ func (x *exporter) agent(ctx context.Context, id hawser.AgentID, a table.AgentRe
 	return x.versions(id, a)
 }
 
-func agentItem(id hawser.AgentID, a table.AgentRecord) *snapshot.Agent {
+func (v *View) agentItem(id hawser.AgentID, a table.AgentRecord) *snapshot.Agent {
 	return &snapshot.Agent{
 		ID: id, Head: a.Head, Live: a.Live, Floor: a.Floor, Epoch: a.Epoch, Versions: a.Versions, Created: a.Created, Deleted: a.Deleted,
+		Fenced: a.Fenced && v.HasFences(),
 	}
 }
 

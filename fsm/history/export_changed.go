@@ -160,7 +160,7 @@ func (x *changeExporter) agent(id hawser.AgentID, c *changedAgent) error {
 	}
 	var agent, journal []snapshot.Item
 	if a.Head > 0 {
-		agent = append(agent, agentItem(id, a))
+		agent = append(agent, x.v.agentItem(id, a))
 	}
 	if a.Journal != 0 {
 		journal = append(journal, &snapshot.Journal{Number: a.Journal, Owner: id})

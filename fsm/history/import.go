@@ -6,6 +6,7 @@ package history
 import (
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -238,10 +239,7 @@ func (c Histories) importItems(
 		return c.Refuse(importError(hawser.CodeRefused, "the archive has %d more items than were restored", sequence+uint64(len(items))-rec.items))
 	}
 	for _, encoded := range items[rec.items-sequence:] {
-		item, refusal := snapshot.ParseItem(encoded)
-		if c.State.Level < table.Level7 && snapshot.NeedsTxnLog(item) { // the leader waits for the level before it proposes such an item
-			refusal = errors.New("the transaction log needs feature level 7")
-		}
+		item, refusal := parseItem(encoded, c.State.Level)
 		if refusal == nil {
 			if refusal, err = take(rec, item); err != nil {
 				return table.Result{}, err
@@ -255,6 +253,20 @@ func (c Histories) importItems(
 	}
 	c.Put(importKey(), table.Encode(nil, rec))
 	return c.importResult(rec)
+}
+
+// parseItem decodes an item, and rejects it if it needs a higher feature level. The leader waits for
+// that level before it proposes the item.
+func parseItem(encoded []byte, level uint32) (item snapshot.Item, refusal error) {
+	item, refusal = snapshot.ParseItem(encoded)
+	switch {
+	case level < table.Level8 && snapshot.NeedsFences(item):
+		// Older members reject the flag as a trailing byte. Another trailing byte yields their text.
+		return snapshot.ParseItem(append(slices.Clip(encoded), 0))
+	case level < table.Level7 && snapshot.NeedsTxnLog(item):
+		return nil, errors.New("the transaction log needs feature level 7")
+	}
+	return item, refusal
 }
 
 // Apply implements fsm.Command.
@@ -392,6 +404,8 @@ type importRecord struct {
 	// journal is the number of an imported effect journal that belongs to no agent and exists only
 	// for a fork. It is set until the journal of that fork has been imported; see [Work].
 	journal uint64
+	// hasFences is set if the archive records whether each agent is fenced, from [table.Level8] on.
+	hasFences bool
 }
 
 type importStage uint8
@@ -422,9 +436,13 @@ func (i *importRecord) Fields(f *table.Fields) {
 	f.Byte((*byte)(&i.content.Encoding))
 	f.Uint(&i.content.Size)
 	f.Uint32(&i.content.CRC32C, &i.content.Parts, &i.partsReceived, &i.sum)
-	if f.More(i.journal != 0) {
+	if f.More(i.journal != 0 || i.hasFences) {
 		f.Uint(&i.journal)
-		f.Check(i.journal != 0)
+		if f.More(i.hasFences) {
+			f.Bool(&i.hasFences)
+			f.Check(i.hasFences)
+		}
+		f.Check(i.journal != 0 || i.hasFences)
 	}
 	f.Check(i.stage <= importWork)
 }

@@ -31,6 +31,7 @@ func (m *importer) importItem(item snapshot.Item) (refusal, err error) {
 	}
 	switch item := item.(type) {
 	case *snapshot.TxnLogMarker:
+		m.rec.hasFences = item.Fences
 		return nil, nil
 	case *snapshot.Policy:
 		return m.policy(item)
@@ -166,10 +167,10 @@ func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 	if err != nil {
 		return nil, err
 	}
+	floorEpoch := a.Epoch // the agent is new, so it has the epoch of its namespace's floor
 	a.AgentRecord = table.AgentRecord{
 		Head: item.Head, Live: item.Live, Floor: item.Floor, Cleared: item.Floor, Oldest: item.Floor + 1, MissingUpTo: item.Head,
-		Created: item.Created, Deleted: item.Deleted, Epoch: item.Epoch,
-		Fenced: item.Epoch > 0, // archives contain no claims, so require a new claim to fence out earlier owners
+		Created: item.Created, Deleted: item.Deleted, Epoch: item.Epoch, Fenced: m.isFenced(item, floorEpoch),
 	}
 	a.Changed = true
 	m.rec.all++
@@ -182,6 +183,19 @@ func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 		return nil, nil
 	}
 	return nil, stream.MarkLost(m.c.Tx, a)
+}
+
+// isFenced reports whether an imported agent needs a new claim before it accepts writes. If the archive
+// does not record that, an epoch above the floor's proves a claim, and so does a version that was saved
+// under one; see [importer.addRecord]. A lower epoch may be inherited from the floor.
+func (m *importer) isFenced(item *snapshot.Agent, floorEpoch uint64) bool {
+	switch {
+	case m.c.State.Level < table.Level8:
+		return item.Epoch > 0
+	case m.rec.hasFences:
+		return item.Fenced
+	}
+	return item.Fenced || item.Epoch > floorEpoch
 }
 
 // checkTimes rejects timestamps that are too far in the future. The machine's clock never goes
@@ -246,6 +260,9 @@ func (m *importer) addRecord(a *table.Agent, rec *table.VersionRecord) {
 	a.Stored += rec.Stored
 	if rec.Pinned {
 		a.Pins++
+	}
+	if rec.Epoch != 0 && !m.rec.hasFences { // below level 8, the agent's own epoch has already fenced it
+		a.Fenced = true
 	}
 	a.Changed = true
 	m.c.PutRecord(a.ID, rec)

@@ -110,8 +110,9 @@ func (tx *Tx) WriteChanges(before *State) (err error) {
 		}
 		l.offset, l.trimmed, l.isLoaded = 0, 0, true
 		err = tx.writeChangeRow(l)
-	case before.Level < Level7 && now.Level >= Level7:
-		// The versions in earlier archives lack their transactions, so no increment may continue them.
+	case before.Level < Level7 && now.Level >= Level7, before.Level < Level8 && now.Level >= Level8:
+		// These levels add fields to archived versions and agents, so no increment may continue an
+		// earlier archive.
 		err = tx.writeChangeRow(l)
 		tx.trimChanges(l, l.offset)
 	case len(l.keys) > 0:

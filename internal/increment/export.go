@@ -34,7 +34,7 @@ func (r *Replay) Export(ctx context.Context, patch io.Writer) (*snapshot.PatchWr
 		return nil, err
 	}
 	if h.TxnLog {
-		if err := x.w.Append(&snapshot.TxnLogMarker{}); err != nil {
+		if err := x.w.Append(&snapshot.TxnLogMarker{Fences: h.Fences}); err != nil {
 			return nil, err
 		}
 	}
@@ -143,7 +143,7 @@ func (x *exporter) floorItems(ctx context.Context) error {
 				}
 				a, err := x.agentItem(old, value)
 				if err == nil && x.isPurged(a.item.ID) {
-					x.raiseFloor(snapshot.Floor{Namespace: a.item.ID.Namespace, Number: a.item.Head, Epoch: a.item.Epoch})
+					x.raiseFloor(x.header.FloorAbove(a.item))
 				}
 				return err
 			}); err != nil {

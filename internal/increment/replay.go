@@ -69,7 +69,7 @@ func (r *Replay) Header() snapshot.Header { return r.header }
 
 // Apply applies an increment, which must follow the current state; see [Header.Follows].
 func (r *Replay) Apply(ctx context.Context, in *Reader) error {
-	if !in.Header().Follows(r.header) || in.Header().TxnLog != r.header.TxnLog {
+	if !in.Header().Follows(r.header) || in.Header().TxnLog != r.header.TxnLog || in.Header().Fences != r.header.Fences {
 		return corrupt("the increment does not continue the previous file")
 	}
 	complete := map[hawser.AgentID]bool{}

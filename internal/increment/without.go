@@ -56,7 +56,7 @@ func filter(r *Reader, gone func(hawser.AgentID) bool, keep func(Record) error) 
 		}
 		hadUsers := len(rec.Users) > 0
 		if rec.Users = slices.DeleteFunc(rec.Users, remove); hadUsers && len(rec.Users) == 0 {
-			err = keepFloor(keep, rec)
+			err = keepFloor(r.Header(), keep, rec)
 		} else {
 			err = keep(rec)
 		}
@@ -70,7 +70,7 @@ func filter(r *Reader, gone func(hawser.AgentID) bool, keep func(Record) error) 
 // keepFloor keeps the numbers that a removed agent has used from being reused. If the removed record
 // contains such numbers, keepFloor calls keep with a record that makes the namespace's new agents or
 // inboxes start above them.
-func keepFloor(keep func(Record) error, removed Record) error {
+func keepFloor(h Header, keep func(Record) error, removed Record) error {
 	switch kind := removed.Key[0]; {
 	case len(removed.Value) == 0:
 	case kind == kindAgent:
@@ -78,7 +78,7 @@ func keepFloor(keep func(Record) error, removed Record) error {
 		if err != nil {
 			return err
 		}
-		floor := &snapshot.Floor{Namespace: a.ID.Namespace, Number: a.Head, Epoch: a.Epoch}
+		floor := new(h.Archive().FloorAbove(a))
 		return keep(Record{Key: FloorKey(a.ID.Namespace), Value: appendItems(nil, floor)})
 	case kind == kindInbox:
 		box, err := parseItem[*snapshot.Inbox](removed.Value)
@@ -107,6 +107,14 @@ func (d *Digest) add(rec Record) error {
 	if rec.Key[0] == kindPurged {
 		d.purged[string(rec.Key)] = true
 		return nil
+	}
+	if rec.Key[0] == kindFloor && !d.header.Fences { // the purges of older programs also raise the epoch
+		floor, err := parseItem[*snapshot.Floor](rec.Value)
+		if err != nil {
+			return err
+		}
+		floor.Epoch = 0
+		rec.Value = appendItems(nil, floor)
 	}
 	f := codec.Encoder(nil)
 	rec.fields(&f)

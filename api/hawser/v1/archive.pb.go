@@ -52,8 +52,12 @@ type ExportRequest struct {
 	// request must also set work. From feature level 7 on, an export without this field has no position,
 	// and is never an increment.
 	TransactionLog bool `protobuf:"varint,9,opt,name=transaction_log,json=transactionLog,proto3" json:"transaction_log,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Requests archive format 6, which records whether each agent is fenced. The request must also set
+	// transaction_log. From feature level 8 on, an export without this field has no position, and is
+	// never an increment.
+	Fences        bool `protobuf:"varint,10,opt,name=fences,proto3" json:"fences,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExportRequest) Reset() {
@@ -145,6 +149,13 @@ func (x *ExportRequest) GetImported() []byte {
 func (x *ExportRequest) GetTransactionLog() bool {
 	if x != nil {
 		return x.TransactionLog
+	}
+	return false
+}
+
+func (x *ExportRequest) GetFences() bool {
+	if x != nil {
+		return x.Fences
 	}
 	return false
 }
@@ -651,7 +662,7 @@ var File_hawser_v1_archive_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_archive_proto_rawDesc = "" +
 	"\n" +
-	"\x17hawser/v1/archive.proto\x12\thawser.v1\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\x94\x02\n" +
+	"\x17hawser/v1/archive.proto\x12\thawser.v1\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xac\x02\n" +
 	"\rExportRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12*\n" +
@@ -661,7 +672,9 @@ const file_hawser_v1_archive_proto_rawDesc = "" +
 	"\x05since\x18\x06 \x01(\fR\x05since\x12\x1a\n" +
 	"\bextended\x18\a \x01(\bR\bextended\x12\x1a\n" +
 	"\bimported\x18\b \x01(\fR\bimported\x12'\n" +
-	"\x0ftransaction_log\x18\t \x01(\bR\x0etransactionLog\"\xe0\x02\n" +
+	"\x0ftransaction_log\x18\t \x01(\bR\x0etransactionLog\x12\x16\n" +
+	"\x06fences\x18\n" +
+	" \x01(\bR\x06fences\"\xe0\x02\n" +
 	"\x0eExportResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\x04R\x06agents\x12\x14\n" +

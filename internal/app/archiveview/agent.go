@@ -49,8 +49,8 @@ func (v View) entry(id hawser.AgentID) (snapshot.Entry, error) {
 	return v.archive.Agent(id)
 }
 
-// Agent is a live or deleted agent. Archives contain no claims, so it has no owner, and it is fenced if
-// it was ever claimed, as after a restore.
+// Agent is a live or deleted agent. Archives contain no claims, so it has no owner. It is fenced if
+// a restore would fence it.
 type Agent struct {
 	hawser.Agent
 	// DeletedAt is zero for a live agent.
@@ -63,7 +63,11 @@ func (v View) Agent(ctx context.Context, id hawser.AgentID) (Agent, error) {
 	if err != nil {
 		return Agent{}, err
 	}
-	return v.describe(ctx, e)
+	floors, err := v.floorEpochs(ctx)
+	if err != nil {
+		return Agent{}, err
+	}
+	return v.describe(ctx, e, floors[id.Namespace])
 }
 
 // Agents lists either the live or the deleted agents below a prefix, sorted by name.
@@ -72,9 +76,13 @@ func (v View) Agents(ctx context.Context, namespace, prefix string, isDeleted bo
 		if err := v.checkOverlap(namespace, prefix); err != nil {
 			return err
 		}
+		floors, err := v.floorEpochs(ctx)
+		if err != nil {
+			return err
+		}
 		for e, err := range v.archive.Agents(namespace, prefix) {
 			if err == nil && (e.Live == 0) == isDeleted {
-				err = emit(v.describe(ctx, e))
+				err = emit(v.describe(ctx, e, floors[e.ID.Namespace]))
 			}
 			if err != nil {
 				return err
@@ -84,11 +92,24 @@ func (v View) Agents(ctx context.Context, namespace, prefix string, isDeleted bo
 	})
 }
 
-func (v View) describe(ctx context.Context, e snapshot.Entry) (a Agent, err error) {
+// floorEpochs returns the epoch of each namespace's floor, or nothing if the archive records fences.
+func (v View) floorEpochs(ctx context.Context) (map[string]uint64, error) {
+	epochs := map[string]uint64{}
+	if v.Header().Fences {
+		return epochs, nil
+	}
+	return epochs, eachOf(ctx, v, v.archive.ClusterRange(), func(f *snapshot.Floor, _ snapshot.Range) error {
+		epochs[f.Namespace] = f.Epoch
+		return nil
+	})
+}
+
+func (v View) describe(ctx context.Context, e snapshot.Entry, floorEpoch uint64) (a Agent, err error) {
+	hasClaimedVersion := false
 	err = v.each(ctx, e.Range(), func(found snapshot.Located) error {
 		switch item := found.Item.(type) {
 		case *snapshot.Agent:
-			a.Agent = hawser.Agent{ID: item.ID, Head: item.Head, Versions: item.Versions, CreatedAt: table.Unix(item.Created), Epoch: item.Epoch, Fenced: item.Epoch > 0}
+			a.Agent = hawser.Agent{ID: item.ID, Head: item.Head, Versions: item.Versions, CreatedAt: table.Unix(item.Created), Epoch: item.Epoch, Fenced: item.Fenced}
 			if item.Live == 0 && item.Deleted != 0 {
 				a.DeletedAt = table.Unix(item.Deleted)
 			}
@@ -96,9 +117,13 @@ func (v View) describe(ctx context.Context, e snapshot.Entry) (a Agent, err erro
 			item.Agent = e.ID
 			a.Version = &item.Version
 			a.StoredSize += item.StoredSize
+			hasClaimedVersion = hasClaimedVersion || item.Epoch != 0
 		}
 		return nil
 	})
+	if !v.Header().Fences {
+		a.Fenced = hasClaimedVersion || a.Epoch > floorEpoch
+	}
 	return a, err
 }
 

@@ -85,10 +85,23 @@ type tally struct {
 	// revision is that of the archive. logs holds the settings of each namespace's transaction log.
 	revision uint64
 	logs     map[string]snapshot.TxnLog
+
+	// comparesFences is set if the archive records fences, and hasFences if the added items do.
+	comparesFences, hasFences bool
+	// lostFences counts the agents that are not fenced although the inference for older archives requires it.
+	lostFences int
+	claims     *claimScanner
 }
 
 func newTally(a *snapshot.Archive) *tally {
-	return &tally{shared: map[uint64]bool{}, floors: map[string]uint64{}, revision: uint64(a.Header().Revision), logs: map[string]snapshot.TxnLog{}}
+	t := &tally{shared: map[uint64]bool{}, floors: map[string]uint64{}, revision: uint64(a.Header().Revision), logs: map[string]snapshot.TxnLog{}}
+	t.comparesFences = a.Header().Fences
+	t.claims = newClaimScanner(func(e claimEvidence) {
+		if t.hasFences && e.infersFence() && !e.Fenced {
+			t.lostFences++
+		}
+	})
+	return t
 }
 
 // add adds an encoded item. It omits the fields that a restore changes by design.
@@ -98,7 +111,12 @@ func (t *tally) add(encoded []byte) error {
 		return err
 	}
 	t.bytes += int64(len(encoded))
+	if !t.comparesFences {
+		t.claims.add(item)
+	}
 	switch item := item.(type) {
+	case *snapshot.TxnLogMarker:
+		t.hasFences = item.Fences
 	case *snapshot.Policy:
 		t.count(kindPolicies, 0, item)
 	case *snapshot.Floor:
@@ -145,9 +163,10 @@ func (t *tally) add(encoded []byte) error {
 }
 
 func (t *tally) addAgent(a *snapshot.Agent) {
+	a.Fenced = a.Fenced && t.comparesFences
 	// An import marks an agent as deleted if it has messages or effects but was never saved. Such an
 	// agent starts at its namespace's floor.
-	if a.Live == 0 && a.Head == t.floors[a.ID.Namespace] {
+	if a.Live == 0 && a.Head == t.floors[a.ID.Namespace] && !a.Fenced {
 		return
 	}
 	if a.Live == 0 {
@@ -186,6 +205,9 @@ func (t *tally) differences(stored *tally) (found []string) {
 		if t.counts[k] != stored.counts[k] || t.sums[k] != stored.sums[k] {
 			found = append(found, fmt.Sprintf("%s (%d items in the archive, %d in the cluster)", name, t.counts[k], stored.counts[k]))
 		}
+	}
+	if stored.lostFences > 0 {
+		found = append(found, fmt.Sprintf("fences (%d claimed agents accept writes without a claim)", stored.lostFences))
 	}
 	for _, namespace := range slices.Sorted(maps.Keys(t.logs)) {
 		want, got := t.logs[namespace], stored.logs[namespace]

@@ -15,6 +15,9 @@ import (
 
 // checkSupported returns an error if a node runs a release that cannot store all data of the archive.
 func checkSupported(ctx context.Context, a *snapshot.Archive, status client.Status) error {
+	if a.Header().Fences {
+		return checkMembers(status, table.Level8, "has format 6, which needs")
+	}
 	if a.Header().TxnLog {
 		return checkMembers(status, table.Level7, "has format 5, which needs")
 	}
@@ -49,4 +52,13 @@ func checkMembers(status client.Status, level uint32, reason string) error {
 		}
 	}
 	return nil
+}
+
+// infersFences reports whether a cluster will import at feature level 8 or higher. A new cluster is
+// briefly at its first level, and then rises to the level of its members.
+func infersFences(status client.Status) bool {
+	if status.FeatureLevel >= table.Level2 {
+		return status.FeatureLevel >= table.Level8
+	}
+	return checkMembers(status, table.Level8, "") == nil
 }

@@ -49,6 +49,9 @@ type Restored struct {
 	IsRepeated bool
 	// Retention is nil if it was not requested, or cannot be determined.
 	Retention *RetentionPlan
+	// Fences is zero if the archive records fences. If IsRepeated is set, it assumes that the earlier
+	// restore ran at the current feature level.
+	Fences InferredFences
 }
 
 // Restore verifies an archive, imports it into an empty cluster, and compares the cluster's data with
@@ -80,6 +83,9 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 	if err := checkSupported(ctx, a, before); err != nil {
 		return r, err
 	}
+	if r.Fences, err = inferFences(ctx, a); err != nil {
+		return r, err
+	}
 	if o.DryRun {
 		err = o.checkEmpty(ctx, conn)
 	} else {
@@ -90,6 +96,9 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 	}
 	r.IsRepeated = !o.DryRun && !r.IsCompared && before.Revision != 0
 	status := o.status(ctx, conn) // read it now, because access control may lock this client out
+	if !infersFences(before) {
+		r.Fences = InferredFences{Fenced: r.Fences.Fenced + len(r.Fences.Unfenced)}
+	}
 	if r.IsCompared {
 		if err := o.compareAccess(ctx, conn, r.Access); err != nil {
 			return r, err

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// exportStream sets the field of an export request that release 0.5.0 lacks.
+// exportStream sets the fields of an export request that releases 0.5.0 and 0.6.0 lack.
 type exportStream struct {
 	grpc.ClientStream
 	knowsLog bool
@@ -28,12 +28,12 @@ type exportStream struct {
 
 func (s exportStream) SendMsg(m any) error {
 	if r, ok := m.(*hawserv1.ExportRequest); ok {
-		r.TransactionLog = s.knowsLog
+		r.TransactionLog, r.Fences = s.knowsLog, false
 	}
 	return s.ClientStream.SendMsg(m)
 }
 
-// dialExporter returns a client. Unless knowsLog is set, its exports are those of release 0.5.0.
+// dialExporter returns a client whose exports are those of release 0.6.0 if knowsLog is set, or else of 0.5.0.
 func dialExporter(t *testing.T, endpoint string, knowsLog bool) *client.Client {
 	t.Helper()
 	wrap := func(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {

@@ -30,13 +30,14 @@ func Diff(source, copied *State, allowed Tolerance) (differences []string) {
 	}
 	omitted := maps.Clone(allowed.Purged)
 	for k, got := range copied.items {
-		if allowed.IsImported && isPlaceholder(got.parse()) {
+		_, isInSource := source.items[k]
+		if allowed.IsImported && !isInSource && isPlaceholder(got.parse(), copied.floors[k.agent.Namespace]) {
 			continue
 		}
 		if !k.isOfInbox() {
 			delete(omitted, k.agent)
 		}
-		if _, ok := source.items[k]; !ok {
+		if !isInSource {
 			differences = append(differences, fmt.Sprintf("%s is not in the source: %s", k, got))
 		}
 	}
@@ -115,10 +116,10 @@ func diffFloors(source, copied *State, omitted, purged map[hawser.AgentID]bool) 
 }
 
 // isPlaceholder reports whether item is the record that an import creates for an agent that only
-// messages, effects or transactions name.
-func isPlaceholder(item snapshot.Item) bool {
+// messages, effects or transactions name. It has the numbers of its namespace's floor, and is not fenced.
+func isPlaceholder(item snapshot.Item, floor snapshot.Floor) bool {
 	a, ok := item.(*snapshot.Agent)
-	return ok && *a == snapshot.Agent{ID: a.ID, Deleted: a.Deleted}
+	return ok && *a == snapshot.Agent{ID: a.ID, Head: floor.Number, Floor: floor.Number, Epoch: floor.Epoch, Deleted: a.Deleted}
 }
 
 // isExplainedByImport reports whether an import may have changed want to got, or dropped it if exists

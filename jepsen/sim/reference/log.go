@@ -171,6 +171,19 @@ func (r *replay) state(ctx context.Context) (_ *State, err error) {
 		return nil, err
 	}
 	b := newBuilder()
-	err = errors.Join(access.Each(b.add), view.ExportAll(ctx, "", "", b.add))
+	add := func(item snapshot.Item) error {
+		a, ok := item.(*snapshot.Agent)
+		if !ok || !view.HasFences() {
+			return b.add(item)
+		}
+		stored, err := view.Tx().Agent(a.ID) // an export that loses the fence must differ from this state
+		if err != nil {
+			return err
+		}
+		actual := *a
+		actual.Fenced = stored.Fenced
+		return b.add(&actual)
+	}
+	err = errors.Join(access.Each(b.add), view.ExportAll(ctx, "", "", add))
 	return b.finish(), err
 }

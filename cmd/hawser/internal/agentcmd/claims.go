@@ -78,24 +78,3 @@ func HandoverCommand(env *cmdutil.Env) *cli.Command {
 		}),
 	}
 }
-
-// UnclaimCommand returns the "hawser agent unclaim" command.
-func UnclaimCommand(env *cmdutil.Env) *cli.Command {
-	return &cli.Command{
-		Name: "unclaim", Usage: "allow writes to an agent without a claim", ArgsUsage: "AGENT",
-		Description: "Ends the current claim, if any. If a process is waiting, it becomes the owner, and\n" +
-			"writes require a claim again.\n\nExamples:\n   hawser agent unclaim researcher-7 --reason repaired",
-		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` that the owner receives as the reason"}},
-		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
-			agent := conn.Agent(c.Args().First())
-			if err := agent.Unclaim(ctx, c.String(cmdutil.FlagReason)); err != nil {
-				return err
-			}
-			return env.Result(c, struct {
-				Namespace string `json:"namespace"`
-				Agent     string `json:"agent"`
-				Unclaimed bool   `json:"unclaimed"`
-			}{agent.ID().Namespace, agent.ID().Name, true}, "%s accepts writes without a claim\n", cmdutil.Escape(agent.ID().String()))
-		}),
-	}
-}

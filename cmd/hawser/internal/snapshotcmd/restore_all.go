@@ -83,6 +83,10 @@ type importedView struct {
 	Repeated bool `json:"repeated"`
 	// Retention is absent if it cannot be determined.
 	Retention *retentionView `json:"retention,omitempty"`
+	// Unfenced names the agents that accept writes without a claim, although an archive below format 6
+	// cannot rule out that they were fenced. FencedInDoubt counts such agents that the restore fences.
+	Unfenced      []string `json:"unfenced,omitempty"`
+	FencedInDoubt int      `json:"fenced_in_doubt,omitempty"`
 }
 
 // retentionView is the JSON form of what retention will remove from a restored cluster.
@@ -145,6 +149,10 @@ func restoreAll(r backupReader, o opened, conn *client.Client) (err error) {
 	}
 	if plan := restored.Retention; plan != nil {
 		view.Retention = &retentionView{plan.PausedUntil, plan.Agents, plan.Versions}
+	}
+	view.FencedInDoubt = restored.Fences.Fenced
+	for _, id := range restored.Fences.Unfenced {
+		view.Unfenced = append(view.Unfenced, id.String())
 	}
 	noteAccess(r.env, view)
 	r.noteLackingSchedule(o)
@@ -218,6 +226,26 @@ func noteAccess(env *cmdutil.Env, view importedView) {
 	}
 }
 
+// fenceLines describes the agents whose fences the restore had to infer.
+func (v importedView) fenceLines() (lines []string) {
+	if v.FencedInDoubt > 0 {
+		lines = append(lines, "fenced, but perhaps never claimed: "+cmdutil.Plural(v.FencedInDoubt, "agent")+
+			"; to allow their saves without a claim, run \"hawser agent unclaim --restored --all-namespaces\"")
+	}
+	if len(v.Unfenced) == 0 {
+		return lines
+	}
+	lines = append(lines, "left unfenced: "+cmdutil.Plural(len(v.Unfenced), "agent")+
+		" without a sign of a claim; this backup does not record fences, and the next claim fences an agent")
+	for _, name := range v.Unfenced[:min(len(v.Unfenced), cmdutil.MaxNamesShown)] {
+		lines = append(lines, "   "+cmdutil.Escape(name))
+	}
+	if more := len(v.Unfenced) - cmdutil.MaxNamesShown; more > 0 {
+		lines = append(lines, fmt.Sprintf("   and %d more; the same command with -o json lists all", more))
+	}
+	return lines
+}
+
 func printImported(env *cmdutil.Env, c *cli.Context, view importedView, a *snapshot.Archive) error {
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(view)
@@ -242,6 +270,9 @@ func printImported(env *cmdutil.Env, c *cli.Context, view importedView, a *snaps
 	}
 	if view.Retention != nil && !view.Retention.PausedUntil.IsZero() && (view.DryRun || view.Compared) {
 		lines = append(lines, fmt.Sprintf("queues wait %v under a concurrency limit, and one interval under a rate", queue.RestoreGrace))
+	}
+	if !view.Repeated {
+		lines = append(lines, view.fenceLines()...)
 	}
 	err := env.Printf("%s\n", strings.Join(lines, "\n"))
 	if view.Continues == "" && !view.DryRun && a.Header().Whole() { // a copy of one namespace does not replace its cluster
