@@ -346,16 +346,16 @@ def _snapshot(chunk: AIMessageChunk) -> AIMessageChunk:
     """Copy a token, because its node receives the same object and may change it."""
     copied = chunk.model_copy()
     with contextlib.suppress(RecursionError):  # encoding a cycle fails the run later
-        vars(copied).update(_copy_containers(vars(chunk)))
+        vars(copied).update(copy_containers(vars(chunk)))
     return copied
 
 
-def _copy_containers(value: Any) -> Any:
+def copy_containers(value: Any) -> Any:
     """Copy nested lists and dicts. ``deepcopy`` is slower, and fails for some objects."""
     if type(value) is dict:  # a sync node can add a key during the iteration
-        return {key: _copy_containers(item) for key, item in value.copy().items()}
+        return {key: copy_containers(item) for key, item in value.copy().items()}
     if type(value) is list:
-        return [_copy_containers(item) for item in value]
+        return [copy_containers(item) for item in value]
     return value
 
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import copy
-from collections.abc import Callable, Coroutine, Iterable, Sequence
+from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from langgraph.store.base import (
@@ -28,10 +28,11 @@ from langgraph.store.base import (
 from langgraph_sdk import Auth
 from starlette.exceptions import HTTPException
 
-from .._common.wire import Json, exact, pick
+from .._common.wire import Json, pick
 from ..compat import handler_of, is_general
 from .auth import ANY, AuthFilter, Caller
-from .namespaces import BothPlaces, Namespace, ends_with, repeated_prefix
+from .former import BothPlaces, FormerPlace, Namespace
+from .namespaces import Location, Locator, StoreRequest, ends_with
 
 T = TypeVar("T")
 NO_FILTER = (
@@ -40,29 +41,13 @@ NO_FILTER = (
 BLOCKED = 1.0  # seconds after which the server's event loop counts as blocked
 
 
-def namespace_in(value: Json) -> Namespace:
-    """Return the namespace that a handler has left in its argument."""
-    return tuple(exact({"namespace": value["namespace"] or ()}, "the store's request")["namespace"])
-
-
-def check_listing(given: Sequence[str], actual: Namespace) -> None:
-    """Raise 403 if a handler has added a wildcard to the prefix of a listing of namespaces."""
-    if "*" in actual[: max(len(actual) - len(given), 0)]:
-        raise HTTPException(
-            403,
-            "the prefix that the store's handler has added contains *, "
-            "which would match other users",
-        )
-
-
 class _Scoped(NamedTuple):
     """An authorized operation. The graph has named ``given``, and the handler ``actual``."""
 
     op: Op
     given: Namespace
     actual: Namespace
-    repeated: Namespace
-    """The handler's prefix, if ``given`` already begins with it."""
+    former: FormerPlace | None
 
     def as_given(self, result: Any) -> Any:
         """Return a result with the namespaces that the graph uses."""
@@ -70,13 +55,19 @@ class _Scoped(NamedTuple):
             return [self.as_given(each) for each in result]
         if isinstance(result, Item):
             item = copy.copy(result)
-            item.namespace = self.as_given(result.namespace)
+            item.namespace = self.as_given(self._present(result.namespace))
             return item
         if result is None or self.given == self.actual:
             return result
         if ends_with(self.actual, self.given):  # ``given`` may contain wildcards
             return result[len(self.actual) - len(self.given) :]
         return (*self.given, *result[len(self.actual) :])
+
+    def _present(self, namespace: Namespace) -> Namespace:
+        """Return the present namespace of an item that can be in the former place."""
+        if self.former and namespace[: len(self.actual)] != self.actual:
+            return namespace[len(self.former.prefix) :]
+        return namespace
 
 
 class UserStore(BaseStore):
@@ -98,28 +89,31 @@ class UserStore(BaseStore):
         """Authorize and execute operations."""
         given = list(ops)
         scoped = run_async(self._loop, lambda: self._authorize_all(given))
-        both = BothPlaces((each.op, each.repeated) for each in scoped)
+        both = BothPlaces((each.op, each.former) for each in scoped)
         results = both.results(self._store.batch(both.ops))
         return [each.as_given(result) for each, result in zip(scoped, results, strict=True)]
 
     async def abatch(self, ops: Iterable[Op]) -> list[Result]:
         """Async version of :meth:`batch`."""
         scoped = await self._authorize_all(ops)
-        both = BothPlaces((each.op, each.repeated) for each in scoped)
+        both = BothPlaces((each.op, each.former) for each in scoped)
         results = both.results(await self._store.abatch(both.ops))
         return [each.as_given(result) for each, result in zip(scoped, results, strict=True)]
 
     async def _authorize_all(self, ops: Iterable[Op]) -> list[_Scoped]:
-        return [await self._authorize(op) for op in ops]
+        locator = Locator(self._store, self._ask)
+        return [await self._authorize(locator, op) for op in ops]
 
-    async def _authorize(self, op: Op) -> _Scoped:
+    async def _authorize(self, locator: Locator, op: Op) -> _Scoped:
         if isinstance(op, ListNamespacesOp):
-            return await self._authorize_listing(op)
+            return await self._authorize_listing(locator, op)
         if isinstance(op, SearchOp):
             given = tuple(op.namespace_prefix)
             fields = pick(op._asdict(), ("filter", "query", "limit", "offset"))
-            actual, repeated, fields = await self._ask("search", given, fields)
-            return _Scoped(op._replace(namespace_prefix=actual, **fields), given, actual, repeated)
+            actual, fields, former = await self._locate(
+                locator, StoreRequest("search", given, fields)
+            )
+            return _Scoped(op._replace(namespace_prefix=actual, **fields), given, actual, former)
         if isinstance(op, PutOp) and op.value is not None:
             action = "put"
             fields = {"key": op.key, "value": copy.copy(op.value), "index": op.index}
@@ -127,10 +121,10 @@ class UserStore(BaseStore):
             action = "get" if isinstance(op, GetOp) else "delete"
             fields = {"key": op.key}
         given = tuple(op.namespace)
-        actual, repeated, fields = await self._ask(action, given, fields)
-        return _Scoped(op._replace(namespace=actual, **fields), given, actual, repeated)
+        actual, fields, former = await self._locate(locator, StoreRequest(action, given, fields))
+        return _Scoped(op._replace(namespace=actual, **fields), given, actual, former)
 
-    async def _authorize_listing(self, op: ListNamespacesOp) -> _Scoped:
+    async def _authorize_listing(self, locator: Locator, op: ListNamespacesOp) -> _Scoped:
         paths = {
             condition.match_type: tuple(condition.path) for condition in op.match_conditions or ()
         }
@@ -143,7 +137,9 @@ class UserStore(BaseStore):
             "suffix": paths.get("suffix"),
             **pick(op._asdict(), ("max_depth", "limit", "offset")),
         }
-        actual, repeated, fields = await self._ask("list_namespaces", given, options)
+        actual, fields, former = await self._locate(
+            locator, StoreRequest("list_namespaces", given, options)
+        )
         if fields["max_depth"] is not None:
             fields["max_depth"] += len(actual) - len(given)
         conditions = (
@@ -151,36 +147,31 @@ class UserStore(BaseStore):
             MatchCondition("suffix", tuple(fields.pop("suffix") or ())),
         )
         effective = tuple(each for each in conditions if each.path)
-        return _Scoped(op._replace(match_conditions=effective, **fields), given, actual, repeated)
+        return _Scoped(op._replace(match_conditions=effective, **fields), given, actual, former)
 
-    async def _ask(
-        self, action: str, namespace: Namespace, fields: Json
-    ) -> tuple[Namespace, Namespace, Json]:
-        """Return the namespace, its repeated prefix and the other fields, after the handler.
-
-        Raise PermissionError for a denial.
-        """
-        auth, given = self._caller.auth, tuple(namespace)
+    async def _locate(self, locator: Locator, request: StoreRequest) -> Location:
+        """Return the location of a request. Raise PermissionError for a denial."""
+        auth, action = self._caller.auth, request.action
         handler = auth and handler_of(auth, "store", action)
-        is_default = bool(auth and is_general(auth, "store", action))
-        value: Json = {**fields, "namespace": given}
-        if is_default:  # a handler for all resources expects metadata
-            value["metadata"] = {}
-        caller = self._caller.with_stand_ins if is_default else self._caller
         try:
-            result = await caller.ask(f"store.{action}", value)
-            if not is_default and AuthFilter.of(result) != ANY:
-                raise HTTPException(403, NO_FILTER)
-            actual = namespace_in(value)
-            if action == "list_namespaces":
-                check_listing(given, actual)
-            repeated = repeated_prefix(actual, given)
-            return actual[len(repeated) :], repeated, pick(value, fields)
+            found = await locator.locate(request)
         except HTTPException as error:
             # A handler that denies everything by default is meant for clients, not for graphs.
-            if is_default and await _denies_everything(handler):
-                return given, (), fields
+            if self._has_general_handler(action) and await _denies_everything(handler):
+                return Location(request.namespace, request.fields)
             raise PermissionError(f"the graph may not use store.{action}: {error.detail}") from None
+        return found._replace(fields=pick(found.fields, request.fields))
+
+    def _has_general_handler(self, action: str) -> bool:
+        auth = self._caller.auth
+        return bool(auth and is_general(auth, "store", action))
+
+    async def _ask(self, action: str, value: Json) -> None:
+        if self._has_general_handler(action):
+            value["metadata"] = {}  # a handler for all resources expects metadata
+            await self._caller.with_stand_ins.ask(f"store.{action}", value)
+        elif AuthFilter.of(await self._caller.ask(f"store.{action}", value)) != ANY:
+            raise HTTPException(403, NO_FILTER)
 
 
 class _WasRead(BaseException):

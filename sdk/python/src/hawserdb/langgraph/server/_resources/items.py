@@ -9,7 +9,6 @@ An authorization handler restricts them by checking or replacing the namespace.
 from __future__ import annotations
 
 import contextlib
-import copy
 from collections.abc import AsyncIterator
 
 from langgraph.store.base import BaseStore
@@ -17,8 +16,9 @@ from starlette.exceptions import HTTPException
 from starlette.responses import Response
 
 from .._access.auth import ANY
-from .._access.namespaces import Namespace, WithFormerPlace, repeated_prefix
-from .._access.user_store import NO_FILTER, check_listing, namespace_in
+from .._access.former import Namespace, WithFormerPlace
+from .._access.namespaces import Locator, StoreRequest
+from .._access.user_store import NO_FILTER
 from .._common.response import json_response
 from .._common.wire import PAGE, Fields, Json, pick
 from .backend import ApiCall
@@ -36,31 +36,24 @@ SEARCH: Fields = {
 NAMESPACES: Fields = {**PAGE, "prefix": [str], "suffix": [str], "max_depth": range(1, 1000)}
 
 
-async def _ask(call: ApiCall, namespace: Namespace, defaults: Json) -> Json:
-    """Return the options of a request for a namespace, as the handler has left them."""
-    value = {**defaults, **copy.deepcopy(call.options), "namespace": namespace}
-    if await call.authorize(value) != ANY:
-        raise HTTPException(403, NO_FILTER)
-    if call.permission == "store.list_namespaces":
-        check_listing(namespace, namespace_in(value))
-    return value
-
-
 @contextlib.asynccontextmanager
 async def _authorized(
     call: ApiCall, namespace: list[str], **defaults: object
 ) -> AsyncIterator[tuple[BaseStore, Namespace, Json]]:
     """Yield the store, and the namespace and the options as the handler has left them."""
+
+    async def ask(action: str, value: Json) -> None:
+        if await call.caller.authorize(f"store.{action}", value) != ANY:
+            raise HTTPException(403, NO_FILTER)
+
     store: BaseStore = call.backend.store
-    given = tuple(namespace)
-    value = await _ask(call, given, defaults)
-    if prefix := repeated_prefix(namespace_in(value), given):
-        # The handler's rules for the short name of this place must also apply to its full name.
-        short = await _ask(call, given[len(prefix) :], defaults)
-        if namespace_in(short) == given:
-            store, value = WithFormerPlace(store, prefix), short
+    action = call.permission.removeprefix("store.")
+    request = StoreRequest(action, tuple(namespace), {**defaults, **call.options})
+    found = await Locator(store, ask).locate(request)
+    if found.former:
+        store = WithFormerPlace(store, found.former)
     try:
-        yield store, namespace_in(value), value
+        yield store, found.namespace, found.fields
     except ValueError as error:
         raise HTTPException(422, str(error)) from None
 
