@@ -3,16 +3,18 @@
 
 from __future__ import annotations
 
+import functools
 from typing import Annotated, Any, TypedDict
 
 import pytest
 from graphs import told
 from langchain_core.messages import AIMessage, HumanMessage, RemoveMessage
+from langgraph.channels.delta import DeltaChannel
 from langgraph.channels.transcript import TranscriptChannel
 from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
-from langgraph.graph import START, StateGraph
+from langgraph.graph import START, StateGraph, add_messages
 
 from hawserdb import testing
 from hawserdb.langgraph import HawserSaver
@@ -22,6 +24,14 @@ WHERE: Any = {"configurable": {"thread_id": "talk"}}
 
 class Talk(TypedDict):
     messages: Annotated[list[Any], TranscriptChannel(list)]
+
+
+def add_all(messages: Any, writes: Any) -> Any:
+    return functools.reduce(add_messages, writes, messages)
+
+
+class Deltas(TypedDict):
+    messages: Annotated[list[Any], DeltaChannel(add_all)]
 
 
 def talk(saver: BaseCheckpointSaver[Any], other: BaseCheckpointSaver[Any]) -> list[Any]:
@@ -78,3 +88,13 @@ def test_transcripts_tell_what_the_saver_in_memory_tells(
     )
     memory = InMemorySaver()
     assert mine == talk(memory, memory)
+
+
+def test_a_thread_continues_after_its_transcript_has_become_a_delta_channel(
+    hawser: testing.Server,
+) -> None:
+    for turn, state in enumerate([Talk, *[Deltas] * 6], 1):
+        builder = StateGraph(state).add_node("answer", lambda _: {"messages": [AIMessage("yes")]})
+        saver = HawserSaver(hawser, prefix="transcript-to-delta")  # with an empty cache
+        graph = builder.add_edge(START, "answer").compile(checkpointer=saver)
+        assert len(graph.invoke({"messages": [HumanMessage("hi")]}, WHERE)["messages"]) == 2 * turn

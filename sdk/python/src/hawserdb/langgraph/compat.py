@@ -26,9 +26,9 @@ from typing import Any, TypeVar
 from .._adapters.release import Release
 from .._client.aio import _call
 
-RELEASE = Release("LangGraph", "langgraph", "1.3.5", oldest="1.2")
+RELEASE = Release("LangGraph", "langgraph", "1.3.6", oldest="1.2")
 CHECKPOINT = Release(
-    "LangGraph's checkpoint library", "langgraph-checkpoint", "4.4.1", oldest="4.3"
+    "LangGraph's checkpoint library", "langgraph-checkpoint", "4.4.2", oldest="4.3"
 )
 POSTGRES = Release(
     "LangGraph's checkpointer for PostgreSQL", "langgraph-checkpoint-postgres", "3.2.0"

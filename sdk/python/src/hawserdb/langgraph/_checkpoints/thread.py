@@ -599,12 +599,13 @@ class CheckpointLog:
         return record
 
     def values(self, id: str) -> Iterator[Value]:  # noqa: A002
-        """Yield the channel values of a record, then those of all cached records."""
+        """Yield the channel values and the seeds of a record, then those of all cached records."""
         with self._lock:
             first = self.find(id)
             records = [first, *self._records.values()] if first else [*self._records.values()]
         for record in records:
             yield from (value for _, value in record.channels.values())
+            yield from (past.seed for past in record.histories.values() if past.seed)
 
     def read(self, id: str | None) -> Record | None:  # noqa: A002
         """Return the current record of a checkpoint, by default of the newest checkpoint."""
