@@ -22,7 +22,7 @@ from .._resources.backend import ApiCall
 from .._resources.feed import Feed, final_values, open_seq, with_interrupts
 from .._schema.run import RunOutcome, StoredRun, has_failed
 from .._schema.thread import entry_of
-from .._storage.events import END, GAP, START, UNTRACKED, RunEvent, gap, is_takeover
+from .._storage.events import END, GAP, LOST, START, UNTRACKED, RunEvent, gap, is_takeover
 from .._worker.run_parts import COMMAND
 
 ATTACHED: Fields = {**CREATE, "on_disconnect": {"cancel", "continue"}}
@@ -121,7 +121,7 @@ class _Framer:
         if event.seq <= self._since:
             return ""
         if self._reports_takeovers and is_takeover(event):
-            event = gap(event.run_id, event.seq)
+            event = gap(event.run_id, event.seq, LOST)
         if event.mode == GAP:
             was_in_gap, self._is_in_gap = self._is_in_gap, True
             return "" if was_in_gap else frame(GAP, event.text, event.seq)

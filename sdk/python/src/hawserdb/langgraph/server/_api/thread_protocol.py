@@ -22,7 +22,7 @@ from .._resources.backend import ApiCall
 from .._resources.feed import Feed, open_seq
 from .._schema.run import RunOutcome, has_failed
 from .._schema.thread import StoredThread
-from .._storage.events import END, END_NUMBER, GAP, SPAN, START, RunEvent, gap, is_takeover
+from .._storage.events import END, END_NUMBER, GAP, LOST, SPAN, START, RunEvent, is_takeover
 
 SEND: Fields = {"id": int, "method": str, "params": dict}
 SUBSCRIBE: Fields = {
@@ -143,7 +143,7 @@ def _selected(event: RunEvent, translator: _Translator, options: Json) -> Iterat
     A gap concerns all namespaces.
     """
     if f"custom:{GAP_NAME}" in options["channels"] and (event.mode == GAP or is_takeover(event)):
-        payload = json.loads(gap(event.run_id, event.seq).text)
+        payload = json.loads(event.text) if event.mode == GAP else {"reason": LOST}
         yield _derived(event, "custom", {"name": GAP_NAME, "payload": payload})
     yield from (each for each in translator.translate(event) if _matches(each, options))
 

@@ -22,7 +22,17 @@ from .._common.wire import encode, seconds_of
 from .._schema.run import RunOutcome, StoredRun
 from .._schema.thread import EndedEntry, RunEntry, StoredThread, entry_of
 from .._storage.chunk_reader import ChunkReader
-from .._storage.events import END, END_NUMBER, SPAN, EventChunk, EventDecoder, RunEvent, gap
+from .._storage.events import (
+    END,
+    END_NUMBER,
+    EXPIRED,
+    LOST,
+    SPAN,
+    EventChunk,
+    EventDecoder,
+    RunEvent,
+    gap,
+)
 from .._storage.records import ServerRecords
 from .awaited import note_request
 from .backend import ApiCall
@@ -87,6 +97,8 @@ class Feed:
         self._current = ""  # the run whose end is outstanding
         self._seq = 0  # of the last event that was yielded or skipped
         self._attempt = 0  # the next attempt whose events must arrive, or 0 if it is unknown
+        # From this seq on, the reader misses no stored event. A missing event was never stored.
+        self._complete_from = open_seq(thread)
         call.backend.await_thread(thread["thread_id"])
         note_request(call.request.scope, thread["thread_id"])
 
@@ -129,6 +141,7 @@ class Feed:
             if event.seq <= self._seq:
                 continue
             self._seq = event.seq
+            self._complete_from = min(self._complete_from, event.seq)
             self._current = "" if event.mode == END else event.run_id
             batch.append(event)
             size += len(event.text)
@@ -145,10 +158,19 @@ class Feed:
         has_begun = self._seq // SPAN == attempt and self._seq % SPAN > 0
         lacks_start = first_number > 1 and not has_begun
         lacks_attempts = 0 < self._attempt < attempt
+        reason = self._reason(self._attempt) if lacks_attempts and not lacks_start else EXPIRED
         self._attempt = max(self._attempt, attempt + 1)
         if lacks_start or lacks_attempts:
-            return [gap(chunk["run"], attempt * SPAN + first_number - 1)]
+            return [gap(chunk["run"], attempt * SPAN + first_number - 1, reason)]
         return []
+
+    def _reason(self, attempt: int) -> str:
+        """Return the reason why the last events of an attempt are missing."""
+        was_taken_over = any(
+            entry["first_attempt"] <= attempt < entry["attempt"] for entry in self._thread["ended"]
+        )
+        is_retained = attempt >= self._complete_from // SPAN
+        return LOST if was_taken_over or is_retained else EXPIRED
 
     def _ended_runs(self) -> list[str]:
         """Return the runs that have ended, but whose last event has not arrived."""
@@ -184,7 +206,7 @@ class Feed:
         millis = int(1000 * seconds_of((run or self._thread)["updated_at"]))
         protocol = run["protocol"] if run else "run"
         end = RunEvent(run_id, protocol, millis, self._seq, END, encode(outcome).decode())
-        events = [gap(run_id, end.seq - 2)] if outcome["attempt"] else []
+        events = [gap(run_id, end.seq - 2, self._reason(attempt))] if outcome["attempt"] else []
         if self._wants("values"):
             values = await final_values(self._call, self._thread, outcome)
             await self._load_thread()  # the values may belong to a new owner of the id

@@ -35,6 +35,8 @@ VALUES = "values"  # the mode of the events that contain the whole state
 UNTRACKED = "untracked"
 # The mode of an event that a reader receives in place of lost events. It is never stored.
 GAP = "gap"
+# The reasons for a gap: the stream no longer has the events, or their worker has not stored them.
+EXPIRED, LOST = "expired", "lost"
 SPAN = 1 << 24  # an event's seq is its attempt times SPAN, plus its number
 END_NUMBER = SPAN - (1 << 16)  # the thread protocol uses the later numbers for interrupts
 MAX_INLINE, MAX_CHUNK = 8 << 10, 56 << 10  # bytes
@@ -87,9 +89,9 @@ class RunEvent(NamedTuple):
     node: str = ""
 
 
-def gap(run_id: str, seq: int) -> RunEvent:
+def gap(run_id: str, seq: int, reason: str = EXPIRED) -> RunEvent:
     """Return the event that replaces lost events up to a seq."""
-    return RunEvent(run_id, "run", 0, seq, GAP, json.dumps({"reason": "expired"}))
+    return RunEvent(run_id, "run", 0, seq, GAP, json.dumps({"reason": reason}))
 
 
 def is_takeover(event: RunEvent) -> bool:
