@@ -36,4 +36,5 @@ async def own_records(ctx: Auth.types.AuthContext, value: Any) -> dict[str, str]
 async def own_items(ctx: Auth.types.AuthContext, value: Any) -> None:
     """Prefix each namespace with the user. The store refuses periods, so escape them."""
     owner = ctx.user.identity.replace("%", "%25").replace(".", "%2E")
-    value["namespace"] = (owner, *value["namespace"])
+    # An id alone could equal the first label of a namespace, such as the id of a project.
+    value["namespace"] = ("users", owner, *value["namespace"])
