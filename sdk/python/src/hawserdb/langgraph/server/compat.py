@@ -12,6 +12,7 @@ import asyncio
 import contextlib
 import dataclasses
 import functools
+import inspect
 import os
 import types
 import uuid
@@ -36,6 +37,11 @@ UNTRACKED_CACHES = {"_blob_payloads"}
 # The channels that start the nodes of a StateGraph are "branch:to:NODE" and "join:A+B:NODE".
 BRANCH, JOIN = "branch:to:", "join:"
 PULL, PUSH = "__pregel_pull", "__pregel_push"  # begin the path of an edge's task, and of a Send's
+HANDLER = "node_error_handler"  # is part of the path and the id of an error handler's task
+# The node of an error handler is "__error_handler__NODE", or the default handler of its graph.
+OWN_HANDLER, DEFAULT_HANDLER = "__error_handler__", "__default_error_handler__"
+RETURN = "__return__"  # the channel of the result of a @task function
+SEND = "__pregel_send"  # in a task's config, the function that collects the task's writes
 
 LANGGRAPH.refuse_newer()
 
@@ -54,6 +60,11 @@ _LANGGRAPH_PARTS = {
     f"{_NODE}.triggers": "",
     "langgraph._internal._constants.PULL": "=" + PULL,
     "langgraph._internal._constants.PUSH": "=" + PUSH,
+    "langgraph._internal._constants.RETURN": "=" + RETURN,
+    "langgraph._internal._constants.CONFIG_KEY_SEND": "=" + SEND,
+    "langgraph.graph.state._DEFAULT_ERROR_HANDLER_NODE": "=" + DEFAULT_HANDLER,
+    "langgraph.pregel._loop.AsyncPregelLoop.aaccept_push": "self task write_idx call",
+    "langgraph.pregel._loop.SyncPregelLoop.accept_push": "self task write_idx call",
     "langgraph._internal._queue.AsyncQueue._put": "",
     "langgraph._internal._queue.AsyncQueue.wait": "",
     "langgraph.graph.state._CHANNEL_BRANCH_TO": "=" + BRANCH + "{}",
@@ -68,6 +79,7 @@ _LANGGRAPH_PARTS = {
 }
 
 with LANGGRAPH.checked(_LANGGRAPH_PARTS):
+    from langgraph.checkpoint.serde.types import RESUME
     from langgraph.pregel import Pregel, _runner
     from langgraph.pregel._algo import _xxhash_str
     from langgraph.pregel._algo import task_path_str as task_path_str
@@ -228,6 +240,27 @@ def next_interrupt_id(loop: Any, task_id: str, answers: int) -> str | None:
     """
     task = getattr(loop, "tasks", {}).get(task_id)
     return _interrupt_id(task.config["configurable"]["checkpoint_ns"], answers) if task else None
+
+
+def on_answer(task: Any, notify: Callable[[str], None]) -> None:
+    """Pass the id of a question to ``notify`` whenever ``interrupt`` returns in a task."""
+    where = task.config["configurable"]
+    send, namespace = where[SEND], where["checkpoint_ns"]
+
+    def send_and_notify(writes: Any) -> None:
+        send(writes)
+        for channel, answers in writes:
+            if channel == RESUME:
+                notify(_interrupt_id(namespace, len(answers) - 1))
+
+    where[SEND] = send_and_notify
+
+
+def function_of(task: Any) -> Any:
+    """Return the function that a task executes, or None if it executes another runnable."""
+    runnable = getattr(task.proc, "steps", [task.proc])[0]
+    function = getattr(runnable, "func", None) or getattr(runnable, "afunc", None)
+    return inspect.unwrap(function) if function else None
 
 
 def without_validation(graph: Any) -> Any:

@@ -40,7 +40,8 @@ class GraphChanged(Exception):
         super().__init__(" and ".join(sorted(set(parts))))
 
 
-def _where(namespace: str) -> str:
+def in_subgraph(namespace: str) -> str:
+    """Return the words that locate a part in a subgraph, or nothing for the root graph."""
     names = [part.partition(":")[0] for part in namespace.split("|")]
     return f" of the subgraph in {'/'.join(names)!r}" if namespace else ""
 
@@ -48,7 +49,7 @@ def _where(namespace: str) -> str:
 def missing_nodes(names: Iterable[str], nodes: Nodes, namespace: str = "") -> list[str]:
     """Describe the named nodes that a graph lacks."""
     missing = set(names) - {END, *nodes}
-    return [f"the node {name!r}{_where(namespace)}" for name in missing]
+    return [f"the node {name!r}{in_subgraph(namespace)}" for name in missing]
 
 
 def missing_parts(step: PendingStep, graph: Graph, *, keeps_results: bool = True) -> list[str]:
@@ -62,16 +63,20 @@ def missing_parts(step: PendingStep, graph: Graph, *, keeps_results: bool = True
     triggers = {*step.triggers, *(write.channel for write in writes if is_trigger(write.channel))}
     sent = (write.value.node for write in writes if isinstance(write.value, Send))
     names = {*(task.name for task in step.tasks), *map(node_of, triggers), *sent}
+    if keeps_results:
+        names |= {handler.name for handler in step.handlers}
     parts = missing_nodes(names, nodes, step.namespace)
     for join in (each for each in triggers if each.startswith(JOIN)):
         name = node_of(join)
         if name in nodes and join not in nodes[name].triggers:
-            parts.append(f"the edge from {sources_of(join)} to {name!r}{_where(step.namespace)}")
+            parts.append(
+                f"the edge from {sources_of(join)} to {name!r}{in_subgraph(step.namespace)}"
+            )
     for trigger in step.triggers.keys() & channels.keys():
         if not fits(channels[trigger], step.checkpoint["channel_values"][trigger]):
             name = node_of(trigger)
             parts.append(
-                f"the earlier value of defer for the node {name!r}{_where(step.namespace)}"
+                f"the earlier value of defer for the node {name!r}{in_subgraph(step.namespace)}"
             )
     return parts
 
@@ -97,7 +102,7 @@ def replaced_tasks(step: PendingStep, planned: set[str]) -> list[str]:
     Such a task would lose its result, its answers and its subgraphs.
     """
     return [
-        f"the earlier edges to the node {task.name!r}{_where(step.namespace)}"
+        f"the earlier edges to the node {task.name!r}{in_subgraph(step.namespace)}"
         for task in step.tasks
         if task.saved_ids and planned.isdisjoint(task.saved_ids)
     ]

@@ -8,7 +8,7 @@ It also notices an answer that no task uses.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -30,6 +30,11 @@ class AnswerOffer(NamedTuple):
     has_siblings: bool = False
     """Whether other tasks run in the same step, which must not receive the answer."""
 
+    question: str = ""
+    """The id under which the client knows the question."""
+    is_for_subgraph: bool = False
+    """Whether a subgraph without checkpoints has asked, so that the task itself has not."""
+
     def write(self) -> PendingWrite:
         """Return the pending write that contains the answer.
 
@@ -38,6 +43,12 @@ class AnswerOffer(NamedTuple):
         if self.has_siblings:
             return self.task_id, RESUME, [self.answer]
         return NULL_TASK, RESUME, self.answer
+
+    def reaches(self, task_id: str, checkpoints: Collection[str]) -> bool:
+        """Report whether the answer is for a task, given the checkpoints that enclose it."""
+        if self.is_for_subgraph and task_id == self.task_id:
+            return False
+        return task_id == self.task_id if self.has_siblings else self.checkpoint_id in checkpoints
 
 
 def ids_in(interrupts: object) -> set[str]:
@@ -50,7 +61,7 @@ def ids_in(interrupts: object) -> set[str]:
 class Delivery:
     """The answers of one attempt.
 
-    Only evidence makes an answer unused, because some tasks use an answer without saving it.
+    Answers count by their questions. Their values can be equal, and nodes can edit them.
     """
 
     by_id: Mapping[str, object] = field(default_factory=dict)
@@ -59,13 +70,26 @@ class Delivery:
     """The answers that the saver passes to LangGraph as pending writes."""
     awaited: set[str] = field(default_factory=set)
     """The ids of the questions whose tasks must run in this attempt."""
+    received: set[str] = field(default_factory=set)
+    """The ids of the questions whose answers a task has received, also in an earlier attempt."""
+    on_receipt: Callable[[], object] = lambda: None
+    """Is called on the thread of a task that has added to ``received``."""
     _askers: dict[str, list[str]] = field(default_factory=dict)
     """The ids of the tasks with a question in the innermost graph that has started.
 
     A node precedes the ``@task`` functions that it calls.
     """
-    _used: list[object] = field(default_factory=list)
-    """The last answer that each ended task has saved."""
+
+    def receive(self, question: str, task_id: str, checkpoints: Collection[str]) -> None:
+        """Record that ``interrupt`` has returned an answer in a task.
+
+        ``checkpoints`` has the ids of the checkpoints of the graphs that enclose the task.
+        """
+        offers = (offer for offer in self.offers if offer.reaches(task_id, checkpoints))
+        questions = {question} if question in self.by_id else {offer.question for offer in offers}
+        if not questions <= self.received:
+            self.received.update(questions)
+            self.on_receipt()
 
     def pending_writes(
         self, checkpoint_id: str, stored: Sequence[PendingWrite]
@@ -89,7 +113,7 @@ class Delivery:
     def is_ignored_by(
         self, task_id: str, writes: Sequence[tuple[str, Any]], next_id: Callable[[int], str | None]
     ) -> bool:
-        """Record the outcome of a task, and report whether the task has not used its answer.
+        """Report whether an ended task has not used its answer.
 
         ``next_id`` returns the id of its question after a number of answers.
         """
@@ -98,20 +122,17 @@ class Delivery:
         answers: list[object] = max(
             (value for channel, value in writes if channel == RESUME), key=len, default=[]
         )
-        self._used += answers[-1:]
         if any(channel == ERROR for channel, _ in writes):
             return False
         # A node can stop at the question of one function before another one has used its answer.
         is_finished = all(channel != INTERRUPT for channel, _ in writes)
-        expected = [offer.answer for offer in self.offers if offer.task_id == task_id]
+        expected = [offer.question for offer in self.offers if offer.task_id == task_id]
         expected += [
-            self.by_id[question]
+            question
             for question, askers in self._askers.copy().items()
             if task_id == askers[-1] or (is_finished and task_id in askers)
         ]
-        still_open = {next_id(len(answers))}.union(
-            *(ids_in(value) for channel, value in writes if channel == INTERRUPT)
-        )
-        is_ignored = any(answer not in self._used for answer in expected)
-        is_asked_again = not still_open.isdisjoint(self.by_id)
-        return is_ignored or is_asked_again
+        unasked = self.by_id.keys() & {next_id(len(answers))}
+        is_ignored = not self.received.issuperset([*expected, *unasked])
+        asked = (ids_in(value) for channel, value in writes if channel == INTERRUPT)
+        return is_ignored or any(not ids.isdisjoint(self.by_id) for ids in asked)

@@ -67,6 +67,16 @@ class GraphSteps:
         """The ids of the tasks of the planned step."""
         return set(self._loop.tasks)
 
+    @property
+    def checkpoint_id(self) -> str:
+        """The id of the checkpoint that the present step follows."""
+        return str(self._loop.checkpoint["id"])
+
+    @property
+    def parents(self) -> Mapping[str, str]:
+        """The checkpoints of the graphs that enclose a subgraph, by namespace."""
+        return dict(self._loop.config["configurable"].get("checkpoint_map", {}))
+
     def values(self, names: Sequence[str] | set[str]) -> Json:
         """Return the present values of channels, as far as they have one."""
         channels = self._loop.channels
@@ -92,6 +102,29 @@ class GraphSteps:
             "put_writes",
             lambda proceed, task_id, writes: proceed(task_id, change(task_id, writes)),
         )
+
+    def put_writes(self, task_id: str, writes: Writes) -> None:
+        """Save writes with the present checkpoint. LangGraph ignores those of an unknown task."""
+        self._loop.put_writes(task_id, writes)
+
+    def on_call(self, examine: Callable[[Any, Any], None]) -> None:
+        """Before a ``@task`` function starts, pass its caller's task and its own to ``examine``."""
+
+        def accepted(caller: Any, task: Any) -> Any:
+            if task:
+                examine(caller, task)
+            return task
+
+        def accept(proceed: Callable[..., Any], caller: Any, *args: Any) -> Any:
+            return accepted(caller, proceed(caller, *args))
+
+        async def aaccept(proceed: Callable[..., Any], caller: Any, *args: Any) -> Any:
+            return accepted(caller, await proceed(caller, *args))
+
+        if hasattr(self._loop, "aaccept_push"):
+            LoopHook(self._loop, "aaccept_push", aaccept)
+        else:
+            LoopHook(self._loop, "accept_push", accept)
 
     def on_step_end(self, check: Callable[[], None]) -> None:
         """Call ``check`` when all tasks of a step have finished, before their writes apply."""

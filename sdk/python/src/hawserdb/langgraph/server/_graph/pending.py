@@ -9,19 +9,33 @@ channels that start the nodes of a ``StateGraph`` contain the names of those nod
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from langgraph.checkpoint.base import Checkpoint
 from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME, TASKS
-from langgraph.constants import START
+from langgraph.constants import END, START
 from langgraph.types import Interrupt, Send
 
 from ...compat import ERROR_PREFIX, NULL_TASK
-from ..compat import BRANCH, JOIN, PULL, PUSH, interrupt_id, task_id_of, task_path_str
+from ..compat import (
+    BRANCH,
+    DEFAULT_HANDLER,
+    HANDLER,
+    JOIN,
+    OWN_HANDLER,
+    PULL,
+    PUSH,
+    interrupt_id,
+    task_id_of,
+    task_path_str,
+)
 
 DECODED = (ERROR, INTERRUPT, RESUME, TASKS)  # the writes whose values this module needs
+# Finds the node in the path of its own task, or in the path of a @task function that it has called.
+NODE_IN_PATH = re.compile(rf"(?:~{PUSH}, )*~{PULL}, ([^,]+)")
 
 
 class SavedWrite(NamedTuple):
@@ -103,22 +117,39 @@ class PendingStep:
             self._task(name, path, ids_by_path.get(task_path_str(path), set()))
             for name, path in self._paths()
         ]
+        self.handlers = [handler for task in self.tasks for handler in self._asking_handler(task)]
+        """The tasks of the error handlers that have asked a question, and have no result."""
 
     @property
     def unfinished(self) -> list[PendingTask]:
-        """The tasks without a result."""
-        return [task for task in self.tasks if not task.progress.is_finished]
+        """The tasks without a result, including ``handlers``."""
+        return [task for task in (*self.tasks, *self.handlers) if not task.progress.is_finished]
+
+    def _task_id(self, below: str, name: str, *causes: str) -> str:
+        step = str(self.metadata.get("step", -1) + 1)
+        return task_id_of(self.checkpoint["id"], below, step, name, *causes)
+
+    def _asking_handler(self, failed: PendingTask) -> Iterator[PendingTask]:
+        if failed.progress.error is None or failed.progress.is_finished:
+            return
+        path = (*failed.path, HANDLER, False)
+        for name in (OWN_HANDLER + failed.name, DEFAULT_HANDLER):
+            below = f"{failed.namespace}|{name}"
+            task_id = self._task_id(below, name, PUSH, HANDLER, failed.id)
+            progress = self.progress.get(task_id)
+            if progress and progress.interrupts and not progress.is_finished:
+                namespace = f"{below}:{task_id}"
+                yield PendingTask(task_id, name, path, namespace, progress, frozenset([task_id]))
 
     def _paths(self) -> Iterator[tuple[str, tuple[str | int, ...]]]:
         values = self.checkpoint["channel_values"]
         for index, send in enumerate(values.get(TASKS) or ()):
-            if isinstance(send, Send):
+            if isinstance(send, Send) and send.node != END:
                 yield send.node, (PUSH, index, False)
         names = {node_of(trigger) for trigger, is_ready in self.triggers.items() if is_ready}
         if START in values:  # only its writes name the node of an @entrypoint
-            prefix = task_path_str((PULL, ""))
-            paths = (write.path for write in self.writes if write.path.startswith(prefix))
-            names |= {path.removeprefix(prefix) for path in paths} - {START}
+            matches = (NODE_IN_PATH.match(write.path) for write in self.writes)
+            names |= {match[1] for match in matches if match} - {START}
         for name in sorted(names):
             yield name, (PULL, name)
 
@@ -128,8 +159,7 @@ class PendingStep:
         if path[0] == PULL:
             triggers = filter(is_trigger, self.checkpoint["channel_versions"])
             causes = sorted({BRANCH + name, *(each for each in triggers if node_of(each) == name)})
-        step = str(self.metadata.get("step", -1) + 1)
-        task_id = task_id_of(self.checkpoint["id"], below, step, name, str(path[0]), *causes)
+        task_id = self._task_id(below, name, str(path[0]), *causes)
         if saved_ids and task_id not in saved_ids:  # a checkpoint omits a join without a write
             task_id = min(saved_ids)
         progress = self.progress.get(task_id, TaskProgress())

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
 import datetime
 import functools
@@ -30,20 +31,21 @@ from ..._checkpoints.origin import origins_in
 from ..._runs.request import RESUMED_ID, Request, is_storable, without_unstored
 from ..._runs.request import is_by_id as is_by_id
 from ..._runs.scope import scope_of
-from ...compat import NULL_TASK, Loop, starting_run
+from ...compat import NULL_TASK, RESUME_MAP, Loop, starting_run
 from ...place import place_of
 from ...store import HawserStore
 from .._access.local import check_run
 from .._common.wire import Json, listed
-from ..compat import drain_only_root, gather_tokens, next_interrupt_id
+from ..compat import drain_only_root, gather_tokens, guard_tasks, next_interrupt_id, on_answer
 from . import changes
+from .calls import Calls
 from .changes import GraphChanged
 from .delivery import Delivery
 from .halt import Halt, without_unwinding
 from .last_valid import keep_last_valid
 from .loop import GraphSteps, Writes
 from .pending import PendingStep, is_trigger
-from .steps_saver import StepsSaver
+from .steps_saver import StepsSaver, answered_in
 from .stepwise import current_listing
 from .targets import Targets
 from .untracked import Untracked
@@ -73,6 +75,8 @@ class ServedRun(NamedTuple):
     """Preserves the untracked values for a takeover."""
     targets: Targets
     """Notices a removed node that a task selects."""
+    calls: Calls
+    """Notices a saved call inside a node that belongs to other code."""
     stops_again: bool
     """Whether the root graph goes back to a breakpoint, and must not pass it."""
     wants_tokens: asyncio.Event
@@ -85,6 +89,8 @@ class SavedAnswers(NamedTuple):
     namespace: str
     task_id: str
     answers: Sequence[object]
+    checkpoints: Sequence[str]
+    """The ids of the checkpoints of the task's graph, and of the graphs that enclose it."""
 
 
 served_run = contextvars.ContextVar[ServedRun | None]("served_run", default=None)
@@ -115,6 +121,24 @@ def _continues(loop: Loop) -> bool:
     return loop.is_resuming or isinstance(loop.input, Command)
 
 
+@contextlib.contextmanager
+def _reporting_answers(task: Any) -> Iterator[None]:
+    """Report the answers that a task receives to the delivery of its run."""
+    run = served_run.get()
+    if run and run.delivery.by_id:
+        enclosing = set(task.config["configurable"]["checkpoint_map"].values())
+        receive = functools.partial(run.delivery.receive, task_id=task.id, checkpoints=enclosing)
+        on_answer(task, receive)
+    yield
+
+
+def _withhold_saved_answers(loop: Loop, step: PendingStep) -> None:
+    """Keep a takeover from passing an answer that a failed task has saved to its next question."""
+    answers = loop.config["configurable"].get(RESUME_MAP) or {}
+    if saved := answered_in(step) & answers.keys():
+        loop.configure(RESUME_MAP, {key: answers[key] for key in answers.keys() - saved})
+
+
 def _follow(run: ServedRun, loop: Loop, namespace: str) -> GraphSteps:
     """Pass the steps of a starting graph to the observers of its run."""
     steps, ref = GraphSteps(loop.ref()), loop.ref
@@ -126,10 +150,12 @@ def _follow(run: ServedRun, loop: Loop, namespace: str) -> GraphSteps:
         return writes
 
     if run.delivery.by_id:
+        guard_tasks(_reporting_answers)
         steps.on_writes(examine)
     run.untracked.follow(steps)
     keep_last_valid(steps)
     run.targets.follow(steps, namespace)
+    run.calls.follow(steps, namespace, loop.name or "")
     steps.on_writes(without_unwinding)
     return steps
 
@@ -177,6 +203,9 @@ class ServerSaver(StepsSaver):
                 # This labels the fork, so that a takeover stops at the breakpoint too.
                 scope.progress.stops_after = saved.metadata["step"] + 1
                 loop.continue_unapproved(saved.checkpoint, last_step=None, stops=True)
+        if _continues(loop):
+            read = functools.partial(self.step_at, place.thread)
+            run.calls.check(steps, place.ns, saved, read)
         if not saved:
             return None
         changes.ignore_removed_channels(saved.checkpoint, loop.channels)
@@ -185,6 +214,7 @@ class ServerSaver(StepsSaver):
             stored := self.steps_through_edits(place.thread, place.ns, saved.checkpoint["id"])
         ):
             _check_first_step(run, steps, stored[0])
+            _withhold_saved_answers(loop, stored[0])
             run.targets.restore(place.ns, (step.checkpoint for step in stored))
         if scope and scope.run.has_new_answer:
             return saved  # the console has answered before the server adopted the thread
@@ -255,6 +285,7 @@ class ServerSaver(StepsSaver):
         if run := _served(config):
             checkpoint = run.untracked.marked(checkpoint, metadata)
             checkpoint = run.targets.marked(place_of(config).ns, checkpoint)
+            checkpoint = run.calls.marked(place_of(config).ns, checkpoint)
         # The trigger of a removed node keeps its version. If it also kept its parent's value, the
         # discarded node would run after a rollback of the deploy.
         cleared = {
@@ -280,7 +311,12 @@ class ServerSaver(StepsSaver):
             self.list({"configurable": {"thread_id": thread_id}}),
         )
         return [
-            SavedAnswers(saved.config["configurable"].get("checkpoint_ns", ""), task_id, value)
+            SavedAnswers(
+                saved.config["configurable"].get("checkpoint_ns", ""),
+                task_id,
+                value,
+                [saved.checkpoint["id"], *saved.metadata.get("parents", {}).values()],
+            )
             for saved in since
             for task_id, channel, value in saved.pending_writes or ()
             if task_id != NULL_TASK and channel == RESUME

@@ -34,7 +34,7 @@ def with_saved_tasks(saver: StepsSaver, state: StateSnapshot, *, is_newest: bool
             inner = with_saved_tasks(saver, inner, is_newest=is_newest)
         still_open = (each for each in task.interrupts if getattr(each, "id", "") not in closed)
         tasks.append(task._replace(interrupts=tuple(still_open), state=inner))
-    known = {task.path for task in state.tasks}
+    known = {task.path for task in state.tasks} | {handler.path for handler in step.handlers}
     return state._replace(
         next=(*state.next, *(task.name for task in step.unfinished if task.path not in known)),
         tasks=tuple(tasks),
@@ -48,7 +48,7 @@ def _all_tasks(state: StateSnapshot, step: PendingStep) -> list[PregelTask]:
         known = by_path.get(saved.path)
         if not known or (saved.saved_ids and known.id not in saved.saved_ids):
             by_path[saved.path] = _task_of(saved)
-    return list(by_path.values())
+    return [*by_path.values(), *map(_task_of, step.handlers)]
 
 
 def _task_of(saved: PendingTask) -> PregelTask:

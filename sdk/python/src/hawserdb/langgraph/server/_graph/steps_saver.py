@@ -15,7 +15,7 @@ from ..._checkpoints.decode import decode_checkpoint, decode_value
 from ...place import Place
 from ...record import Record
 from ...saver import HawserSaver
-from .delivery import ids_in
+from .delivery import AnswerOffer, ids_in
 from .pending import DECODED, PendingStep, SavedWrite, is_trigger
 
 
@@ -67,16 +67,39 @@ class StepsSaver(HawserSaver):
         saved the answer. LangGraph would continue with that answer, and ignore another one.
         """
         shown = {key for task in step.unfinished for key in ids_in(task.progress.interrupts)}
-        closed = _answered(step)
+        closed = answered_in(step)
         unknown = shown - closed - _open(step)
         inner = list(self._subgraph_steps(thread_id, step)) if unknown else []
         for each in inner:
-            closed |= _answered(each)
+            closed |= answered_in(each)
             unknown -= _open(each)
         for each in inner:
             if unknown - closed and not _is_fresh_edit(each):
                 closed |= unknown & self._earlier_questions(thread_id, each, step.checkpoint["id"])
         return closed & shown
+
+    def unsaved_offers(self, thread_id: str, questions: set[str]) -> list[AnswerOffer]:
+        """Return offers without answers for the questions of subgraphs that save no checkpoints.
+
+        Such a subgraph asks under a new id each time. Only an answer without an id reaches it, so
+        no other question may be open in its step.
+        """
+        root = self.step_at(thread_id)
+        if not root or questions <= _open(root):
+            return []
+        innermost: dict[str, PendingStep] = {}
+        steps = [root, *self._subgraph_steps(thread_id, root)]
+        for step in sorted(steps, key=lambda each: len(each.metadata.get("parents", ()))):
+            innermost |= dict.fromkeys(questions.intersection(_asked(step)), step)
+        return [
+            AnswerOffer(
+                step.checkpoint["id"], None, task.id, question=question, is_for_subgraph=True
+            )
+            for question, step in innermost.items()
+            if _asked(step) == [question] and len(step.unfinished) == 1
+            for task in step.unfinished
+            if question not in map(task.question_id, range(task.progress.answers + 1))
+        ]
 
     def _subgraph_steps(self, thread_id: str, since: PendingStep) -> Iterator[PendingStep]:
         """Yield the newest step of each subgraph that has saved a checkpoint after another one."""
@@ -101,12 +124,18 @@ class StepsSaver(HawserSaver):
         return found.difference(*(ids_in(each.interrupts) for each in newest.progress.values()))
 
 
+def _asked(step: PendingStep) -> list[str]:
+    """Return the id of each question of a step, once for each unfinished task that shows it."""
+    unfinished = (each for each in step.progress.values() if not each.is_finished)
+    return [key for each in unfinished for key in ids_in(each.interrupts)]
+
+
 def _open(step: PendingStep) -> set[str]:
     """Return the ids of the questions that the tasks of a step would ask next themselves."""
     return {task.question_id(task.progress.answers) for task in step.unfinished}
 
 
-def _answered(step: PendingStep) -> set[str]:
+def answered_in(step: PendingStep) -> set[str]:
     """Return the ids of the questions after which a task of a step has finished or failed."""
     finished = (each for each in step.progress.values() if each.is_finished)
     found = {key for each in finished for key in ids_in(each.interrupts)}

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import importlib
 import importlib.util
 import os
@@ -14,7 +15,7 @@ import re
 import sys
 import traceback
 import types
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any
 
 import dotenv
@@ -81,21 +82,37 @@ def _add_path(folder: pathlib.Path) -> None:
         sys.path.insert(0, str(folder))
 
 
+def _loaded_files(config: Config, packages: Collection[str] = ()) -> list[str]:
+    """Return the files of the loaded modules in the project's folders, and in some packages."""
+    roots = tuple(f"{folder}{os.sep}" for folder in local_folders(config))
+    files = set()
+    for name, module in sys.modules.copy().items():
+        file = vars(module).get("__file__") if type(module) is types.ModuleType else None
+        if not file:
+            continue
+        is_local = file.startswith(roots) and "site-packages" not in file
+        if is_local or name.partition(".")[0] in packages:
+            files.add(file)
+    return sorted(files)
+
+
+def code_digest(config: Config) -> str:
+    """Return a digest of the project's loaded modules, which does not depend on their paths."""
+    sources = (entry.path.rpartition(":")[0] for entry in config.graphs.values())
+    packages = {source.partition(".")[0] for source in sources if not source.endswith(".py")}
+    digests = []
+    for file in _loaded_files(config, packages):
+        with contextlib.suppress(OSError):
+            digests.append(hashlib.sha256(pathlib.Path(file).read_bytes()).digest())
+    return hashlib.sha256(b"".join(sorted(digests))).hexdigest()[:16]
+
+
 def imports_of_other_servers(config: Config) -> Iterator[str]:
     """Yield a note for each loaded module of the project that imports another server.
 
     This searches the source, so it also finds an import within a function.
     """
-    roots = tuple(f"{folder}{os.sep}" for folder in local_folders(config))
-    files = (
-        vars(module).get("__file__")
-        for module in list(sys.modules.values())
-        if type(module) is types.ModuleType
-    )
-    own = {
-        file for file in files if file and file.startswith(roots) and "site-packages" not in file
-    }
-    for file in sorted(own):
+    for file in _loaded_files(config):
         with contextlib.suppress(OSError):
             if found := OTHER_IMPORT.search(pathlib.Path(file).read_text(errors="replace")):
                 server = OTHER_SERVERS[found[1]]

@@ -29,7 +29,7 @@ from .config import CannotStart, Findings, read_config
 from .defaults import DefaultAssistants
 from .embedder import AsyncEmbedder, is_async
 from .factory import Factory
-from .imports import Importer, extend_path, load_environment
+from .imports import Importer, code_digest, extend_path, load_environment
 
 ENCRYPTION_KEY = "LANGGRAPH_AES_KEY"
 # The server replaces a graph's saver and store of these classes without a note.
@@ -65,6 +65,8 @@ class Project:
         self._importer = Importer(self.folder)
         self._keys_by_problem: dict[str, list[str]] = {}
         self._load()
+        self.code = code_digest(config)
+        """Is equal in all processes that have loaded the same source."""
         problems = [
             f"{', '.join(keys)}: {problem}" for problem, keys in self._keys_by_problem.items()
         ]

@@ -20,7 +20,7 @@ from .._common.wire import Json, listed
 from .._graph.delivery import AnswerOffer, Delivery
 from .._graph.saver import SavedAnswers, ServerSaver, is_by_id
 from .._schema.run import RunCommand, RunRequest, is_answer
-from .._schema.thread import StoredThread
+from .._schema.thread import EntryNotes, StoredThread
 from ..compat import subgraph_of
 from .state import BREAKPOINT, StateReader, checkpoint_id_of, questions
 
@@ -292,7 +292,15 @@ def used_questions(thread: StoredThread, state: StateSnapshot) -> set[str]:
     return of_failed_tasks.intersection(thread.get("answered", ()))
 
 
-async def plan_delivery(reader: StateReader, command: RunCommand, *, continues: bool) -> Delivery:
+async def count_answers(reader: StateReader) -> int:
+    """Return the number of answers that the tasks of the pending step have saved."""
+    saved = await _saved_answers(reader, checkpoint_id_of(await reader.state()))
+    return sum(len(each.answers) for each in saved)
+
+
+async def plan_delivery(
+    reader: StateReader, command: RunCommand, entry: EntryNotes, *, continues: bool
+) -> Delivery:
     """Return the delivery of a run's answers.
 
     Raise UnusedAnswer if their questions have closed while the run was waiting.
@@ -315,14 +323,24 @@ async def plan_delivery(reader: StateReader, command: RunCommand, *, continues: 
         )
     # LangGraph delivers these answers by their ids. Offers deliver the others.
     delivery.awaited = {key for key in by_id if key in found and found[key] is None}
-    for question, answer in by_id.items():
-        delivery.offers += [offer._replace(answer=answer) for offer in found.get(question) or ()]
-    if continues:
-        saver: ServerSaver = reader.graph.checkpointer
-        if not by_id and await asyncio.to_thread(saver.has_answer_without_id, reader.thread_id):
+    offers = [
+        offer._replace(question=key)
+        for key in by_id
+        for offer in found.get(key) or ()
+        if not continues or not await _was_taken(reader, offer)
+    ]
+    saver: ServerSaver = reader.graph.checkpointer
+    if delivery.awaited:
+        offers += await asyncio.to_thread(saver.unsaved_offers, reader.thread_id, delivery.awaited)
+    delivery.offers = [offer._replace(answer=by_id[offer.question]) for offer in offers]
+    if continues and not by_id:
+        is_stored = await asyncio.to_thread(saver.has_answer_without_id, reader.thread_id)
+        if is_stored and await count_answers(reader) <= entry.get("earlier_answers", 0):
             delivery.offers.append(AnswerOffer(checkpoint_id_of(state), command["resume"]))
-        for offer in tuple(delivery.offers):
-            delivered = await _saved_answers(reader, offer.checkpoint_id)
-            if any(offer.answer in saved.answers for saved in delivered):
-                delivery.offers.remove(offer)
     return delivery
+
+
+async def _was_taken(reader: StateReader, offer: AnswerOffer) -> bool:
+    """Report whether a task has saved the answer that was offered after an edit."""
+    saved = await _saved_answers(reader, offer.checkpoint_id)
+    return any(offer.reaches(each.task_id, each.checkpoints) for each in saved)

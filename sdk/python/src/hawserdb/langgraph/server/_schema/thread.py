@@ -54,6 +54,15 @@ class IgnoredAnswer(TypedDict):
     """The ids of the interrupts that the stopped run has answered."""
 
 
+class Receipt(TypedDict):
+    """The answers of a run that ``interrupt`` has returned to their nodes."""
+
+    questions: list[str]
+    """The ids of their questions."""
+    code: str
+    """The digest of the project's code. Other code could have lost a question, and ignore a no."""
+
+
 class EntryNotes(TypedDict, total=False):
     """The fields of an entry that an attempt saves for later attempts while its graph runs."""
 
@@ -61,6 +70,10 @@ class EntryNotes(TypedDict, total=False):
     """The outcome of a run that has failed, saved before the repair of its thread begins."""
     has_unused_answer: bool
     """Whether a task has ended without using the run's answer, so that the run must fail."""
+    receipt: Receipt
+    """The answers that a takeover accepts although their nodes do not ask again."""
+    earlier_answers: int
+    """For an answer without an id, the number of answers that the pending step had before it."""
     handover: Handover
     """The last wait for a process with other code."""
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import Any
@@ -19,7 +19,9 @@ from ....errors import Fenced, HawserError, OwnershipLost
 from .._access.auth import Caller
 from .._access.local import run_caller
 from .._common.log import log
+from .._common.tasks import background
 from .._common.wire import plain
+from .._graph.calls import Calls
 from .._graph.changes import GraphChanged
 from .._graph.delivery import Delivery
 from .._graph.exits import GraphExit
@@ -29,6 +31,7 @@ from .._graph.targets import Targets
 from .._graph.untracked import Untracked
 from .._resources.answers import (
     UnusedAnswer,
+    count_answers,
     passes_ignored_answer,
     plan_delivery,
     returns_to_breakpoint,
@@ -36,7 +39,7 @@ from .._resources.answers import (
 from .._resources.backend import Backend
 from .._resources.state import reading
 from .._schema.run import RunError, RunOutcome, RunStatus, StoredRun, has_failed, is_answer
-from .._schema.thread import EntryNotes, RunEntry, StoredThread
+from .._schema.thread import EntryNotes, Receipt, RunEntry, StoredThread
 from .._storage.events import UNTRACKED, EventWriter
 from .invoke import invoke
 from .repair import Inspection, continue_from
@@ -46,7 +49,9 @@ MAX_MESSAGE = 4000  # characters of an error
 UNUSED = (
     "no interrupt has received the answer, because its node has not asked again; "
     "the graph has stopped before its next node; send new input to discard the pending nodes, "
-    "or update the thread's state with as_node to continue without the answer"
+    "or update the thread's state with as_node to continue without the answer; "
+    "if a node asks only while it lacks something, such as a sign-in, "
+    "continue its waiting threads with a run without input, instead of an answer"
 )
 
 
@@ -169,13 +174,37 @@ class GraphExecution:
         if not is_answer(command):
             return Delivery()
         async with reading(self.backend, self.thread, self.caller) as reader:
-            return await plan_delivery(reader, command, continues=self.continues)
+            delivery = await plan_delivery(reader, command, self.entry, continues=self.continues)
+            is_new_without_id = not self.continues and not delivery.by_id
+            if is_new_without_id and (count := await count_answers(reader)):
+                await self.note({"earlier_answers": count})
+        receipt = self.entry.get("receipt")
+        if receipt and receipt["code"] == self.backend.project.code:
+            delivery.received.update(receipt["questions"])
+        return delivery
+
+    @contextlib.asynccontextmanager
+    async def _noting_receipts(self, delivery: Delivery) -> AsyncIterator[None]:
+        """Note the received answers during a block. LangGraph saves them only when a task ends."""
+        has_news, loop = asyncio.Event(), asyncio.get_running_loop()
+
+        async def note() -> None:
+            while await has_news.wait():
+                has_news.clear()
+                questions = sorted(delivery.received)
+                receipt = Receipt(questions=questions, code=self.backend.project.code)
+                await self.note({"receipt": receipt})
+
+        delivery.on_receipt = lambda: loop.call_soon_threadsafe(has_news.set)
+        async with background(note()) if delivery.by_id else contextlib.nullcontext():
+            yield
 
     async def _run_graph(self, delivery: Delivery) -> Result | None:
         halt, result = Halt(), None
         halt.activate()
-        with contextlib.suppress(GraphDrained):
-            result = await self._stream(delivery, halt)
+        async with self._noting_receipts(delivery):
+            with contextlib.suppress(GraphDrained):
+                result = await self._stream(delivery, halt)
         if isinstance(halt.reason, UnusedAnswer):
             log.error("run %s of thread %s: %s", self.run["run_id"], self.run["thread_id"], UNUSED)
             return replace(halted(UnusedAnswer, UNUSED), has_unused_answer=True)
@@ -229,6 +258,7 @@ class GraphExecution:
             halt=halt,
             untracked=Untracked(self.run["run_id"], self.entry["attempt"], request),
             targets=Targets(halt),
+            calls=Calls(halt, self.backend.project.code),
             stops_again=stops_again,
             wants_tokens=self.events.wants_tokens,
         )
