@@ -32,7 +32,7 @@ OPTIONAL = (
         "goto",
         "defer",
     ),
-    *("identity", "handlers", "store_handler", "own_prefix"),
+    *("identity", "handlers", "store_handler", "own_prefix", "tenant"),
     *(
         "user",
         "protocol",
@@ -62,6 +62,7 @@ FEATURES = {
     "inner-edit": 3, "compiled-breakpoint": 1, "request-breakpoint": 1, "outage": 2, "exit": 3,
     "validation": 4, "regenerate": 3, "edit": 1, "durability": 1, "config": 2, "restore": 4,
     "overdue": 1, "untracked": 2, "unsaved": 2, "watch": 1, "functional": 1, "cron": 2,
+    "review": 4,
 }  # fmt: skip
 BREAKPOINTS = {"compiled-breakpoint", "request-breakpoint"}
 IMPLIED = {"send": "parallel", "subagent": "agent"}
@@ -138,6 +139,8 @@ class _Generator:
         auth |= self._maybe(
             0.8, store_handler=rng.choice(["check", "always", "prefix"])
         ) | self._maybe(0.3, own_prefix=True)
+        if auth.get("store_handler") == "check":
+            auth |= self._maybe(0.6, tenant=True)
         # A handler that a run calls gets an error if it reads a field without a JSON form.
         runs_ask_owner = self._uses("client") or self._uses("cron")
         return auth | self._maybe(
@@ -233,6 +236,9 @@ class _Generator:
         if not self._crashes and self._uses("overdue", 0.5):
             self._crashes = MAX_CRASHES
             return [{"kind": "overdue", "at": at} for at in (rng.randrange(60), 0, 0)]
+        if request_kind == "continue" and self._crashes < MAX_CRASHES and self._uses("review", 0.5):
+            self._crashes += 1  # the first calls belong to the node that has asked
+            return [{"kind": "kill", "at": rng.randrange(3)}]
         count = min(rng.choice([0, 0, 0, 1, 1, 2]), MAX_CRASHES - self._crashes)
         self._crashes += count
         kinds = rng.choices(["kill", "kill", "pause", "expire", "drain", "drain", "drain"], k=count)

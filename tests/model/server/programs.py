@@ -27,7 +27,7 @@ ACTIONS = {
 }
 ACTIONS |= {"tasks": ["task", "thread", "progress"], "functional": ["workflow"]}
 ROOT_ACTIONS = {"notes": ["note", "note", "overwrite", "summarize"], "untracked": ["count"]}
-QUESTIONS = ("ask", "form", "rule", "approval")
+QUESTIONS = ("ask", "form", "review", "rule", "approval")
 
 
 def sequential(parts: list[Part]) -> Iterator[Part]:
@@ -80,6 +80,7 @@ class Programs(grammar.Generator):
         for feature, kinds in {
             "ask": ["ask"],
             "form": ["form"],
+            "review": ["review"],
             "waiver": ["rule"],
             "store": ["remember", "recall"],
         }.items():

@@ -63,6 +63,8 @@ STORE_HANDLERS = {
     if namespace[:1] != (ctx.user.identity,):
         value["namespace"] = (ctx.user.identity, *namespace)""",
 }
+# Both users belong to one tenant, whose id equals that of the first user.
+TENANT = '    value["namespace"] = ("ann", *value["namespace"])\n'
 AUTH = """from types import SimpleNamespace
 
 from langgraph_sdk import Auth
@@ -137,4 +139,6 @@ def _auth(plan: Plan) -> str:
             "@auth.on.store\nasync def items(ctx, value):\n"
             f"    {STORE_HANDLERS[plan['store_handler']]}\n"
         )
+        if "tenant" in plan:
+            parts[-1] += TENANT
     return "\n\n".join(filter(None, parts))

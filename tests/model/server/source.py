@@ -87,6 +87,12 @@ ACTIONS = {
         'new.append(HumanMessage(f"pay {{amount}}"))',
         '~^report("{name}", [*messages, new[-1]])',
     ],
+    "review": [
+        'verdict = interrupt({{"review": "{name}"}})',
+        'verdict.setdefault("comment", "none")',
+        'new.append(HumanMessage(f"reviewed {{sorted(verdict.items())}}"))',
+        '~^report("{name}", [*messages, new[-1]])',
+    ],
     "rule": [
         'if ~^report("{name}", messages) != UNUSUAL:',
         '    new.append(HumanMessage(interrupt("{name}?")))',

@@ -86,6 +86,8 @@ def answers_to(questions: dict[str, Any], request: Part) -> dict[str, Any]:
 def _answer(question: Any, request: Part) -> Any:
     if isinstance(question, str):
         return f"yes to {question} in event {request['number']}"
+    if "review" in question:
+        return {"event": request["number"]}
     if "form" in question:
         return {"amount": "five" if "wrong" in request else request["number"]}
     # For LangChain's middleware.

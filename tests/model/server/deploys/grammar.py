@@ -19,11 +19,23 @@ from model.graphs.grammar import Part, walk
 from model.plans import Plan
 
 SHARE = 0.35  # of the plans
-OPTIONAL = ("fault", "reads", "asks", "approval", "reviewer", "audit", "catches", "reject")
+OPTIONAL = (
+    "fault",
+    "reads",
+    "asks",
+    "approval",
+    "reviewer",
+    "audit",
+    "catches",
+    "reject",
+    "pays",
+    "handler",
+)
 VERSIONS = ("old", "new")
 FLEETS = (["new"], ["new"], ["old", "new"], ["new", "old"], ["old"])
 # The keys of a block that a change can add or remove.
 SWITCHES = {"ask": ["waived"], "agent": ["asks", "approval", "approval", "reviewer", "audit"]}
+CALL_SWITCHES = ("renames_call", "screens")  # for a node that pays before it asks
 
 
 def generate(rng: random.Random) -> Plan:
@@ -59,8 +71,12 @@ class _Generator:
 
     def _block(self, kind: str, depth: int) -> Part:
         block: Part = {"kind": kind, "name": f"{kind}{next(self._numbers)}"}
-        if kind == "parallel":
-            block["body"] = [self._block("node", depth), self._block("ask", depth)]
+        if kind == "ask":
+            block |= self._maybe(0.5, pays=self._rng.choice(["task", "subgraph"]))
+            block |= self._maybe(0.25, handler=True)
+        elif kind == "parallel":
+            ask = {"kind": "ask", "name": f"ask{next(self._numbers)}"}
+            block["body"] = [self._block("node", depth), ask]
         elif kind in ("subgraph", "call"):
             block["body"] = self._blocks(depth + 1)
             block |= self._maybe(0.5 * (kind == "call"), catches=True)
@@ -73,6 +89,9 @@ class _Generator:
         rng = self._rng
         if rng.random() < 0.2:
             return {"kind": "graph", "name": rng.choice(["chat", "billing"])}
+        payers = [block["name"] for block in walk(graph) if "pays" in block]
+        if payers and rng.random() < 0.4:
+            return {"kind": "switch", "name": rng.choice(payers), "key": rng.choice(CALL_SWITCHES)}
         block = rng.choice(list(walk(graph)))
         if block["kind"] in SWITCHES and rng.random() < 0.6:
             key = rng.choice(SWITCHES[block["kind"]])

@@ -42,6 +42,8 @@ class Thread:
     """The next nodes by namespace, as the graph that has last run has announced them."""
     needs: set[Path] = field(default_factory=set)
     """The nodes that code must have to continue the thread."""
+    calls: list[str] = field(default_factory=list)
+    """The finished calls of the node that has asked. Code must make the same calls."""
     stored: Any = None
 
     @property
@@ -69,6 +71,7 @@ class Thread:
         )
         wait(thread._follow(events))
         thread.stored = saver.storage, saver.writes, saver.blobs
+        thread.calls = code.calls.get(thread.asker, [])
         thread.needs = {
             _path(where, node) for where, nodes in thread.next.items() for node in nodes
         }

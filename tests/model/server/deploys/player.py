@@ -161,8 +161,13 @@ class Chat:
     def _missing(self, thread: Thread, request: Part, version: str) -> set[str]:
         if self._graph not in graphs_of(self._plan, version):
             return {repr(self._graph)}
-        needs = thread.needs if request["kind"] == "continue" else set()
-        return {repr(path[-1]) for path in needs - self._codes[version].nodes}
+        if request["kind"] != "continue":
+            return set()
+        code = self._codes[version]
+        missing = {path[-1] for path in thread.needs - code.nodes}
+        if code.calls.get(thread.asker, []) != thread.calls:
+            missing.update(thread.calls)
+        return set(map(repr, missing))
 
     def _endings(self, thread: Thread, request: Part, earlier: list[str]) -> list[Ending]:
         """Return the right ends of a run that has made the ``earlier`` calls."""
@@ -245,7 +250,11 @@ class Chat:
             status = self._remote.call("")["status"]
             for state in (self._remote.state(), *self._remote.call("/history", {"limit": 1})):
                 asked = " ".join(map(text_of, questions_of(state).values()))
-                tasks = sorted(task["name"] for task in state["tasks"])
+                tasks = sorted(
+                    task["name"]
+                    for task in state["tasks"]
+                    if "node_error_handler" not in task["path"]
+                )
                 if (shown := (status, asked, tasks, messages_of(state["values"]))) != right:
                     message = f"the thread is\n  {shown}\ninstead of\n  {right}"
                     raise Violation(Invariant.TRANSPARENCY, "thread", message)

@@ -3,6 +3,7 @@
 
 """Builds the graph of one version from its blocks. The user "admin" may use all records."""
 
+import itertools
 from collections.abc import Callable
 from typing import Any
 
@@ -10,8 +11,9 @@ from langchain.agents import create_agent
 from langchain.agents.middleware import HumanInTheLoopMiddleware, before_model
 from langchain_core.messages import AIMessage
 from langgraph.errors import GraphInterrupt
-from langgraph.graph import START, MessagesState, StateGraph
-from langgraph.types import Send, interrupt
+from langgraph.func import task
+from langgraph.graph import END, START, MessagesState, StateGraph
+from langgraph.types import Command, Send, interrupt
 from langgraph_sdk import Auth
 from langgraph_sdk.runtime import ServerRuntime
 
@@ -53,6 +55,23 @@ def _name(block: Part) -> str:
     return block.get("renamed", block["name"])
 
 
+async def _fail(_: MessagesState) -> None:
+    raise ValueError("the node needs its error handler")
+
+
+def _handler(node: Callable[..., Any], following: Part | None) -> Callable[..., Any]:
+    """Return an error handler that executes a node. LangGraph follows no edge of a failed node."""
+    targets = [END]
+    if following:
+        branches = following["body"] if following["kind"] == "parallel" else []
+        targets = [_name(block) for block in branches or [following]]
+
+    async def handle(state: MessagesState) -> Any:
+        return Command(update=await node(state), goto=targets)
+
+    return handle
+
+
 class Code:
     """A graph with a description of its parts. A question is the text "ASKER VERSION"."""
 
@@ -60,6 +79,7 @@ class Code:
         self.version, self._has_tools = version, has_tools
         self.nodes: set[Path] = set()
         self.askers: set[str] = set()
+        self.calls: dict[str, list[str]] = {}  # the calls before a question, by asker
         self.joins: dict[Path, set[Path]] = {}  # the nodes for which a node waits
         self._hidden: dict[Path, Any] = {}  # the subgraphs that LangGraph cannot discover
         is_agent = [block["kind"] for block in blocks] == ["agent"]
@@ -68,9 +88,13 @@ class Code:
     def _sequence(self, blocks: list[Part], path: Path) -> Any:
         builder = StateGraph(MessagesState).add_node("begin", self._begin).add_edge(START, "begin")
         last = "begin"
-        for block in blocks:
+        for block, following in itertools.zip_longest(blocks, blocks[1:]):
             name = _name(block)
-            builder.add_node(name, self._node(block, (*path, name)))
+            node = self._node(block, (*path, name))
+            if "handler" in block:
+                builder.add_node(name, _fail, error_handler=_handler(node, following))
+            else:
+                builder.add_node(name, node)
             if block["kind"] == "send":
                 builder.add_conditional_edges(last, lambda state, to=name: [Send(to, state)])
             elif block["kind"] == "parallel" and block["body"]:
@@ -116,11 +140,31 @@ class Code:
 
     def _ask(self, block: Part) -> Callable[..., Any]:
         question = "waived" not in block and self._question(block["name"])
+        names = []
+        if "pays" in block:
+            names += ["screen"] if "screens" in block else []
+            names.append("charge_card" if "renames_call" in block else "charge")
+        self.calls[block["name"]] = names
+        calls = [self._payment(block, name, is_first=name == names[0]) for name in names]
 
-        async def ask(_: MessagesState) -> Part:
+        async def ask(state: MessagesState) -> Part:
+            for call in calls:
+                await call(state)
             return {"messages": [AIMessage(str(question and interrupt(question)))]}
 
         return ask
+
+    def _payment(self, block: Part, name: str, *, is_first: bool) -> Callable[..., Any]:
+        """Return a task or a subgraph. A fault at a later call would race the first call's save."""
+        is_task = block["pays"] == "task"
+
+        async def pay(state: MessagesState) -> None:
+            may_hold = is_task and is_first
+            await self._report(f"{block['name']}_{name}", state["messages"], may_hold=may_hold)
+
+        if is_task:
+            return task(name=name)(pay)
+        return StateGraph(MessagesState).add_node(name, pay).add_edge(START, name).compile().ainvoke
 
     def _call(self, block: Part, path: Path) -> Callable[..., Any]:
         self._hidden[path] = self._sequence(block["body"], path)
