@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import pathlib
 
 from langgraph.func import entrypoint, task
@@ -147,6 +148,20 @@ async def sign_in(state):
     await gate(state)
 
 
+def fail_between_questions(state):
+    edit(state)
+    if is_first(state):
+        raise ConnectionError
+    return ask(state)
+
+
+async def catch_failure(state):
+    with contextlib.suppress(ConnectionError):
+        await sequence(fail_between_questions).compile().ainvoke(state)
+    await gate(state)
+
+
+failing_once = sequence(catch_failure)
 editing = sequence(edit_slowly, pay)
 editing_inside = sequence(("call", sequence(prepare, edit_slowly).compile()), pay)
 asking_twice = sequence(prepare, ("call", sequence(edit, gate, ask).compile()))

@@ -130,6 +130,8 @@ def test_another_process_with_the_same_code_continues_every_thread(fleet):
     answered = [fleet.asking(graph) for graph in ("editing", "signing_in", "editing_inside")]
     answered[-1].edit_subgraph({"answers": []}, as_node="prepare")
     runs = [hold_answer(chat) for chat in answered]
+    failed = fleet.asking("failing_once")
+    failed_run = hold_answer(failed)
     twice = Chat(fleet.front, "asking_twice")
     twice.run({"name": twice.id}, interrupt_before=["call"])
     without_id = hold(twice, command={"resume": {"approved": True}})
@@ -144,6 +146,7 @@ def test_another_process_with_the_same_code_continues_every_thread(fleet):
             part.data for part in chat.sdk.runs.join_stream(chat.id, run) if part.event == "gap"
         ]
         assert gaps == [{"reason": "lost"}]
+    assert len(finish(failed, failed_run)["__interrupt__"]) == 1
     assert len(finish(twice, without_id)["__interrupt__"]) == 1
 
 

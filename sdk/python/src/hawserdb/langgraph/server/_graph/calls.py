@@ -175,18 +175,23 @@ class _SavedTasks:
     """The saved calls of ``@task`` functions in one step."""
 
     def __init__(self, marks: list[TaskMark]) -> None:
-        self._unclaimed = {mark["id"]: mark for mark in marks}
+        self._unclaimed = {mark["id"] for mark in marks}
+        self._by_position: dict[str, list[TaskMark]] = {}
+        self._by_name: dict[tuple[str, str], list[TaskMark]] = {}  # and by node
+        for mark in marks:
+            self._by_position.setdefault(mark["position"], []).append(mark)
+            self._by_name.setdefault((mark["name"], mark["node"]), []).append(mark)
         self._diverged: set[str] = set()  # the nodes that have made another call at a position
 
     def lost_by(self, call: TaskMark) -> TaskMark | None:
         """Return the saved call of other code that a starting call would repeat or replace."""
-        is_saved = self._unclaimed.pop(call["id"], None) is not None
-        saved = [
-            mark
-            for mark in self._unclaimed.copy().values()
-            if mark["node"] == call["node"] and mark["code"] != call["code"]
-        ]
-        displaced = [mark for mark in saved if mark["position"] == call["position"]]
+
+        def is_foreign(mark: TaskMark) -> bool:
+            return mark["id"] in self._unclaimed and mark["code"] != call["code"]
+
+        is_saved = call["id"] in self._unclaimed
+        self._unclaimed.discard(call["id"])
+        displaced = list(filter(is_foreign, self._by_position.get(call["position"], ())))
         if displaced:
             self._diverged.add(call["node"])
         if is_saved:
@@ -198,7 +203,7 @@ class _SavedTasks:
             log.warning("the task %r replaces a saved call of %r", call["name"], mark["name"])
         if call["node"] not in self._diverged:
             return None
-        return next((mark for mark in saved if mark["name"] == call["name"]), None)
+        return next(filter(is_foreign, self._by_name.get((call["name"], call["node"]), ())), None)
 
 
 def _mark_of(caller: Any, task: Any, code: str) -> TaskMark:
