@@ -179,8 +179,9 @@ func (s VersionState) String() string {
 // content.
 type Version struct {
 	Agent AgentID
-	// Number is the version's position in the agent's history, starting at 1. It never changes and
-	// is never reused, even if the agent is deleted and recreated.
+	// Number is the version's position in the agent's history. It never changes and is never reused,
+	// even if the agent is deleted and recreated. Numbers start at 1, or above the numbers of all agents
+	// of the namespace that were deleted over 30 days ago.
 	Number uint64
 	// Size is the length of the content in bytes.
 	Size int64

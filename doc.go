@@ -10,8 +10,8 @@
 //   - An agent is a named identity, namespace/name, independent of the process that runs it
 //     ([AgentID]).
 //   - An instance is one running process of an agent.
-//   - A version is one immutable saved state of an agent ([Version]). Versions are numbered from 1
-//     and never renumbered. The newest version is the head.
+//   - A version is one immutable saved state of an agent ([Version]). Versions are never renumbered.
+//     An agent's numbers start at 1, or higher in an old namespace. The newest version is the head.
 //   - A revision counts the commands that changed the cluster ([Revision]).
 //   - A generation is one lifetime of the cluster ([Generation]). Version and revision numbers are
 //     unique within a generation.

@@ -67,6 +67,10 @@ type Holding struct {
 	Epoch uint64
 	// Fenced is set if the agent rejects writes that carry no fence.
 	Fenced bool
+	// BaseEpoch is the agent's epoch before its first claim in this cluster. A new agent inherits an epoch
+	// from its namespace, so only the epochs above BaseEpoch count the agent's owners. It is 0 below
+	// feature level 8.
+	BaseEpoch uint64
 }
 
 // Holder describes a holder of a resource.

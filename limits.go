@@ -43,7 +43,8 @@ const (
 	DefaultPage = 100
 	// IdempotencyWindow limits how far back the cluster searches an agent's history to detect a
 	// retried request, counted in version numbers. An older retry fails with [ErrRequestExpired]
-	// and is never executed again.
+	// and is not executed again. The cluster forgets a deleted agent after 30 days, and then treats a
+	// retry of one of its saves as a new request.
 	IdempotencyWindow = 64
 	// MaxMessage is the maximum size of a message payload in bytes. Save larger data as a state,
 	// and refer to its version in the message.

@@ -208,7 +208,7 @@ func (a *Agent) newRequestID(kind hawser.RequestKind, o *writeOptions) hawser.Re
 
 // Show returns the agent's metadata and its head, without content. For a deleted agent, it returns
 // the highest version number and no version. It does not move the handle's position. The error
-// matches hawser.ErrNotFound if the agent never existed.
+// matches hawser.ErrNotFound if the agent never existed, or was deleted over 30 days ago.
 func (a *Agent) Show(ctx context.Context, opts ...ReadOption) (hawser.Agent, error) {
 	if a.err != nil {
 		return hawser.Agent{}, a.err

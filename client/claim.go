@@ -100,6 +100,9 @@ func (c *Claim) Agent() *Agent { return c.agent }
 // Head returns the agent's newest version at the time of the grant, or nil if it had none.
 func (c *Claim) Head() *hawser.Version { return c.head }
 
+// BaseEpoch returns the agent's epoch before its first claim; see [hawser.Holding].
+func (c *Claim) BaseEpoch() uint64 { return c.grant.GetBaseEpoch() }
+
 // Save is [Agent.Save] under the claim. It sends nothing once the claim is lost. A save that is
 // already in flight is executed only if the claim is still valid; otherwise the error matches
 // hawser.ErrFenced.
@@ -199,7 +202,8 @@ func (a *Agent) inherit(ctx context.Context) (*Claim, error) {
 	if err != nil || len(found.Holders) == 0 || found.Holders[0].Token != a.token || found.Holders[0].Ending {
 		return nil, err
 	}
-	c := &Claim{hold: &hold{resource: claimOf(a.id), grant: &hawserv1.AcquireResponse{Token: a.token}}, agent: a}
+	grant := &hawserv1.AcquireResponse{Token: a.token, BaseEpoch: found.BaseEpoch}
+	c := &Claim{hold: &hold{resource: claimOf(a.id), grant: grant}, agent: a}
 	if err := a.lock(ctx, "claim"); err != nil {
 		return nil, err
 	}

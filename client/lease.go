@@ -101,7 +101,9 @@ func (l *Lease) ClaimAny(ctx context.Context, prefix string, n int) (claims []*C
 		if err != nil {
 			return claims, int(resp.GetAgents()), err
 		}
-		grant := &hawserv1.AcquireResponse{Header: resp.GetHeader(), Granted: true, Token: m.GetToken(), Head: m.GetHead(), Seen: m.GetSeen()}
+		grant := &hawserv1.AcquireResponse{
+			Header: resp.GetHeader(), Granted: true, Token: m.GetToken(), Head: m.GetHead(), Seen: m.GetSeen(), BaseEpoch: m.GetBaseEpoch(),
+		}
 		if h := l.lease.holds.adopt(claimOf(id), grant); h != nil {
 			claims = append(claims, l.lease.client.Agent(id.Name).newClaim(h))
 		}

@@ -172,7 +172,9 @@ func (c *Client) adoptDue(messages []*hawserv1.ClaimDueResponse, sent, ttl time.
 			}
 			head := wire.VersionFromProto(m.GetHead())
 			h := l.newHold(claimOf(head.Agent))
-			h.grant = &hawserv1.AcquireResponse{Header: resp.GetHeader(), Granted: true, Token: m.GetToken(), Head: m.GetHead(), Seen: m.GetSeen()}
+			h.grant = &hawserv1.AcquireResponse{
+				Header: resp.GetHeader(), Granted: true, Token: m.GetToken(), Head: m.GetHead(), Seen: m.GetSeen(), BaseEpoch: m.GetBaseEpoch(),
+			}
 			h.token = m.GetToken()
 			claims = append(claims, DueClaim{
 				Claim: c.Agent(head.Agent.Name).newClaim(h), Topic: m.GetTopic(), Reason: hawser.DueReason(m.GetReason()),

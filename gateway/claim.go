@@ -45,6 +45,8 @@ type holdAnswer struct {
 	Position uint32            `json:"position" doc:"number of waiters ahead of this lease"`
 	Time     int64             `json:"time_ms,omitempty" doc:"if granted: the cluster time, in milliseconds since 1970"`
 	Seen     seen              `json:"-" header:"Hawser-Seen"`
+
+	BaseEpoch uint64 `json:"base_epoch,omitempty" doc:"claims only: the agent's epoch before its first claim in this cluster"`
 }
 
 func (s *Server) claim(ctx context.Context, in *acquireRequest) (*holdAnswer, error) {
@@ -83,6 +85,7 @@ func viewGrant(got *hawserv1.AcquireResponse) *holdAnswer {
 	out := &holdAnswer{Granted: got.GetGranted(), Fence: jsonview.Fence(got.GetToken()), Position: got.GetPosition()}
 	if out.Granted {
 		out.Seen = seen{hawser.Generation(got.GetHeader().GetGeneration()), got.GetSeen()}
+		out.BaseEpoch = got.GetBaseEpoch()
 		out.Time = got.GetHeader().GetMachineTime().AsTime().UnixMilli()
 	}
 	if got.GetHead() != nil {

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/client/internal/transient"
@@ -130,12 +129,7 @@ func (v *statusTracker) setClaim(claim *client.Claim) {
 	defer v.mu.Unlock()
 	v.claim = claim
 	if v.detector != nil {
-		var saved uint64
-		if head := claim.Head(); head != nil {
-			saved = head.Epoch
-		}
-		_, epoch := hawser.SplitToken(claim.Fence().Token)
-		v.detector.begin(epoch, saved)
+		v.detector.begin(epochsOf(claim))
 	}
 }
 

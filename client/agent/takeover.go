@@ -17,10 +17,20 @@ import (
 // longer, the runner logs the loss without waiting for the [Lost] event.
 const lossDelay = time.Second
 
+// epochsOf returns the epoch of a claim, and the epoch in which the agent's newest version was saved. If
+// no owner has saved that version, saved is 0, and the agent's first claim counts as epoch 1.
+func epochsOf(claim *client.Claim) (epoch, saved uint64) {
+	_, epoch = hawser.SplitToken(claim.Fence().Token)
+	if head := claim.Head(); head != nil && head.Epoch != 0 {
+		return epoch, head.Epoch
+	}
+	return epoch - claim.BaseEpoch(), 0
+}
+
 // logTakeover logs why the previous owner lost the agent, unless that owner released it. Pools skip
 // the lookup, because they take over thousands of agents at once.
 func (r *runner[S]) logTakeover(ctx context.Context, claim *client.Claim) {
-	if _, epoch := hawser.SplitToken(claim.Fence().Token); epoch <= 1 || r.claim != nil {
+	if epoch, _ := epochsOf(claim); epoch <= 1 || r.claim != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteTimeout)

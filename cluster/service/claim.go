@@ -34,7 +34,9 @@ func (s *Service) Acquire(ctx context.Context, r *hawserv1.AcquireRequest) (*haw
 	}
 	return execute(ctx, s, r, "acquire", name.String(), c, func(h *hawserv1.Header, result fsm.Result) *hawserv1.AcquireResponse {
 		g := result.Grant
-		resp := &hawserv1.AcquireResponse{Header: h, Granted: g.Granted, Token: g.Token, Seen: g.Seen, Position: uint32(g.Position)}
+		resp := &hawserv1.AcquireResponse{
+			Header: h, Granted: g.Granted, Token: g.Token, Seen: g.Seen, BaseEpoch: g.BaseEpoch, Position: uint32(g.Position),
+		}
 		if g.Head != nil {
 			resp.Head = wire.VersionToProto(*g.Head)
 		}

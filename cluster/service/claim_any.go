@@ -128,7 +128,7 @@ func (c claimAny) findCandidates(b *Backend, free *freeAgents) (f claimCandidate
 
 // claimedToProto converts c, omitting the head's potentially long fields.
 func claimedToProto(c table.Claimed) *hawserv1.ClaimedAgent {
-	m := &hawserv1.ClaimedAgent{Agent: wire.AgentToProto(c.Agent), Token: c.Token, Seen: c.Seen}
+	m := &hawserv1.ClaimedAgent{Agent: wire.AgentToProto(c.Agent), Token: c.Token, Seen: c.Seen, BaseEpoch: c.BaseEpoch}
 	if c.Head != nil {
 		head := *c.Head
 		head.Labels, head.DerivedFrom = nil, nil

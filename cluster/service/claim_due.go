@@ -216,7 +216,8 @@ func (b *Backend) sendDue(stream dueStream, grants dispatch.Grants, waited time.
 func dueToProto(view *fsm.View, c table.DueClaim, withContent bool) *hawserv1.DueClaim {
 	m := &hawserv1.DueClaim{
 		Lease: c.Lease[:], Topic: c.Topic, Reason: hawserv1.DueReason(c.Reason), Failures: uint32(min(c.Failures, math.MaxUint32)),
-		Token: c.Token, Head: wire.VersionToProto(*c.Head), Seen: c.Seen, MoreMessages: true, Admission: hawserv1.Admission(c.Admission),
+		Token: c.Token, Head: wire.VersionToProto(*c.Head), Seen: c.Seen, BaseEpoch: c.BaseEpoch,
+		MoreMessages: true, Admission: hawserv1.Admission(c.Admission),
 	}
 	if !withContent {
 		return m

@@ -146,6 +146,9 @@ func (c Claims) grant(r *resource, l *lease) error {
 			return err
 		}
 		a.Epoch++
+		if a.FirstEpoch == 0 && c.State.Level >= table.Level8 {
+			a.FirstEpoch = a.Epoch
+		}
 		a.Fenced, a.Changed = true, true
 		c.Touch(table.Touched{ID: a.ID})
 		h.Number, e.Kind = a.Epoch, hawser.EventClaimGranted
@@ -230,6 +233,7 @@ func (c Claims) grantOf(r *resource, h *Holder) (grant table.Grant, err error) {
 		return grant, err
 	}
 	grant.Seen = a.Head
+	grant.BaseEpoch = a.BaseEpoch()
 	grant.Head, err = c.HeadOf(a)
 	return grant, err
 }

@@ -165,7 +165,8 @@ func (c Claims) ClaimsOf(lease hawser.LeaseID, namespace, prefix string, skip, l
 			}
 			hold, err := c.Hold(name, lease)
 			if hold.State == HoldGranted {
-				claims = append(claims, table.Claimed{Agent: name.Name, Grant: table.Grant{Granted: true, Token: hold.Token, Head: hold.Head, Seen: hold.Seen}})
+				grant := table.Grant{Granted: true, Token: hold.Token, Head: hold.Head, Seen: hold.Seen, BaseEpoch: hold.BaseEpoch}
+				claims = append(claims, table.Claimed{Agent: name.Name, Grant: grant})
 			}
 			return true, err
 		})

@@ -65,6 +65,8 @@ type Hold struct {
 	// highest version number that the agent has used.
 	Head *hawser.Version
 	Seen uint64
+	// BaseEpoch is [table.AgentRecord.BaseEpoch].
+	BaseEpoch uint64
 }
 
 // EndedHold is a revoked hold that has not been acknowledged.
@@ -168,7 +170,7 @@ func (c Claims) Hold(name hawser.Resource, lease hawser.LeaseID) (Hold, error) {
 			return Hold{State: HoldEnded, Token: c.Token(h.Number), Reason: h.Ended}, nil
 		}
 		grant, err := c.grantOf(r, h)
-		return Hold{State: HoldGranted, Token: grant.Token, Head: grant.Head, Seen: grant.Seen}, err
+		return Hold{State: HoldGranted, Token: grant.Token, Head: grant.Head, Seen: grant.Seen, BaseEpoch: grant.BaseEpoch}, err
 	}
 	hold, err := c.holdRecord(lease, name)
 	if err != nil || hold == nil {
@@ -232,6 +234,7 @@ func (c Claims) holding(name hawser.Resource, rec *ResourceRecord) (hawser.Holdi
 		return hawser.Holding{}, err
 	}
 	h.Epoch, h.Fenced = a.Epoch, a.Fenced
+	h.BaseEpoch = a.BaseEpoch()
 	return h, nil
 }
 

@@ -137,8 +137,12 @@ func (c Histories) deduplicate(
 
 // isExpired reports whether q.Seen is so far behind the head that the record of an earlier attempt
 // may have been dropped.
+//
+// A request has not missed the numbers that the agent has inherited. An earlier attempt can be among them
+// only if it is older than the tombstone of a deleted agent, and retries are not recognized for that long.
 func isExpired(a *table.AgentRecord, q Request) bool {
-	return a.Head > q.Seen && (a.Head-q.Seen > dedupWindow || q.Seen < a.MissingUpTo)
+	seen := max(q.Seen, a.Inherited)
+	return a.Head > seen && (a.Head-seen > dedupWindow || seen < a.MissingUpTo)
 }
 
 // matchesRequest reports whether version record c was created by a request of the given kind and
@@ -160,7 +164,7 @@ func visible(id hawser.AgentID, floor uint64, rec *table.VersionRecord) hawser.V
 
 // findAttempt returns the record with the request's nonce among the numbers after q.Seen, or nil.
 func (c Histories) findAttempt(a *table.Agent, q Request) (*table.VersionRecord, error) {
-	low := searchFloor(a.Head, q)
+	low := searchFloor(&a.AgentRecord, q)
 	if low >= a.Head || !a.Nonces.MayHave(low, a.Head, q.Nonce) {
 		return nil, nil //nolint:nilnil // nil means no record, as documented
 	}
@@ -190,8 +194,8 @@ func (c Histories) findAttempt(a *table.Agent, q Request) (*table.VersionRecord,
 
 // searchFloor returns the lower bound of the search for an earlier attempt of request q. Only
 // versions with higher numbers are searched.
-func searchFloor(head uint64, q Request) uint64 {
-	return max(q.Seen, head-min(head, dedupWindow))
+func searchFloor(a *table.AgentRecord, q Request) uint64 {
+	return max(q.Seen, a.Inherited, a.Head-min(a.Head, dedupWindow))
 }
 
 // findRequest returns the stored version record with the given nonce, searching the version numbers
@@ -302,7 +306,7 @@ func (v *View) Outcome(id hawser.AgentID, kind hawser.RequestKind, q Request, ex
 		return Outcome{}, err
 	}
 	var found *table.VersionRecord
-	if low := searchFloor(rec.Head, q); low < rec.Head {
+	if low := searchFloor(&rec, q); low < rec.Head {
 		if found, err = findRequest(v.Snap, id, rec.Head, low, q.Nonce, func(uint64, hawser.Nonce) {}); err != nil {
 			return Outcome{}, err
 		}

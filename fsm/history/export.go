@@ -130,7 +130,7 @@ func (v *View) between(lower, upper []byte, f func(hawser.AgentID, table.AgentRe
 		if err != nil || !ok || (rec.Live != 0) != (next == &streams[0]) {
 			return table.DamagedKey("agent", id, 0)
 		}
-		if rec.Head > 0 { // skip an agent that was claimed or named in a transaction but never saved
+		if rec.HasPast() { // skip an agent that was claimed or named in a transaction but never saved
 			if err := f(id, *rec); err != nil {
 				return err
 			}

@@ -159,7 +159,7 @@ func (x *changeExporter) agent(id hawser.AgentID, c *changedAgent) error {
 		}
 	}
 	var agent, journal []snapshot.Item
-	if a.Head > 0 {
+	if a.HasPast() {
 		agent = append(agent, x.v.agentItem(id, a))
 	}
 	if a.Journal != 0 {

@@ -166,7 +166,7 @@ func (c Histories) version(id hawser.AgentID, number uint64) (rec *table.Version
 	if err != nil {
 		return nil, nil, err
 	}
-	if a.Head == 0 {
+	if !a.HasPast() {
 		return nil, table.NotFound("agent", id, "there is no such agent"), nil
 	}
 	return locate(id, a.AgentRecord, number, func(number uint64) (*table.VersionRecord, error) { return c.Record(id, number) })
@@ -183,6 +183,8 @@ func locate(id hawser.AgentID, a table.AgentRecord, number uint64, read func(uin
 		return nil, table.NotFound("agent", id, "the agent was deleted"), nil
 	case number > a.Head:
 		return nil, hawser.Errorf(hawser.CodeNotFound, "version", key(), "the newest version is %d", a.Live), nil
+	case number <= a.Inherited:
+		return nil, hawser.Errorf(hawser.CodeVersionGone, "version", key(), "the agent's version numbers start at %d", a.Inherited+1), nil
 	case number <= a.Floor:
 		return nil, &hawser.Error{Code: hawser.CodeVersionGone, Op: "version", Key: key(), Msg: "the agent was deleted and created again"}, nil
 	}

@@ -42,9 +42,10 @@ func (v *View) Impact(ctx context.Context, ref hawser.VersionRef, limit int) (af
 }
 
 func (v *View) impact(ctx context.Context, ref hawser.VersionRef, limit, reads int) (affected []Affected, truncated bool, err error) {
-	rec, err := v.agent(ref.Agent)
-	if err != nil {
-		return nil, false, err
+	// Other agents may still depend on an agent whose tombstone was removed, which has raised the floor.
+	rec, missing := v.agent(ref.Agent)
+	if missing != nil && rec.Inherited == 0 {
+		return nil, false, missing
 	}
 	if limit <= 0 {
 		limit = hawser.MaxPage
@@ -67,6 +68,9 @@ func (v *View) impact(ctx context.Context, ref hawser.VersionRef, limit, reads i
 			return affected, true, nil
 		}
 		affected = append(affected, Affected{Agent: r.id, Versions: r.versions, Via: r.via})
+	}
+	if missing != nil && len(affected) == 0 {
+		return nil, false, missing
 	}
 	if ref.Number > rec.Head && len(affected) == 0 && !im.truncated { // the version never existed; report that, because an empty list would suggest that nothing depends on it
 		return nil, false, table.NotFound("impact", ref.Agent, fmt.Sprintf("the agent has no version %d; its highest number is %d", ref.Number, rec.Head))

@@ -33,8 +33,8 @@ func (p *PruneTombstones) Fields(f *table.Fields) {
 	f.Int63(&p.Before)
 }
 
-// Apply removes tombstones. The revision does not change, because readers cannot distinguish a
-// deleted agent from a forgotten one. The revision does change if Apply deletes messages.
+// Apply removes tombstones. The revision does not change, because neither a deleted agent nor a
+// forgotten one has a version. The revision does change if Apply deletes messages.
 func (p *PruneTombstones) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if len(p.Agents) > maxTombstones {

@@ -22,9 +22,9 @@ type View struct {
 }
 
 // Agent describes an agent. For a deleted agent, Version is nil and Head is the number after which
-// new versions continue. If tombstones have been removed from the namespace, an unknown agent is
-// described like a deleted one, because its tombstone may have been among them. Otherwise the error
-// for an unknown agent matches hawser.ErrNotFound.
+// new versions continue. The error matches hawser.ErrNotFound if the agent never had a version, or if its
+// tombstone was removed. Below [table.Level8], such an agent is described like a deleted one once its
+// namespace has a floor, because a client needs that number to create the agent.
 func (v *View) Agent(id hawser.AgentID) (hawser.Agent, error) {
 	rec, err := v.agent(id)
 	if err != nil {
@@ -38,7 +38,7 @@ func (v *View) agent(id hawser.AgentID) (table.AgentRecord, error) {
 		return table.AgentRecord{}, table.Invalid("agent", "invalid agent name")
 	}
 	rec, err := v.agentOrFloor(id)
-	if err == nil && rec.Head == 0 {
+	if err == nil && !rec.HasPast() {
 		msg := "there is no such agent"
 		if rec.Journal != 0 {
 			msg += ` with a version, but it has begun effects: "hawser effect list" shows them`
@@ -60,7 +60,7 @@ func (v *View) agentOrFloor(id hawser.AgentID) (table.AgentRecord, error) {
 		return rec, err
 	}
 	floor, err := v.floor(id.Namespace)
-	return floor.Start(), err
+	return floor.Start(v.State.Level), err
 }
 
 func (v *View) describe(id hawser.AgentID, rec table.AgentRecord) (hawser.Agent, error) {

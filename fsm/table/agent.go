@@ -73,7 +73,18 @@ type AgentRecord struct {
 	// undelete sets both fields, from [Level7] on.
 	SparedUpTo  uint64
 	SparedUntil int64
+	// Inherited is the number in the namespace's [FloorRecord] at which the agent has started, from
+	// [Level8] on. The numbers up to it belong to other agents. Invariant: Inherited <= MissingUpTo.
+	Inherited uint64
+	// FirstEpoch is the epoch of the first claim that this cluster has granted from [Level8] on, or 0.
+	FirstEpoch uint64
 }
+
+// HasPast reports whether the agent has ever used a version number.
+func (a *AgentRecord) HasPast() bool { return a.Head > a.Inherited }
+
+// BaseEpoch returns the agent's epoch before its first claim, or 0 if that is not known.
+func (a *AgentRecord) BaseEpoch() uint64 { return max(a.FirstEpoch, 1) - 1 }
 
 // Spared returns the number up to which retention must keep the agent's versions at the given time,
 // or 0.
@@ -93,11 +104,21 @@ func (a *AgentRecord) Fields(f *Fields) {
 	f.Bool(&a.Fenced)
 	Flags(f, &a.Busy, &a.Streaming)
 	isSpared := a.SparedUpTo != 0
-	Flags(f, &a.Locked, &a.Indexed, &a.Tagged, &isSpared)
+	hasInherited := a.Inherited != 0
+	wasClaimed := a.FirstEpoch != 0
+	Flags(f, &a.Locked, &a.Indexed, &a.Tagged, &isSpared, &hasInherited, &wasClaimed)
 	if isSpared {
 		f.Uint(&a.SparedUpTo)
 		f.Int(&a.SparedUntil)
 		f.Check(a.SparedUpTo != 0)
+	}
+	if hasInherited {
+		f.Uint(&a.Inherited)
+		f.Check(a.Inherited != 0 && a.Inherited <= a.MissingUpTo)
+	}
+	if wasClaimed {
+		f.Uint(&a.FirstEpoch)
+		f.Check(a.FirstEpoch != 0 && a.FirstEpoch <= a.Epoch)
 	}
 	f.Check(a.Cleared <= a.Floor && a.Floor <= a.Head && a.Live <= a.Head && (a.Live == 0 || a.Live > a.Floor) && a.Stubs <= a.Head && a.MissingUpTo <= a.Head &&
 		(!a.Locked || a.Queued > 0) && (a.Turn == 0) == (a.Queued == 0))
@@ -110,7 +131,7 @@ func (a *AgentRecord) Removable(before int64) bool {
 }
 
 // Agent returns an agent, including pending changes. An agent that does not exist starts with the
-// version number and epoch in its namespace's [FloorRecord], which are usually zero.
+// version number and epoch in its namespace's [FloorRecord].
 func (tx *Tx) Agent(id hawser.AgentID) (*Agent, error) {
 	a, ok := tx.agents[id]
 	if !ok {
@@ -129,7 +150,7 @@ func (tx *Tx) Agent(id hawser.AgentID) (*Agent, error) {
 		return a, nil
 	}
 	floor, err := tx.floor(id.Namespace) // reread the namespace's starting version number, which may have risen since the agent was loaded
-	a.AgentRecord = floor.Start()
+	a.AgentRecord = floor.Start(tx.State.Level)
 	return a, err
 }
 
@@ -233,7 +254,7 @@ func (tx *Tx) DropAgent(a *Agent) error {
 	}
 	floor = FloorRecord{Number: max(floor.Number, a.Head), Epoch: max(floor.Epoch, a.Epoch)}
 	tx.Put(FloorKey(a.ID.Namespace), Encode(nil, &floor))
-	a.AgentRecord, a.Nonces = floor.Start(), Nonces{}
+	a.AgentRecord, a.Nonces = floor.Start(tx.State.Level), Nonces{}
 	a.wasLive, a.wasTomb, a.Changed = false, false, false
 	return nil
 }
@@ -250,11 +271,14 @@ func (r *FloorRecord) Fields(f *Fields) {
 }
 
 // Start returns the initial record of an agent that does not exist yet. The agent's version numbers
-// and epochs continue from those in r, as if it had used them and then been deleted.
-func (r FloorRecord) Start() AgentRecord {
+// and epochs continue from those in r. Below [Level8], the record equals that of a deleted agent.
+func (r FloorRecord) Start(level uint32) AgentRecord {
 	a := AgentRecord{Head: r.Number, Floor: r.Number, Cleared: r.Number, MissingUpTo: r.Number, Epoch: r.Epoch}
 	if r.Number > 0 {
 		a.Oldest = r.Number + 1
+	}
+	if level >= Level8 {
+		a.Inherited = r.Number
 	}
 	return a
 }

@@ -127,6 +127,8 @@ type Grant struct {
 	// that the agent has used.
 	Head *hawser.Version
 	Seen uint64
+	// BaseEpoch is [AgentRecord.BaseEpoch].
+	BaseEpoch uint64
 	// Position is the number of waiters ahead of the lease in the queue, capped at 100.
 	Position int
 }

@@ -782,7 +782,9 @@ type AcquireResponse struct {
 	Head *Version `protobuf:"bytes,4,opt,name=head,proto3" json:"head,omitempty"`
 	Seen uint64   `protobuf:"varint,5,opt,name=seen,proto3" json:"seen,omitempty"`
 	// If the lease was queued, this is the number of waiters ahead of it.
-	Position      uint32 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
+	Position uint32 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
+	// See Holding.base_epoch.
+	BaseEpoch     uint64 `protobuf:"varint,7,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -855,6 +857,13 @@ func (x *AcquireResponse) GetSeen() uint64 {
 func (x *AcquireResponse) GetPosition() uint32 {
 	if x != nil {
 		return x.Position
+	}
+	return 0
+}
+
+func (x *AcquireResponse) GetBaseEpoch() uint64 {
+	if x != nil {
+		return x.BaseEpoch
 	}
 	return 0
 }
@@ -1200,7 +1209,10 @@ type Holding struct {
 	// the lock was granted.
 	Epoch uint64 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Set if the resource is an agent that rejects writes without a fencing token.
-	Fenced        bool `protobuf:"varint,7,opt,name=fenced,proto3" json:"fenced,omitempty"`
+	Fenced bool `protobuf:"varint,7,opt,name=fenced,proto3" json:"fenced,omitempty"`
+	// The agent's epoch before its first claim in this cluster. A new agent inherits an epoch from its
+	// namespace, so only the epochs above this one count the agent's owners. It is 0 below feature level 8.
+	BaseEpoch     uint64 `protobuf:"varint,8,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1282,6 +1294,13 @@ func (x *Holding) GetFenced() bool {
 		return x.Fenced
 	}
 	return false
+}
+
+func (x *Holding) GetBaseEpoch() uint64 {
+	if x != nil {
+		return x.BaseEpoch
+	}
+	return 0
 }
 
 type Holder struct {
@@ -1990,11 +2009,13 @@ func (x *ClaimAnyResponse) GetAgents() uint64 {
 // ClaimedAgent is an agent that a lease holds, with the claim's fencing token, the agent's newest
 // version and its highest version number.
 type ClaimedAgent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Agent         *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	Token         uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
-	Head          *Version               `protobuf:"bytes,3,opt,name=head,proto3" json:"head,omitempty"`
-	Seen          uint64                 `protobuf:"varint,4,opt,name=seen,proto3" json:"seen,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	Token uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
+	Head  *Version               `protobuf:"bytes,3,opt,name=head,proto3" json:"head,omitempty"`
+	Seen  uint64                 `protobuf:"varint,4,opt,name=seen,proto3" json:"seen,omitempty"`
+	// See Holding.base_epoch.
+	BaseEpoch     uint64 `protobuf:"varint,5,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2057,6 +2078,13 @@ func (x *ClaimedAgent) GetSeen() uint64 {
 	return 0
 }
 
+func (x *ClaimedAgent) GetBaseEpoch() uint64 {
+	if x != nil {
+		return x.BaseEpoch
+	}
+	return 0
+}
+
 var File_hawser_v1_coordination_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_coordination_proto_rawDesc = "" +
@@ -2111,14 +2139,16 @@ const file_hawser_v1_coordination_proto_rawDesc = "" +
 	"\ano_wait\x18\x05 \x01(\bR\x06noWait\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
-	"generation\"\xc4\x01\n" +
+	"generation\"\xe3\x01\n" +
 	"\x0fAcquireResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x14\n" +
 	"\x05token\x18\x03 \x01(\x04R\x05token\x12&\n" +
 	"\x04head\x18\x04 \x01(\v2\x12.hawser.v1.VersionR\x04head\x12\x12\n" +
 	"\x04seen\x18\x05 \x01(\x04R\x04seen\x12\x1a\n" +
-	"\bposition\x18\x06 \x01(\rR\bposition\"\x8d\x01\n" +
+	"\bposition\x18\x06 \x01(\rR\bposition\x12\x1d\n" +
+	"\n" +
+	"base_epoch\x18\a \x01(\x04R\tbaseEpoch\"\x8d\x01\n" +
 	"\x0eReleaseRequest\x12/\n" +
 	"\bresource\x18\x01 \x01(\v2\x13.hawser.v1.ResourceR\bresource\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x14\n" +
@@ -2150,7 +2180,7 @@ const file_hawser_v1_coordination_proto_rawDesc = "" +
 	"\fSTATE_QUEUED\x10\x02\x12\x0e\n" +
 	"\n" +
 	"STATE_HELD\x10\x03\x12\x10\n" +
-	"\fSTATE_ENDING\x10\x04\"\xf8\x01\n" +
+	"\fSTATE_ENDING\x10\x04\"\x97\x02\n" +
 	"\aHolding\x12/\n" +
 	"\bresource\x18\x01 \x01(\v2\x13.hawser.v1.ResourceR\bresource\x12\x1a\n" +
 	"\bcapacity\x18\x02 \x01(\rR\bcapacity\x12+\n" +
@@ -2158,7 +2188,9 @@ const file_hawser_v1_coordination_proto_rawDesc = "" +
 	"\awaiters\x18\x04 \x03(\v2\x11.hawser.v1.WaiterR\awaiters\x12\x18\n" +
 	"\awaiting\x18\x05 \x01(\rR\awaiting\x12\x14\n" +
 	"\x05epoch\x18\x06 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06fenced\x18\a \x01(\bR\x06fenced\"\x8f\x02\n" +
+	"\x06fenced\x18\a \x01(\bR\x06fenced\x12\x1d\n" +
+	"\n" +
+	"base_epoch\x18\b \x01(\x04R\tbaseEpoch\"\x8f\x02\n" +
 	"\x06Holder\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x14\n" +
@@ -2216,12 +2248,14 @@ const file_hawser_v1_coordination_proto_rawDesc = "" +
 	"\x10ClaimAnyResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12/\n" +
 	"\x06claims\x18\x02 \x03(\v2\x17.hawser.v1.ClaimedAgentR\x06claims\x12\x16\n" +
-	"\x06agents\x18\x03 \x01(\x04R\x06agents\"\x88\x01\n" +
+	"\x06agents\x18\x03 \x01(\x04R\x06agents\"\xa7\x01\n" +
 	"\fClaimedAgent\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12&\n" +
 	"\x04head\x18\x03 \x01(\v2\x12.hawser.v1.VersionR\x04head\x12\x12\n" +
-	"\x04seen\x18\x04 \x01(\x04R\x04seen*^\n" +
+	"\x04seen\x18\x04 \x01(\x04R\x04seen\x12\x1d\n" +
+	"\n" +
+	"base_epoch\x18\x05 \x01(\x04R\tbaseEpoch*^\n" +
 	"\fResourceKind\x12\x1d\n" +
 	"\x19RESOURCE_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13RESOURCE_KIND_CLAIM\x10\x01\x12\x16\n" +

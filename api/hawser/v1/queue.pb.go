@@ -443,11 +443,13 @@ type DueClaim struct {
 	// chain describes how the newest version is stored. effects lists the open effects and those that
 	// finished after that version. Both are set only together with state. messages holds the oldest
 	// messages of the inbox, and more_messages is set if the inbox has more.
-	Chain         *Chain     `protobuf:"bytes,9,opt,name=chain,proto3" json:"chain,omitempty"`
-	Effects       []*Effect  `protobuf:"bytes,10,rep,name=effects,proto3" json:"effects,omitempty"`
-	Messages      []*Message `protobuf:"bytes,11,rep,name=messages,proto3" json:"messages,omitempty"`
-	MoreMessages  bool       `protobuf:"varint,12,opt,name=more_messages,json=moreMessages,proto3" json:"more_messages,omitempty"`
-	Admission     Admission  `protobuf:"varint,13,opt,name=admission,proto3,enum=hawser.v1.Admission" json:"admission,omitempty"`
+	Chain        *Chain     `protobuf:"bytes,9,opt,name=chain,proto3" json:"chain,omitempty"`
+	Effects      []*Effect  `protobuf:"bytes,10,rep,name=effects,proto3" json:"effects,omitempty"`
+	Messages     []*Message `protobuf:"bytes,11,rep,name=messages,proto3" json:"messages,omitempty"`
+	MoreMessages bool       `protobuf:"varint,12,opt,name=more_messages,json=moreMessages,proto3" json:"more_messages,omitempty"`
+	Admission    Admission  `protobuf:"varint,13,opt,name=admission,proto3,enum=hawser.v1.Admission" json:"admission,omitempty"`
+	// See Holding.base_epoch.
+	BaseEpoch     uint64 `protobuf:"varint,14,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -571,6 +573,13 @@ func (x *DueClaim) GetAdmission() Admission {
 		return x.Admission
 	}
 	return Admission_ADMISSION_UNSPECIFIED
+}
+
+func (x *DueClaim) GetBaseEpoch() uint64 {
+	if x != nil {
+		return x.BaseEpoch
+	}
+	return 0
 }
 
 type AdmitRequest struct {
@@ -1175,7 +1184,7 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\x06claims\x18\x02 \x03(\v2\x13.hawser.v1.DueClaimR\x06claims\x121\n" +
 	"\x06waited\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06waited\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12$\n" +
-	"\x0ehas_test_clock\x18\x05 \x01(\bR\fhasTestClock\"\xd5\x03\n" +
+	"\x0ehas_test_clock\x18\x05 \x01(\bR\fhasTestClock\"\xf4\x03\n" +
 	"\bDueClaim\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12,\n" +
@@ -1190,7 +1199,9 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	" \x03(\v2\x11.hawser.v1.EffectR\aeffects\x12.\n" +
 	"\bmessages\x18\v \x03(\v2\x12.hawser.v1.MessageR\bmessages\x12#\n" +
 	"\rmore_messages\x18\f \x01(\bR\fmoreMessages\x122\n" +
-	"\tadmission\x18\r \x01(\x0e2\x14.hawser.v1.AdmissionR\tadmissionB\b\n" +
+	"\tadmission\x18\r \x01(\x0e2\x14.hawser.v1.AdmissionR\tadmission\x12\x1d\n" +
+	"\n" +
+	"base_epoch\x18\x0e \x01(\x04R\tbaseEpochB\b\n" +
 	"\x06_state\"\x84\x01\n" +
 	"\fAdmitRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +

@@ -19,6 +19,7 @@ type Holding struct {
 	Waiting   int      `json:"waiting" doc:"total number of waiters"`
 	Epoch     uint64   `json:"epoch"`
 	Fenced    bool     `json:"fenced" doc:"whether writes to the agent require a fence"`
+	BaseEpoch uint64   `json:"base_epoch,omitempty" doc:"the agent's epoch before its first claim in this cluster"`
 }
 
 // Holder is a lease that holds a claim or a lock.
@@ -45,8 +46,9 @@ type Waiter struct {
 func OfHolding(h hawser.Holding) Holding {
 	return Holding{
 		Namespace: h.Resource.Name.Namespace, Name: h.Resource.Name.Name, Capacity: h.Capacity, Waiting: h.Waiting, Epoch: h.Epoch, Fenced: h.Fenced,
-		Holders: All(h.Holders, OfHolder),
-		Waiters: All(h.Waiters, func(w hawser.Waiter) Waiter { return Waiter{w.Lease.String(), w.Instance, w.Priority, w.Since.UTC()} }),
+		BaseEpoch: h.BaseEpoch,
+		Holders:   All(h.Holders, OfHolder),
+		Waiters:   All(h.Waiters, func(w hawser.Waiter) Waiter { return Waiter{w.Lease.String(), w.Instance, w.Priority, w.Since.UTC()} }),
 	}
 }
 

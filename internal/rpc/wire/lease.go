@@ -52,6 +52,7 @@ func ResourceFromNode(m *hawserv1.Resource) hawser.Resource {
 func HoldingToProto(h hawser.Holding) *hawserv1.Holding {
 	m := &hawserv1.Holding{
 		Resource: ResourceToProto(h.Resource), Capacity: h.Capacity, Waiting: uint32(h.Waiting), Epoch: h.Epoch, Fenced: h.Fenced,
+		BaseEpoch: h.BaseEpoch,
 	}
 	for _, holder := range h.Holders {
 		m.Holders = append(m.Holders, &hawserv1.Holder{
@@ -72,6 +73,7 @@ func HoldingToProto(h hawser.Holding) *hawserv1.Holding {
 func HoldingFromProto(m *hawserv1.Holding) hawser.Holding {
 	h := hawser.Holding{
 		Resource: ResourceFromNode(m.GetResource()), Capacity: m.GetCapacity(), Waiting: int(m.GetWaiting()), Epoch: m.GetEpoch(), Fenced: m.GetFenced(),
+		BaseEpoch: m.GetBaseEpoch(),
 	}
 	for _, holder := range m.GetHolders() {
 		h.Holders = append(h.Holders, hawser.Holder{

@@ -505,7 +505,7 @@ export class Runner<S> {
     this.saved = newest ? await this.restore(own, newest) : encode(this.options.start);
     if (newest && this.#isFinished(newest, before)) return this.state();
     const { detector } = this.monitor;
-    detector.own(own.hold.epoch, newest?.epoch ?? 0);
+    detector.own(...own.hold.epochs);
     this.#voter = await this.#vote(own);
     for (;;) {
       await this.#betweenSteps(own, async () => {});

@@ -78,6 +78,8 @@ export class Hold {
   version: Version | undefined;
   /** The value for the `Hawser-Seen` header, as of the time when the claim was granted. */
   seen: string | null = null;
+  /** @internal The agent's epoch before its first claim. */
+  baseEpoch = 0;
   /** What the work is waiting for, for health reports. */
   waitsFor = "";
   /** Returns the agent's health report, for `hawser agent health`. */
@@ -109,6 +111,15 @@ export class Hold {
   /** @internal The epoch of a claim, which is part of its fence. */
   get epoch(): number {
     return Number(BigInt.asUintN(32, BigInt(this.fence)));
+  }
+
+  /**
+   * @internal The epochs of this claim and of the agent's newest version. If no owner has saved that
+   * version, its epoch is 0, and the first claim counts as epoch 1.
+   */
+  get epochs(): [claim: number, saved: number] {
+    const saved = this.version?.epoch ?? 0;
+    return saved ? [this.epoch, saved] : [this.epoch - this.baseEpoch, 0];
   }
 
   /** The remaining time in ms for which ownership is guaranteed. */
@@ -191,12 +202,14 @@ export async function hold<T>(
  * forever.
  */
 async function borrow(db: LeaseConnection, name: string, options: HoldOptions): Promise<Hold | undefined> {
-  const { holders } = (await db.call("GET", `claims/${name}`)).json() as { holders: { fence: string; ending: boolean }[] };
+  const holding = await db.call("GET", `claims/${name}`);
+  const { holders, base_epoch } = holding.json() as { holders: { fence: string; ending: boolean }[]; base_epoch?: number };
   const holder = holders.find(({ fence, ending }) => fence === db.given(name) && !ending);
   if (!holder) return undefined;
   const held = new Hold(name, options.ttl ?? timing.ttl);
   options.onHold?.(held);
   held.fence = holder.fence;
+  held.baseEpoch = base_epoch ?? 0;
   held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // never expire locally, because `hawser agent run` stops this process when the claim ends
   try {
     const answer = await db.call("GET", `agents/${name}`);
@@ -231,7 +244,7 @@ async function acquire(
       try {
         const call = { query: { ...query, lease: held.lease, wait_ms: wait }, wait, signal: options.signal };
         const answer = await db.call("POST", path, call);
-        const grant = answer.json() as { granted: boolean; fence: string; version?: Version };
+        const grant = answer.json() as { granted: boolean; fence: string; version?: Version; base_epoch?: number };
         if (grant.granted && held.left <= 0) {
           // The lease's TTL passed before the grant arrived, so another process may be the owner by
           // now.
@@ -243,6 +256,7 @@ async function acquire(
           held.progress();
           held.fence = grant.fence;
           held.version = grant.version;
+          held.baseEpoch = grant.base_epoch ?? 0;
           held.seen = answer.headers.get("Hawser-Seen");
           return held;
         }

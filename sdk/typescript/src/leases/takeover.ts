@@ -50,7 +50,8 @@ const takingOver =
 
 /** Logs why the previous owner lost the agent, unless that owner released it. */
 export async function logTakeover({ db, hold, name, stop }: Owner, log: (message: string) => void): Promise<void> {
-  if (hold.epoch <= 1 || !hold.lease) return;
+  const [epoch] = hold.epochs;
+  if (epoch <= 1 || !hold.lease) return;
   const { timeout } = lookup;
   const history = async (since: string | undefined, until?: string) => {
     const answer = await db.call("GET", "cluster/history", { query: { agent: name, since, until }, timeout, signal: stop });

@@ -577,7 +577,7 @@ class Runner(Generic[S]):
         if newest and self._is_finished(newest):
             return self._decode()
         detector = self._health.pulse
-        detector.own(own.hold._epoch, own.hold._grant["version"]["epoch"] if newest else 0)
+        detector.own(*own.hold._epochs())
         if self._prepare:
             await self._ensure_version(own)
             self._voter = Voter(own, self._saved, self._state_schema, self._prepare, self._unknown)

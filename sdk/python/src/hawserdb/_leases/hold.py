@@ -125,6 +125,16 @@ class Hold:
         """The epoch of a claim, which is part of its fence."""
         return int(self.fence) & 0xFFFFFFFF
 
+    def _epochs(self) -> tuple[int, int]:
+        """Return the epochs of this claim and of the agent's newest version.
+
+        If no owner has saved that version, its epoch is 0, and the first claim counts as epoch 1.
+        """
+        version = self._grant.get("version")
+        if version and version["epoch"]:
+            return self._epoch, version["epoch"]
+        return self._epoch - self._grant.get("base_epoch", 0), 0
+
     def _check_expiry(self) -> None:
         """Mark the ownership as lost if the lease has expired or the work shows no progress."""
         if now() >= self._due:
@@ -278,18 +288,18 @@ class Hold:
             if self._path.startswith("claims/")
             else None
         )
-        holders = self._db.call("GET", self._path).json()["holders"] if fence else ()
-        if not fence or not any(one["fence"] == fence and not one["ending"] for one in holders):
+        if not fence:
             return False
-        self._grant = {"head": 0}
+        holding = self._db.call("GET", self._path).json()
+        if not any(one["fence"] == fence and not one["ending"] for one in holding["holders"]):
+            return False
+        self._grant = {"head": 0, "base_epoch": holding.get("base_epoch", 0)}
         with contextlib.suppress(NotFound):
             answer = self._db.call("GET", "agents/" + self.name)
             newest = answer.json().get("version")
             if newest:
-                self._grant, self._seen = (
-                    {"head": newest["version"], "version": newest},
-                    answer.headers["Hawser-Seen"],
-                )
+                self._grant.update(head=newest["version"], version=newest)
+                self._seen = answer.headers["Hawser-Seen"]
         # The command terminates this process when the claim ends.
         self.fence, self._confirmed = fence, math.inf
         return True

@@ -34,7 +34,8 @@ def log_loss(hold: Hold, reason: str) -> None:
 
 def log_takeover(hold: Hold) -> None:
     """Log why the previous owner lost the agent, unless that owner released it."""
-    if hold._epoch <= 1 or not hold.lease:
+    epoch, _ = hold._epochs()
+    if epoch <= 1 or not hold.lease:
         return
     with contextlib.suppress(HawserError):
         for holder in hold._db.call("GET", hold._path, timeout=TIMEOUT).json()["holders"]:
@@ -57,8 +58,9 @@ def follows_expired_claim(hold: Hold) -> bool:
     Only an expiry between the agent's newest version and this claim counts.
     """
     version = hold._grant.get("version")
+    epoch, saved = hold._epochs()
     # The grant and the end of a claim each add 1 to the epoch, so most claims need no request.
-    if not version or hold._epoch <= version["epoch"] + 2:
+    if not version or epoch <= saved + 2:
         return False
     with contextlib.suppress(HawserError):
         return any(
