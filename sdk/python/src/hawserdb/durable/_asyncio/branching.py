@@ -59,6 +59,7 @@ _DRIVER_TASKS = ("Step.work", "AsyncStep._await_call")
 _original_as_completed: Callable[..., Any] = asyncio.as_completed
 _original_futures_as_completed: Callable[..., Any] = concurrent.futures.as_completed
 _original_wait: Callable[..., Any] = concurrent.futures.wait
+_patching: dict[int, threading.Lock] = {}  # by process id, because a fork may inherit a held lock
 
 
 class _Parent(NamedTuple):
@@ -101,21 +102,29 @@ def _wrap_standard_library() -> None:
     asyncio.as_completed = asyncio.tasks.as_completed = _as_completed
     concurrent.futures.as_completed = _futures_as_completed
     concurrent.futures.wait = timeouts.wrap_wait(concurrent.futures.wait, _caller)
+
+
+def wrap_waiting_methods() -> None:
+    """Patch the methods with which threads wait. Only a process that executes runs needs that."""
+    with _patching.setdefault(os.getpid(), threading.Lock()):
+        _wrap_waiting_methods()
+
+
+@functools.cache
+def _wrap_waiting_methods() -> None:
     future: Any = concurrent.futures.Future
-    future.result = timeouts.wrap_getter(future.result, _caller)
-    future.exception = timeouts.wrap_getter(future.exception, _caller)
-    _wrap_queue()
-    _wrap_timed_waits()
-
-
-def _wrap_timed_waits() -> None:
     event: Any = threading.Event
     thread: Any = threading.Thread
     fifo: Any = queue.Queue
+    future.result = timeouts.wrap_getter(future.result, _caller)
+    future.exception = timeouts.wrap_getter(future.exception, _caller)
     wrap = functools.partial(timed_waits.wrap_blocking, owner=scope_of_caller)
-    event.wait = wrap(event.wait, lambda _, is_set: is_set)
     thread.join = wrap(thread.join, lambda joined, _: not joined.is_alive())
-    fifo.get = timed_waits.wrap_get(fifo.get, scope_of_caller)
+    # gevent replaces these two classes with immutable ones, which stay unwrapped.
+    with contextlib.suppress(TypeError):
+        event.wait = wrap(event.wait, lambda _, is_set: is_set)
+    with contextlib.suppress(TypeError):
+        fifo.get = timed_waits.wrap_get(_with_new_labels(fifo.get), scope_of_caller)
 
 
 def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None:
@@ -312,13 +321,12 @@ def _sorted_futures(fs: Any, timeout: float | None, scope: Attempt | Execution) 
         raise
 
 
-def _wrap_queue() -> None:
+def _with_new_labels(get: Callable[..., Any]) -> Callable[..., Any]:
     """Wrap ``Queue.get``, so that a pool's thread gets a new temporary label with each item.
 
     The thread's own label cannot identify the steps that it calls for an item, because a replay may
     hand the item to another thread.
     """
-    get: Callable[..., Any] = queue.Queue.get
 
     @functools.wraps(get)
     def get_in_run(self: Any, block: bool = True, timeout: float | None = None) -> Any:
@@ -331,7 +339,7 @@ def _wrap_queue() -> None:
                 scope.labels.unordered[thread] = scope.labels.new_unnumbered()
         return item
 
-    queue.Queue.get = get_in_run  # type: ignore[method-assign]
+    return get_in_run
 
 
 def _wrap_submit() -> None:

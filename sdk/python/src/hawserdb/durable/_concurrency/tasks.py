@@ -24,11 +24,11 @@ from typing import Any
 END_OF_SLEEP = getattr(asyncio.futures, "_set_result_unless_cancelled", None)
 """The callback of the timer that ``asyncio.sleep`` sets."""
 
-if not (
-    END_OF_SLEEP
-    and hasattr(asyncio.Task, "_fut_waiter")
-    and hasattr(asyncio.tasks, "_GatheringFuture")
-):
+# nest_asyncio selects the Task that is written in Python. Only its instances have the attribute.
+_IS_PYTHON_TASK = issubclass(asyncio.Task, getattr(asyncio.tasks, "_PyTask", ()))
+_HAS_WAITER = _IS_PYTHON_TASK or hasattr(asyncio.Task, "_fut_waiter")
+
+if not (END_OF_SLEEP and _HAS_WAITER and hasattr(asyncio.tasks, "_GatheringFuture")):
     raise ImportError(
         f"durable runs do not work with Python {platform.python_version()}: "
         "asyncio lacks futures._set_result_unless_cancelled, Task._fut_waiter or "

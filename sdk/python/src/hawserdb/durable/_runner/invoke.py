@@ -16,7 +16,7 @@ from typing import Any
 from ..._engine import commands, events, kinds
 from ..._engine.journal import MAX_SHOWN
 from ..._engine.labels import MAIN
-from .._asyncio.branching import active_run
+from .._asyncio.branching import active_run, wrap_waiting_methods
 from .._asyncio.loops import LoopRunner
 from .._concurrency.futures import fire
 from .._concurrency.parking import run_of_caller
@@ -31,6 +31,7 @@ from ..stopped import Stopped
 
 def invoke(function: Callable[..., Any], execution: Execution, runner: LoopRunner) -> Any:
     """Call a workflow from its beginning, and return its result."""
+    wrap_waiting_methods()
     about = execution.journal.about
     run, args = Run(execution), execution.restore("input", about)
     if "keywords" in about:
