@@ -89,8 +89,10 @@ def run_until_signal(worker: Worker, greeting: str, restarter: Restarter) -> Non
         for each in SIGNALS:
             signal.signal(each, signal.SIG_DFL)
         # Stop at once, so that no further step begins. That is safe in a signal handler, because
-        # the main thread never holds a lock of the worker.
-        worker.stop()
+        # the main thread never holds a lock of the worker. But gevent may call the handler in its
+        # event loop, where no code may block.
+        if "gevent.monkey" not in sys.modules:
+            worker.stop()
         received.append(number)
 
     _restore_in_children({number: signal.signal(number, on_signal) for number in SIGNALS})
@@ -102,6 +104,7 @@ def run_until_signal(worker: Worker, greeting: str, restarter: Restarter) -> Non
     while not (received or ended.wait(POLL_INTERVAL)):
         pass
     if received:
+        worker.stop()
         log.info(
             "received %s: accepting no new runs, and waiting for running steps to finish",
             signal.Signals(received[0]).name,
