@@ -20,7 +20,7 @@ import type { State } from "./format.js";
 
 const contentStatuses = [400, 413, 422];
 /** Some providers use the status 400 for a wrong key or setting too. */
-const wrongSetting = /api[ _-]?key|model_not_found|unsupported_parameter/i;
+const wrongSetting = /api[ _-]?key|model_not_found|unsupported_(parameter|value)|invalid_function_parameters/i;
 /** The errors with which the SDK refuses a file before it calls the provider. */
 const fileErrors = [
   DownloadError,

@@ -12,8 +12,8 @@ import { eventually } from "./faults.js";
 import { finish, type ModelPart, text } from "./model.js";
 import { approve, lines, load, omitted } from "./page.js";
 
-const status = (statusCode: number, message = "injected") =>
-  new APICallError({ message, url: "", requestBodyValues: {}, statusCode });
+const status = (statusCode: number, message = "injected", data?: unknown) =>
+  new APICallError({ message, url: "", requestBodyValues: {}, statusCode, data });
 const throwing = (error: Error) => () => {
   throw error;
 };
@@ -51,6 +51,9 @@ describe("a message", { concurrency: true }, () => {
       new LoadAPIKeyError({ message: "missing" }),
       new UnsupportedFunctionalityError({ functionality: "tool choice" }),
       status(400, "API key not valid"),
+      ...["unsupported_parameter", "unsupported_value", "invalid_function_parameters"].map((code) =>
+        status(400, "rejected", { error: { code } }),
+      ),
     ];
     app.responses.push(...errors.map(throwing));
     for (const { name } of errors) await page.sendMessage({ text: name });
