@@ -8,10 +8,11 @@ import threading
 import pytest
 from test_durable_divergence import LEFT, NEXT, PAY, _first_execution, deploy, world
 from test_durable_rules import calls, program
+from test_durable_warnings import warned
 
 from hawserdb.durable._asyncio import timed_waits
 
-__all__ = ["_first_execution", "program"]
+__all__ = ["_first_execution", "program", "warned"]
 
 # In a replay, the guard reaches its question only after the workflow has opened the gate.
 GUARD = (
@@ -270,7 +271,7 @@ POLL = "asyncio.wait([task], timeout=0.01)"
         "asyncio.to_thread(threading.Event().wait, 0.01)",
     ],
 )
-def test_a_timeout_passes_no_refusal_that_its_branch_still_holds(program, call, wait):
+def test_a_timeout_only_warns_of_an_answer_that_its_branch_holds(program, warned, call, wait):
     lines = (
         f"task = asyncio.create_task({call})",
         "await (task if first else asked.wait())",
@@ -278,11 +279,24 @@ def test_a_timeout_passes_no_refusal_that_its_branch_still_holds(program, call, 
         "except asyncio.TimeoutError: pass",
     )
     deploy(program, *HOLDING, *lines, "gate.set(), await asyncio.wait_for(task, 120)", PAY)
-    assert (LEFT in program.answer("no"), calls) == (True, [])
+    assert (program.answer("no"), calls) == (None, ["pay"])
+    [warning] = warned()
+    assert "never treat a timeout as consent" in warning
+
+
+def test_a_timeout_beside_a_reached_answer_is_recorded_for_later_replays(program):
+    lines = (
+        "task = asyncio.create_task(review())",
+        "await (task if first else asked.wait())",
+        f"await {POLL}",
+    )
+    deploy(program, *HOLDING, *lines, PAY, NEXT)
+    assert program.answer("no") == "Next?"
+    assert len(program.db.agent("runs/a").load()["timers"]) == 1
 
 
 @pytest.mark.parametrize("call", ["review()", "run.step('a', review)"])
-def test_a_workflow_may_poll_a_branch_that_works_after_its_answer(program, call):
+def test_a_workflow_may_poll_a_branch_that_works_after_its_answer(program, warned, call):
     lines = (
         f"task = asyncio.create_task({call})",
         "await asked.wait()",
@@ -290,6 +304,7 @@ def test_a_workflow_may_poll_a_branch_that_works_after_its_answer(program, call)
     )
     deploy(program, *HOLDING, *lines, "await task", f"return {PAY}")
     assert program.answer("yes") == "pay"
+    assert warned() == []
 
 
 FAILING = "def review(): 1 / world['first']; return run.sync.ask('Allow?')"

@@ -202,6 +202,7 @@ def test_forced_replays_reveal_code_that_is_not_deterministic(hawser, body, diff
         hawser.result(order.start("r"))
 
 
+@pytest.mark.filterwarnings("ignore::hawserdb.testing.ReplayWarning")  # it uses asyncio.wait
 def test_forced_replays_repeat_no_call_and_keep_races_and_errors(hawser):
     calls, executions = [], []
 

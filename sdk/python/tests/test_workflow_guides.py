@@ -14,7 +14,8 @@ from hawserdb import Hawser, Invalid, durable
 def test_the_first_run_survives_its_crash(hawser, monkeypatch, tmp_path):
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "first-run")
-    [program], [transcript] = blocks("durable.md", "python"), blocks("durable.md", "console")
+    program = blocks("durable.md", "python")[-1]
+    [transcript] = blocks("durable.md", "console")
     (tmp_path / "shop.py").write_text(program)
     check_transcript(transcript, tmp_path, monkeypatch)
 

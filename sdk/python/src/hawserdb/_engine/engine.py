@@ -38,7 +38,7 @@ class Engine:
     undelivered outcomes last, and carries a record's timers over to the record that replaces it.
 
     The driver also reads scopes and steps, and calls a scope's methods that number questions,
-    rank futures and list undelivered answers.
+    rank futures and find undelivered or skipped answers.
     """
 
     def __init__(

@@ -234,6 +234,14 @@ class Expected:
         """Report whether a branch is the keeper of a record that it has not reached."""
         return any(missed.keeper(branch) == branch.name for missed in self)
 
+    def is_answer_missed_by(self, branch: Branch) -> bool:
+        """Report whether a branch is certainly the keeper of an answer that it has not reached."""
+        return any(
+            missed.keeper(branch) == branch.name
+            for missed in self._answers.values()
+            if label_of(missed.location) not in (UNNUMBERED, ANY)
+        )
+
     def before(self, step: StepState, tasks: TaskView | None) -> Iterator[Missed]:
         """Yield the records that the replay must reach before a new operation may start."""
         abandoned = self._records_of(step.op.branch.abandoned)

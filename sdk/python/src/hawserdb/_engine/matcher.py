@@ -147,6 +147,10 @@ class Matcher(Scope):
             self._repeats[text] = Repeats(self.journal, text, self.outer)
         return self._repeats[text]
 
+    def replaces_answer(self, asked: Asked) -> bool:
+        is_new = name_of_question(asked.question) not in self.journal.about.get("asked", {})
+        return is_new and not asked.agent and self._expected.is_answer_missed_by(asked.branch)
+
     def on_question(self, asked: Asked) -> None:
         name = name_of_question(asked.question)
         branches = self._identities.branches

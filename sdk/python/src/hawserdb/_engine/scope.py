@@ -204,6 +204,10 @@ class Scope(abc.ABC):
         """Record that the workflow has reached a question."""
         self.reach(name_of_question(asked.question), self.lead(), is_handler=asked.is_handler)
 
+    def replaces_answer(self, asked: Asked) -> bool:
+        """Report whether unchanged code is about to ask a new question after skipping an answer."""
+        return False
+
     def undelivered(self, waiter: Branch) -> list[Undelivered]:
         """Return the answers that a branch would miss if its wait timed out now."""
         return []

@@ -26,8 +26,9 @@ from .._engine.operation import AgentStep, Deadline, Kind
 from .._engine.questions import text_in_step
 from .._engine.scope import RECEIVE, SLEEP
 from ._asyncio.async_steps import AsyncStep, StepScheduler
+from ._concurrency.open_timeouts import innermost_timeout
 from ._concurrency.tasks import branch_of_caller
-from ._driver import announce, stream
+from ._driver import announce, contract, stream
 from ._driver.callee import Callee
 from ._driver.children import ChildCall, ChildStart, ChildWait
 from ._driver.execution import Execution, previous
@@ -276,11 +277,17 @@ class Run:
             question = text_in_step(execution.journal, question, scope.outer)
             branch = execution.branch_of(is_side=is_side)
             handles_error = bool(execution.errors.handled())
-            modules = execution.labels_of_caller().call_site(branch.name).modules
+            site = execution.labels_of_caller().call_site(branch.name)
             asked = Asked(
-                question, previous.get() or "", handles_error, is_side, branch, modules, agent
+                question, previous.get() or "", handles_error, is_side, branch, site.modules, agent
             )
+            replaces_answer = scope.replaces_answer(asked)
             execution.replay.feed(scope, asked)
+        if replaces_answer:
+            contract.warn(site.where, contract.NEW_QUESTION)
+        # A timeout around an agent limits its model and tools, and the remedy does not apply.
+        if not agent and (enclosing := innermost_timeout(self.id)):
+            contract.warn(site.where or enclosing.where, contract.TIMEOUT_AROUND_QUESTION)
         if previous.get() is not None:
             previous.set(name_of_question(question))
         if scope.is_unwinding and not is_answered(execution.journal, question):

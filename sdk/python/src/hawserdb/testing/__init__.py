@@ -29,6 +29,13 @@ PORTS = 60  # offset of the HTTP port from the port for Go clients
 STEP = 10  # offset between the ports of two nodes
 
 
+class ReplayWarning(Warning):
+    """The pytest fixture has found workflow code that may behave differently in a replay.
+
+    The warning fails a test only if a filter with the action ``error`` names this class.
+    """
+
+
 class Server(Hawser):
     """A client of a temporary cluster, from :func:`testing.server`.
 

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 import pytest
 
 from . import server
+from ._warnings import replay_warnings
 from .workflows import Kit
 
 
@@ -30,5 +31,5 @@ def hawser(monkeypatch: pytest.MonkeyPatch) -> Iterator[Kit]:
             monkeypatch.delenv(name)
     with server(test_clock=True) as node:
         monkeypatch.setenv("HAWSER_URL", node.url)
-        with Kit() as kit:
+        with replay_warnings(), Kit() as kit:
             yield kit

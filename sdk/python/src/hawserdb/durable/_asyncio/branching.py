@@ -25,6 +25,7 @@ from typing import Any, NamedTuple, Protocol
 
 from ..._engine.labels import MAIN
 from .._concurrency.tasks import branch_of_caller
+from .._driver import contract
 from .._driver.branch_labels import BranchLabels, task_or_thread
 from .._driver.execution import Attempt, Execution, inside, setting
 from .._driver.inputs import arguments_of, arguments_of_call
@@ -364,6 +365,7 @@ def _wrap_submit() -> None:
             labels[thread] = label
             try:
                 with setting(_submitted_by, context):
+                    contract.note_resume()
                     return function(*args, **kwargs)
             except BaseException as error:
                 if parent:

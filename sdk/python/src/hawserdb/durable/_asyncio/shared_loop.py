@@ -23,9 +23,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from .._concurrency.open_timeouts import OpenTimeout, is_timeout
 from .._concurrency.tasks import END_OF_SLEEP
 from .._concurrency.timers import RECHECK
+from .._driver import contract
 from .._driver.execution import Execution, inside, previous
+from .._journal.sources import CallSite, call_site
 from .branching import scope_of_caller
 from .timed_waits import TimedWait
 
@@ -85,6 +88,11 @@ def _create_task(
     return task
 
 
+def _resume(callback: Callable[..., object], *args: Any) -> None:
+    contract.note_resume()
+    callback(*args)
+
+
 class BaseLoop(_PlatformLoop):
     """An event loop on which each run has its own default executor and its own timers."""
 
@@ -103,6 +111,8 @@ class BaseLoop(_PlatformLoop):
         tenant = context.get(current_tenant)
         if tenant:
             tenant.tasks.scheduled += 1
+            if contract.observers:
+                callback = functools.partial(_resume, callback)
             return self._call_soon_for_tenant(callback, args, context)
         return super().call_soon(callback, *args, context=context)
 
@@ -120,6 +130,21 @@ class BaseLoop(_PlatformLoop):
     ) -> asyncio.TimerHandle:
         """Schedule a callback for a time."""
         context = contextvars.copy_context() if context is None else context
+        tenant = context.get(current_tenant)
+        if not (tenant and is_timeout(callback)):
+            return self._schedule(when, callback, args, context)
+        timeout = OpenTimeout(tenant.run_id, call_site(CallSite()).where)
+        handle = self._schedule(when, timeout.expire, (callback, *args), context)
+        timeout.enter(handle)
+        return handle
+
+    def _schedule(
+        self,
+        when: float,
+        callback: Callable[..., object],
+        args: tuple[Any, ...],
+        context: contextvars.Context,
+    ) -> asyncio.TimerHandle:
         tenant = context.get(current_tenant)
         records_timers = tenant and tenant.execution.journal.format >= TIMERS_FORMAT
         if not (tenant and records_timers):

@@ -9,6 +9,7 @@ takes too long, it expires, and the branch asks a person before its next new ope
 
 A timeout also misses a reached answer whose branch has neither ended nor called an operation since.
 That branch may work for any time, so the timeout is not postponed, and a loop may poll for it.
+The timer may be unrelated, like that of a rate limiter, so it only causes a warning.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from typing import Any
 from ..._engine.labels import Undelivered
 from .._concurrency.tasks import branch_of_caller
 from .._concurrency.timers import RECHECK
+from .._driver.branch_labels import WaitSite
 from .._driver.execution import Attempt, Execution
 from .._journal.sources import application_module, call_stack
 
@@ -42,8 +44,10 @@ class TimedWait:
         self._answers: list[Undelivered] = []  # at the last call of is_early
         self._leads: list[int] = []  # of those answers for which the timeout is postponed
         self._until = 0.0
-        self._stack = call_stack() if self._execution.replay.shared.recorded_questions else ""
-        owner.labels.miss(self._label, self._stack, ())  # a loop that polls has missed nothing yet
+        self._site = WaitSite()
+        if self._execution.replay.shared.recorded_questions:
+            self._site = WaitSite(call_stack(), owner.labels.call_site(self._label).where)
+        owner.labels.miss(self._label, self._site, ())  # a loop that polls has missed nothing yet
 
     def is_early(self) -> bool:
         """Report whether the timeout, which is due, must be postponed.
@@ -63,9 +67,10 @@ class TimedWait:
 
     def expire(self) -> bool:
         """Record that the timeout expires, and report whether later replays may repeat that."""
-        self._owner.labels.miss(self._label, self._stack, self._answers)
+        self._owner.labels.miss(self._label, self._site, self._answers)
+        are_reached = all(each.is_reached for each in self._answers)
         # An open question has stopped the other branches, so they could not end in time.
-        return not (self._answers or self._execution.ending.is_waiting)
+        return are_reached and not self._execution.ending.is_waiting
 
     def _undelivered(self) -> list[Undelivered]:
         owner, execution = self._owner, self._execution

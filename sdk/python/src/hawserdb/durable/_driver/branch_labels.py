@@ -26,6 +26,7 @@ from .._journal.claim import log
 from .._journal.functions import place_of_caller
 from .._journal.sources import CallSite, call_site
 from ..stopped import Stopped
+from . import contract
 from .inputs import digest_of_input
 
 ambiguity_listeners: set[Callable[[str], object]] = set()
@@ -36,6 +37,13 @@ def task_or_thread() -> object:
     """Return the current task, or else the current thread."""
     loop = asyncio._get_running_loop()
     return (loop and asyncio.current_task(loop)) or threading.current_thread()
+
+
+class WaitSite(NamedTuple):
+    """The code that waits with a timeout. Repeated waits at one site count as polling."""
+
+    stack: str = ""
+    where: str = ""  # as in CallSite
 
 
 class _Start(NamedTuple):
@@ -76,8 +84,8 @@ class BranchLabels:
         self._starts: dict[str, _Start] = {}
         self._abandoned: dict[str, frozenset[str]] = {}  # Branch.abandoned, by label
         self._abandoning = threading.Lock()
-        # For each label, the reached answers that its timeouts have missed, by the wait's stack.
-        self._missed: dict[str, dict[str, Sequence[str]]] = {}
+        # For each label, the waits whose last timeout has missed a reached answer.
+        self._missed: dict[str, set[WaitSite]] = {}
         self._sizes: collections.Counter[str] = collections.Counter()  # branches begun per group
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
@@ -108,6 +116,7 @@ class BranchLabels:
         digest = digest_of_input(self._starts.get(parent, _UNKNOWN_START).input, arguments)
         self._starts[label] = _Start(within, follows, self.call_site(parent), digest)
         self.abandon(label, self._abandoned_by(parent))
+        self.warn_of_timeouts(parent)
         self._running.add(label)
         return label
 
@@ -117,7 +126,7 @@ class BranchLabels:
         if abandoned := self._abandoned_by(label):  # the parent gets this branch's result
             self.abandon(self.branch(label).lineage[1], abandoned)
         self._abandoned.pop(label, None)
-        self._missed.pop(label, None)
+        self.warn_of_timeouts(label)
         self._running.discard(label)
         self.ended.add(label)
 
@@ -132,15 +141,21 @@ class BranchLabels:
             with self._abandoning:
                 self._abandoned[label] = added.union(self._abandoned.get(label, ()))
 
-    def miss(self, label: str, stack: str, answers: Sequence[Undelivered]) -> None:
-        """Record the answers that a branch's last wait with a call stack has missed.
+    def miss(self, label: str, wait: WaitSite, answers: Sequence[Undelivered]) -> None:
+        """Record the answers that a branch has missed in its last wait at a site.
 
         Unreached answers stay missed when the branch repeats that wait.
         """
         self.abandon(label, [each.name for each in answers if not each.is_reached])
-        reached = [each.name for each in answers if each.is_reached]
-        if reached or label in self._missed:
-            self._missed[label] = self._missed.get(label, {}) | {stack: reached}
+        if any(each.is_reached for each in answers):
+            self._missed[label] = {wait, *self._missed.get(label, ())}
+        elif waits := self._missed.get(label):
+            self._missed[label] = waits - {wait}
+
+    def warn_of_timeouts(self, label: str) -> None:
+        """Warn if a branch continues after a timeout that has missed a reached answer."""
+        for wait in self._missed.pop(label, ()):
+            contract.warn(wait.where, contract.TIMEOUT_AFTER_ANSWER)
 
     def collect(self, calls: Iterable[str]) -> None:
         """Record that a wait for the pool calls with some labels has ended in time."""
@@ -151,9 +166,7 @@ class BranchLabels:
                     self._abandoned[label] = abandoned - collected
 
     def _abandoned_by(self, label: str) -> frozenset[str]:
-        calls = self._abandoned.get(label, frozenset())
-        missed = self._missed.get(label)
-        return calls.union(*missed.values()) if missed else calls
+        return self._abandoned.get(label, frozenset())
 
     def branch(self, label: str) -> Branch:
         """Describe the task or thread with a label for the replay engine."""

@@ -40,7 +40,7 @@ from .._journal.claim import log
 from .._journal.failure import describe, message_of, pack_error, unpack_error
 from .._journal.journal import result_of
 from ..stopped import Stopped, Unwound
-from . import stream
+from . import contract, stream
 from .children import ChildWait, cancel_abandoned
 from .clock import TICK
 from .execution import LIMIT, Attempt, Execution, inside, previous
@@ -142,6 +142,7 @@ class Step:
             execution.labels_of_caller().check_unnumbered_call(
                 op.name, _identity_of(op), op.branch.name
             )
+        execution.labels_of_caller().warn_of_timeouts(op.branch.name)
         self._state = StepState(self._scope, op)
         self._feed(events.Reached())
 
@@ -219,6 +220,7 @@ class Step:
         self._feed(events.Left())
         self._state.op.caller = None  # the reference cycle would keep the arguments alive
         self._execution.note_left()
+        contract.note_resume()
 
     async def admit(self) -> bool:
         """Wait for the step's turn in the replay order, and report whether it must be executed.
@@ -475,6 +477,8 @@ class Step:
             ended = await self._invoke()
         attempt = self._attempt
         error = ended[1] if isinstance(ended, tuple) else None
+        if attempt.scope:
+            attempt.labels.warn_of_timeouts(MAIN)
         if attempt.scope and error is not None:
             attempt.labels.note_error(MAIN, error)
             execution.forget_cancellations(error, attempt.scope)

@@ -21,6 +21,7 @@ from .._asyncio.loops import LoopRunner
 from .._concurrency.futures import fire
 from .._concurrency.parking import run_of_caller
 from .._concurrency.tasks import branch_of_caller
+from .._driver import contract
 from .._driver.execution import CLEANUP, Attempt, Execution, inside, previous, setting
 from .._driver.steps import StepCall
 from ..decorator import executing
@@ -142,12 +143,14 @@ def _cleanup_of(run: Run) -> Iterator[list[StepCall]]:
 def _ending(execution: Execution) -> Iterator[None]:
     """Mark the execution as ended after the block. Re-raise Stopped if the workflow caught it."""
     execution.branch = branch_of_caller()
+    contract.note_resume()
     try:
         yield
     except Stopped as stop:
         execution.labels.note_error(MAIN, stop)
         raise
     finally:
+        execution.labels.warn_of_timeouts(MAIN)
         execution.ending.has_ended = not execution.ending.is_stopped
         fire(execution.closed)
     if execution.ending.is_stopped:

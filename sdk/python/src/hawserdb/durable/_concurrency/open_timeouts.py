@@ -1,0 +1,59 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Tracks the asyncio timeouts that surround the current task, also inside of steps."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import weakref
+from collections.abc import Callable
+
+MAX_TRACKED = 10  # the max number of nested timeouts that a task remembers
+
+# The names of the callbacks with which asyncio, async_timeout and anyio end a wait. Other timers,
+# such as those of a rate limiter, interrupt no code.
+_CALLBACKS = frozenset({"_on_timeout", "_release_waiter", "_timeout", "cancel"})
+
+
+class OpenTimeout:
+    """A timeout that the code of a run has set at the line ``where``."""
+
+    def __init__(self, run_id: str, where: str) -> None:
+        self.run_id = run_id
+        self.where = where
+        # A handle keeps its context alive, and with it the previous timeout of the task.
+        self._handle: weakref.ref[asyncio.TimerHandle] | None = None
+
+    @property
+    def is_pending(self) -> bool:
+        """Whether the timeout has neither expired nor been cancelled."""
+        handle = self._handle() if self._handle else None
+        return handle is not None and not handle.cancelled()
+
+    def enter(self, handle: asyncio.TimerHandle) -> None:
+        """Apply the timeout to the current task, and to the tasks that it starts from now on."""
+        self._handle = weakref.ref(handle)
+        outer = [each for each in _open.get() if each.is_pending]
+        _open.set((self, *outer[: MAX_TRACKED - 1]))
+
+    def expire(self, callback: Callable[..., object], *args: object) -> None:
+        """Call the timer's callback."""
+        self._handle = None
+        callback(*args)
+
+
+_open: contextvars.ContextVar[tuple[OpenTimeout, ...]] = contextvars.ContextVar(
+    "hawserdb timeouts", default=()
+)
+
+
+def is_timeout(callback: object) -> bool:
+    """Report whether a timer with this callback is a timeout."""
+    return getattr(callback, "__name__", "") in _CALLBACKS
+
+
+def innermost_timeout(run_id: str) -> OpenTimeout | None:
+    """Return the innermost timeout of a run that surrounds the caller, if any."""
+    return next((each for each in _open.get() if each.is_pending and each.run_id == run_id), None)
