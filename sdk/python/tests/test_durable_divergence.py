@@ -161,6 +161,22 @@ def test_a_task_may_overtake_recorded_tasks_at_a_semaphore(program, step):
     assert (program.go(days=2), calls) == (None, ["a", "b"])
 
 
+def test_a_branch_that_starts_after_an_open_question_has_a_label(program):
+    """Without its label, the second call's answer would block the pool's only thread."""
+    lines = (
+        "gate = threading.Event()",
+        "def decide(name): first or gate.wait(120); return fetch(name + run.sync.ask(name))",
+        "with futures.ThreadPoolExecutor(1) as pool:",
+        "    started = [pool.submit(decide, 'a')]",
+        "    first and futures.wait(started)",
+        "    started.append(pool.submit(decide, 'b')), gate.set()",
+        "return [each.result() for each in started]",
+    )
+    assert deploy(program, *lines) == "a | b"
+    durable.answer("a", "2", question="b")
+    assert program.answer("1", question="a") == ["a1", "b2"]
+
+
 def test_a_thread_may_overtake_recorded_threads(program):
     lines = (
         "ended = threading.Event()",

@@ -131,14 +131,19 @@ def _wrap_waiting_methods() -> None:
 def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None:
     """Return the step attempt that ``context`` belongs to or, outside of steps, the execution.
 
-    Return None outside of runs, or if that attempt or execution has ended.
+    Return None outside of runs, or if that attempt or execution has ended. After an open question
+    has stopped the execution, the workflow may still start branches that ask their own questions.
+    Those branches need labels too, so that execution counts until its function has exited.
     """
     run = context.get(active_run) if context else None
     if not (context and run):
         return None
     execution, attempt = run._own_execution, context.get(inside)
     # A forked process may have inherited the execution's locks while they were held.
-    if execution.pid != os.getpid() or execution.closed.done():
+    if execution.pid != os.getpid():
+        return None
+    may_ask = execution.ending.is_waiting and not execution.ending.has_exited
+    if execution.closed.done() and not may_ask:
         return None
     if attempt and attempt.execution is execution and attempt not in execution.attempts:
         return None  # a task that has outlived its step
@@ -155,7 +160,9 @@ def _caller() -> tuple[BranchLabels, str] | None:
 
 def scope_of_caller() -> Attempt | Execution | None:
     """Return the step attempt or the execution in which the caller runs, if that has not ended."""
-    return _scope_in(context_of_run())
+    scope = _scope_in(context_of_run())
+    execution = scope.execution if isinstance(scope, Attempt) else scope
+    return None if execution and execution.closed.done() else scope
 
 
 def _parent_in(context: contextvars.Context | None) -> _Parent | None:
@@ -230,7 +237,7 @@ def _asyncio_function_in(frame: types.FrameType | None) -> str:
 
 @functools.wraps(_original_as_completed)
 def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
-    scope = scope_of_caller()
+    scope = _scope_in(context_of_run())
     is_valid = isinstance(fs, Iterable) and not asyncio.isfuture(fs)
     if not (scope and is_valid and asyncio._get_running_loop()):
         return _original_as_completed(fs, *args, **kwargs)
@@ -294,7 +301,7 @@ def _without_position(labels: BranchLabels) -> Iterator[None]:
 
 @functools.wraps(_original_futures_as_completed)
 def _futures_as_completed(fs: Any, timeout: float | None = None) -> Any:
-    scope = scope_of_caller()
+    scope = _scope_in(context_of_run())
     if not scope:
         return _original_futures_as_completed(fs, timeout)
     return _sorted_futures(fs, timeout, scope)
@@ -333,7 +340,7 @@ def _with_new_labels(get: Callable[..., Any]) -> Callable[..., Any]:
     def get_in_run(self: Any, block: bool = True, timeout: float | None = None) -> Any:
         item = get(self, block, timeout)
         # urllib3 pools its connections in a LifoQueue, and a connection is no item of work.
-        scope = None if isinstance(self, queue.LifoQueue) else scope_of_caller()
+        scope = None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())
         if scope:
             thread = threading.current_thread()
             if thread in scope.labels.by_caller:

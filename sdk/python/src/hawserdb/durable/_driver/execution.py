@@ -86,6 +86,7 @@ class Ending:
     """How this call of the workflow has ended, and which event will make the run continue."""
 
     has_ended: bool = False  # the workflow's function has returned or failed
+    has_exited: bool = False  # the workflow's function has returned, failed or raised Stopped
     is_stopped: bool = False  # Stopped was raised before the workflow's function ended
     has_raised_stopped: bool = False  # Stopped was raised, perhaps only in a leftover task
     is_waiting: bool = False  # the run waits for a person to answer a question

@@ -152,6 +152,7 @@ def _ending(execution: Execution) -> Iterator[None]:
     finally:
         execution.labels.warn_of_timeouts(MAIN)
         execution.ending.has_ended = not execution.ending.is_stopped
+        execution.ending.has_exited = True
         fire(execution.closed)
     if execution.ending.is_stopped:
         raise Stopped
