@@ -25,6 +25,7 @@ lock 3.10 tests/langgraph-server/projects/requirements.txt
 lock 3.11 tools/site/requirements.txt
 lock 3.11 sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt
 lock 3.11 sdk/python/tests/frameworks/requirements-oldest.txt
+lock 3.11 sdk/python/tests/libraries/requirements.txt
 lock 3.11 tests/model/requirements.txt
 lock 3.11 sdk/python/bench/requirements.txt
 lock 3.12 sdk/python/bench/requirements-aegra.txt

@@ -28,6 +28,6 @@ export HAWSER_BINARY="$built/hawser"
 
 "$python" -V
 "$python" -m pytest -q -p no:cacheprovider ../../tools/site
-# make frameworks and the suites install and extras run the ignored tests.
+# make frameworks and the suites install, extras and libraries run the ignored tests.
 "$python" -m pytest -p no:cacheprovider --durations 15 -m "${MARKER:-not full}" \
-	${MARKER:+--ignore tests/extras} --ignore tests/frameworks --ignore tests/test_install.py
+	${MARKER:+--ignore tests/extras} --ignore tests/frameworks --ignore tests/libraries --ignore tests/test_install.py
