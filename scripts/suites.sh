@@ -155,6 +155,13 @@ job_extras() { # each extra of the Python package, with the newest releases that
 	PYTHONPATH=src "$python" -m pytest -p no:cacheprovider -m full tests/extras
 }
 
+job_libraries() { # durable runs under gunicorn, Celery and nest_asyncio, and ordinary programs against 0.5.0
+	use_hawser
+	use_python sdk/python/tests/libraries/requirements.txt
+	cd sdk/python
+	PYTHONPATH=src "$python" -m pytest -p no:cacheprovider -rxfE tests/libraries
+}
+
 # The LangGraph server.
 
 job_aegra() { # Aegra's end-to-end tests; AEGRA_GIT names a copy of its repository
