@@ -209,8 +209,8 @@ const (
 // cache holds section indexes and frames for reuse across agents: many agents may be forks of one
 // agent, and each needs that agent's section. It is not safe for concurrent use.
 type cache struct {
-	sections map[int64][]run // the index of each agent's section, by file offset; immutable once cached
-	contents int             // total number of index entries in the map sections
+	sections map[span]*contentIndex // the shared segments of other agents' sections; immutable once cached
+	contents int                    // total number of index entries in the map sections
 	frames   [cachedFrames]cachedFrame
 	oldest   int // index in frames of the next one to evict
 }
@@ -222,7 +222,7 @@ type cachedFrame struct {
 	payload []byte
 }
 
-func newCache() *cache { return &cache{sections: map[int64][]run{}} }
+func newCache() *cache { return &cache{sections: map[span]*contentIndex{}} }
 
 // frame returns the decompressed frame of agent items that starts at the given file offset. The
 // frame must not extend past the offset end.
@@ -243,8 +243,8 @@ func (c *cache) frame(a *Archive, offset, end int64) (cachedFrame, error) {
 }
 
 // addSection caches the index of a section. If the cache is full, addSection clears it first.
-func (c *cache) addSection(offset int64, runs []run) {
-	n := contentsIn(runs)
+func (c *cache) addSection(index *contentIndex) {
+	n := index.weight + 2*segmentWeight // an empty index takes memory too
 	if n > cachedContents {
 		return
 	}
@@ -252,6 +252,6 @@ func (c *cache) addSection(offset int64, runs []run) {
 		clear(c.sections)
 		c.contents = 0
 	}
-	c.sections[offset] = runs
+	c.sections[index.span] = index
 	c.contents += n
 }

@@ -47,7 +47,7 @@ func TestHostile_LongIndex(t *testing.T) {
 		t.Errorf("%d bytes of file, %d allocated: %v", len(file), allocated, err)
 	}
 	w := tableWriter{indexed: maxIndex + 1}
-	if _, err := w.end(); !errors.Is(err, hawser.ErrCorrupt) {
+	if _, err := w.end(0); !errors.Is(err, hawser.ErrCorrupt) {
 		t.Errorf("an index that no reader takes is written: %v", err)
 	}
 }
@@ -88,41 +88,32 @@ func TestTable_LongNames(t *testing.T) {
 	}
 }
 
-// A segment counts more toward the index limit than a content does, and empty segments use no
-// memory. The writer enforces the same limit as the reader.
+// The index of a section is limited in proportion to its stored size, and empty segments use no memory.
+// The writer enforces the same limit as the reader.
 func TestHostile_ManySegments(t *testing.T) {
-	var r runBuilder
+	x := contentIndex{span: span{length: 1000}}
+	x.weight = baseWeight + 1000*weightPerByte - segmentWeight - 1
 	for i := range uint64(1000) {
-		if err := r.add(&Segment{ID: i + 1}, 0); err != nil || len(r.list) != 1 {
-			t.Fatalf("%d: %d runs, %v", i, len(r.list), err)
+		if err := x.add(&Segment{ID: i + 1}, 0); err != nil || len(x.runs)+len(x.lone) > 0 {
+			t.Fatalf("empty segment %d: %+v, %v", i, x, err)
 		}
 	}
-	r = runBuilder{count: maxContents - segmentWeight - 1}
-	for i, item := range []Item{&Segment{ID: 1}, &Content{Segment: 1}} {
-		if err := r.add(item, 1); err != nil {
-			t.Fatal(i, err)
-		}
+	if err := x.add(&Content{Segment: 1000}, 1); err != nil {
+		t.Fatal(err)
 	}
-	if err := r.add(&Segment{ID: 2}, 1); !errors.Is(err, hawser.ErrCorrupt) {
-		t.Errorf("one segment more: %v", err)
-	}
-	if got := contentsIn(r.list); got != 2*segmentWeight+1 {
-		t.Errorf("%d", got)
+	if err := x.add(&Content{Segment: 1000, Position: 1}, 2); !errors.Is(err, hawser.ErrCorrupt) {
+		t.Errorf("one content more: %v", err)
 	}
 
 	w, err := NewWriter(&bytes.Buffer{}, testHeader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := w.Append(&Agent{ID: id("a"), Head: 1, Live: 1, Versions: 1}); err != nil {
+	if err := w.Append(&Agent{ID: id("a"), Head: 1}); err != nil {
 		t.Fatal(err)
 	}
-	w.indexed = maxContents - segmentWeight
-	if err := w.Append(&Segment{ID: 1}); err != nil {
-		t.Fatal(err)
-	}
-	err = w.Append(&Content{Segment: 1, Content: record.EncodeKeyframe([]byte("x"))})
-	if !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "readers would reject") {
+	w.indexed = 2 * baseWeight
+	if err := w.Close(); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "readers would reject") {
 		t.Error(err)
 	}
 }

@@ -19,11 +19,12 @@ type segmentRange struct {
 	section         span // set when the section ends
 }
 
-// dependencyTracker determines which other sections an agent depends on. It remembers only sections that
-// contain a shared segment, because other agents never need the rest.
+// dependencyTracker determines which other sections an agent depends on. It remembers only the
+// shared segments of earlier sections, because other agents never need the rest.
 type dependencyTracker struct {
 	known  map[uint64][]segmentRange // maps a segment ID to its ranges, in file order
 	own    []segmentRange            // segments of the current section, sorted by ID
+	lone   []uint64                  // like own, for the unshared segments that have only a keyframe at position 0
 	wanted map[uint64]uint32         // maps a segment ID to the highest position that the agent needs from other sections
 }
 
@@ -33,6 +34,10 @@ func newDependencyTracker() *dependencyTracker {
 
 // segment records the start of segment g.
 func (s *dependencyTracker) segment(g *Segment) {
+	if last := len(s.own) - 1; last >= 0 && s.own[last] == (segmentRange{segment: s.own[last].segment, to: 1}) {
+		s.lone = append(s.lone, s.own[last].segment)
+		s.own = s.own[:last]
+	}
 	s.own = append(s.own, segmentRange{
 		segment: g.ID, parent: g.Parent, parentPosition: g.ParentPosition, first: g.First, shared: g.Shared,
 	})
@@ -56,6 +61,9 @@ func (s *dependencyTracker) content(c *Content) {
 // refer records that the current agent depends on the keyframe or delta at the given position of a
 // segment.
 func (s *dependencyTracker) refer(segment uint64, position uint32) {
+	if _, isLone := slices.BinarySearch(s.lone, segment); isLone && position == 0 {
+		return
+	}
 	i := sort.Search(len(s.own), func(i int) bool { return s.own[i].segment >= segment })
 	if i < len(s.own) && s.own[i].segment == segment && position >= s.own[i].from && position < s.own[i].to {
 		return
@@ -76,20 +84,38 @@ func (s *dependencyTracker) end(section span) ([]span, error) {
 			return nil, err
 		}
 	}
-	if slices.ContainsFunc(s.own, func(h segmentRange) bool { return h.shared }) {
-		for _, h := range s.own {
+	for _, h := range s.own {
+		if h.shared {
 			h.section = section
 			s.known[h.segment] = append(s.known[h.segment], h)
 		}
 	}
-	s.own = s.own[:0]
+	s.own, s.lone = s.own[:0], s.lone[:0]
 	clear(s.wanted)
 	slices.SortFunc(needs, func(a, b span) int { return cmp.Compare(a.offset, b.offset) })
-	needs = slices.Compact(needs)
-	if len(needs) > maxNeeds {
-		return nil, corruptItem("an agent shares contents with %d other agents, the limit is %d", len(needs), maxNeeds)
+	return joinSpans(slices.Compact(needs), maxNeeds), nil
+}
+
+// joinSpans returns at most limit spans that cover the given ones, which must be sorted and disjoint.
+// It closes the smallest gaps.
+func joinSpans(spans []span, limit int) []span {
+	if len(spans) <= limit {
+		return spans
 	}
-	return needs, nil
+	starts := make([]int, len(spans)-1) // the indexes at which a joined span may start, other than 0
+	for i := range starts {
+		starts[i] = i + 1
+	}
+	gapBefore := func(i int) int64 { return spans[i].offset - spans[i-1].end() }
+	slices.SortStableFunc(starts, func(a, b int) int { return cmp.Compare(gapBefore(b), gapBefore(a)) })
+	starts = append(starts[:limit-1], 0, len(spans))
+	slices.Sort(starts)
+	joined := make([]span, limit)
+	for i := range joined {
+		first, last := spans[starts[i]], spans[starts[i+1]-1]
+		joined[i] = span{first.offset, last.end() - first.offset}
+	}
+	return joined
 }
 
 // resolve appends to needs the file ranges that hold the keyframe or delta at the given segment and

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"sort"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/codec/record"
@@ -21,7 +20,9 @@ type History struct {
 	archive *Archive
 	entry   Entry
 	agent   *Agent // nil if the Agent item is damaged
-	runs    []run  // sorted by segment, then position
+	// contents indexes the agent's own section, and borrowed the shared segments of each span that it needs.
+	contents *contentIndex
+	borrowed []*contentIndex
 
 	segments, own uint64 // number of segments and contents in the agent's own section
 
@@ -30,26 +31,6 @@ type History struct {
 	state    cachedState
 	cache    *cache
 }
-
-// run holds the file positions of consecutive contents of one segment, all within one agent's
-// section of the archive.
-type run struct {
-	segment, parent uint64
-	parentPosition  uint32
-	first           uint32 // position of the segment's first keyframe or delta
-	from            uint32 // position of the first element of contents
-	end             int64  // end offset of the section
-	contents        []itemPos
-}
-
-const (
-	// maxContents limits the number of contents in an agent's in-memory index, which bounds the
-	// index to 256 MiB. The limit applies separately to the agent's own section and to all other
-	// sections that the agent needs. Each segment counts as segmentWeight contents.
-	maxContents    = 1 << 25
-	segmentWeight  = 8
-	tooManyInIndex = "more than %d contents (each segment counts as %d)"
-)
 
 // History reads the agent's section and the sections that it shares contents with. If a section is
 // damaged, History returns the readable part together with an error that matches hawser.ErrCorrupt.
@@ -76,38 +57,36 @@ func (a *Archive) History(e Entry) (*History, error) {
 // if the underlying reader fails.
 func (a *Archive) history(e Entry, c *cache, damaged func(offset int64, err error)) (*History, error) {
 	h := &History{archive: a, entry: e, cache: c}
-	total := 0
+	total, stored := 0, int64(0)
 	for _, s := range e.needs {
-		runs, cached := c.sections[s.offset]
+		index, cached := c.sections[s]
 		if !cached {
 			var err error
-			if runs, err = h.index(s, false, damaged); err != nil {
+			if index, err = h.index(s, false, damaged); err != nil {
 				return h, err
 			}
-			c.addSection(s.offset, runs)
+			c.addSection(index)
 		}
-		h.runs = append(h.runs, runs...)
-		if total += contentsIn(runs); total > maxContents {
-			damaged(e.offset, corruptAt(e.offset, "the agent needs "+tooManyInIndex+" from other agents", maxContents, segmentWeight))
+		h.borrowed = append(h.borrowed, index)
+		total += index.weight
+		stored += s.length
+		if err := checkWeight(total, stored); err != nil {
+			damaged(e.offset, inFrame(makeItemPos(e.offset, 0), err))
 			break
 		}
 	}
-	runs, err := h.index(span{e.offset, e.length}, true, damaged)
-	if err != nil {
-		return h, err
-	}
-	h.runs = append(h.runs, runs...)
-	slices.SortStableFunc(h.runs, func(a, b run) int {
-		return cmp.Or(cmp.Compare(a.segment, b.segment), cmp.Compare(a.from, b.from))
-	})
-	return h, nil
+	var err error
+	h.contents, err = h.index(span{e.offset, e.length}, true, damaged)
+	return h, err
 }
 
-// index returns the locations of the contents in section s and checks that the items are
-// consistent. For the agent's own section it also checks that no item is missing.
-func (h *History) index(s span, own bool, damaged func(int64, error)) ([]run, error) {
+// index returns the locations of the contents in s, and checks that the items are consistent. For the
+// agent's own section it also checks that no item is missing. Any other span may cover several sections,
+// and only their shared segments are indexed.
+func (h *History) index(s span, own bool, damaged func(int64, error)) (*contentIndex, error) {
 	scan := h.archive.scan(frameAgent, s.offset, s.offset+s.length)
-	found := runBuilder{end: s.offset + s.length}
+	found := &contentIndex{span: s, onlyShared: !own}
+	defer found.sort()
 	var check sectionChecker
 	for broken := false; ; {
 		item, p, err := scan.nextItem()
@@ -116,13 +95,16 @@ func (h *History) index(s span, own bool, damaged func(int64, error)) ([]run, er
 			if err := check.end(); own && !broken && err != nil {
 				damaged(s.offset, inFrame(makeItemPos(s.offset, 0), err))
 			}
-			return found.list, nil
+			return found, nil
 		case isFailure(err):
 			return nil, err
 		case err != nil:
 			broken = true
 			damaged(p.frame(), err)
 			continue
+		}
+		if _, isAgent := item.(*Agent); isAgent && !own {
+			check = sectionChecker{}
 		}
 		if !broken {
 			if err := check.add(item); err != nil {
@@ -135,7 +117,7 @@ func (h *History) index(s span, own bool, damaged func(int64, error)) ([]run, er
 		}
 		if err := found.add(item, p); err != nil {
 			damaged(p.frame(), inFrame(p, err))
-			return found.list, nil
+			return found, nil
 		}
 	}
 }
@@ -157,75 +139,13 @@ func (h *History) record(item Item, p itemPos) {
 	}
 }
 
-// runBuilder builds the index of the keyframes and deltas that one agent's section of an archive
-// stores.
-type runBuilder struct {
-	end   int64 // end offset of the section
-	list  []run
-	count int
-}
-
-func (r *runBuilder) add(item Item, p itemPos) error {
-	switch item := item.(type) {
-	case *Segment:
-		r.count += segmentWeight
-		if n := len(r.list); n > 0 && len(r.list[n-1].contents) == 0 {
-			r.list = r.list[:n-1] // drop a segment whose contents were all damaged
-		}
-		r.list = append(r.list, run{
-			segment: item.ID, parent: item.Parent, parentPosition: item.ParentPosition, first: item.First, end: r.end,
-		})
-	case *Content:
-		r.count++
-		r.content(item, p)
+// find returns the run that includes the given segment and position.
+func (h *History) find(segment uint64, position uint32) (run, bool) {
+	r, ok := h.contents.find(segment, position)
+	for i := 0; !ok && i < len(h.borrowed); i++ {
+		r, ok = h.borrowed[i].find(segment, position)
 	}
-	if r.count > maxContents {
-		return corruptItem(tooManyInIndex+" are in one section", maxContents, segmentWeight)
-	}
-	return nil
-}
-
-// content adds c to the last range of consecutive contents, or starts a new range if damage has
-// left a gap.
-func (r *runBuilder) content(c *Content, p itemPos) {
-	if len(r.list) == 0 || r.list[len(r.list)-1].segment != c.Segment {
-		return // the Segment item of this content is damaged, so the base of its delta is unknown
-	}
-	last := &r.list[len(r.list)-1]
-	switch {
-	case len(last.contents) == 0:
-		last.from = c.Position
-	case uint64(c.Position) != uint64(last.from)+uint64(len(last.contents)):
-		next := *last
-		next.from, next.contents = c.Position, nil
-		r.count += segmentWeight
-		r.list = append(r.list, next)
-		last = &r.list[len(r.list)-1]
-	}
-	last.contents = append(last.contents, p)
-}
-
-// contentsIn estimates the memory that the index in runs uses, measured in index entries. Each
-// keyframe or delta counts as one entry, and each element of runs as segmentWeight more.
-func contentsIn(runs []run) int {
-	n := len(runs) * segmentWeight
-	for i := range runs {
-		n += len(runs[i].contents)
-	}
-	return n
-}
-
-// find returns the range of indexed contents that includes the given segment and position.
-func (h *History) find(segment uint64, position uint32) (*run, bool) {
-	i := sort.Search(len(h.runs), func(i int) bool {
-		r := &h.runs[i]
-		return r.segment > segment || r.segment == segment && r.from > position
-	})
-	if i == 0 {
-		return nil, false
-	}
-	r := &h.runs[i-1]
-	return r, r.segment == segment && int(position-r.from) < len(r.contents)
+	return r, ok
 }
 
 // chainLink is one content in the delta chain of a version.

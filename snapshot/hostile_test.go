@@ -321,10 +321,10 @@ func TestHostile_Cycles(t *testing.T) {
 		t.Error(err)
 	}
 
-	h := &History{runs: []run{ // construct the index directly, because the reader would reject this cycle of parents in a file
+	h := &History{contents: &contentIndex{runs: []run{ // construct the index directly, because the reader would reject this cycle of parents in a file
 		{segment: 1, parent: 2, parentPosition: 1, first: 1, from: 1, contents: []itemPos{1}},
 		{segment: 2, parent: 1, parentPosition: 1, first: 1, from: 1, contents: []itemPos{1}},
-	}}
+	}}}
 	if _, err := h.path(1, 1); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "more than 65 deltas") {
 		t.Error(err)
 	}

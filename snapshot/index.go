@@ -32,8 +32,8 @@ func readIndex(r io.ReaderAt, t trailer) ([]block, error) {
 		if err != nil {
 			return nil, err
 		}
-		if bytes += len(payload); bytes > maxIndex {
-			return nil, corruptAt(at, "the index has more than %d bytes", maxIndex)
+		if bytes += len(payload); int64(bytes) > maxIndex+t.table {
+			return nil, corruptAt(at, "the index has more than %d bytes", maxIndex+t.table)
 		}
 		if err := x.frame(payload, at); err != nil {
 			return nil, err

@@ -116,7 +116,8 @@ func (a *Archive) Items(e Entry) iter.Seq2[Item, error] {
 }
 
 // Lenders returns the parts of the archive that belong to other agents and hold keyframes or deltas
-// that agent e needs. The returned entries are valid only for [Archive.Items] and [Entry.Offset].
+// that agent e needs. A part may cover several consecutive agents.
+// The returned entries are valid only for [Archive.Items] and [Entry.Offset].
 func (e Entry) Lenders() []Entry {
 	lenders := make([]Entry, len(e.needs))
 	for i, s := range e.needs {

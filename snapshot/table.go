@@ -29,11 +29,13 @@ type Entry struct {
 	Fingerprint [8]byte
 
 	offset, length int64  // location of the agent's section
-	needs          []span // other agents' sections that hold contents this agent needs
+	needs          []span // spans of other agents' sections that hold contents this agent needs
 }
 
 // span is a byte range of the file.
 type span struct{ offset, length int64 }
+
+func (s span) end() int64 { return s.offset + s.length }
 
 // StoredBytes returns the size of the agent's section in the file. Contents shared with an earlier
 // agent count toward that agent's section.
@@ -45,14 +47,15 @@ func (e Entry) Offset() int64 { return e.offset }
 const (
 	// blockTarget is the uncompressed size at which a table block is closed.
 	blockTarget = 48 << 10
-	// maxNeeds limits the number of other sections that an agent may depend on. Only forks share
-	// contents, so any limit above the maximum length of a delta chain is large enough.
+	// maxNeeds limits the spans in an entry. If an agent depends on more sections, as the source of many
+	// forks can, one span covers several sections.
 	maxNeeds = 1024
 	maxKey   = 2*maxName + 1
 	// maxBlockKeys limits the total length of a block's keys. Keys are prefix-compressed, so a
 	// small block can expand to very long keys.
 	maxBlockKeys = 8 << 20
-	// maxIndex is the maximum uncompressed size of the index.
+	// maxIndex is the number of bytes by which the uncompressed index may exceed the offset of the table.
+	// The sections of a block are larger than its index entry, so this does not limit the number of agents.
 	maxIndex = 64 << 20
 )
 
@@ -215,11 +218,11 @@ func (t *tableWriter) flush() {
 }
 
 // end returns the payloads of the index frames. It fails if the index is larger than readers
-// accept.
-func (t *tableWriter) end() ([][]byte, error) {
+// accept for a table at the given offset.
+func (t *tableWriter) end(offset int64) ([][]byte, error) {
 	t.flush()
-	if t.indexed > maxIndex {
-		return nil, corruptItem("the index has %d bytes, the limit is %d: too many agents for one archive", t.indexed, maxIndex)
+	if int64(t.indexed) > maxIndex+offset {
+		return nil, corruptItem("the index has %d bytes, the limit is %d", t.indexed, maxIndex+offset)
 	}
 	return t.index, nil
 }

@@ -29,7 +29,7 @@ func (a *Archive) Without(ctx context.Context, out io.Writer, gone func(hawser.A
 		return Summary{}, err
 	}
 	r := &remover{
-		a: a, w: w, gone: gone, removed: map[int64]bool{}, floors: map[string]*Floor{}, inboxes: map[string]uint64{},
+		a: a, w: w, gone: gone, floors: map[string]*Floor{}, inboxes: map[string]uint64{},
 		borrowed: map[uint64][]run{}, next: map[uint64]uint32{}, source: &History{archive: a, cache: newCache()},
 	}
 	steps := []func(context.Context) error{r.plan, r.cluster, r.agents, r.work, r.finish}
@@ -46,7 +46,7 @@ type remover struct {
 	a       *Archive
 	w       *Writer
 	gone    func(hawser.AgentID) bool
-	removed map[int64]bool // offsets of the removed sections
+	removed []span // the removed sections, in file order
 
 	// floors maps each namespace to the version number above which its new agents start. inboxes
 	// maps each namespace to the message number above which its new inboxes start.
@@ -87,7 +87,7 @@ func (r *remover) plan(ctx context.Context) error {
 			return err
 		}
 		if r.gone(e.ID) {
-			r.removed[e.offset] = true
+			r.removed = append(r.removed, span{e.offset, e.length})
 			r.omitted.add(&e)
 			if err := r.raiseFloorAbove(e); err != nil {
 				return err
@@ -95,23 +95,31 @@ func (r *remover) plan(ctx context.Context) error {
 			continue
 		}
 		for _, s := range e.needs {
-			if r.removed[s.offset] {
-				lenders[s] = true
+			for _, lender := range r.removedIn(s) {
+				lenders[lender] = true
 			}
 		}
 	}
 	inOrder := func(a, b span) int { return cmp.Compare(a.offset, b.offset) }
 	for _, s := range slices.SortedFunc(maps.Keys(lenders), inOrder) {
 		var damage error
-		runs, err := r.source.index(s, false, func(_ int64, err error) { damage = errors.Join(damage, err) })
+		index, err := r.source.index(s, false, func(_ int64, err error) { damage = errors.Join(damage, err) })
 		if err = errors.Join(err, damage); err != nil {
 			return err
 		}
-		for _, run := range runs {
+		for _, run := range index.runs {
 			r.borrowed[run.segment] = append(r.borrowed[run.segment], run)
 		}
 	}
 	return nil
+}
+
+// removedIn returns the removed sections that begin within s.
+func (r *remover) removedIn(s span) []span {
+	byOffset := func(section span, offset int64) int { return cmp.Compare(section.offset, offset) }
+	from, _ := slices.BinarySearchFunc(r.removed, s.offset, byOffset)
+	to, _ := slices.BinarySearchFunc(r.removed, s.end(), byOffset)
+	return r.removed[from:to]
 }
 
 // raiseFloorAbove raises the namespace's Floor item, so that new agents start with higher version
@@ -170,7 +178,7 @@ func (r *remover) cluster(context.Context) error {
 
 func (r *remover) agents(ctx context.Context) error {
 	for e, err := range r.a.Agents("", "") {
-		if err == nil && !r.removed[e.offset] {
+		if err == nil && len(r.removedIn(span{e.offset, e.length})) == 0 {
 			err = r.agent(e)
 		}
 		if err = errors.Join(err, ctx.Err()); err != nil {
@@ -249,7 +257,7 @@ func (r *remover) copy(encoded []byte) error {
 // neededContents returns, for each segment that was stored with a removed agent, the highest
 // position that agent e needs from it.
 func (r *remover) neededContents(e Entry) (map[uint64]uint32, error) {
-	if !slices.ContainsFunc(e.needs, func(s span) bool { return r.removed[s.offset] }) {
+	if !slices.ContainsFunc(e.needs, func(s span) bool { return len(r.removedIn(s)) > 0 }) {
 		return nil, nil
 	}
 	loans, fresh := map[uint64]uint32{}, []uint64(nil)
@@ -275,7 +283,7 @@ func (r *remover) neededContents(e Entry) (map[uint64]uint32, error) {
 			segment = item
 			need(item.Parent, item.ParentPosition)
 		case *Content:
-			if _, known := own[item.Segment]; known {
+			if _, known := own[item.Segment]; known || !segment.Shared {
 				continue
 			}
 			if item.Position > segment.First {

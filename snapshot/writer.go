@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash"
 	"io"
 
@@ -34,7 +35,7 @@ type Writer struct {
 	order   orderChecker
 	section *sectionChecker // validates the current agent's items; nil before the first agent
 	deps    *dependencyTracker
-	indexed int   // estimated index entries that a reader needs for the current agent; see maxContents
+	indexed int   // weight of a reader's index of the current agent; see checkWeight
 	entry   Entry // table entry of the current agent
 	table   tableWriter
 	trailer trailer
@@ -142,29 +143,20 @@ func (w *Writer) record(item Item) error {
 	case *Segment:
 		w.deps.segment(item)
 		w.summary.Segments++
-		return w.index(segmentWeight)
+		w.indexed += segmentWeight
 	case *Content:
 		// Clear the checker's reference to Data, which aliases a buffer that the next item
 		// overwrites.
 		w.section.content.Data = nil
 		w.deps.content(item)
 		w.summary.Contents++
-		return w.index(1)
+		w.indexed++
 	case *Version:
 		w.deps.refer(item.Segment, item.Position)
 		w.entry.addVersion(item)
 		if item.State == hawser.VersionBad {
 			w.summary.BadVersions++
 		}
-	}
-	return nil
-}
-
-// index adds n to the estimated number of entries that a reader must index for the current agent.
-// It fails if that number exceeds the limit that readers accept.
-func (w *Writer) index(n int) error {
-	if w.indexed += n; w.indexed > maxContents {
-		return corruptItem("%s has "+tooManyInIndex+", which readers would reject", w.entry.ID, maxContents, segmentWeight)
 	}
 	return nil
 }
@@ -206,6 +198,9 @@ func (w *Writer) endSection() error {
 	}
 	e := &w.entry
 	e.length = w.offset - e.offset
+	if err := checkWeight(w.indexed, e.length); err != nil {
+		return fmt.Errorf("readers would reject agent %q: %w", e.ID.String(), err)
+	}
 	needs, err := w.deps.end(span{e.offset, e.length})
 	if err != nil {
 		return err
@@ -305,7 +300,7 @@ func (w *Writer) endAgents() error {
 		return err
 	}
 	w.trailer.table = w.offset
-	index, err := w.table.end()
+	index, err := w.table.end(w.offset)
 	if err != nil {
 		return err
 	}

@@ -71,14 +71,22 @@ const (
 
 // index reads the section in r, and passes each item to visit.
 func (b *base) index(ctx context.Context, r snapshot.Range, visit func(snapshot.Item)) (*section, error) {
-	s := &section{agent: r.From, versions: snapshot.Range{From: r.To, To: r.To}, weight: 4 * segmentWeight}
+	s := newSection(r)
 	return s, b.each(ctx, r, func(found *snapshot.Located) error {
 		visit(found.Item)
-		if !s.add(found) {
-			return corrupt("a %T of the full archive is out of order", found.Item)
-		}
-		return nil
+		return s.addInOrder(found)
 	})
+}
+
+func newSection(r snapshot.Range) *section {
+	return &section{agent: r.From, versions: snapshot.Range{From: r.To, To: r.To}, weight: 4 * segmentWeight}
+}
+
+func (s *section) addInOrder(found *snapshot.Located) error {
+	if !s.add(found) {
+		return corrupt("a %T of the full archive is out of order", found.Item)
+	}
+	return nil
 }
 
 // add adds the next item to the index, and reports whether the item is allowed there.
@@ -134,13 +142,15 @@ func (b *base) section(ctx context.Context, e snapshot.Entry) (*section, error) 
 	return s, nil
 }
 
-// segment returns the section's part of a segment, or nil.
-func (s *section) segment(id uint64) *storedSegment {
-	i, ok := slices.BinarySearchFunc(s.segments, id, func(g storedSegment, id uint64) int { return cmp.Compare(g.ID, id) })
-	if !ok {
-		return nil
+// segment returns the first part of a segment for which isWanted returns true, or nil.
+func (s *section) segment(id uint64, isWanted func(*storedSegment) bool) *storedSegment {
+	i, _ := slices.BinarySearchFunc(s.segments, id, func(g storedSegment, id uint64) int { return cmp.Compare(g.ID, id) })
+	for ; i < len(s.segments) && s.segments[i].ID == id; i++ {
+		if isWanted(&s.segments[i]) {
+			return &s.segments[i]
+		}
 	}
-	return &s.segments[i]
+	return nil
 }
 
 // content returns the range of the keyframe or delta at a position with its parts, and reports whether g
@@ -156,15 +166,26 @@ func (g *storedSegment) content(position uint32) (snapshot.Range, bool) {
 	return snapshot.Range{From: g.contents[i], To: g.contents[i+1]}, true
 }
 
-// lender returns the index of the section in r.
+// lender returns one index of the segments in r, which may cover several sections.
 func (b *base) lender(ctx context.Context, r snapshot.Range) (*section, error) {
 	if s := b.lenders[r]; s != nil {
 		return s, nil
 	}
-	s, err := b.index(ctx, r, func(snapshot.Item) {})
-	if err != nil {
+	parts := []*section{newSection(r)}
+	if err := b.each(ctx, r, func(found *snapshot.Located) error {
+		if _, isAgent := found.Item.(*snapshot.Agent); isAgent && found.From > r.From {
+			parts = append(parts, newSection(snapshot.Range{From: found.From, To: r.To}))
+		}
+		return parts[len(parts)-1].addInOrder(found)
+	}); err != nil {
 		return nil, err
 	}
+	s := parts[0]
+	for _, part := range parts[1:] {
+		s.segments = append(s.segments, part.segments...)
+		s.weight += part.weight
+	}
+	slices.SortStableFunc(s.segments, func(a, b storedSegment) int { return cmp.Compare(a.ID, b.ID) })
 	if b.lent += s.weight; b.lenders == nil || b.lent > maxLent {
 		b.lenders, b.lent = map[snapshot.Range]*section{}, s.weight
 	}

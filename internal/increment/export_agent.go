@@ -140,7 +140,7 @@ func (x *exporter) findSegment(ctx context.Context, own *section, segment uint64
 // contain all that the agent needs, because an agent never relies on an earlier record of another agent.
 // The file format does not require that, so findStored searches all sections before it gives up.
 func (x *exporter) findStored(ctx context.Context, own *section, segment uint64, isWanted func(*storedSegment) bool) (*storedSegment, error) {
-	if g := own.segment(segment); g != nil && isWanted(g) {
+	if g := own.segment(segment, isWanted); g != nil {
 		return g, nil
 	}
 	search := func(sections []snapshot.Range) (*storedSegment, error) {
@@ -149,7 +149,7 @@ func (x *exporter) findStored(ctx context.Context, own *section, segment uint64,
 			if err != nil {
 				return nil, err
 			}
-			if g := s.segment(segment); g != nil && isWanted(g) {
+			if g := s.segment(segment, isWanted); g != nil {
 				return g, nil
 			}
 		}
