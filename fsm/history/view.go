@@ -19,6 +19,9 @@ import (
 type View struct {
 	Snap  *engine.Snapshot
 	State table.State
+	// OnProgress, if not nil, is called periodically while an export reads a long history without
+	// yielding items. An error ends the export.
+	OnProgress func() error
 }
 
 // Agent describes an agent. For a deleted agent, Version is nil and Head is the number after which
