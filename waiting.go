@@ -11,6 +11,10 @@ import (
 // LabelAnswerTo marks a message as a question. Its value is the agent that waits for the answer.
 const LabelAnswerTo = "hawser.answer-to"
 
+// LabelManualAnswer marks an answer that a person gave, as in the console or with "hawser message answer".
+// Its value is "true". If a Go agent cannot decode such an answer, it asks again.
+const LabelManualAnswer = "hawser.manual-answer"
+
 // LabelAsks marks a version whose agent is paused until a person answers. Its value is the
 // question, shortened to one line.
 const LabelAsks = "hawser.asks"

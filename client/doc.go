@@ -3,6 +3,22 @@
 
 // Package client saves and restores the states of AI agents in a Hawser cluster.
 //
+// # Tasks
+//
+//   - Run an agent that survives crashes: Run and Serve in package [github.com/hawserdb/hawser/client/agent].
+//   - Connect: [Dial] and [ConfigFromEnv], or package [github.com/hawserdb/hawser/client/folder] without a cluster.
+//   - Save and restore a state: [SaveJSON] and [RestoreJSON], or [Agent.Save] and [Agent.Restore] for bytes.
+//   - Record a call of a model or a tool, so that it is not repeated: [EffectJSON].
+//   - Send and read messages: [SendJSON], [Agent.Inbox] and [DecodeJSON].
+//   - Ask an agent or a person: [AskJSON].
+//   - Change several agents in one transaction: [TransactJSON] and [Participant].
+//   - Be the only writer of an agent: [Agent.Claim].
+//   - Read an agent's streamed output: [Agent.FollowStream].
+//   - Return to an earlier version: [Agent.Versions] and [Agent.Rollback].
+//   - Test against real nodes: package [github.com/hawserdb/hawser/hawsertest].
+//
+// A minimal program restores and saves one agent:
+//
 //	c, err := client.Dial(client.Config{Endpoints: []string{"127.0.0.1:7420"}})
 //	agent := c.Agent("researcher-7")
 //	cp, err := agent.Restore(ctx)   // hawser.ErrNotFound at the first start

@@ -4,11 +4,13 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/hawserdb/hawser"
@@ -24,45 +26,45 @@ func DecodeJSON[T any](data []byte) (T, error) {
 	return value, nil
 }
 
-type messageSender interface {
+// encoderOf returns the encoder that logs to the logger of a client or a runner.
+func encoderOf(source any) payload.Encoder {
+	if s, ok := source.(interface{ encoder() payload.Encoder }); ok {
+		return s.encoder()
+	}
+	return payload.EncoderOf(source)
+}
+
+func (c *Client) encoder() payload.Encoder {
+	return payload.Encoder{Logger: c.cfg.Logger, Losses: &c.losses}
+}
+
+func (s *Sender) encoder() payload.Encoder    { return s.client.encoder() }
+func (a *Agent) encoder() payload.Encoder     { return a.client.encoder() }
+func (c *Claim) encoder() payload.Encoder     { return c.agent.encoder() }
+func (q *Questions) encoder() payload.Encoder { return q.claim.encoder() }
+
+// MessageSender sends the message of [SendJSON]. *Client and *Sender implement it.
+type MessageSender interface {
 	Send(ctx context.Context, agent string, payload []byte, opts ...MessageOption) (hawser.Message, error)
 }
 
-// SendJSON sends value as JSON, like [Client.Send]. from is a *Client or a *Sender. A step uses
-// Turn.SendJSON instead.
-func SendJSON[T any](ctx context.Context, from messageSender, agent string, value T, opts ...MessageOption) (hawser.Message, error) {
-	data, err := payload.Encode("send", agent, value)
+// SendJSON sends value as JSON, like [Client.Send]. It encodes and checks value as [EffectJSON] does.
+// A step uses Turn.SendJSON instead.
+func SendJSON[T any](ctx context.Context, from MessageSender, agent string, value T, opts ...MessageOption) (hawser.Message, error) {
+	data, err := encoderOf(from).Encode("send", agent, value)
 	if err != nil {
 		return hawser.Message{}, err
 	}
 	return from.Send(ctx, agent, data, opts...)
 }
 
-type questionAsker interface {
-	Ask(ctx context.Context, agent string, question []byte, opts ...MessageOption) (hawser.Message, error)
-}
-
-// AskJSON sends a question as JSON, and decodes the answer. from is a *Client, a *Questions or an
-// *agent.Turn.
-func AskJSON[T any](ctx context.Context, from questionAsker, agent string, question any, opts ...MessageOption) (T, error) {
-	var none T
-	data, err := payload.Encode("ask", agent, question)
-	if err != nil {
-		return none, err
-	}
-	answer, err := from.Ask(ctx, agent, data, opts...)
-	if err != nil {
-		return none, err
-	}
-	return DecodeJSON[T](answer.Payload)
-}
-
 // TransactJSON is like [Client.Transact]. It adds a participant to t for each key of payloads, and
-// encodes the participant's payload as JSON.
+// encodes the participant's payload as JSON. It logs a warning for each field that decoding would not
+// return.
 func TransactJSON[T any](ctx context.Context, c *Client, t Txn, payloads map[string]T) (hawser.TxnInfo, error) {
 	t.Participants = slices.Clone(t.Participants)
 	for _, agent := range slices.Sorted(maps.Keys(payloads)) {
-		data, err := payload.Encode("begin transaction", agent, payloads[agent])
+		data, err := c.encoder().EncodeStable("begin transaction", agent, payloads[agent])
 		if err != nil {
 			return hawser.TxnInfo{}, err
 		}
@@ -71,18 +73,25 @@ func TransactJSON[T any](ctx context.Context, c *Client, t Txn, payloads map[str
 	return c.Transact(ctx, t)
 }
 
-type effectRunner interface {
+// EffectRunner runs the effect of [EffectJSON]. *Agent, *Claim and *agent.Turn implement it.
+type EffectRunner interface {
 	Effect(ctx context.Context, id string, policy hawser.EffectPolicy, run func(context.Context, string) ([]byte, error), opts ...EffectOption) ([]byte, error)
 }
 
-// EffectJSON is like [Agent.Effect], and records the result as JSON. of is an *Agent, a *Claim or an
-// *agent.Turn. The first call also returns the decoded record, so every repetition gets the same value.
+// EffectJSON is like [Agent.Effect], and records the result as JSON. The first call also returns the
+// decoded record, so every repetition gets the same value. Like [SaveJSON], EffectJSON logs one warning
+// for each field that decoding does not return.
 //
-// An effect that was resolved without a result returns the zero value. If T is string or any, a record that is
-// not JSON is returned as text. If the result cannot be encoded or decoded, EffectJSON returns an
-// error, but the effect is done and does not run again.
+// The responses of the OpenAI and Anthropic SDKs are recorded as the provider sent them, also within
+// another value. That applies to every struct without an encoder whose method RawJSON() string returns
+// JSON that decodes to the struct's current value.
+//
+// An effect that was resolved without a result returns the zero value. If T is a string type or any, a
+// record that is not JSON is returned as text, and a string type also accepts a number or a boolean. If
+// the result cannot be encoded or decoded, EffectJSON returns an error, but the effect is done and does
+// not run again.
 func EffectJSON[T any](
-	ctx context.Context, of effectRunner, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) (T, error), opts ...EffectOption,
+	ctx context.Context, of EffectRunner, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) (T, error), opts ...EffectOption,
 ) (result T, err error) {
 	var unusable error
 	data, err := of.Effect(ctx, id, policy, func(ctx context.Context, key string) ([]byte, error) {
@@ -90,7 +99,11 @@ func EffectJSON[T any](
 		if err != nil {
 			return nil, err
 		}
-		data, err := payload.Encode("effect", id, value)
+		var checked any = value
+		if reflect.TypeFor[T]().Kind() == reflect.Interface {
+			checked = &value // the record is decoded into the interface, and not into the type of its content
+		}
+		data, err := encoderOf(of).Encode("effect", id, checked)
 		if unusable = err; err != nil {
 			data = []byte(hawser.EffectResultNotKept)
 		}
@@ -110,8 +123,8 @@ func decodeResult[T any](data []byte) (none T, err error) {
 	if string(data) == hawser.EffectResultNotKept { // a cluster at a low feature level returns the mark as the result
 		return none, hawser.ErrEffectResultGone
 	}
-	if text, ok := any(string(data)).(T); ok && !json.Valid(data) {
-		return text, nil
+	if acceptsText[T]() && !json.Valid(data) {
+		return decodeText[T](string(data))
 	}
 	var typed struct { // Python's form for a result with types that JSON lacks
 		Value json.RawMessage `json:"hawser_result"`
@@ -120,5 +133,9 @@ func decodeResult[T any](data []byte) (none T, err error) {
 	if json.Unmarshal(data, &typed) == nil && typed.Value != nil && typed.Types != nil {
 		data = typed.Value
 	}
-	return DecodeJSON[T](data)
+	value, err := DecodeJSON[T](data)
+	if err != nil && acceptsText[T]() && !bytes.ContainsAny(data, `"[{`) { // a person has entered a number, such as that of a receipt
+		return decodeText[T](string(data))
+	}
+	return value, err
 }

@@ -51,8 +51,7 @@ func (s *Server) answer(ctx context.Context, in *answerRequest) (*nothing, error
 		return nil, answerRun(ctx, in.client, in.Name, in.Reply.Question, in.Reply.Answer)
 	}
 	payload := []byte(in.Reply.Answer)
-	var text string
-	if json.Unmarshal(payload, &text) == nil {
+	if text, ok := decoded(payload).(string); ok {
 		payload = []byte(text)
 	}
 	return nil, runner.Answer(ctx, in.client, in.Name, in.Reply.Message, payload)

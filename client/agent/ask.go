@@ -123,7 +123,7 @@ func (t *Turn[S]) endAsking() {
 // Answer answers a question in the inbox of an agent that no process runs, such as an agent that
 // represents a person. It saves the agent's state again, together with the answer. The error
 // matches hawser.ErrBusy if the agent has an owner, and hawser.ErrNotFound if the question does not
-// exist.
+// exist. The answer has the label hawser.LabelManualAnswer.
 func Answer(ctx context.Context, c *client.Client, name string, number uint64, payload []byte) error {
 	a := c.Agent(name)
 	info, err := a.Show(ctx)
@@ -150,7 +150,7 @@ func Answer(ctx context.Context, c *client.Client, name string, number uint64, p
 		if m.Number != number || m.Labels[hawser.LabelAnswerTo] == "" {
 			continue
 		}
-		_, err := save(ctx, cp.State, client.Consume(number), client.Answer(m, payload),
+		_, err := save(ctx, cp.State, client.Consume(number), client.Answer(m, payload, client.Label(hawser.LabelManualAnswer, "true")),
 			client.Labels(cp.Version.Labels), client.ContentType(cp.Version.ContentType), client.Schema(cp.Version.Schema))
 		return err
 	}

@@ -58,6 +58,7 @@ func TestEffectJSON_Results(t *testing.T) {
 			{"json", `"paid"`, "paid", nil},
 			{"none", ``, "", nil},
 			{"text", `receipt 1`, "receipt 1", nil},
+			{"number", `4711`, "4711", nil},
 			{"typed", `{"hawser_result_types":[],"hawser_result":"1.50"}`, "1.50", nil},
 			{"other", `{"n":1}`, "", hawser.ErrInvalid},
 		} {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/payload"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/client/internal/unknown"
@@ -172,6 +173,7 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 		}
 	}()
 	turn := &Turn[S]{State: t.state, ownership: t}
+	turn.encoderCarrier = payload.Carry(payload.Encoder{Logger: t.cfg.Logger, Losses: t.losses})
 	working, cancel := outlast(owned, ctx, t.cfg.Grace)
 	defer cancel()
 	t.tracker.beginStep()

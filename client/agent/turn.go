@@ -29,6 +29,7 @@ type Turn[S any] struct {
 	// State is the agent's state, which the step may modify.
 	State *S
 
+	encoderCarrier
 	ownership *ownership[S]
 	// opts holds additional options for the next save.
 	opts []client.SaveOption

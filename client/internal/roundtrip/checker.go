@@ -1,11 +1,12 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package roundtrip warns of the parts of a state that a restore would not return.
+// Package roundtrip warns of the parts of a state or payload that decoding would not return.
 //
 // Three checks complement each other. A scan of the type finds unexported fields before they have a
 // value. A walk of each saved value checks the contents of its interfaces. Now and then a saved value
-// is decoded and compared, which finds the losses of any codec.
+// is decoded and compared, which finds the losses of any codec. A payload is compared every time, and
+// must also have the same encoding afterwards.
 package roundtrip
 
 import (
@@ -35,6 +36,9 @@ const (
 	dropped    = "the value is missing after it was encoded and decoded; check the field's name, tag and methods, or tag it `json:\"-\"` if it is meant to be lost"
 	noMethod   = "the field is unexported, and its type has no method to decode it, or encodes it only through a pointer; add UnmarshalJSON, or use a pointer"
 	invalid    = "the string is not valid UTF-8; use []byte"
+	changed    = "the value differs after it was encoded and decoded; make the type's MarshalJSON and UnmarshalJSON agree, or use json.RawMessage"
+	rewritten  = "the response loses its original JSON; pass json.RawMessage(response.RawJSON())"
+	edited     = "an edited response loses the members that its type has no field for; edit the response after it is decoded"
 )
 
 // Checker logs each loss once. The zero value is ready to use, and is safe for concurrent use. A nil
@@ -45,8 +49,9 @@ type Checker struct {
 	warned map[place]bool
 }
 
-// place is a field of a type of state.
+// place is a field of a type of state or payload.
 type place struct {
+	op    string // empty for a state
 	state reflect.Type
 	field string
 }
@@ -86,13 +91,46 @@ func (c *Checker) Saved(log *slog.Logger, s State) {
 	if value = reflect.Indirect(value); !value.IsValid() || len(s.Data) > maxCompared || !c.isDue(value.Type()) {
 		return
 	}
-	restored := reflect.New(value.Type())
-	if err := s.decodeInto(restored.Interface()); err != nil {
-		w.report("the saved state cannot be decoded: " + config.RedactError(err.Error()))
+	w.decodeAndCompare(value, s)
+}
+
+// Payload is a message, a question, an answer, a transaction's payload or an effect's result, in both
+// forms. Op and Key describe the operation.
+type Payload struct {
+	Op, Key string
+	Value   any
+	Data    []byte
+}
+
+// Encoded checks a payload that has just been encoded as JSON.
+func (c *Checker) Encoded(log *slog.Logger, p Payload) {
+	value := reflect.Indirect(reflect.ValueOf(p.Value))
+	if c == nil || !value.IsValid() {
 		return
 	}
-	w.compared = map[uintptr]bool{}
+	t := value.Type()
+	w := &walker{isJSON: true, isPayload: true, onLoss: func(at path, reason string) {
+		if c.isNew(place{op: p.Op, state: t, field: at.fields()}) {
+			log.Warn("decoding does not return a part of the value", "op", p.Op, "key", p.Key, "type", t.String(), "field", at.from("value"), "reason", reason)
+		}
+	}}
+	w.inspect(value, false)
+	w.decodeAndCompare(value, State{Data: p.Data})
+}
+
+func (w *walker) decodeAndCompare(value reflect.Value, s State) {
+	restored := reflect.New(value.Type())
+	if err := s.decodeInto(restored.Interface()); err != nil {
+		w.report("the saved value cannot be decoded: " + config.RedactError(err.Error()))
+		return
+	}
+	if w.compared == nil {
+		w.compared = map[uintptr]bool{}
+	}
 	w.compare(value, restored.Elem())
+	if w.isPayload || (w.isJSON && shapeOf(value.Type()).hasResponse) {
+		w.compareEncodings(value, restored.Elem())
+	}
 }
 
 // Restored checks whether decoding has changed an integer. s.Value must be a pointer.
@@ -139,8 +177,8 @@ func (c *Checker) newWalker(log *slog.Logger, s State) *walker {
 		t = t.Elem()
 	}
 	return &walker{isJSON: s.Decode == nil, onLoss: func(at path, reason string) {
-		if c.isNew(place{t, at.fields()}) {
-			log.Warn("a restore does not return a part of the state", "agent", s.Agent, "type", t.String(), "field", at.String(), "reason", reason)
+		if c.isNew(place{state: t, field: at.fields()}) {
+			log.Warn("a restore does not return a part of the state", "agent", s.Agent, "type", t.String(), "field", at.from("state"), "reason", reason)
 		}
 	}}
 }

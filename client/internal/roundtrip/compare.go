@@ -13,6 +13,9 @@ import (
 func (w *walker) compare(saved, restored reflect.Value) {
 	switch kind := saved.Kind(); {
 	case kind == reflect.Interface:
+		if w.isPayload {
+			w.compareUntyped(saved.Elem(), restored.Elem())
+		}
 	case kind == reflect.Pointer:
 		w.comparePointers(saved, restored)
 	case kind == reflect.Struct:
@@ -23,6 +26,20 @@ func (w *walker) compare(saved, restored reflect.Value) {
 		w.report(dropped)
 	case kind == reflect.String && saved.String() != restored.String() && !utf8.ValidString(saved.String()):
 		w.report(invalid)
+	}
+}
+
+// compareUntyped compares the contents of two interfaces. It decodes a response again, as a
+// recipient that knows the type would.
+func (w *walker) compareUntyped(saved, restored reflect.Value) {
+	switch saved = reflect.Indirect(saved); {
+	case !saved.IsValid() || !restored.IsValid() || !restored.CanInterface():
+	case saved.Type() == restored.Type():
+		w.compare(saved, restored)
+	case shapeOf(saved.Type()).hasResponse:
+		if data, err := encode(restored.Interface()); err == nil {
+			w.decodeAndCompare(saved, State{Data: data})
+		}
 	}
 }
 
@@ -52,6 +69,9 @@ func (w *walker) compareFields(saved, restored reflect.Value) {
 	if (shapeOf(t).encodesItself || !w.isJSON) && hasLock(t) {
 		return // the encoder may have taken that lock, because other goroutines change the fields
 	}
+	if w.isPayload && shapeOf(t).isResponse && !w.compareOriginals(saved, restored) {
+		return
+	}
 	for i := range t.NumField() {
 		f, before, after := t.Field(i), saved.Field(i), restored.Field(i)
 		w.below(segment{name: f.Name}, func() {
@@ -66,7 +86,7 @@ func (w *walker) compareFields(saved, restored reflect.Value) {
 				w.compare(before, after)
 			case w.isJSON && lacksMethod(saved) && isCleared(before, after):
 				w.report(noMethod)
-			case !w.isJSON && !shapeOf(t).encodesItself && isCleared(before, after):
+			case (!w.isJSON || shapeOf(t).isResponse) && !shapeOf(t).encodesItself && isCleared(before, after):
 				w.report(unexported)
 			}
 		})

@@ -4,6 +4,7 @@
 package roundtrip
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"reflect"
@@ -20,6 +21,10 @@ type shape struct {
 	hasInterface bool
 	// encodesItself is set if the type has a method for its encoding.
 	encodesItself bool
+	// isResponse is set for a [response] without an encoder, and hasResponse if the type is or contains one.
+	isResponse, hasResponse bool
+	// members maps the JSON names of a struct without an encoder to the indexes of its fields.
+	members map[string][]int
 	// fields lists the encoded fields of a struct.
 	fields []reflect.StructField
 }
@@ -33,6 +38,10 @@ func shapeOf(t reflect.Type) *shape {
 		return s
 	}
 	s := &shape{encodesItself: encodesItself(t)}
+	if t.Kind() == reflect.Struct && !s.encodesItself {
+		s.isResponse = isResponse(t)
+		s.members = membersOf(t)
+	}
 	s.scan(t, nil, map[reflect.Type]bool{})
 	shapes.Store(t, s)
 	return s
@@ -50,9 +59,11 @@ func (s *shape) scan(t reflect.Type, at path, seen map[reflect.Type]bool) {
 	case kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map:
 		s.scan(t.Elem(), at, seen)
 	case kind == reflect.Struct:
+		s.hasResponse = s.hasResponse || isResponse(t)
 		for f := range t.Fields() {
 			switch below := append(slices.Clip(at), segment{name: f.Name}); {
 			case isExempt(t, f):
+			case !isEncoded(f) && isResponse(t): // the decoder may set the field, so compareFields checks it
 			case !isEncoded(f):
 				s.lost = append(s.lost, below)
 			default:
@@ -63,6 +74,31 @@ func (s *shape) scan(t reflect.Type, at path, seen map[reflect.Type]bool) {
 			}
 		}
 	}
+}
+
+// membersOf maps the JSON names of a struct to the indexes of its fields. As in encoding/json, the least
+// nested field gets a name, and then the tagged one.
+func membersOf(t reflect.Type) map[string][]int {
+	members := map[string][]int{}
+	seen := map[reflect.Type]bool{t: true}
+	for queue := []reflect.StructField{{Type: t}}; len(queue) > 0; queue = queue[1:] {
+		for f := range indirect(queue[0].Type).Fields() {
+			f.Index = slices.Concat(queue[0].Index, f.Index)
+			tag, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			name := cmp.Or(tag, f.Name)
+			switch inner := indirect(f.Type); {
+			case !isEncoded(f) || f.Tag.Get("json") == "-":
+			case f.Anonymous && tag == "" && inner.Kind() == reflect.Struct:
+				if !seen[inner] {
+					seen[inner] = true
+					queue = append(queue, f)
+				}
+			case members[name] == nil || (tag != "" && len(members[name]) == len(f.Index)):
+				members[name] = f.Index
+			}
+		}
+	}
+	return members
 }
 
 func encodesItself(t reflect.Type) bool { return hasEncoder(reflect.PointerTo(t)) }

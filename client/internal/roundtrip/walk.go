@@ -20,24 +20,27 @@ type segment struct {
 // path leads from a state to one of its parts. It omits the indexes of lists.
 type path []segment
 
-func (p path) String() string {
-	names := []string{"state"}
+// from returns the path as text that begins with root.
+func (p path) from(root string) string {
+	names := []string{root}
 	for _, s := range p {
 		names = append(names, s.name)
 	}
 	return strings.Join(names, ".")
 }
 
-// fields is like String without the keys, so that all entries of a map share one warning.
+// fields is like from without the keys, so that all entries of a map share one warning.
 func (p path) fields() string {
-	return slices.DeleteFunc(slices.Clone(p), func(s segment) bool { return s.isKey }).String()
+	return slices.DeleteFunc(slices.Clone(p), func(s segment) bool { return s.isKey }).from("")
 }
 
 // walker visits the parts of one state.
 type walker struct {
 	isJSON bool
-	onLoss func(at path, reason string)
-	at     path
+	// isPayload selects the stricter checks, which cost too much for each save of a large state.
+	isPayload bool
+	onLoss    func(at path, reason string)
+	at        path
 	// compared holds the pointers that compare has followed.
 	compared map[uintptr]bool
 }

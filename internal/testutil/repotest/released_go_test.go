@@ -15,8 +15,22 @@ import (
 // per exported name, taken from the compiler's export data.
 func TestReleased_GoAPI(t *testing.T) {
 	t.Chdir(root)
-	compat.Keep(t, "go.txt", listAPI(t))
+	lines := listAPI(t)
+	for _, line := range slices.Clone(lines) {
+		if former := formerNames.Replace(line); former != line {
+			lines = append(lines, former)
+		}
+	}
+	compat.Keep(t, "go.txt", lines)
 }
+
+// formerNames maps exported types to the unexported names under which a release recorded them. No
+// program could refer to those names.
+var formerNames = strings.NewReplacer(
+	"client.EffectRunner", "client.effectRunner",
+	"client.MessageSender", "client.messageSender",
+	"client.QuestionAsker", "client.questionAsker",
+)
 
 // Claim: the comparison reports exactly the breaking changes.
 func TestReleased_GoAPIFindsBreaks(t *testing.T) {

@@ -1,0 +1,176 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package roundtrip
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+)
+
+// response is a value that keeps the JSON from which it was decoded. The response types of the OpenAI
+// and Anthropic SDKs do that. They have no encoder, and their decoders misread the output of
+// encoding/json.
+type response interface{ RawJSON() string }
+
+func isResponse(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && reflect.PointerTo(t).Implements(reflect.TypeFor[response]())
+}
+
+// originalJSON returns the JSON from which the response v was decoded. It is empty if v has none.
+func originalJSON(v reflect.Value) []byte {
+	defer func() { _ = recover() }() // the method may be promoted from a nil pointer
+	if !v.CanInterface() {
+		return nil
+	}
+	r, _ := pointerTo(v).(response)
+	return []byte(r.RawJSON())
+}
+
+// pointerTo returns the address of v, or of a copy if v has no address.
+func pointerTo(v reflect.Value) any {
+	if v.CanAddr() {
+		return v.Addr().Interface()
+	}
+	clone := reflect.New(v.Type())
+	clone.Elem().Set(v)
+	return clone.Interface()
+}
+
+// decodesTo reports whether data decodes to a value with the same encoding as v. That is false for the
+// original JSON of a response that the program has edited.
+func decodesTo(data []byte, v reflect.Value) bool {
+	decoded := reflect.New(v.Type()).Interface()
+	if (State{Data: data}).decodeInto(decoded) != nil {
+		return false
+	}
+	got, err := encode(decoded)
+	if err != nil {
+		return false
+	}
+	want, err := encode(pointerTo(v))
+	return err == nil && bytes.Equal(got, want)
+}
+
+// KeepResponses replaces each unedited response in data with its original JSON. data must be the output
+// of encoding/json for value. It is returned unchanged if value contains no response.
+func KeepResponses(value any, data []byte) []byte { return keep(reflect.ValueOf(value), data) }
+
+func keep(v reflect.Value, data []byte) []byte {
+	if !v.IsValid() {
+		return data
+	}
+	s := shapeOf(v.Type())
+	switch kind := v.Kind(); {
+	case !s.hasResponse && !s.hasInterface:
+		return data
+	case kind == reflect.Pointer || kind == reflect.Interface:
+		return keep(v.Elem(), data)
+	case kind == reflect.Slice || kind == reflect.Array:
+		return keepItems(v, data)
+	case s.isResponse:
+		if original := originalJSON(v); decodesTo(original, v) {
+			return original
+		}
+	}
+	return keepMembers(v, data)
+}
+
+func keepItems(list reflect.Value, data []byte) []byte {
+	var items []json.RawMessage
+	if json.Unmarshal(data, &items) != nil || len(items) == 0 || len(items) != list.Len() {
+		return data
+	}
+	parts := make([][]byte, len(items))
+	for i, item := range items {
+		parts[i] = keep(list.Index(i), item)
+	}
+	return join("[", parts, "]")
+}
+
+// keepMembers applies keep to the fields of a struct, or to the entries of a map.
+func keepMembers(v reflect.Value, data []byte) []byte {
+	var members map[string]json.RawMessage
+	if json.Unmarshal(data, &members) != nil {
+		return data
+	}
+	var parts [][]byte
+	isChanged := false
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		member := memberOf(v, name)
+		if isAbsent(v, member, members[name]) {
+			isChanged = true
+			continue
+		}
+		kept := keep(member, members[name])
+		isChanged = isChanged || !bytes.Equal(kept, members[name])
+		key, _ := encode(name) // every string has an encoding
+		parts = append(parts, slices.Concat(key, []byte(":"), kept))
+	}
+	if !isChanged {
+		return data
+	}
+	return join("{", parts, "}")
+}
+
+// isAbsent reports whether a field of parent is a zero response that must be omitted, because a decoder
+// would take its encoding, data, for a value.
+func isAbsent(parent, field reflect.Value, data []byte) bool {
+	if parent.Kind() != reflect.Struct || !field.IsValid() || !field.CanInterface() {
+		return false
+	}
+	if !shapeOf(field.Type()).isResponse || !field.IsZero() {
+		return false
+	}
+	return shapeOf(parent.Type()).isResponse || !decodesTo(data, field)
+}
+
+// memberOf returns the part of a struct or map that is encoded under name, or the zero Value.
+func memberOf(v reflect.Value, name string) reflect.Value {
+	t := v.Type()
+	if t.Kind() == reflect.Map && t.Key().Kind() == reflect.String {
+		return v.MapIndex(reflect.ValueOf(name).Convert(t.Key()))
+	}
+	index, ok := shapeOf(t).members[name]
+	if !ok {
+		return reflect.Value{}
+	}
+	field, _ := v.FieldByIndexErr(index) // the zero Value below a nil pointer
+	return field
+}
+
+// join builds a JSON list or object. Package json would remove the white space from the parts.
+func join(opening string, parts [][]byte, closing string) []byte {
+	return slices.Concat([]byte(opening), bytes.Join(parts, []byte(",")), []byte(closing))
+}
+
+func isSameJSON(a, b []byte) bool {
+	isSame := true
+	w := walker{onLoss: func(path, string) { isSame = false }}
+	w.diff(opaque, parse(a), parse(b))
+	return isSame
+}
+
+// compareOriginals reports a response whose original JSON is lost, because the SDKs' methods read that
+// JSON. Of an edited response, it reports the members that have no field. It returns false if it has
+// reported the whole response.
+func (w *walker) compareOriginals(saved, restored reflect.Value) bool {
+	before, after := originalJSON(saved), originalJSON(restored)
+	if bytes.Equal(before, after) || isSameJSON(before, after) {
+		return true
+	}
+	if decodesTo(before, saved) {
+		w.report(rewritten)
+		return false
+	}
+	members, _ := parse(before).(map[string]any)
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if shapeOf(saved.Type()).members[name] == nil && !isBlank(members[name]) {
+			w.below(segment{name, true}, func() { w.report(edited) })
+		}
+	}
+	return true
+}

@@ -1,0 +1,120 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+)
+
+// QuestionAsker sends the question of [AskJSON]. *Client, *Questions and *agent.Turn implement it.
+type QuestionAsker interface {
+	Ask(ctx context.Context, agent string, question []byte, opts ...MessageOption) (hawser.Message, error)
+}
+
+// AskJSON sends a question as JSON, and decodes the answer. It logs a warning for each field of the
+// question that the recipient cannot decode.
+//
+// If T is a string type, any text is an answer: a JSON string is decoded, and other text is returned
+// without its final line break. If T is any, the same applies to text that is not JSON.
+//
+// If a person's answer to an agent cannot be decoded, AskJSON logs a warning and asks again; see
+// hawser.LabelManualAnswer. For any other answer that cannot be decoded, the error matches
+// hawser.ErrInvalid, because a program might repeat its work for a second question. To ask that
+// question, call AskJSON again in the same step.
+func AskJSON[T any](ctx context.Context, from QuestionAsker, agent string, question any, opts ...MessageOption) (T, error) {
+	var none T
+	encoder := encoderOf(from)
+	data, err := encoder.EncodeStable("ask", agent, question)
+	if err != nil {
+		return none, err
+	}
+	_, isOutsideAgent := from.(*Client)
+	for {
+		// A repeated step gets the earlier answers in the same order, and then waits for the open question.
+		answer, err := from.Ask(ctx, agent, data, opts...)
+		if err != nil {
+			return none, err
+		}
+		value, err := decodeAnswer[T](answer)
+		if err == nil || isOutsideAgent {
+			return value, err
+		}
+		if !isManual(answer) {
+			return none, fmt.Errorf("the answer of %q is unusable; correct the type, or discard the answer with `hawser message drop %s %d`: %w",
+				agent, answer.Agent.Name, answer.Number, err)
+		}
+		encoder.Logger.WarnContext(ctx, "a person's answer is not JSON of the expected type; asking again",
+			"agent", answer.Agent.String(), "asked", agent, "type", reflect.TypeFor[T]().String())
+	}
+}
+
+func isManual(answer hawser.Message) bool { return answer.Labels[hawser.LabelManualAnswer] != "" }
+
+func decodeAnswer[T any](answer hawser.Message) (T, error) {
+	var none T
+	value, err := DecodeJSON[T](answer.Payload)
+	if err == nil && isManual(answer) && isIgnored[T](answer.Payload) {
+		err = hawser.Errorf(hawser.CodeInvalid, "decode", "", "the answer sets no part of a %T", value)
+	}
+	switch {
+	case err == nil:
+		return value, nil
+	case acceptsText[T]():
+		return decodeText[T](strings.TrimSuffix(strings.TrimSuffix(string(answer.Payload), "\n"), "\r"))
+	}
+	return none, err
+}
+
+// isIgnored reports whether encoding/json accepts data for a T without reading a value from it. It does
+// that with null, and with an object whose members are all unknown.
+func isIgnored[T any](data []byte) bool {
+	if string(bytes.TrimSpace(data)) == "null" {
+		kind := reflect.TypeFor[T]().Kind()
+		return kind != reflect.Pointer && kind != reflect.Interface && kind != reflect.Map && kind != reflect.Slice
+	}
+	t := baseType[T]()
+	if t.Kind() != reflect.Struct || t.NumField() == 0 || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+		return false
+	}
+	members, _ := DecodeJSON[map[string]json.RawMessage](data) // empty unless data is an object
+	for name := range members {
+		probe, _ := json.Marshal(map[string]*int{name: nil})
+		decoder := json.NewDecoder(bytes.NewReader(probe))
+		decoder.DisallowUnknownFields()
+		if decoder.Decode(new(T)) == nil {
+			return false
+		}
+	}
+	return len(members) > 0
+}
+
+// baseType returns T, or the type to which T points.
+func baseType[T any]() reflect.Type {
+	t := reflect.TypeFor[T]()
+	if t.Kind() == reflect.Pointer {
+		return t.Elem()
+	}
+	return t
+}
+
+func acceptsText[T any]() bool {
+	_, holdsString := any("").(T)
+	return holdsString || baseType[T]().Kind() == reflect.String
+}
+
+// decodeText converts plain text to a T. A string type with its own decoder may reject the text.
+func decodeText[T any](text string) (T, error) {
+	if value, ok := any(text).(T); ok {
+		return value, nil
+	}
+	quoted, _ := json.Marshal(text)
+	return DecodeJSON[T](quoted)
+}

@@ -1,0 +1,37 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gateway_test
+
+import (
+	"testing"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
+)
+
+// Claim: an answer to a message is marked as a person's. A string arrives as text, and any other value
+// as JSON.
+func TestAnswers_Payload(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		a := serve(t, cluster, 0)
+		for answer, want := range map[string]string{`"yes"`: "yes", `42`: "42", `null`: "null"} {
+			asker, person := "asker-"+want, "person-"+want
+			a.call("PUT", "/v1/state/"+asker, "{}").want(t, 201, "")
+			a.call("PUT", "/v1/state/"+person, "{}").want(t, 201, "")
+			a.call("POST", "/v1/messages/"+person, "Well?", "Hawser-Label: hawser.answer-to="+asker).want(t, 201, "")
+			a.call("POST", "/v1/answers/"+person, `{"message":1,"answer":`+answer+`}`).want(t, 204, "")
+			cp, err := cluster.Client().Agent(asker).Restore(t.Context())
+			if err != nil || len(cp.Messages) != 1 {
+				t.Fatalf("%s: got %v and %v, want one message", answer, cp.Messages, err)
+			}
+			if got := string(cp.Messages[0].Payload); got != want {
+				t.Errorf("got the payload %q, want %q", got, want)
+			}
+			if got := cp.Messages[0].Labels; got[hawser.LabelManualAnswer] != "true" {
+				t.Errorf("got the labels %v, want %s", got, hawser.LabelManualAnswer)
+			}
+		}
+	})
+}
