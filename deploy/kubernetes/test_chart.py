@@ -315,3 +315,17 @@ def test_wrong_value_is_rejected_by_name(wrong):
     done = helm("template", "--kube-version", "1.33", "--set", wrong, "hawser", values=TLS)
     assert done.returncode != 0
     assert wrong.split("=")[0].split(".")[-1] in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("registry", "policy"), [("registry.example:5000/team/", "IfNotPresent"), ("", "Never")]
+)
+def test_packed_chart_names_the_image_of_the_release(registry, policy, tmp_path, monkeypatch):
+    monkeypatch.setenv("REGISTRY", registry)
+    pack = f"import release; release.chart(release.Path({str(tmp_path)!r}))"
+    subprocess.run([sys.executable, "-B", "-c", pack], cwd=HERE.parent / "packaging", check=True)
+    version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
+    resources = render({}, chart=tmp_path / f"hawser-{version}.tgz")
+    container = pod(resources["StatefulSet/hawser"])["containers"][0]
+    assert container["image"] == f"{registry}hawser:{version}"
+    assert container["imagePullPolicy"] == policy

@@ -13,6 +13,9 @@ import re
 from program import CHECKOUT, run
 from wheels import release_version
 
+# `go get` ignores `replace`, so a published module must require the root module of its release.
+ROOT_MODULE = r"^\tgithub\.com/hawserdb/hawser v"
+
 # For each git pathspec, the patterns of the text that precedes a version.
 PLACES = {
     "deploy/hawser/Chart.yaml": [r"^version: ", r'^appVersion: "'],
@@ -23,6 +26,8 @@ PLACES = {
         r'"name": "(?:hawserdb|@hawserdb/[\w-]+|hawser-console)",\s+"version": "',
         r'"hawserdb": "\^',
     ],
+    "examples/*/go.mod": [ROOT_MODULE],
+    "sdk/*/go.mod": [ROOT_MODULE],
     "*.md": [r"/path/to/hawserdb-(?:[a-z]+-)?", r"^REGISTRY=\S+ VERSION="],
 }
 

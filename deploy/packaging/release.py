@@ -6,6 +6,7 @@
 Usage: ``python release.py FOLDER [SYSTEM/PROCESSOR...]``, which is `make packages`.
 
 docs/releasing.md lists the artefacts. SIGNING_KEY names an SSH key that signs SHA256SUMS.
+REGISTRY names the container registry from which the packed chart pulls its image.
 The same commit and tools give the same bytes, except for images.
 ``python release.py FOLDER deb`` (or ``rpm``) builds only that package, for this machine.
 """
@@ -14,6 +15,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import sys
 import tempfile
 from pathlib import Path
@@ -76,10 +78,23 @@ def library_wheel(folder: Path) -> Path:
 def chart(folder: Path) -> Path:
     """Pack the Helm chart, and return it."""
     names = run("git", "ls-files", "deploy/hawser").splitlines()
-    files = [
-        (name.removeprefix("deploy/"), 0o644, (CHECKOUT / name).read_bytes()) for name in names
-    ]
+    contents = {name.removeprefix("deploy/"): (CHECKOUT / name).read_bytes() for name in names}
+    contents["hawser/values.yaml"] = with_image(contents["hawser/values.yaml"].decode()).encode()
+    files = [(name, 0o644, content) for name, content in contents.items()]
     return write_tar(folder / f"hawser-{version()}.tgz", files, committed())
+
+
+def with_image(values: str) -> str:
+    """Return the chart's values with the image of this release as the default."""
+    registry = os.environ.get("REGISTRY", "").rstrip("/")
+    if not registry:
+        print("REGISTRY is not set, so the chart names a local image", file=sys.stderr)
+    repository = f"{registry}/hawser" if registry else "hawser"
+    image = f'image:\n  repository: {repository}\n  tag: "{version()}"'
+    values, count = re.subn(r"(?m)^image:\n(  #.*\n)*  repository: .*\n  tag: .*", image, values)
+    if count != 1:
+        sys.exit("deploy/hawser/values.yaml: image must begin with repository and tag")
+    return values
 
 
 def build(target: Path, staged: Path, system: str, processor: str) -> list[Path]:

@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/cloudwego/eino v0.9.22
-	github.com/hawserdb/hawser v0.0.0-20261226132154-8fa9f673ba94
+	github.com/hawserdb/hawser v0.7.0
 )
 
 require (

@@ -5,7 +5,6 @@ package repotest
 
 import (
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -86,17 +85,13 @@ func TestVersion_SameInNpmPackages(t *testing.T) {
 }
 
 // Claim: `go get` works for the nested modules. It ignores their replace directive, so they must require
-// a released commit of the root module.
-func TestVersion_NestedModulesRequireARelease(t *testing.T) {
+// the version of the root module with which they are tagged. deploy/test/go-modules.sh installs them.
+func TestVersion_SameInNestedModules(t *testing.T) {
 	t.Chdir(root)
-	required := regexp.MustCompile(`(?m)^\s*github\.com/hawserdb/hawser v\S+\d{14}-([0-9a-f]{8})[0-9a-f]{4}$`)
-	for _, file := range []string{"sdk/eino/go.mod", "examples/postgres/go.mod", "tools/bench/go.mod"} {
-		match := required.FindStringSubmatch(read(t, file))
-		if match == nil {
-			t.Fatalf("%s does not require the root module at the pseudo-version of a commit", file)
-		}
-		if _, err := os.Stat("internal/testutil/compat/testdata/" + match[1]); err != nil {
-			t.Errorf("%s requires commit %s, which is not a recorded release: %v", file, match[1], err)
+	want := module + " v" + releaseVersion(t)
+	for _, file := range []string{"sdk/eino/go.mod", "examples/postgres/go.mod", "examples/assistant/go.mod"} {
+		if !strings.Contains(read(t, file), "\t"+want+"\n") {
+			t.Errorf("%s does not require %s; run `make generate NAME=version`", file, want)
 		}
 	}
 }
