@@ -86,7 +86,7 @@ func (a *assistant) step(ctx context.Context, t *turn) error {
 
 // callModel streams the model's next message. If the call is interrupted, Hawser withdraws its text.
 func (a *assistant) callModel(ctx context.Context, t *turn, id string) (none openai.ChatCompletionMessage, err error) {
-	input, err := json.Marshal(t.State.Messages)
+	input, err := json.Marshal(t.State.Messages[len(t.State.Messages)-1]) // detects a reused id
 	if err != nil {
 		return none, err
 	}

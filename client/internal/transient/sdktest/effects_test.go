@@ -146,7 +146,11 @@ func TestEffect_Anthropic(t *testing.T) {
 	message := must(anthropicWith(t, "message.json").Messages.New(t.Context(), params))
 	surviveExactly(t, message)
 	surviveExactly(t, message.Content)
-	survive(t, message.ToParam())
+	survive(t, []anthropic.MessageParam{
+		anthropic.NewUserMessage(anthropic.NewTextBlock("Refund order 17.")),
+		message.ToParam(),
+		anthropic.NewUserMessage(anthropic.NewToolResultBlock("t1", "Refunded.", false)),
+	})
 	message.Content = message.Content[1:]
 	checkSameJSON(t, survive(t, message).ToParam(), message.ToParam())
 	betaParams := anthropic.BetaMessageNewParams{Model: "scripted", MaxTokens: 100}
@@ -185,7 +189,7 @@ func TestEffect_MCP(t *testing.T) {
 	defer must(server.Connect(t.Context(), far, nil)).Close()
 	session := must(mcp.NewClient(&mcp.Implementation{Name: "test"}, nil).Connect(t.Context(), near, nil))
 	defer session.Close()
-	for _, number := range []int{17, 0} {
+	for _, number := range []int{17, 1 << 60, 0} {
 		result := must(session.CallTool(t.Context(), &mcp.CallToolParams{Name: "get", Arguments: order{number}}))
 		checkSameJSON(t, result.IsError, number == 0)
 		surviveExactly(t, result)
