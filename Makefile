@@ -29,8 +29,8 @@ PYTHON_DIR ?= $(CACHE)hawser-python
 LINT := $(TOOLS_DIR)/golangci-lint
 
 # Folders with a go.mod of their own: what they require reaches no user of the root module.
-# These two compile the model SDKs, etcd and NATS, which takes minutes. Only `make full` does that.
-HEAVY_MODULES := client/internal/transient/sdktest tools/bench
+# These compile the model SDKs, etcd and NATS, which takes minutes. Only `make full` does that.
+HEAVY_MODULES := client/internal/transient/sdktest examples/assistant tools/bench
 MODULES := tools examples/postgres sdk/eino internal/backupstore/s3/servertest $(HEAVY_MODULES)
 
 export TEST_TIMEOUT ?= 30m
@@ -59,6 +59,9 @@ build: ## build bin/hawser
 demo: build ## build, kill a leader, an owner and a coordinator, and inspect a snapshot (STATES=dir for real states)
 	bin/hawser demo $(if $(STATES),--states '$(STATES)')
 
+assistant: build ## start the Go example of a tool-calling agent, with the flags in ARGS
+	HAWSER_BINARY='$(CURDIR)/bin/hawser' $(GO) -C examples/assistant run . $(ARGS)
+
 chat-ai-sdk: build ## start the TypeScript chat example; needs Node.js 22
 	npm ci --include=dev --no-audit --no-fund -w hawserdb -w @hawserdb/ai-sdk
 	npm run prepack -w hawserdb -w @hawserdb/ai-sdk
@@ -84,7 +87,7 @@ jepsen: ## check the guarantees under faults, for DURATION (2m)
 
 lint_in = (set -x; cd $(1) && GOGC=300 $(LINT) run --allow-serial-runners --config '$(CURDIR)/.golangci.yml' $(2) ./...)
 
-# For HEAVY_MODULES, the suites sdk-errors and bench run the linters that need types.
+# For HEAVY_MODULES, the suites sdk-errors, assistant and bench run the linters that need types.
 lint: $(LINT) ## run golangci-lint, which includes go vet and the formatters
 	@for module in . $(filter-out $(HEAVY_MODULES),$(MODULES)); do $(call lint_in,$$module); done
 	@for module in $(HEAVY_MODULES); do $(call lint_in,$$module,--fast-only); done

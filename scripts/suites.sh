@@ -12,6 +12,19 @@ lint_module() { # FOLDER: runs every linter, also those that `make lint` omits t
 	(cd "$1" && GOGC=300 "$LINT" run --allow-serial-runners --config "$config" ./...)
 }
 
+# The model SDKs have 250,000 lines of generated code, which take minutes to compile even without optimisation.
+compile_sdks_quickly() {
+	local owner
+	for owner in openai anthropics; do GOFLAGS+=" '-gcflags=github.com/$owner/...=-N -l -dwarf=false'"; done
+}
+
+test_with_sdks() { # FOLDER: tests and lints a module that imports the model SDKs
+	make -s "$LINT"
+	compile_sdks_quickly
+	"$GO" -C "$1" test -count=1 -vet=off -timeout "$TEST_TIMEOUT" ./...
+	lint_module "$1"
+}
+
 build_release() { # COMMIT: builds $temporary/hawser
 	git archive "$1" | tar -x -C "$temporary"
 	"$GO" build -C "$temporary" -o hawser ./cmd/hawser
@@ -28,7 +41,8 @@ job_long() { # the long Go tests, or those below FOLDERS, or those EXCEPT some
 }
 
 job_race-modules() { # the nested modules that start goroutines, under the race detector
-	bash scripts/test-race.sh $MODULES
+	# The assistant has no quick test that starts a goroutine, and its SDKs take minutes to compile.
+	bash scripts/test-race.sh ${MODULES/examples\/assistant/}
 }
 
 job_fuzz() { # every fuzz target, for FUZZ_TIME (30s) each
@@ -67,13 +81,17 @@ job_minio() { # the S3 client against the program MINIO, which micromamba instal
 	"$GO" -C internal/backupstore/s3/servertest test -count=1 -v -vet=off -run 'MinIO$' . -args -minio "$minio"
 }
 
-job_sdk-errors() { # how the Go client classifies the errors of the model SDKs (needs Node.js)
-	local owner module=client/internal/transient/sdktest
-	make -s "$LINT"
-	# These SDKs have 250,000 lines of generated code, which take minutes to compile even without optimisation.
-	for owner in openai anthropics; do GOFLAGS+=" '-gcflags=github.com/$owner/...=-N -l -dwarf=false'"; done
-	"$GO" -C $module test -count=1 -vet=off ./...
-	lint_module $module
+job_sdk-errors() { # the Go client with the errors and the responses of the model SDKs (needs Node.js)
+	test_with_sdks client/internal/transient/sdktest
+}
+
+job_assistant() { # examples/assistant, while its worker and the leader are killed
+	test_with_sdks examples/assistant
+}
+
+job_go-modules() { # `go get` and `go install` of the last commit, from a module proxy in a local folder
+	compile_sdks_quickly
+	bash deploy/test/go-modules.sh
 }
 
 job_examples() { # the example with PostgreSQL, and the benchmark (needs PostgreSQL, or HAWSER_SKIP_POSTGRES=1)
