@@ -70,6 +70,12 @@ func (c *Client) ExportAll(ctx context.Context, namespace, prefix string, start 
 	return c.export(ctx, &hawserv1.ExportRequest{Namespace: namespace, Prefix: prefix, Work: true, TransactionLog: true, Fences: true}, start, items, opts)
 }
 
+// OnExportProgress makes an export call f for each message from the node. While the node prepares a long
+// history, it sends messages without items. Other reads ignore the option.
+func OnExportProgress(f func()) ReadOption {
+	return readOption(func(o *readOptions) { o.onMessage = f })
+}
+
 // countTime is the extra time that an export gets for its first step, counting the agents. A busy
 // node needs this long for a million agents.
 const countTime = 5 * time.Second
@@ -82,6 +88,9 @@ func (c *Client) export(ctx context.Context, req *hawserv1.ExportRequest, start 
 	cl.workTime = countTime
 	started, complete := false, false
 	for m, err := range follow(ctx, cl, hawserv1.NewArchiveClient(cl).Export, req) {
+		if err == nil && o.onMessage != nil {
+			o.onMessage()
+		}
 		if err == nil && !started {
 			started = true
 			err = start(exportStart(m))

@@ -124,6 +124,7 @@ type readOptions struct {
 	access      bool
 	since       []byte // the position after which an export starts
 	imported    []byte // the hash of the archive whose unfinished import an export reads
+	onMessage   func() // called for each message of an export
 	minRevision hawser.Revision
 	version     uint64 // 0 for the head
 	limit       int    // 0 means no limit

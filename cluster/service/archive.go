@@ -78,6 +78,7 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 		export = view.ExportAll
 	}
 	out := exportBatcher{send: stream.Send, reading: flowcontrol.NewThrottle(readRate, &b.Machine.Disk().Pacer), m: &hawserv1.ExportResponse{}}
+	view.OnProgress = func() error { return out.flush(ctx) } // a client gives up on a silent stream
 	add := func(item snapshot.Item) error {
 		if snapshot.IsExtended(item) && !r.GetExtended() {
 			return hawser.Errorf(hawser.CodeUnimplemented, "export", "",
@@ -132,6 +133,11 @@ func (e *exportBatcher) add(ctx context.Context, item snapshot.Item) error {
 	if e.size += len(encoded); e.size < maxItemsBytes && len(e.m.GetItems()) < maxItems {
 		return nil
 	}
+	return e.flush(ctx)
+}
+
+// flush sends the batched items, even if there are none.
+func (e *exportBatcher) flush(ctx context.Context) error {
 	if err := e.reading.Wait(ctx, int64(e.size)); err != nil {
 		return err
 	}

@@ -5,10 +5,10 @@ package history
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/hawserdb/hawser"
@@ -164,6 +164,8 @@ type exporter struct {
 	// shared has an entry for each segment that several agents use. The entry is the position of
 	// the segment's first keyframe or delta that has not been exported yet.
 	shared map[uint64]uint32
+	// reads counts the calls of countRead.
+	reads int
 }
 
 // policies yields the retention policies whose prefixes lie within the selection s. It omits
@@ -271,107 +273,129 @@ func archivedKind(kind hawser.RequestKind) hawser.RequestKind {
 	return kind
 }
 
-// segmentNeed describes the part of a segment that an agent's versions need: its keyframes and
-// deltas up to the position in the field last.
-type segmentNeed struct {
-	last   uint32
-	first  uint32 // the position of the segment's first keyframe or delta
-	parent table.Place
-	shared bool
-}
-
 // segments yields the keyframes and deltas that an agent needs and that have not been yielded yet.
 // Segments are yielded in ascending order, so parents precede their children.
 func (x *exporter) segments(ctx context.Context, id hawser.AgentID, a table.AgentRecord) error {
-	needs, err := x.needs(ctx, id, a)
+	needs, err := x.versionPlaces(ctx, id, a)
 	if err != nil {
 		return err
 	}
-	for _, number := range slices.Sorted(maps.Keys(needs)) {
-		if err := x.segment(number, needs[number]); err != nil {
+	// items omits the segments whose item has only an ID. A history of small states has no others.
+	items := map[uint64]snapshot.Segment{}
+	for unread := needs; len(unread) > 0; needs = append(needs, unread...) {
+		if unread, err = x.readSegments(ctx, unread, items); err != nil {
+			return err
+		}
+	}
+	for _, last := range lastPlaces(needs) {
+		item := items[last.Segment]
+		item.ID = last.Segment
+		if err := x.segment(&item, last.Position); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// needs returns the segments whose keyframes and deltas are required to rebuild an agent's
-// versions.
-func (x *exporter) needs(ctx context.Context, id hawser.AgentID, a table.AgentRecord) (map[uint64]*segmentNeed, error) {
-	needs := map[uint64]*segmentNeed{}
-	var fresh []uint64
-	need := func(at table.Place) {
-		n := needs[at.Segment]
-		if n == nil {
-			if next, ok := x.shared[at.Segment]; ok && at.Position < next {
-				return
-			}
-			n = &segmentNeed{}
-			needs[at.Segment] = n
-			fresh = append(fresh, at.Segment)
-		}
-		n.last = max(n.last, at.Position)
+// lastPlaces sorts places by segment, and keeps the highest position of each segment.
+func lastPlaces(places []table.Place) []table.Place {
+	slices.SortFunc(places, func(a, b table.Place) int {
+		return cmp.Or(cmp.Compare(a.Segment, b.Segment), cmp.Compare(b.Position, a.Position))
+	})
+	return slices.CompactFunc(places, func(a, b table.Place) bool { return a.Segment == b.Segment })
+}
+
+// need appends at to places, unless it was yielded with another agent or the last place implies it.
+func (x *exporter) need(places []table.Place, at table.Place) []table.Place {
+	n := len(places)
+	isImplied := n > 0 && places[n-1].Segment == at.Segment && places[n-1].Position >= at.Position
+	if isImplied || at.Position < x.shared[at.Segment] {
+		return places
 	}
+	return append(places, at)
+}
+
+// versionPlaces returns the places of an agent's versions, as [lastPlaces] does.
+func (x *exporter) versionPlaces(ctx context.Context, id hawser.AgentID, a table.AgentRecord) ([]table.Place, error) {
+	var places []table.Place
+	var interrupted error
 	versions := uint64(0)
 	s := retentionScan{v: x.v}
-	if err := s.newestFirst(id, a.Floor+1, a.Head, func(v candidate) bool {
+	err := s.newestFirst(id, a.Floor+1, a.Head, func(v candidate) bool {
 		versions++
-		need(v.at)
-		return ctx.Err() == nil
-	}); err != nil {
+		places = x.need(places, v.at)
+		interrupted = x.countRead(ctx)
+		return interrupted == nil
+	})
+	if err := cmp.Or(err, interrupted); err != nil {
 		return nil, err
-	}
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
 	}
 	if versions != a.Versions {
 		return nil, table.DamagedKey("agent", id, 0)
 	}
-	for len(fresh) > 0 && ctx.Err() == nil { // read the segments oldest first, so that the store iterator only moves forward
-		number := fresh[len(fresh)-1]
-		fresh = fresh[:len(fresh)-1]
-		n := needs[number]
-		if err := x.read(number, n); err != nil {
+	return lastPlaces(places), nil
+}
+
+// readSegments adds the segments of the sorted places to items, and returns the places of their parents.
+func (x *exporter) readSegments(ctx context.Context, places []table.Place, items map[uint64]snapshot.Segment) ([]table.Place, error) {
+	var parents []table.Place
+	var key []byte
+	for _, at := range places {
+		if err := x.countRead(ctx); err != nil {
 			return nil, err
 		}
-		if n.parent.Segment != 0 {
-			need(n.parent)
+		if _, isRead := items[at.Segment]; isRead {
+			continue
+		}
+		key = segmentKey(key[:0], at.Segment)
+		var rec segmentRecord
+		if !x.records.Seek(key) || !bytes.Equal(x.records.Key(), key) {
+			rec = loneKeyframe(x.v.State.Level, at, 0)
+		} else if table.Decode(x.records.Value(), &rec) != nil {
+			return nil, damagedPlace(at)
+		}
+		if rec.entry(at.Position) == nil {
+			return nil, damagedPlace(at)
+		}
+		item := snapshot.Segment{Parent: rec.parent.Segment, ParentPosition: rec.parent.Position, First: rec.first, Shared: rec.shared}
+		if item != (snapshot.Segment{}) {
+			items[at.Segment] = item
+		}
+		if rec.parent.Segment != 0 {
+			parents = x.need(parents, rec.parent)
 		}
 	}
-	return needs, nil
+	return lastPlaces(parents), nil
 }
 
-// read reads the record of the segment with the given number, and completes n with its data.
-func (x *exporter) read(number uint64, n *segmentNeed) error {
-	key, at := segmentKey(nil, number), table.Place{Segment: number, Position: n.last}
-	var rec segmentRecord
-	if !x.records.Seek(key) || !bytes.Equal(x.records.Key(), key) {
-		rec = loneKeyframe(x.v.State.Level, at, 0)
-	} else if table.Decode(x.records.Value(), &rec) != nil {
-		return damagedPlace(at)
+// progressReads is the number of records that an export reads between two calls of [View].OnProgress.
+const progressReads = 1 << 14
+
+// countRead counts a read that yields no item. It returns an error if the export must stop.
+func (x *exporter) countRead(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
 	}
-	if rec.entry(n.last) == nil {
-		return damagedPlace(at)
+	x.reads++
+	if x.reads%progressReads != 0 || x.v.OnProgress == nil {
+		return nil
 	}
-	n.first, n.parent, n.shared = rec.first, rec.parent, rec.shared
-	return nil
+	return x.v.OnProgress()
 }
 
-// segment yields those keyframes and deltas of a segment that an agent needs, except those already
+// segment yields a segment, and its keyframes and deltas up to the position last, except those already
 // yielded with another agent.
-func (x *exporter) segment(number uint64, n *segmentNeed) error {
-	from := n.first
-	if n.shared {
+func (x *exporter) segment(item *snapshot.Segment, last uint32) error {
+	number, from := item.ID, item.First
+	if item.Shared {
 		from = max(from, x.shared[number])
-		x.shared[number] = n.last + 1
+		x.shared[number] = last + 1
 	}
-	if err := x.emit(&snapshot.Segment{
-		ID: number, Parent: n.parent.Segment, ParentPosition: n.parent.Position, First: n.first, Shared: n.shared,
-	}); err != nil {
+	if err := x.emit(item); err != nil {
 		return err
 	}
 	key := contentKey(nil, number, from)
-	for more := x.contents.Seek(key); from <= n.last; more = x.contents.Next() {
+	for more := x.contents.Seek(key); from <= last; more = x.contents.Next() {
 		at := table.Place{Segment: number, Position: from}
 		if key = contentKey(key[:0], number, from); !more || !bytes.Equal(x.contents.Key(), key) {
 			return damagedPlace(at)

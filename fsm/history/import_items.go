@@ -227,7 +227,7 @@ func (m *importer) version(item *snapshot.Version) (refusal, err error) {
 		return fmt.Errorf("the sizes of version %d are absurd", item.Number), nil
 	case !validRefs(item):
 		return fmt.Errorf("version %d names a version that cannot be", item.Number), nil
-	case len(item.DerivedFrom) > maxDerived || item.Pinned && a.Pins >= maxPins:
+	case len(item.DerivedFrom) > maxDerived || (item.Pinned && !m.allowsPin(a)):
 		return fmt.Errorf("version %d is derived from too many others, or one pin too many", item.Number), nil
 	}
 	if refusal := m.checkTimes(item.CreatedAt.UnixNano()); refusal != nil {
@@ -240,6 +240,12 @@ func (m *importer) version(item *snapshot.Version) (refusal, err error) {
 	err = m.c.importTags(a, rec)
 	m.addRecord(a, rec)
 	return nil, err
+}
+
+// allowsPin reports whether a may get another pinned version. An undelete joins the pins of several
+// histories, so an archived agent can have more than maxPins.
+func (m *importer) allowsPin(a *table.Agent) bool {
+	return m.c.State.Level >= table.Level8 || a.Pins < maxPins
 }
 
 func recordOf(item *snapshot.Version) *table.VersionRecord {

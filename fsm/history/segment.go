@@ -73,7 +73,8 @@ func (s *segmentRecord) Fields(f *table.Fields) {
 	}
 	f.Uint32(&s.first)
 	f.Uint(&s.stamp)
-	if f.Decoding() {
+	hasOneEntry := len(f.Buffer()) > 0 && f.Buffer()[0] == 1 // an import stores such a record for every small state
+	if f.Decoding() && !hasOneEntry {
 		s.entries = make([]segmentEntry, 0, record.MaxChain) // leave capacity for later entries
 	}
 	for i := range table.Items(f, 2, &s.entries) {

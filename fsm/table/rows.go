@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/codec"
@@ -170,14 +169,12 @@ func (r *Rows[K, R]) finish(tx *Tx) {
 	}
 }
 
-// Sift calls change for each loaded row, and replaces the row with the result. If change also
-// returns true, Sift removes the row from the batch: the row is not written, cached or visited
-// again.
-func (r *Rows[K, R]) Sift(change func(K, R) (_ R, leave bool)) {
-	r.order = slices.DeleteFunc(r.order, func(x keyedRow[K, R]) (leave bool) {
-		r.known[x.key], leave = change(x.key, x.row)
-		return leave
-	})
+// Drain calls take for each loaded row, in load order, and then forgets all rows.
+func (r *Rows[K, R]) Drain(take func(R)) {
+	for _, x := range r.order {
+		take(x.row)
+	}
+	r.Clear()
 }
 
 // Clear forgets all rows.

@@ -37,7 +37,7 @@ func (o Options) compare(ctx context.Context, conn Exporter, a *snapshot.Archive
 		}
 		stored.show(progress, a)
 		return nil
-	}, client.OfImport(a.SHA256()))
+	}, client.OfImport(a.SHA256()), client.OnExportProgress(timer.Reset))
 	if err != nil {
 		return fmt.Errorf("read the restored data back: %w", stall.Wrap(ctx, err))
 	}

@@ -78,7 +78,7 @@ func (o SaveOptions) write(ctx context.Context, from Exporter, out io.Writer) (S
 		}
 		progress.Show(int64(w.Summary().Agents), int64(start.Agents), w.Size()) //nolint:gosec // a number of agents fits in an int64
 		return nil
-	}, append([]client.ReadOption{client.WithAccess()}, o.Reads...)...)
+	}, append([]client.ReadOption{client.WithAccess(), client.OnExportProgress(timer.Reset)}, o.Reads...)...)
 	if err == nil && w == nil {
 		err = &hawser.Error{Code: hawser.CodeInternal, Op: "export", Msg: "the node sent no data"}
 	}

@@ -122,9 +122,8 @@ func (o UnfenceOptions) scan(ctx context.Context, cfg client.Config) (map[string
 	agents := map[string][]claimEvidence{}
 	scanner := newClaimScanner(func(e claimEvidence) { agents[e.ID.Namespace] = append(agents[e.ID.Namespace], e) })
 	err = conn.Export(ctx, namespace, o.Prefix, func(client.ExportStart) error { return nil }, func(items [][]byte) error {
-		timer.Reset()
 		return scanner.addEncoded(items...)
-	})
+	}, client.OnExportProgress(timer.Reset))
 	return agents, stall.Wrap(ctx, err)
 }
 
