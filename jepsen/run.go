@@ -81,10 +81,14 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	end := sync.OnceValue(func() error { return r.Close(ctx) })
 	defer func() { _ = end() }() // in case of a panic
 	report.Level = describeCluster(r)
+	if runner.FloorOf(p.Seed) != 0 {
+		report.Level += ", in an aged namespace"
+	}
 	run := &run{Plan: p, cluster: r, recorder: recorder, report: report, runner: &runner.Runner{
 		Seed: p.Seed, Cluster: clusterAdapter{r}, Recorder: recorder, Log: p.Log, Clients: p.Clients, ExternalClients: true, Token: r.Token, ForeignNode: r.ForeignNode(),
+		IsUpgrade: p.Previous != "",
 	}}
-	r.Watchdog.Expect("the watchers and clients to start", time.Duration(p.Nodes+1)*runner.RecoverTime)
+	r.Watchdog.Expect("the watchers and clients to start", time.Duration(p.Nodes+2)*runner.RecoverTime+runner.HoldTime)
 	if r.Resource, err = clientproc.StartResource(ctx, p.Dir, recorder); err == nil {
 		err = run.execute(ctx)
 	}
@@ -156,6 +160,9 @@ func (r *run) execute(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, r.cluster.Resource.Close(ctx))
 	}
+	if err := r.runner.Age(ctx); err != nil {
+		return errors.Join(err, r.cluster.Resource.Close(ctx))
+	}
 	stop, err := r.runner.Watch(ctx)
 	defer stop()
 	if err == nil {
@@ -205,6 +212,7 @@ func (r *run) damaged() (spans []check.Span) {
 // choose creates the workloads, and a nemesis with the faults that this machine can inject.
 func (r *run) choose() (*nemesis.Nemesis, error) {
 	r.runner.Site = workload.Site{Resource: r.cluster.Resource.Socket, Files: r.cluster.Files, AuthorityKey: r.cluster.AuthorityKey, Nodes: r.cluster.Endpoints()}
+	r.runner.Site.Floor = runner.FloorOf(r.Seed)
 	for _, w := range workload.All(r.recorder, r.runner.Site) {
 		switch {
 		case len(r.Workloads) > 0 && !slices.Contains(r.Workloads, w.Name()):

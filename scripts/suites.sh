@@ -120,8 +120,9 @@ job_sim-mutants() { # the simulator finds the known defects
 	"$GO" run ./jepsen/sim -mutants all -seed 1 -seeds 60 -duration 20s -pace 4 -parallel 1
 }
 
-job_jepsen-short() { # jepsen with the committed seed
+job_jepsen-short() { # jepsen with the committed seed and its neighbour, so that one run begins aged
 	"$GO" run ./jepsen -duration 30s -seed "$TEST_SEED"
+	"$GO" run ./jepsen -duration 30s -seed $((TEST_SEED ^ 1))
 }
 
 job_jepsen-liveness() { # clients keep saving during lasting faults that leave a majority connected

@@ -72,24 +72,26 @@ func (v *Verdict) archive(op history.Op, node string, holds, chains map[string]C
 // agent.
 func Unarchived(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "restores from archives"}
+	floor := floorsOf(ops).version
 	for _, op := range ops {
 		if op.Kind != history.Unarchive {
 			continue
 		}
-		if op.Outcome == history.OK && op.Version != *op.Expect+1 {
+		number := max(*op.Expect, floor) + 1
+		if op.Outcome == history.OK && op.Version != number {
 			v.add("the restored version does not follow version %d: %s", *op.Expect, describe(op))
 			continue
 		}
 		for _, node := range slices.Sorted(maps.Keys(final)) {
-			v.unarchived(op, node, final[node])
+			v.unarchived(op, number, node, final[node])
 		}
 	}
 	return v
 }
 
-// unarchived compares one restore with the final state of a node.
-func (v *Verdict) unarchived(op history.Op, node string, chains map[string]Chain) {
-	number, isNew := *op.Expect+1, *op.Expect == 0 // no other client creates an agent with this name
+// unarchived compares one restore, which creates the version number, with the final state of a node.
+func (v *Verdict) unarchived(op history.Op, number uint64, node string, chains map[string]Chain) {
+	isNew := *op.Expect == 0 // no other client creates an agent with this name
 	made, archived := chains[op.Agent].at(number), chains[op.Agents[0]].at(op.Number)
 	switch {
 	case op.Outcome == history.OK:

@@ -24,7 +24,7 @@ import (
 //   - A claim that is handed over goes to the named instance, if that instance is still waiting.
 func Fencing(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "fencing"}
-	f := fences{ops: ops, saved: map[string]history.Op{}, claims: claimsOf(ops)}
+	f := fences{ops: ops, saved: map[string]history.Op{}, claims: claimsOf(ops), floor: floorsOf(ops).version}
 	for _, op := range ops {
 		if op.Kind != history.Save {
 			continue
@@ -54,12 +54,16 @@ type fences struct {
 	ops    []history.Op
 	saved  map[string]history.Op
 	claims claimsByAgent
+	floor  uint64
 }
 
 // chain checks a node's versions of an agent, and returns the number of versions without an epoch.
 func (f *fences) chain(v *Verdict, node, agent string, chain Chain) (open int) {
 	last := uint64(0)
 	for i, made := range chain {
+		if chain.isUnused(i, f.floor) {
+			continue
+		}
 		v.Checked++
 		op, known := f.saved[made.Value]
 		is := fmt.Sprintf("node %s: version %d of agent %s", node, i+1, agent)

@@ -179,7 +179,11 @@ func (c *groupChecker) checkDuplicates(ops []history.Op) {
 		open = append(open, value)
 	}
 	seen := map[string]bool{}
+	floor := floorsOf(ops).version
 	for i, made := range c.chain() {
+		if c.chain().isUnused(i, floor) {
+			continue
+		}
 		c.Checked++
 		op, known := c.saves[made.Value]
 		switch {

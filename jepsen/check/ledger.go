@@ -70,6 +70,7 @@ func withStates(ledgers []Ledger) []Ledger {
 //   - Every acknowledged save of an owner is stored.
 func Money(ops []history.Op, ledgers []Ledger) Verdict {
 	v := Verdict{Name: "money adds up"}
+	first := floorsOf(ops).version + 1
 	for _, l := range withStates(ledgers) {
 		postings := l.byVersion()
 		sums := map[hawser.Revision]int{}
@@ -77,7 +78,7 @@ func Money(ops []history.Op, ledgers []Ledger) Verdict {
 			sums[p.Revision] += p.State.Change
 		}
 		for _, p := range l.Postings {
-			if p.Number == 1 {
+			if p.Number == first {
 				continue
 			}
 			v.Checked++

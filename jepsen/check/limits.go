@@ -58,6 +58,8 @@ type schedule struct {
 	tenants map[string]*tenant
 	// heldUntil is the cluster time until which a restore may hold limited agents back.
 	heldUntil int64
+	// firstVersion is the number of each agent's first version.
+	firstVersion uint64
 }
 
 // turn is a claim of a served agent.
@@ -82,11 +84,11 @@ type tenant struct {
 }
 
 func newSchedule(ops []history.Op, hold time.Duration) *schedule {
-	s := &schedule{tenants: map[string]*tenant{}}
+	s := &schedule{tenants: map[string]*tenant{}, firstVersion: floorsOf(ops).version + 1}
 	created, limits, began := map[string]int64{}, map[string][]history.Op{}, int64(math.MaxInt64)
 	for _, op := range ops {
 		switch {
-		case op.Kind == history.Step && op.Version == 1:
+		case op.Kind == history.Step && op.Version == s.firstVersion:
 			created[op.Agent], began = op.Machine, min(began, op.Machine)
 		case op.Kind == history.Limit:
 			limits[op.Agent] = append(limits[op.Agent], op)
@@ -199,7 +201,7 @@ func (s *schedule) waitBefore(t *tenant, i int) (w wait, ok bool) {
 		case later.created > end.Machine:
 		case later.limit.Reason == "" || later.limit.Revision > end.Revision:
 			return w, false // the agent still had the old limit
-		case later.limit.Version > 1:
+		case later.limit.Version > s.firstVersion:
 			w.since = max(w.since, later.limit.Machine) // the change is complete with the operator's last save
 		}
 	}

@@ -27,14 +27,17 @@ func Linearizable(ops []history.Op, within time.Duration) Verdict {
 		}
 	}
 	v.Checked = len(events)
-	result, info := porcupine.CheckOperationsVerbose(headModel, events, within)
+	floor := floorsOf(ops).version
+	model := headModel
+	model.Init = func() any { return head{last: floor} }
+	result, info := porcupine.CheckOperationsVerbose(model, events, within)
 	switch result {
 	case porcupine.Unknown:
 		v.Inconclusive = fmt.Sprintf("the search for a valid order timed out after %s", within)
 	case porcupine.Illegal:
 		v.add("no order of the operations explains their results; see the visualization")
 		var page bytes.Buffer
-		if err := porcupine.Visualize(headModel, info, &page); err == nil {
+		if err := porcupine.Visualize(model, info, &page); err == nil {
 			v.Picture = page.Bytes()
 		}
 	case porcupine.Ok:
@@ -66,6 +69,7 @@ type head struct {
 	value         string
 }
 
+// headModel lacks Init, which depends on the namespace's floor.
 var headModel = porcupine.Model{
 	Partition: func(events []porcupine.Operation) (parts [][]porcupine.Operation) {
 		index := map[string]int{}
@@ -81,7 +85,6 @@ var headModel = porcupine.Model{
 		}
 		return parts
 	},
-	Init: func() any { return head{} },
 	Step: func(state, input, _ any) (bool, any) {
 		ok, next := state.(head).step(input.(history.Op))
 		return ok, next

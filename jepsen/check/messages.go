@@ -206,8 +206,9 @@ func (p *pipeline) checkNoneLost(ops []history.Op) {
 			p.add("node %s: message %d to agent %s is lost: %s", p.node, m.number, m.agent, describe(m.op))
 		}
 	}
+	first := floorsOf(ops).message + 1
 	for _, agent := range slices.Sorted(maps.Keys(last)) {
-		for number := uint64(1); number <= last[agent]; number++ {
+		for number := first; number <= last[agent]; number++ {
 			if is, ok := p.held[slot{agent, number}]; !ok {
 				p.add("node %s: no client saw message %d of agent %s, whose last message is %d", p.node, number, agent, last[agent])
 			} else if m := p.messages[is]; read[agent] && m.by == "" && !m.left {

@@ -76,13 +76,14 @@ func Reads(ops []history.Op, final Final) Verdict {
 		return v
 	}
 	gone := deletes(ops)
+	floor := floorsOf(ops).version
 	for _, op := range ops {
 		at := max(op.Revision, op.Least) // a not-found response has no revision
 		if op.Kind != history.Restore || op.Number != 0 || op.Outcome != history.OK || at == 0 {
 			continue
 		}
 		chain := final[nodes[0]][op.Agent]
-		oldest, newest := headAt(chain, at)
+		oldest, newest := headAt(chain, floor, at)
 		// Skip the read if it may have seen a deleted version, whose revision is unknown.
 		if gone[op.Agent].possible > 0 && oldest == 0 {
 			continue
@@ -97,9 +98,11 @@ func Reads(ops []history.Op, final Final) Verdict {
 
 // headAt returns the range of versions that may have been the head at a revision. It is a range
 // because the revisions of removed versions are unknown.
-func headAt(chain Chain, at uint64) (oldest, newest uint64) {
+func headAt(chain Chain, floor, at uint64) (oldest, newest uint64) {
 	for i, made := range chain {
 		switch {
+		case chain.isUnused(i, floor):
+			continue
 		case made.Revision > at:
 			return oldest, newest
 		case made.Revision != 0:

@@ -61,9 +61,10 @@ func Versions(ops []history.Op, final Final) Verdict {
 	}
 	gone := deletes(ops)
 	v.missing(ops, gone)
+	floor := floorsOf(ops).version
 	for _, node := range slices.Sorted(maps.Keys(final)) {
 		for _, agent := range slices.Sorted(maps.Keys(final[node])) {
-			v.chain(node, agent, final[node][agent], sent, back, gone[agent])
+			v.chain(node, agent, final[node][agent], sent, back, gone[agent].upTo(floor))
 		}
 	}
 	for _, op := range ops {
@@ -159,6 +160,13 @@ func tooLate(del history.Op, ops []history.Op) bool {
 	return slices.ContainsFunc(ops, func(op history.Op) bool {
 		return op.Agent == del.Agent && op.Outcome == history.OK && op.MakesVersion() && op.Version > *del.Expect && op.Return < del.Call
 	})
+}
+
+// upTo returns d with all numbers up to floor deleted.
+func (d deleted) upTo(floor uint64) deleted {
+	d.certain = max(d.certain, floor)
+	d.possible = max(d.possible, floor)
+	return d
 }
 
 // maybe reports whether a version may have been deleted or removed.

@@ -166,6 +166,12 @@ const (
 	Tagged Kind = "tagged"
 	// Begun records that the process of Node started, or resumed after a long pause.
 	Begun Kind = "begun"
+	// Aged records that the namespace began with floors. New agents number their versions above Version, and
+	// their messages above Number.
+	Aged Kind = "aged"
+	// FirstSave is the first save of a name that no other operation uses. Version is the highest number that the
+	// name showed before the save, and Numbers holds the results of the save and of its retry.
+	FirstSave Kind = "first-save"
 	// Semaphore declares how many clients may hold a lock at once. Agent is the lock's name, and
 	// Number is the limit. Without such an operation, the limit is one.
 	Semaphore Kind = "semaphore"

@@ -14,6 +14,12 @@ func Simulated() []Mutant {
 			Faults: []string{"kill-one"},
 		},
 		{
+			Name: "floor-is-a-past", Defect: "a new agent takes its namespace's floor for its own past",
+			By:   []string{"new names have no past"},
+			File: "fsm/table/agent.go", Change: []string{"a.Inherited = r.Number", "a.Inherited = 0"},
+			Faults: []string{"kill-one"},
+		},
+		{
 			Name: "log-name-unsynced", Defect: "the directory of a new log file is not synced",
 			By:   []string{Ended, "versions", "linearizable"},
 			File: "cluster/consensus/wal_fs.go", Change: []string{"err = f.syncName()", "err = nil"},

@@ -60,6 +60,7 @@ func (t *Runner) Work(ctx context.Context, duration time.Duration, faults func(c
 	working, cancel := context.WithTimeout(ctx, duration)
 	var clients sync.WaitGroup
 	t.startClients(working, &clients)
+	clients.Go(func() { t.createNewcomers(working) })
 	err := faults(working)
 	cancel()
 	clients.Wait()
@@ -80,6 +81,9 @@ func (t *Runner) prepare(ctx context.Context) error {
 		return err
 	}
 	t.Site.Cluster = status.ClusterID
+	if err := t.preparePast(ctx, all); err != nil {
+		return fmt.Errorf("prepare the past: %w", err)
+	}
 	for _, w := range t.Workloads {
 		if err := w.Prepare(ctx, all); err != nil {
 			return fmt.Errorf("prepare %s: %w", w.Name(), err)

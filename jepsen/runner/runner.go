@@ -40,8 +40,8 @@ type Cluster interface {
 // Node is a node's name and its addresses for clients. API is "" if the node has no HTTP API.
 type Node struct{ Name, Client, API string }
 
-// Runner runs the clients and checkers of one test run. Call Watch, Work, Inspect and Check in this
-// order. After an error, call only Check.
+// Runner runs the clients and checkers of one test run. Call Age, Watch, Work, Inspect and Check in
+// this order. After an error, call only Check.
 type Runner struct {
 	Seed     uint64
 	Cluster  Cluster
@@ -63,6 +63,8 @@ type Runner struct {
 	// ForeignNode is the address of a node that belongs to another cluster, or "". Most clients
 	// have this address among their endpoints.
 	ForeignNode string
+	// IsUpgrade is set if the cluster starts with an earlier release.
+	IsUpgrade bool
 
 	watchers map[string]*workload.Watcher
 	// last is the revision that all watchers have reached.
@@ -95,6 +97,9 @@ func (t *Runner) endpoints() (all []string) {
 // If the run did not complete, Check returns only the verdicts that need no final state.
 func (t *Runner) Check(ops []history.Op, damaged []check.Span) []check.Verdict {
 	verdicts := []check.Verdict{check.Revisions(ops), check.Times(ops, t.Recorder.Began()), check.Corrupt(ops, damaged)}
+	if creations := check.Creations(ops); creations.Checked > 0 || !t.IsUpgrade { // an upgrade may end with the run
+		verdicts = append(verdicts, creations)
+	}
 	if !t.complete {
 		verdicts = append(verdicts, check.Linearizable(of("register", ops), workload.SearchTime))
 		return slices.DeleteFunc(verdicts, func(v check.Verdict) bool { return v.Checked == 0 })

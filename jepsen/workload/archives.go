@@ -26,6 +26,7 @@ import (
 // reads the archives, and restores parts of them.
 type Archives struct {
 	recorder *history.Recorder
+	site     Site
 	forks    atomic.Int64
 	archives atomic.Int64
 	copies   atomic.Int64
@@ -106,7 +107,7 @@ func (a *Archives) rollback(ctx context.Context, id int, agent *client.Agent, rn
 		op.Error = err.Error()
 		return
 	}
-	op.Number = 1 + rng.Uint64N(head.Number)
+	op.Number = a.site.anyVersion(rng, head.Number)
 	made, err := agent.Rollback(ctx, op.Number, client.Overwrite())
 	op.Outcome, op.Error = outcome(err)
 	op.Version, op.Revision = made.Number, uint64(made.Revision)
@@ -285,7 +286,7 @@ func rebuild(archive *snapshot.Archive, namespace, prefix string, rng *rand.Rand
 	for _, entry := range entries[:min(copiesAtOnce, len(entries))] {
 		number := entry.Live
 		if rng.IntN(2) == 0 {
-			number = 1 + rng.Uint64N(entry.Live)
+			number = entry.Live - rng.Uint64N(entry.Versions)
 		}
 		h, err := archive.History(entry)
 		if err != nil {

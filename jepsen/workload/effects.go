@@ -25,6 +25,7 @@ import (
 // agents are sometimes rolled back or forked, and then pay again under the same effect IDs.
 type Effects struct {
 	recorder *history.Recorder
+	site     Site
 	forks    atomic.Int64
 
 	mu sync.Mutex
@@ -316,10 +317,10 @@ func (e *Effects) receipt(by history.Op) string {
 // report.
 func (e *Effects) goBack(ctx context.Context, id int, name string, by payer, rng *rand.Rand) {
 	head := e.restore(ctx, id, name, by, 0).Version
-	if head < 2 {
+	if head < e.site.Floor+2 {
 		return
 	}
-	to := head - 1 - rng.Uint64N(min(head-1, 5))
+	to := head - 1 - rng.Uint64N(min(head-e.site.Floor-1, 5))
 	if rng.IntN(2) == 0 {
 		e.restore(ctx, id, name, by, to)
 		return

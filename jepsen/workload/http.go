@@ -58,7 +58,7 @@ func (r *Register) stepHTTP(ctx context.Context, id int, a *httpclient.Agent, s 
 	case dice < 134 && s.revision != 0:
 		of.Stale, of.Least = true, s.revision
 	case dice < 170 && s.head != 0:
-		of.Number = 1 + rng.Uint64N(s.head)
+		of.Number = r.site.anyVersion(rng, s.head)
 	}
 	return r.restoreHTTP(ctx, of, a)
 }
@@ -86,7 +86,7 @@ func (r *Register) deleteHTTP(ctx context.Context, op history.Op, a *httpclient.
 
 func (r *Register) rollbackHTTP(ctx context.Context, op history.Op, a *httpclient.Agent, s *seen, rng *rand.Rand) history.Op {
 	head := s.head
-	op.Number = 1 + rng.Uint64N(head)
+	op.Number = r.site.anyVersion(rng, head)
 	value, ok := s.values[op.Number]
 	if !ok {
 		return r.restoreHTTP(ctx, op, a)

@@ -21,7 +21,10 @@ import (
 // without conditions, rolls back, removes versions, deletes agents, and makes linearizable and
 // stale reads. It switches to new agents every few seconds, so that an unknown outcome does not
 // burden the linearizability search for the whole run.
-type Register struct{ recorder *history.Recorder }
+type Register struct {
+	recorder *history.Recorder
+	site     Site
+}
 
 const (
 	// registers is the number of agents in use at once. The workload switches to new agents each
@@ -89,8 +92,8 @@ func (r *Register) step(ctx context.Context, id int, a *client.Agent, s *seen, r
 		return r.delete(ctx, id, a, s.head)
 	case dice < 104 && s.head != 0:
 		return r.rollback(ctx, id, a, s, rng)
-	case dice < 107 && s.head > 1:
-		return r.remove(ctx, id, a, 1+rng.Uint64N(s.head-1))
+	case dice < 107 && s.head > r.site.Floor+1:
+		return r.remove(ctx, id, a, r.site.anyVersion(rng, s.head-1))
 	case dice < 116:
 		return read(ctx, r.recorder, history.Op{Client: id, Stale: true}, a, client.Stale())
 	case dice < 128:
@@ -98,7 +101,7 @@ func (r *Register) step(ctx context.Context, id int, a *client.Agent, s *seen, r
 	case dice < 170 || s.head == 0:
 		return restore(ctx, r.recorder, id, a, 0)
 	}
-	return restore(ctx, r.recorder, id, a, 1+rng.Uint64N(s.head))
+	return restore(ctx, r.recorder, id, a, r.site.anyVersion(rng, s.head))
 }
 
 // Read implements Reader. It reads head versions with a short timeout. When a paused leader
@@ -154,7 +157,7 @@ func (r *Register) delete(ctx context.Context, id int, a *client.Agent, head uin
 
 // rollback rolls back to a version that the client knows.
 func (r *Register) rollback(ctx context.Context, id int, a *client.Agent, s *seen, rng *rand.Rand) history.Op {
-	number := 1 + rng.Uint64N(s.head)
+	number := r.site.anyVersion(rng, s.head)
 	value, ok := s.values[number]
 	if !ok {
 		return restore(ctx, r.recorder, id, a, number)

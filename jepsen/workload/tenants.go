@@ -157,7 +157,7 @@ func (q *Queues) startBacklog(ctx context.Context, id int, conn *client.Client, 
 	}
 	async.Sleep(ctx, time.Duration(rng.Int64N(int64(300*time.Millisecond))))
 	for i := range b.size {
-		put(i, 1, b.second) // the cluster rejects the save if a worker has claimed the task
+		put(i, q.site.Floor+1, b.second) // the cluster rejects the save if a worker has claimed the task
 	}
 	return put(b.size, 0, b.second)
 }

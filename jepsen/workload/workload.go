@@ -5,6 +5,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -77,17 +78,32 @@ type Site struct {
 	Namespace string `json:"namespace,omitempty"`
 	// Hold is the max time for which the cluster holds limited agents back, because it was just restored.
 	Hold time.Duration `json:"hold,omitempty"`
+	// Floor is the number above which the versions of new agents start.
+	Floor uint64 `json:"floor,omitempty"`
 	// Connect opens a connection for the client with the given ID. If Connect is nil, clients use
 	// the machine's network.
 	Connect func(ctx context.Context, id int, address string) (net.Conn, error) `json:"-"`
+}
+
+// Namespaces returns all namespaces that the workloads use.
+func (s Site) Namespaces() []string {
+	return []string{cmp.Or(s.Namespace, hawser.DefaultNamespace), s.Namespace + new(Orders).Name(), s.Namespace + TagsName}
+}
+
+// anyVersion returns a random version number of an agent, up to last.
+func (s Site) anyVersion(rng *rand.Rand, last uint64) uint64 {
+	floor := min(s.Floor, last-1) // the checkers report a number at or below the floor
+	return floor + 1 + rng.Uint64N(last-floor)
 }
 
 // All returns every workload.
 func All(r *history.Recorder, site Site) []Workload {
 	toResource := func(ctx context.Context) (net.Conn, error) { return site.connect(ctx, Harness, "unix", site.Resource) }
 	return []Workload{
-		&Register{recorder: r}, &Claims{recorder: r}, &Bank{recorder: r, site: site}, &Locks{recorder: r, resource: fencedresource.Dial(toResource)},
-		&Leases{recorder: r}, &Messages{recorder: r}, &Effects{recorder: r}, &Cuts{recorder: r}, &Archives{recorder: r},
+		&Register{recorder: r, site: site}, &Claims{recorder: r}, &Bank{recorder: r, site: site},
+		&Locks{recorder: r, resource: fencedresource.Dial(toResource)},
+		&Leases{recorder: r}, &Messages{recorder: r}, &Effects{recorder: r, site: site}, &Cuts{recorder: r},
+		&Archives{recorder: r, site: site},
 		&Semaphores{recorder: r}, &Pools{recorder: r}, &Identities{recorder: r, site: site}, &Queues{recorder: r, site: site},
 		&Streams{recorder: r}, &Tags{recorder: r, site: site}, &Orders{recorder: r, site: site}, &Crews{recorder: r},
 	}

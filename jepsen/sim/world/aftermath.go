@@ -46,8 +46,9 @@ type speech struct {
 }
 
 // startJobs claims one of two jobs that share a concurrency limit of 1, and runs one of two jobs that
-// share a rate of one per hour. It then adds a job without a limit.
-func (r *resident) startJobs(ctx context.Context) error {
+// share a rate of one per hour. It then adds a job without a limit. In an aged cluster, the import of
+// the floors has used that rate already.
+func (r *resident) startJobs(ctx context.Context, isAged bool) error {
 	start := func(name string, opts ...client.SaveOption) error {
 		_, err := r.conn.Agent(jobQueue+"/"+name).Save(ctx, nil, append(opts, client.WakeAt(jobQueue, time.Time{}))...)
 		return err
@@ -60,7 +61,11 @@ func (r *resident) startJobs(ctx context.Context) error {
 			return err
 		}
 	}
-	for granted := 0; granted < 2; {
+	want := 2
+	if isAged {
+		want = 1
+	}
+	for granted := 0; granted < want; {
 		claims, err := r.conn.ClaimDue(ctx, client.DueRequest{Prefix: jobQueue, Max: 4, Wait: time.Second})
 		for _, c := range claims {
 			if granted++; err == nil && strings.Contains(c.Agent().ID().Name, "/rated-") {

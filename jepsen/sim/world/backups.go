@@ -103,7 +103,7 @@ func (w *world) prepareBackups(ctx context.Context, l life) (err error) {
 	b := w.backups
 	if w.number > 0 {
 		err = w.recoverFromLoss(ctx, l.restore)
-	} else if err = w.awaitReady(ctx); err == nil {
+	} else if err = w.begin(ctx); err == nil {
 		err = w.prepareResident(ctx)
 	}
 	if err != nil {
@@ -113,7 +113,7 @@ func (w *world) prepareBackups(ctx context.Context, l life) (err error) {
 	defer cancel()
 	if l.isLost {
 		if b.interrupted, err = b.resident.beginSpeech(ctx); err == nil && w.number == 0 {
-			err = b.resident.startJobs(ctx)
+			err = b.resident.startJobs(ctx, w.trial.Site.Floor != 0)
 		}
 		if err != nil {
 			return fmt.Errorf("begin the work that the loss interrupts: %w", err)

@@ -80,7 +80,7 @@ func (s *simulation) count(name string) {
 // cluster still heals and reports its final state, so that every checker runs on its whole history.
 func (w *world) live(ctx context.Context, l life) (left *bucket.Bucket, err error) {
 	if w.location == nil {
-		if err := w.awaitReady(ctx); err != nil {
+		if err := w.begin(ctx); err != nil {
 			return nil, err
 		}
 		return nil, w.work(ctx, l.work, func() {})

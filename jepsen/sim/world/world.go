@@ -160,15 +160,32 @@ func (w *world) start(ctx context.Context) error {
 	store := func(lock string, fence uint64) error { fences[lock] = fence; return nil }
 	go fencedresource.Server(w.recorder, load, store).Serve(listener) //nolint:errcheck // serves until the process exits
 
-	site := workload.Site{Resource: resourceAddr, Connect: w.connect, Files: w.backups.credentials()}
+	site := workload.Site{Resource: resourceAddr, Connect: w.connect, Files: w.backups.credentials(), Floor: runner.FloorOf(w.Seed)}
 	if w.number > 0 { // the checkers expect a namespace without the agents of earlier clusters
-		site.Namespace, site.Hold = fmt.Sprint("cluster-", w.number+1), queue.RestoreGrace
+		site.Namespace, site.Hold = namespaceOf(w.number), queue.RestoreGrace
 	}
 	w.trial = &runner.Runner{
 		Seed: w.Seed, Cluster: w, Recorder: w.recorder, Log: w.log, Site: site, Clients: clients, ExternalClients: true, Samples: 30,
 		Workloads: w.workloads(site),
 	}
 	return nil
+}
+
+// namespaceOf returns the namespace of the workloads after the given number of lost clusters.
+func namespaceOf(number uint64) string { return fmt.Sprint("cluster-", number+1) }
+
+// begin waits for the first cluster of a run. If the seed asks for it, begin ages the namespaces of all
+// clusters, whose floors then have to survive each restore.
+func (w *world) begin(ctx context.Context) error {
+	if err := w.awaitReady(ctx); err != nil {
+		return err
+	}
+	namespaces := []string{residentNamespace}
+	for number := 1; number < len(w.lives()); number++ {
+		site := workload.Site{Namespace: namespaceOf(uint64(number))}
+		namespaces = append(namespaces, site.Namespaces()...)
+	}
+	return w.trial.Age(ctx, namespaces...)
 }
 
 // awaitReady waits until the nodes of a new cluster are ready.
