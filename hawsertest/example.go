@@ -10,6 +10,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // StartExample starts a single-node cluster for an example function. An example has no test to
@@ -22,6 +24,7 @@ func StartExample() (endpoint string, stop func()) {
 // StartExampleCluster is StartExample with a cluster of n nodes.
 func StartExampleCluster(n int, options ...Option) (c *Cluster, stop func()) {
 	t := &exampleTB{}
+	aged.Exempt(t, "an example prints the numbers of a new cluster")
 	return StartCluster(t, n, options...), func() {
 		for _, f := range slices.Backward(t.cleanups) {
 			f()

@@ -41,6 +41,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/internal/proc/freeport"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // readyTimeout bounds every wait for the cluster. It is generous enough for a busy machine, because a
@@ -85,6 +86,7 @@ func StartCluster(t testing.TB, n int, options ...Option) *Cluster {
 	for i := range n {
 		c.AwaitReady(i)
 	}
+	aged.Begin(t, c.client) // affects only Hawser's own tests
 	return c
 }
 

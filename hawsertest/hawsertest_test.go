@@ -10,6 +10,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // A single-node cluster saves and restores a state.
@@ -18,7 +19,7 @@ func TestStart_SavesAndRestores(t *testing.T) {
 	a := c.Agent("researcher")
 	want := bytes.Repeat([]byte("state "), 500)
 	v, err := a.Save(t.Context(), want)
-	if err != nil || v.Number != 1 {
+	if err != nil || v.Number != aged.Version(1) {
 		t.Fatalf("got %+v, %v", v, err)
 	}
 	cp, err := c.Agent("researcher").Restore(t.Context())

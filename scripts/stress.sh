@@ -35,9 +35,11 @@ trap 'rm -rf "$built"' EXIT
 repeat() { bash "$root/scripts/repeat.sh" "$@"; }
 
 use_hawser() {
-	[ -z "${HAWSER_BINARY:-}" ] || return 0
-	export HAWSER_BINARY=$built/hawser
-	"${GO:-go}" build -ldflags='-s -w' -o "$HAWSER_BINARY" ./cmd/hawser
+	if [ -z "${HAWSER_BINARY:-}" ]; then
+		export HAWSER_BINARY=$built/hawser
+		"${GO:-go}" build -ldflags='-s -w' -o "$HAWSER_BINARY" ./cmd/hawser
+	fi
+	source "$root/scripts/lib/aged.sh"
 }
 
 use_python() { # REQUIREMENTS...: paths from sdk/python

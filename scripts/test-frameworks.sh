@@ -26,6 +26,7 @@ built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
 "${GO:-go}" build -C .. -ldflags='-s -w' -o "$built/hawser" ./cmd/hawser
 export HAWSER_BINARY="$built/hawser"
+source ../scripts/lib/aged.sh
 
 use_python() { # installs the frameworks for Python, once
 	[ -z "$tools" ] || return 0

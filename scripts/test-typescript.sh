@@ -20,6 +20,7 @@ built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
 "${GO:-go}" build -C ../.. -ldflags='-s -w' -o "$built/hawser" ./cmd/hawser
 export HAWSER_BINARY="$built/hawser"
+source ../../scripts/lib/aged.sh
 
 if [ "$(cat "$1/complete" 2>/dev/null)" != "${runtimes[*]}" ]; then
 	mkdir -p "$1"
@@ -48,7 +49,7 @@ import { startServer } from "hawserdb/testing";
 
 const hawser = await startServer();
 const events = await hawser.watch({ kinds: ["VERSION_SAVED"] });
-await hawser.agent("mine").save({ steps: 1n });
+const first = await hawser.agent("mine").save({ steps: 1n });
 await hawser.agent("mine").send("a message");
 const step = async (turn) => {
   turn.state.said = (await turn.receive()).json();
@@ -59,7 +60,7 @@ const state = await hawser.run("mine", step, { start: {} });
 const { value: event } = await events.next();
 events.close();
 await hawser.stop();
-if (state.steps !== 2 || state.said !== "a message" || event.number !== 1) throw new Error(JSON.stringify(state));
+if (state.steps !== 2 || state.said !== "a message" || event.number !== first.number) throw new Error(JSON.stringify(state));
 console.log("installed, and works in", globalThis.Deno ? "Deno" : (globalThis.Bun ? "Bun" : "Node.js"));
 EOF
 cd "$built/project"

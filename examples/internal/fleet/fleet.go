@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // readyTime is the timeout for starting a cluster.
@@ -88,6 +89,9 @@ func StartBuilt(t testing.TB, hawser string, nodes int) *Fleet {
 		urls[i] = "http://" + node.HTTP
 	}
 	f.URLs, f.Nodes = strings.Join(urls, ","), cluster
+	if aged.Applies(t) {
+		aged.Begin(t, f.Client())
+	}
 	return f
 }
 

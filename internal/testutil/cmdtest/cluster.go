@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/app/backupclient"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // Cluster is a cluster of real processes.
@@ -64,6 +65,9 @@ func StartClusterOf(t *testing.T, program, dir string, plan []localcluster.Node,
 		t.Fatal(err)
 	}
 	c.WaitReady(t)
+	if aged.Applies(t) {
+		aged.Begin(t, c.Dial(t, "aged"))
+	}
 	return c
 }
 

@@ -7,6 +7,7 @@ import itertools
 import socket
 from collections.abc import Iterator
 
+import aged
 import pytest
 from leases import long_leases  # noqa: F401  # a fixture
 from outside import outside  # noqa: F401  # a fixture
@@ -15,6 +16,10 @@ from runs import db, each_format, format_3  # noqa: F401  # fixtures
 from hawserdb import Agent, testing
 
 names = itertools.count(1)
+
+
+def pytest_configure() -> None:
+    aged.wrap_program()
 
 
 @pytest.fixture(scope="session")
