@@ -125,9 +125,8 @@ def report(label: str, failure: Result, options: argparse.Namespace) -> None:
     if options.shrink and failure.check != HARNESS_ERROR:
         print(f"shrinking {label} for at most {options.shrink:g} s")
         play = functools.partial(play_all, parallel=options.jobs, should_fail=True)
-        smallest = shrink(
-            failure, getattr(plans.subject(subject), "OPTIONAL", ()), play, options.shrink
-        )
+        optional = {plans.AGED, *getattr(plans.subject(subject), "OPTIONAL", ())}
+        smallest = shrink(failure, optional, play, options.shrink)
         # With the full timeouts, in case it was only slow.
         [(_, again)] = play_all([(label, smallest.plan)], 1)
         failure = again if again.check == failure.check else failure

@@ -32,6 +32,10 @@ class Layout:
         """Return the URL of a node."""
         return f"http://{self._address(name, 'http')}"
 
+    def endpoint(self, name: str) -> str:
+        """Return the address of a node for the command line."""
+        return self._address(name, "client")
+
     def command(self, name: str) -> list[str]:
         """Return the command that starts a node."""
         flags = {

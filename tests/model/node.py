@@ -20,6 +20,8 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import aged
+
 from hawserdb import dev
 
 HOST = "127.0.0.1"
@@ -32,10 +34,10 @@ class Node:
     """A running node whose data, log and archives are in ``folder``. Call :meth:`close` to end it.
 
     The node is the process that ``hawser dev --test-clock`` starts. It also ends when this process
-    dies.
+    dies. ``is_aged`` overrides TEST_AGED.
     """
 
-    def __init__(self, folder: str | os.PathLike[str]) -> None:
+    def __init__(self, folder: str | os.PathLike[str], *, is_aged: bool | None = None) -> None:
         self.folder = pathlib.Path(folder).absolute()
         self.folder.mkdir(parents=True, exist_ok=True)
         self.log = self.folder / "node.log"
@@ -51,8 +53,12 @@ class Node:
         self.url = f"http://{HOST}:{self._port}"
         self.endpoint = f"{HOST}:{self._port + 1}"
         """The address for Go clients and the command line."""
+        if is_aged is None:
+            is_aged = aged.is_on()
         try:
             self._start()
+            if is_aged:
+                age(self.endpoint)
         except BaseException:
             self.close()
             raise
@@ -128,25 +134,7 @@ class Node:
 
         Raise RuntimeError if it fails.
         """
-        environment = _environment() | {
-            "HAWSER_ENDPOINTS": self.endpoint,
-            "HAWSER_TIMEOUT": f"{TIMEOUT // 2}s",
-        }
-        done = subprocess.run(
-            [dev.binary(), *args],
-            env=environment,
-            input="",
-            capture_output=True,
-            text=True,
-            timeout=TIMEOUT,
-            check=False,
-        )
-        if done.returncode:
-            raise RuntimeError(
-                f"hawser {' '.join(map(str, args))} exited with {done.returncode}: "
-                f"{done.stderr.strip()}"
-            )
-        return done.stdout
+        return _cli(self.endpoint, *args)
 
     def close(self) -> None:
         """Kill the node, and release its ports. The folder stays."""
@@ -203,6 +191,34 @@ class Node:
                 f"advance the clock by {by_ms} ms: status {response.status}: {body.decode()}"
             )
         return json.loads(body)["time_ms"] / 1000
+
+
+def age(endpoint: str) -> None:
+    """Give the new cluster at ``endpoint`` the past of an old cluster."""
+    _cli(endpoint, "snapshot", "restore", aged.ARCHIVE)
+    _cli(endpoint, "retention", "resume")
+
+
+def _cli(endpoint: str, *args: str | os.PathLike[str]) -> str:
+    environment = _environment() | {
+        "HAWSER_ENDPOINTS": endpoint,
+        "HAWSER_TIMEOUT": f"{TIMEOUT // 2}s",
+    }
+    done = subprocess.run(
+        [dev.binary(), *args],
+        env=environment,
+        input="",
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT,
+        check=False,
+    )
+    if done.returncode:
+        raise RuntimeError(
+            f"hawser {' '.join(map(str, args))} exited with {done.returncode}: "
+            f"{done.stderr.strip()}"
+        )
+    return done.stdout
 
 
 def _environment() -> dict[str, str]:

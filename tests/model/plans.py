@@ -12,6 +12,8 @@ from typing import Any
 
 Plan = dict[str, Any]
 
+AGED = "aged"  # the optional key of a plan whose cluster begins aged
+
 # The packages that generate plans, each with its share of an exploration. README.md describes their
 # interface.
 SUBJECTS = {
@@ -48,5 +50,8 @@ def prepare(name: str) -> None:
 
 
 def generate(name: str, seed: int) -> Plan:
-    """Return the plan of a seed."""
-    return {"subject": name, **subject(name).generate(random.Random(f"{name} {seed}"))}
+    """Return the plan of a seed. Every second seed begins in an aged cluster."""
+    plan = {"subject": name, **subject(name).generate(random.Random(f"{name} {seed}"))}
+    if seed % 2 == 1:
+        plan[AGED] = True
+    return plan

@@ -112,7 +112,7 @@ def _child(plan: Plan, should_fail: bool, pipe: Connection) -> None:
         )
 
     folder, result = pathlib.Path(tempfile.mkdtemp(prefix="hawser-model-")), Result(plan)
-    stage = Stage(folder, should_fail=should_fail)
+    stage = Stage(folder, should_fail=should_fail, is_aged=plan.get(plans.AGED, False))
     try:
         # The parent ends its children; an ignored signal would be inherited.
         signal.signal(signal.SIGINT, lambda *_: None)

@@ -16,6 +16,8 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
+import aged
+
 import hawserdb
 from model.invariants import Violation
 from model.process import Process
@@ -28,6 +30,7 @@ TIMEOUT = 8  # seconds on an idle machine, after which a wait has failed
 UNEXPECTED_FACTOR = 6  # a wait lasts this many times longer in a plan that should pass
 MAX_SLOWDOWN = 8  # a wait lasts at most this many times longer on a busy machine
 POLL = 0.03  # seconds
+RESTORE_HOLD = 24 * 3600  # seconds, after which the restore that ages a node delays no limited run
 
 CPUS = len(os.sched_getaffinity(0))
 
@@ -41,11 +44,16 @@ _IMPORT_PATH = os.pathsep.join([_SOURCE_FOLDER, *TEST_FOLDERS])
 class Stage:
     """The resources of one plan.
 
-    ``should_fail`` shortens its timeouts, for the shrinker and for mutants.
+    ``should_fail`` shortens its timeouts, for the shrinker and for mutants. ``is_aged`` makes its
+    cluster begin aged.
     """
 
-    def __init__(self, folder: pathlib.Path, *, should_fail: bool = False) -> None:
+    def __init__(
+        self, folder: pathlib.Path, *, should_fail: bool = False, is_aged: bool = False
+    ) -> None:
         self.folder = folder
+        self.is_aged = is_aged
+        self.first_version = aged.VERSION_FLOOR + 1 if is_aged else 1
         self._timeout = TIMEOUT if should_fail else UNEXPECTED_FACTOR * TIMEOUT
         self.trace: list[str] = []
         self.counts = collections.Counter[str]()
@@ -68,7 +76,11 @@ class Stage:
         """The node with a test clock, which starts at its first use."""
         from model.node import Node
 
-        return self._resources.enter_context(contextlib.closing(Node(self.folder)))
+        node = Node(self.folder, is_aged=self.is_aged)
+        self._resources.callback(node.close)
+        if self.is_aged:
+            node.advance(RESTORE_HOLD)
+        return node
 
     @functools.cached_property
     def hawser(self) -> hawserdb.Hawser:

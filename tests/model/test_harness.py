@@ -3,6 +3,7 @@
 
 """Tests of the model test's own parts. ``python -m model`` plays the plans."""
 
+import contextlib
 import json
 import subprocess
 import sys
@@ -12,6 +13,7 @@ import pytest
 from model import cases, mutants, plans
 from model.player import Result
 from model.shrink import shrink
+from model.stage import Stage
 
 
 @pytest.mark.parametrize("name", plans.SUBJECTS)
@@ -77,3 +79,13 @@ def test_a_mutant_that_does_not_apply_is_refused(file, old, new, error, tmp_path
     )
     with pytest.raises(ValueError, match=error):
         mutants.read(path)
+
+
+def test_half_of_the_plans_begin_aged():
+    assert sum(plans.AGED in plans.generate("runs", seed) for seed in range(20)) == 10
+
+
+@pytest.mark.parametrize("is_aged", [False, True])
+def test_an_aged_stage_has_a_floor(is_aged, tmp_path):
+    with contextlib.closing(Stage(tmp_path, is_aged=is_aged)) as stage:
+        assert (stage.hawser.agent("new").save({}).number > 1) == is_aged

@@ -8,6 +8,8 @@
 //   - TestPrograms_Model runs generated programs with mistakes and outages under Run, RunPool and
 //     Serve, in virtual time.
 //
+// Half of the runs begin in an aged cluster, as the seed decides.
+//
 // To run them for longer and with other programs:
 //
 //	TEST_SEED=7 go test ./client/internal/model -v -timeout 0 -model.time 1h -model.programs 1000

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -31,7 +32,9 @@ func TestParticipate_Model(t *testing.T) {
 		"ExpectVersion":  {participant: client.Participant{Commit: commit}, expectsVersion: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
+			seed := testutil.Seed(t)
+			aged.Choose(t, seed%2 == 1)
+			rng := rand.New(rand.NewPCG(seed, 0))
 			simtest.Run(t, func(t *testing.T) {
 				o.start(t)
 				actions := []func(){o.load, o.save, o.commit, o.abort, func() { time.Sleep(50 * time.Millisecond) }}

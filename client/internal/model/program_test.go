@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -39,6 +40,7 @@ func TestPrograms_Model(t *testing.T) {
 	for n := range *programCount {
 		runner := runners[n%len(runners)]
 		t.Run(fmt.Sprint(n, "-", runner), func(t *testing.T) {
+			aged.Choose(t, (seed+uint64(n))%2 == 1)
 			simtest.Run(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, uint64(n)))
 				pick(rng, stateTypes...)(t, rng, runner)

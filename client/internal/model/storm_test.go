@@ -26,6 +26,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 var modelTime = flag.Duration("model.time", 4*time.Second, "for how long TestRun_Model begins new crews")
@@ -71,6 +72,8 @@ func TestRun_Model(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
+	aged.Choose(t, seed%2 == 1)
+	aged.Begin(t, c)
 	for round, end := uint64(1), time.Now().Add(*modelTime); !t.Failed() && (round == 1 || time.Now().Before(end)); round++ {
 		s := &storm{
 			t: t, crew: newCrew(seed, round), nodes: nodes, client: c, dir: filepath.Join(logs, "crew"),

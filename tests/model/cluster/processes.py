@@ -31,6 +31,7 @@ class Processes:
         self.code = {"w1": "old", "w2": "new", "w3": "old"}  # w3 changes its code at each restart
         layout = Layout(stage.folder, NODES)
         self.url = ",".join(map(layout.url, NODES))
+        self.endpoints = ",".join(map(layout.endpoint, NODES))
         self._commands = {name: layout.command(name) for name in NODES}
         self._commands |= {
             name: [*WORKER, "work", "model.cluster.workflows", "--ttl", "2"] for name in TEAMS

@@ -23,6 +23,7 @@ from model.cluster.history import World
 from model.cluster.person import Person
 from model.cluster.processes import NODES, TEAMS, Processes
 from model.cluster.workflows import workflows
+from model.node import age
 from model.stage import Stage
 
 MAX_ACTIVE = 8  # runs
@@ -34,7 +35,11 @@ class Round:
         self.seed, self.stage, self.stack = seed, stage, stack
         self.background: list[Future[None]] = []
         self.world, self.processes = World(seed, stage), Processes(stage)
-        for name in [*NODES, *TEAMS]:
+        for name in NODES:
+            self.processes.start(name)
+        if stage.is_aged:
+            age(self.processes.endpoints)
+        for name in TEAMS:
             self.processes.start(name)
         self.hawser = stack.enter_context(Hawser(self.processes.url, timeout=120))
         self.person = stack.enter_context(

@@ -252,9 +252,9 @@ class _Player:
         restored = [version for version in stored if version in backup.history]
         for name, head in backup.before.items():
             numbers = sorted(version.number for version in restored if version.agent == name)
-            if numbers != list(range(1, max(len(numbers), head) + 1)):
+            if numbers != list(range(self.stage.first_version, max([head, *numbers]) + 1)):
                 text = (
-                    f"{name} had {head} versions before the backup, "
+                    f"{name} had version {head} before the backup, "
                     f"but only the versions {numbers} are restored unchanged"
                 )
                 raise Violation(Invariant.RESTORES, "versions", text)
@@ -352,7 +352,10 @@ class _Player:
         self.attempts.now = self.cluster.now()
 
     def heads(self) -> dict[str, int]:
-        return {name: len(agent.versions) for name, agent in self.reference.agents.items()}
+        return {
+            name: agent.versions[-1].number if agent.versions else 0
+            for name, agent in self.reference.agents.items()
+        }
 
     def sync(self) -> None:
         """Check the versions that were saved since the last call."""
@@ -365,7 +368,7 @@ class _Player:
         versions = self.cluster.versions(heads, known)
         with self.stage.lock:
             for version in versions:
-                if version.number > 1:
+                if version.number > self.stage.first_version:
                     self.stage.note(
                         f"  {version.writer} saves version {version.number} of {version.agent}: "
                         f"{version.state}"
