@@ -8,6 +8,7 @@ import (
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/benchcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
@@ -46,4 +47,11 @@ func TestBench_ReportsCPUUsage(t *testing.T) {
 			t.Errorf("%s %s: %d nodes, %d lead", args[0], args[1], len(got.Nodes), leaders)
 		}
 	}
+}
+
+// Claim: "bench trace" works in a namespace whose new agents do not start at version 1.
+func TestBench_TraceInAnAgedNamespace(t *testing.T) {
+	t.Parallel()
+	aged.Choose(t, true)
+	cmdtest.StartCluster(t, 1).Want(t, cmdutil.ExitOK, "", "bench", "trace", "--agents", "1", "--steps", "3")
 }

@@ -188,14 +188,15 @@ func (t *traceBench) run(c *cli.Context, agents int) (traceResult, error) {
 // agent saves a history step by step, then restores the head with a new handle and compares it.
 func (t *traceBench) agent(ctx context.Context, a *client.Agent, history [][]byte) error {
 	for i, state := range history {
+		previous := a.Head()
 		start := time.Now()
 		v, err := a.Save(ctx, state, client.ContentType("application/json"))
 		if err != nil {
 			return fmt.Errorf("step %d: %w", i+1, err)
 		}
 		t.saves.Note(start, nil)
-		if v.Number != uint64(i+1) {
-			return fmt.Errorf("step %d of %s was saved as version %d", i+1, a.ID(), v.Number)
+		if i > 0 && v.Number != previous+1 {
+			return fmt.Errorf("step %d of %s was saved as version %d, after version %d", i+1, a.ID(), v.Number, previous)
 		}
 		t.contentBytes.Add(int64(len(state)))
 	}
