@@ -39,7 +39,8 @@ print("notes:", ", ".join(state["notes"]))
 agent = hawser.agent("crew/researcher")
 for version in agent.versions(limit=2):
     print(f"version {version.number}: {version.size} bytes, {version.created_at:%H:%M:%S}")
-print("it began with", agent.load(version=1)["notes"])
+*_, oldest = agent.versions()
+print("it began with", agent.load(version=oldest.number)["notes"])
 
 # One process at a time; both agents change, or neither.
 with hawser.lock("report"), hawser.transaction() as t:
