@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -28,7 +29,7 @@ func TestAgent_RestoreReturnsWhatWasSaved(t *testing.T) {
 			a := c.Agent(fmt.Sprintf("agent-%d", len(state)))
 			v, err := a.Save(t.Context(), state, client.Label("step", "1"), client.Labels(map[string]string{"k": "v"}),
 				client.ContentType("text/plain"), client.Schema("s1"))
-			wantNumber(t, v, err, 1)
+			wantNumber(t, v, err, aged.Version(1))
 			cp, err := c.Agent(a.ID().Name).Restore(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -53,35 +54,35 @@ func TestAgent_SaveIsConditionalOnTheHandlesHead(t *testing.T) {
 		_, c := start(t, 3)
 		a, b := c.Agent("a"), c.Agent("a")
 		v, err := a.Save(ctx, []byte("1"))
-		wantNumber(t, v, err, 1)
+		wantNumber(t, v, err, aged.Version(1))
 		v, err = a.Save(ctx, []byte("2"))
-		wantNumber(t, v, err, 2)
+		wantNumber(t, v, err, aged.Version(2))
 
 		for range 2 { // the second conflict shows that the first one did not move the handle
 			_, err = b.Save(ctx, []byte("b"))
 			conflict, ok := errors.AsType[*hawser.ConflictError](err)
-			if !ok || conflict.Head.Number != 2 || conflict.Expected == nil || *conflict.Expected != 0 {
+			if !ok || conflict.Head.Number != aged.Version(2) || conflict.Expected == nil || *conflict.Expected != 0 {
 				t.Fatalf("a handle that has seen nothing: %v", err)
 			}
 		}
-		if _, err = b.Restore(ctx, client.AtVersion(2)); err != nil || b.Head() != 0 {
+		if _, err = b.Restore(ctx, client.AtVersion(aged.Version(2))); err != nil || b.Head() != 0 {
 			t.Fatalf("restoring a version by number: %v, head %d", err, b.Head())
 		}
-		if _, err = b.Restore(ctx); err != nil || b.Head() != 2 {
+		if _, err = b.Restore(ctx); err != nil || b.Head() != aged.Version(2) {
 			t.Fatalf("restoring the head: %v, head %d", err, b.Head())
 		}
 		v, err = b.Save(ctx, []byte("3"))
-		wantNumber(t, v, err, 3)
+		wantNumber(t, v, err, aged.Version(3))
 		_, err = a.Save(ctx, []byte("lost"))
 		wantError(t, err, hawser.ErrConflict)
-		_, err = a.Save(ctx, []byte("lost"), client.ExpectVersion(2))
+		_, err = a.Save(ctx, []byte("lost"), client.ExpectVersion(aged.Version(2)))
 		wantError(t, err, hawser.ErrConflict)
-		v, err = a.Save(ctx, []byte("4"), client.ExpectVersion(3))
-		wantNumber(t, v, err, 4)
+		v, err = a.Save(ctx, []byte("4"), client.ExpectVersion(aged.Version(3)))
+		wantNumber(t, v, err, aged.Version(4))
 		v, err = b.Save(ctx, []byte("5"), client.Overwrite())
-		wantNumber(t, v, err, 5)
+		wantNumber(t, v, err, aged.Version(5))
 		v, err = b.Save(ctx, []byte("6"))
-		wantNumber(t, v, err, 6)
+		wantNumber(t, v, err, aged.Version(6))
 		_, err = b.Save(ctx, []byte("7"), client.ExpectVersion(0))
 		wantError(t, err, hawser.ErrConflict)
 	})
@@ -96,27 +97,27 @@ func TestAgent_Delete(t *testing.T) {
 		a, old := c.Agent("a"), c.Agent("a")
 		wantError(t, a.Delete(ctx), hawser.ErrNotFound)
 		v, err := a.Save(ctx, []byte("1"))
-		wantNumber(t, v, err, 1)
+		wantNumber(t, v, err, aged.Version(1))
 		if _, err := old.Restore(ctx); err != nil {
 			t.Fatal(err)
 		}
 		v, err = a.Save(ctx, []byte("2"))
-		wantNumber(t, v, err, 2)
+		wantNumber(t, v, err, aged.Version(2))
 		wantError(t, old.Delete(ctx), hawser.ErrConflict)
-		wantError(t, old.Delete(ctx, client.ExpectVersion(1)), hawser.ErrConflict)
+		wantError(t, old.Delete(ctx, client.ExpectVersion(aged.Version(1))), hawser.ErrConflict)
 		if err := a.Delete(ctx); err != nil {
 			t.Fatal(err)
 		}
 		_, err = a.Restore(ctx)
 		wantError(t, err, hawser.ErrNotFound)
-		_, err = a.Restore(ctx, client.AtVersion(1))
+		_, err = a.Restore(ctx, client.AtVersion(aged.Version(1)))
 		wantError(t, err, hawser.ErrNotFound)
 		wantError(t, a.Delete(ctx), hawser.ErrNotFound)
 		wantError(t, c.Agent("a").Delete(ctx, client.Overwrite()), hawser.ErrNotFound)
 		_, err = old.Save(ctx, []byte("x"))
 		wantError(t, err, hawser.ErrConflict)
 		v, err = a.Save(ctx, []byte("4"))
-		wantNumber(t, v, err, 4)
+		wantNumber(t, v, err, aged.Version(4))
 		if err := c.Agent("a").Delete(ctx); err != nil {
 			t.Fatalf("a handle that has seen nothing deletes what it finds: %v", err)
 		}
@@ -131,27 +132,27 @@ func TestAgent_FarBehind(t *testing.T) {
 		_, c := start(t, 1)
 		writer, behind := c.Agent("a"), c.Agent("a")
 		v, err := writer.Save(ctx, []byte("0"))
-		wantNumber(t, v, err, 1)
+		wantNumber(t, v, err, aged.Version(1))
 		if _, err := behind.Restore(ctx); err != nil {
 			t.Fatal(err)
 		}
 		for i := range 2 * hawser.IdempotencyWindow {
 			v, err = writer.Save(ctx, fmt.Append(nil, i))
-			wantNumber(t, v, err, uint64(i+2))
+			wantNumber(t, v, err, aged.Version(uint64(i+2)))
 		}
 		_, err = behind.Save(ctx, []byte("x"))
 		wantError(t, err, hawser.ErrConflict)
 		wantError(t, behind.Delete(ctx), hawser.ErrConflict)
-		if err := c.Agent("a").Delete(ctx, client.ExpectVersion(1)); !errors.Is(err, hawser.ErrConflict) {
+		if err := c.Agent("a").Delete(ctx, client.ExpectVersion(aged.Version(1))); !errors.Is(err, hawser.ErrConflict) {
 			t.Fatalf("delete of version 1: %v", err)
 		}
 		v, err = c.Agent("a").Save(ctx, []byte("y"), client.Overwrite())
-		wantNumber(t, v, err, 2*hawser.IdempotencyWindow+2)
+		wantNumber(t, v, err, aged.Version(2*hawser.IdempotencyWindow+2))
 		if err := c.Agent("a").Delete(ctx); err != nil {
 			t.Fatal(err)
 		}
 		v, err = c.Agent("a").Save(ctx, []byte("anew"))
-		wantNumber(t, v, err, 2*hawser.IdempotencyWindow+4)
+		wantNumber(t, v, err, aged.Version(2*hawser.IdempotencyWindow+4))
 	})
 }
 
@@ -306,7 +307,7 @@ func TestAgent_SaveRetainsNothing(t *testing.T) {
 		a := c.Agent("a")
 		state := []byte("before")
 		v, err := a.Save(t.Context(), state)
-		wantNumber(t, v, err, 1)
+		wantNumber(t, v, err, aged.Version(1))
 		copy(state, "behind")
 		cp, err := a.Restore(t.Context())
 		if err != nil || string(cp.State) != "before" {
@@ -321,7 +322,7 @@ func TestJSON_RoundTrip(t *testing.T) {
 		_, c := start(t, 1)
 		a := c.Agent("a")
 		v, err := client.SaveJSON(t.Context(), a, plan{Step: 3})
-		wantNumber(t, v, err, 1)
+		wantNumber(t, v, err, aged.Version(1))
 		if v.ContentType != "application/json" {
 			t.Errorf("content type %q", v.ContentType)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -81,7 +82,7 @@ func TestImpact_IsAskedOnce(t *testing.T) {
 				return fakecluster.Hang(ctx, call)
 			}
 		}))
-		if _, err := c.Impact(t.Context(), hawser.VersionRef{Agent: a.ID(), Number: 1}); err != nil {
+		if _, err := c.Impact(t.Context(), hawser.VersionRef{Agent: a.ID(), Number: aged.Version(1)}); err != nil {
 			t.Error(err)
 		}
 		if n := len(seen.take()); n != 1 {

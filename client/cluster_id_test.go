@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -58,7 +59,7 @@ func TestIdentity_StaysWithItsCluster(t *testing.T) {
 			own.StartNode(i)
 		}
 		own.Lead(1)
-		if v, err := a.Save(t.Context(), []byte("y")); err != nil || v.Number != 2 {
+		if v, err := a.Save(t.Context(), []byte("y")); err != nil || v.Number != aged.Version(2) {
 			t.Errorf("back in its cluster: version %d, %v", v.Number, err)
 		}
 	})

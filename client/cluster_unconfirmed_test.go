@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // If a new client can reach only an endpoint of another cluster, it creates nothing there and does
@@ -73,7 +74,7 @@ func TestUnconfirmedCluster_CreatesNothing(t *testing.T) {
 					}
 					return
 				}
-				if cp, err := planner.Restore(t.Context()); err != nil || cp.Version.Number != 1 {
+				if cp, err := planner.Restore(t.Context()); err != nil || cp.Version.Number != aged.Version(1) {
 					t.Errorf("back in its cluster: version %d, %v", cp.Version.Number, err)
 				}
 				save(t, c.Agent("new"))

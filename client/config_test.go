@@ -16,6 +16,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -75,7 +76,7 @@ func TestConfigFromEnv_Fence(t *testing.T) {
 	if _, err := a.Save(ctx, []byte("two")); err != nil {
 		t.Errorf("the next save: %v", err)
 	}
-	if _, err := a.Rollback(ctx, 1); err != nil {
+	if _, err := a.Rollback(ctx, aged.Version(1)); err != nil {
 		t.Errorf("a rollback: %v", err)
 	}
 	if _, err := own.Agent("b").Save(ctx, nil); err != nil {

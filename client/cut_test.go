@@ -10,6 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -24,7 +25,7 @@ func TestInbox_RollbackToCut(t *testing.T) {
 		defer cancel()
 		deliveries := 0
 		for m, err := range a.Inbox(ctx) {
-			if deliveries++; err != nil || m.Number != 1 {
+			if deliveries++; err != nil || m.Number != aged.Message(1) {
 				t.Fatalf("delivery %d: %+v, %v", deliveries, m, err)
 			}
 			if deliveries == 3 {

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -88,7 +89,7 @@ func TestDelta_HistoryRestores(t *testing.T) {
 			state = edit(rng, state)
 			states = append(states, state)
 			v, err := a.Save(t.Context(), state)
-			wantNumber(t, v, err, uint64(i+1))
+			wantNumber(t, v, err, aged.Version(uint64(i+1)))
 			if rng.IntN(5) == 0 {
 				cp, err := follower.Restore(t.Context())
 				if err != nil || !bytes.Equal(cp.State, state) {
@@ -137,7 +138,7 @@ func TestDelta_WhenItIsSent(t *testing.T) {
 			return err
 		}, false},
 		"after a save": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
-			_, err := c.Agent("a").Save(ctx, next(), client.ExpectVersion(1))
+			_, err := c.Agent("a").Save(ctx, next(), client.ExpectVersion(aged.Version(1)))
 			return err
 		}, true},
 		"overwriting": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
@@ -163,19 +164,19 @@ func TestDelta_WhenItIsSent(t *testing.T) {
 		}, true},
 		"another client": {0, func(t *testing.T, cluster *fakecluster.Cluster, _ *client.Client) error {
 			t.Helper()
-			_, err := dial(t, cluster).Agent("a").Save(ctx, next(), client.ExpectVersion(1))
+			_, err := dial(t, cluster).Agent("a").Save(ctx, next(), client.ExpectVersion(aged.Version(1)))
 			return err
 		}, false},
 		"nothing is kept": {-1, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
-			_, err := c.Agent("a").Save(ctx, next(), client.ExpectVersion(1))
+			_, err := c.Agent("a").Save(ctx, next(), client.ExpectVersion(aged.Version(1)))
 			return err
 		}, false},
 		"too large to keep": {15_000, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
-			_, err := c.Agent("a").Save(ctx, next(), client.ExpectVersion(1))
+			_, err := c.Agent("a").Save(ctx, next(), client.ExpectVersion(aged.Version(1)))
 			return err
 		}, false},
 		"something else entirely": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
-			_, err := c.Agent("a").Save(ctx, noise(20_000), client.ExpectVersion(1))
+			_, err := c.Agent("a").Save(ctx, noise(20_000), client.ExpectVersion(aged.Version(1)))
 			return err
 		}, false},
 		"another generation": {0, func(_ *testing.T, cluster *fakecluster.Cluster, c *client.Client) error {
@@ -187,7 +188,7 @@ func TestDelta_WhenItIsSent(t *testing.T) {
 			if _, err := c.Agent("a").Fork(ctx, "fork"); err != nil {
 				return err
 			}
-			_, err := c.Agent("fork").Save(ctx, next(), client.ExpectVersion(1))
+			_, err := c.Agent("fork").Save(ctx, next(), client.ExpectVersion(aged.Version(1)))
 			return err
 		}, true},
 		"a tiny state": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
@@ -241,7 +242,7 @@ func TestDelta_KeyframeNeededAtAnyMoment(t *testing.T) {
 				cluster.SetFault(watchSaves(&saves, fakecluster.Script("Save", faults...)))
 				state = append(state, "more"...)
 				v, err := a.Save(t.Context(), state)
-				wantNumber(t, v, err, 2)
+				wantNumber(t, v, err, aged.Version(2))
 				all := saves.take()
 				whole := false
 				for i, s := range all {
@@ -327,11 +328,11 @@ func TestDelta_HeadHasMoved(t *testing.T) {
 		mine := append(slices.Clone(state), "mine"...)
 		_, err := a.Save(t.Context(), mine)
 		wantError(t, err, hawser.ErrConflict)
-		if a.Head() != 1 {
+		if a.Head() != aged.Version(1) {
 			t.Errorf("the conflict moved the handle to %d", a.Head())
 		}
 		v, err := a.Save(t.Context(), mine, client.Overwrite())
-		wantNumber(t, v, err, 3)
+		wantNumber(t, v, err, aged.Version(3))
 		cp, err := other.Restore(t.Context())
 		if err != nil || !bytes.Equal(cp.State, mine) {
 			t.Errorf("restored %d bytes: %v", len(cp.State), err)

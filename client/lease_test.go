@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/lossy"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -153,7 +154,7 @@ func TestLease_ClaimAny(t *testing.T) {
 			t.Fatalf("%d agents were claimed, twice %v", len(owned), twice)
 		}
 		own := owned["crew/1"]
-		if own.Head() == nil || own.Head().Number != 1 || own.Agent().Head() != 1 {
+		if own.Head() == nil || own.Head().Number != aged.Version(1) || own.Agent().Head() != aged.Version(1) {
 			t.Errorf("claimed at %+v", own.Head())
 		}
 		must[hawser.Version](t)(own.Save(t.Context(), []byte("y")))

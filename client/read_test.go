@@ -17,6 +17,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -51,7 +52,7 @@ func TestRestore_CorruptContent(t *testing.T) {
 					return resp, nil
 				}))
 				other := dial(t, cluster).Agent("a") // a new client has nothing cached
-				cp, err := other.Restore(t.Context(), client.AtVersion(1))
+				cp, err := other.Restore(t.Context(), client.AtVersion(aged.Version(1)))
 				wantError(t, err, hawser.ErrCorrupt)
 				if cp.State != nil || other.Head() != 0 {
 					t.Errorf("got %q, head %d", cp.State, a.Head())
@@ -121,7 +122,7 @@ func TestRead_Options(t *testing.T) {
 		reads := map[string]func(o client.ReadOption) error{
 			"restore": func(o client.ReadOption) error { _, err := a.Restore(t.Context(), o); return err },
 			"show":    func(o client.ReadOption) error { _, err := a.Show(t.Context(), o); return err },
-			"version": func(o client.ReadOption) error { _, err := a.ShowVersion(t.Context(), 1, o); return err },
+			"version": func(o client.ReadOption) error { _, err := a.ShowVersion(t.Context(), aged.Version(1), o); return err },
 			"versions": func(o client.ReadOption) error {
 				for _, err := range a.Versions(t.Context(), o) {
 					return err
@@ -284,19 +285,19 @@ func TestAgent_Show(t *testing.T) {
 		save(t, a)
 		other := c.Agent("a")
 		info, err := other.Show(t.Context())
-		if err != nil || info.Head != 2 || info.Versions != 2 || info.Version == nil || info.Version.Number != 2 || info.ID != a.ID() {
+		if err != nil || info.Head != aged.Version(2) || info.Versions != 2 || info.Version == nil || info.Version.Number != aged.Version(2) || info.ID != a.ID() {
 			t.Errorf("show: %+v, %v", info, err)
 		}
-		v, err := other.ShowVersion(t.Context(), 1)
-		wantNumber(t, v, err, 1)
+		v, err := other.ShowVersion(t.Context(), aged.Version(1))
+		wantNumber(t, v, err, aged.Version(1))
 		v, err = other.ShowVersion(t.Context(), 0)
-		wantNumber(t, v, err, 2)
+		wantNumber(t, v, err, aged.Version(2))
 		if other.Head() != 0 {
 			t.Errorf("showing moved the handle to %d", other.Head())
 		}
 		_, err = c.Agent("nobody").Show(t.Context())
 		wantError(t, err, hawser.ErrNotFound)
-		_, err = other.ShowVersion(t.Context(), 9)
+		_, err = other.ShowVersion(t.Context(), aged.Version(9))
 		wantError(t, err, hawser.ErrNotFound)
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // Claim: a handle that has found an agent deleted can create it again, even if the first attempt of
@@ -57,7 +58,7 @@ func TestSave_RetryRecreatesADeletedAgent(t *testing.T) {
 		_, err := a.Restore(t.Context())
 		wantError(t, err, hawser.ErrNotFound)
 		v, err := a.Save(t.Context(), []byte("again"))
-		wantNumber(t, v, err, hawser.IdempotencyWindow+3)
+		wantNumber(t, v, err, aged.Version(hawser.IdempotencyWindow+3))
 		if saves.Load() != 2 {
 			t.Errorf("the save took %d attempts, want 2", saves.Load())
 		}

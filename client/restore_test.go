@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/delta"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -197,7 +198,7 @@ func TestSave_ReadBase(t *testing.T) {
 		save(t, c.Agent("a"), state)
 		var saves recorder[sent]
 		cluster.SetFault(watchSaves(&saves, func(_ context.Context, call fakecluster.Call) (any, error) { return call.Execute() }))
-		number := uint64(1)
+		number := aged.Version(1)
 		for name, test := range map[string]struct {
 			options func() []client.SaveOption
 			delta   bool
@@ -249,7 +250,7 @@ func TestSave_ExpectSHA256(t *testing.T) {
 		if !errors.Is(alone, hawser.ErrInvalid) || !errors.Is(together, hawser.ErrInvalid) {
 			t.Errorf("got %v and %v, want ErrInvalid", alone, together)
 		}
-		if v, err := a.Save(t.Context(), []byte("this"), expect); err != nil || v.Number != 1 {
+		if v, err := a.Save(t.Context(), []byte("this"), expect); err != nil || v.Number != aged.Version(1) {
 			t.Errorf("saved version %d: %v", v.Number, err)
 		}
 	})
@@ -285,12 +286,12 @@ func TestRestore_AsksAnotherNode(t *testing.T) {
 					}))
 					for asked = range 3 {
 						cp, err := dial(t, cluster, endpoints...).Agent("a").Restore(t.Context())
-						if err != nil || cp.Version.Number != 1 {
+						if err != nil || cp.Version.Number != aged.Version(1) {
 							t.Errorf("damaged on node %d: version %d, %v", asked, cp.Version.Number, err)
 						}
 					}
 					damaged = func(int) bool { return true }
-					_, err := dial(t, cluster, endpoints...).Agent("a").Restore(t.Context(), client.AtVersion(1))
+					_, err := dial(t, cluster, endpoints...).Agent("a").Restore(t.Context(), client.AtVersion(aged.Version(1)))
 					wantError(t, err, hawser.ErrCorrupt)
 				})
 			})

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -49,7 +50,7 @@ func TestSave_LostAnswerIsRepeatedUnderTheSameID(t *testing.T) {
 					return script(ctx, call)
 				}))
 				v, err := c.Agent("a").Save(t.Context(), []byte("x"))
-				wantNumber(t, v, err, 1)
+				wantNumber(t, v, err, aged.Version(1))
 				ids, nodes := requests.take(), visited.take()
 				if len(ids) != 3 || cluster.MaxExecutions() != 1 {
 					t.Fatalf("%d attempts, executed %d times", len(ids), cluster.MaxExecutions())
@@ -101,7 +102,7 @@ func TestSave_UnknownOutcome(t *testing.T) {
 				}
 				// A retry from another client does not execute the save twice.
 				v, err := dial(t, cluster).Agent("a").Save(t.Context(), []byte("x"), client.WithRequestID(id))
-				wantNumber(t, v, err, 1)
+				wantNumber(t, v, err, aged.Version(1))
 				if n := cluster.Executions(id.Nonce); n != 1 {
 					t.Errorf("executed %d times", n)
 				}
@@ -215,7 +216,7 @@ func TestSave_WrongGeneration(t *testing.T) {
 		cluster, c := start(t, 1)
 		a := c.Agent("a")
 		v, err := a.Save(t.Context(), []byte("1"))
-		wantNumber(t, v, err, 1)
+		wantNumber(t, v, err, aged.Version(1))
 		cluster.NewGeneration()
 		for range 2 {
 			_, err = a.Save(t.Context(), []byte("2"))
@@ -228,14 +229,14 @@ func TestSave_WrongGeneration(t *testing.T) {
 			t.Fatal(err)
 		}
 		v, err = a.Save(t.Context(), []byte("2"))
-		wantNumber(t, v, err, 2)
+		wantNumber(t, v, err, aged.Version(2))
 
 		cluster.NewGeneration() // after a new generation begins, a write still succeeds unless it depends on an old version number
 		v, err = c.Agent("b").Save(t.Context(), []byte("1"))
-		wantNumber(t, v, err, 1)
+		wantNumber(t, v, err, aged.Version(1))
 		cluster.NewGeneration()
 		v, err = a.Save(t.Context(), []byte("3"), client.Overwrite())
-		wantNumber(t, v, err, 3)
+		wantNumber(t, v, err, aged.Version(3))
 		cluster.NewGeneration()
 		_, err = a.Save(t.Context(), []byte("4"), client.ExpectVersion(0))
 		wantError(t, err, hawser.ErrConflict)

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -39,7 +40,7 @@ func TestParts_RoundTrip(t *testing.T) {
 			long := append(slices.Clone(state), noise(200<<10, 2)...) // large enough that a delta would be sent in parts
 			for i, next := range [][]byte{state, append(slices.Clone(state), "little"...), long} {
 				v, err := a.Save(t.Context(), next)
-				wantNumber(t, v, err, uint64(i+1))
+				wantNumber(t, v, err, aged.Version(uint64(i+1)))
 				cp, err := dial(t, cluster).Agent(a.ID().Name).Restore(t.Context())
 				if err != nil || !bytes.Equal(cp.State, next) {
 					t.Errorf("%s: version %d: %d bytes restored: %v", name, i+1, len(cp.State), err)
@@ -80,7 +81,7 @@ func TestParts_BrokenAtEveryMessage(t *testing.T) {
 				var saves recorder[sent]
 				cluster.SetFault(watchSaves(&saves, fakecluster.Script("SaveParts", fault, fault)))
 				v, err := c.Agent("a").Save(t.Context(), state)
-				wantNumber(t, v, err, 1)
+				wantNumber(t, v, err, aged.Version(1))
 				all := saves.take()
 				for i, s := range all {
 					if s.attempt != uint32(i) || s.nonce != all[0].nonce {
@@ -137,7 +138,7 @@ func TestParts_UnknownOnlyOnceTheEndWasSent(t *testing.T) {
 				}
 				cluster.SetFault(nil)
 				v, err := a.Save(t.Context(), state)
-				wantNumber(t, v, err, map[bool]uint64{false: 1, true: 2}[tc.unknown])
+				wantNumber(t, v, err, map[bool]uint64{false: aged.Version(1), true: aged.Version(2)}[tc.unknown])
 			})
 		})
 	}
@@ -338,7 +339,7 @@ func TestParts_LeaveNoGoroutines(t *testing.T) {
 			if i%2 == 0 {
 				_, _ = reader.Restore(ctx)
 			} else {
-				_, _ = a.Save(ctx, noise(600<<10, 2), client.ExpectVersion(1))
+				_, _ = a.Save(ctx, noise(600<<10, 2), client.ExpectVersion(aged.Version(1)))
 			}
 			cancel()
 			synctest.Wait() // wait until the call's goroutines have exited

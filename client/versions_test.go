@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -29,13 +30,13 @@ func TestAgent_Rollback(t *testing.T) {
 			t.Fatal(err)
 		}
 		save(t, a, []byte("two"))
-		_, err := behind.Rollback(ctx, 1)
+		_, err := behind.Rollback(ctx, aged.Version(1))
 		wantError(t, err, hawser.ErrConflict)
-		_, err = c.Agent("a").Rollback(ctx, 1) // a new handle has observed no version
+		_, err = c.Agent("a").Rollback(ctx, aged.Version(1)) // a new handle has observed no version
 		wantError(t, err, hawser.ErrConflict)
-		v, err := a.Rollback(ctx, 1)
-		wantNumber(t, v, err, 3)
-		if v.Origin != (hawser.VersionRef{Agent: a.ID(), Number: 1}) || a.Head() != 3 {
+		v, err := a.Rollback(ctx, aged.Version(1))
+		wantNumber(t, v, err, aged.Version(3))
+		if v.Origin != (hawser.VersionRef{Agent: a.ID(), Number: aged.Version(1)}) || a.Head() != aged.Version(3) {
 			t.Errorf("origin %v, head %d", v.Origin, a.Head())
 		}
 		cp, err := c.Agent("a").Restore(ctx)
@@ -43,12 +44,12 @@ func TestAgent_Rollback(t *testing.T) {
 			t.Errorf("restored %q: %v", cp.State, err)
 		}
 		v, err = a.Save(ctx, []byte("four"))
-		wantNumber(t, v, err, 4)
-		v, err = behind.Rollback(ctx, 2, client.Overwrite())
-		wantNumber(t, v, err, 5)
-		v, err = a.Rollback(ctx, 4, client.ExpectVersion(5))
-		wantNumber(t, v, err, 6)
-		_, err = a.Rollback(ctx, 9)
+		wantNumber(t, v, err, aged.Version(4))
+		v, err = behind.Rollback(ctx, aged.Version(2), client.Overwrite())
+		wantNumber(t, v, err, aged.Version(5))
+		v, err = a.Rollback(ctx, aged.Version(4), client.ExpectVersion(aged.Version(5)))
+		wantNumber(t, v, err, aged.Version(6))
+		_, err = a.Rollback(ctx, aged.Version(9))
 		wantError(t, err, hawser.ErrNotFound)
 		_, err = a.Rollback(ctx, 0)
 		wantError(t, err, hawser.ErrInvalid)
@@ -64,14 +65,14 @@ func TestAgent_Fork(t *testing.T) {
 		save(t, a, []byte("one"))
 		save(t, a, []byte("two"))
 		v, err := a.Fork(ctx, "b")
-		wantNumber(t, v, err, 1)
-		if want := (hawser.VersionRef{Agent: a.ID(), Number: 2}); v.Origin != want || v.Agent.Name != "b" || a.Head() != 2 {
+		wantNumber(t, v, err, aged.Version(1))
+		if want := (hawser.VersionRef{Agent: a.ID(), Number: aged.Version(2)}); v.Origin != want || v.Agent.Name != "b" || a.Head() != aged.Version(2) {
 			t.Errorf("forked %+v, head %d", v, a.Head())
 		}
 		_, err = a.Fork(ctx, "b")
 		wantError(t, err, hawser.ErrConflict)
-		v, err = c.Agent("a").Fork(ctx, "c", client.AtVersion(1))
-		wantNumber(t, v, err, 1)
+		v, err = c.Agent("a").Fork(ctx, "c", client.AtVersion(aged.Version(1)))
+		wantNumber(t, v, err, aged.Version(1))
 		for name, want := range map[string]string{"a": "two", "b": "two", "c": "one"} {
 			agent := c.Agent(name)
 			cp, err := agent.Restore(ctx)
@@ -85,7 +86,7 @@ func TestAgent_Fork(t *testing.T) {
 		}
 		_, err = c.Agent("nobody").Fork(ctx, "d")
 		wantError(t, err, hawser.ErrNotFound)
-		_, err = a.Fork(ctx, "e", client.AtVersion(9))
+		_, err = a.Fork(ctx, "e", client.AtVersion(aged.Version(9)))
 		wantError(t, err, hawser.ErrNotFound)
 		_, err = a.Fork(ctx, "..")
 		wantError(t, err, hawser.ErrInvalid)
@@ -100,7 +101,7 @@ func TestAgent_Fork(t *testing.T) {
 			t.Fatal(err)
 		}
 		v, err = a.Fork(ctx, "b")
-		wantNumber(t, v, err, hawser.IdempotencyWindow+6)
+		wantNumber(t, v, err, aged.Version(hawser.IdempotencyWindow+6))
 	})
 }
 
@@ -113,7 +114,7 @@ func TestHistory_LostAnswers(t *testing.T) {
 			for _, o := range opts {
 				write = append(write, o)
 			}
-			return a.Rollback(ctx, 1, write...)
+			return a.Rollback(ctx, aged.Version(1), write...)
 		},
 		"Fork": func(ctx context.Context, a *client.Agent, opts ...client.RequestOption) (hawser.Version, error) {
 			var fork []client.ForkOption
@@ -161,7 +162,7 @@ func TestHistory_LostAnswers(t *testing.T) {
 				// After a rollback, the handle's next save follows the version that the rollback
 				// created. A fork does not move the handle's position.
 				v, err = a.Save(t.Context(), []byte("on"))
-				wantNumber(t, v, err, map[string]uint64{"Rollback": 3, "Fork": 2}[method])
+				wantNumber(t, v, err, map[string]uint64{"Rollback": aged.Version(3), "Fork": aged.Version(2)}[method])
 			})
 			// A "not found" after a lost response leaves the outcome unknown, because the version
 			// may exist by the time the earlier attempt arrives.
@@ -186,7 +187,7 @@ func TestHistory_ForeignRequestIDs(t *testing.T) {
 		of := func(kind hawser.RequestKind, agent *client.Agent) client.RequestOption {
 			return client.WithRequestID(hawser.RequestID{Nonce: hawser.NewNonce(), Kind: kind, Agent: agent.ID()})
 		}
-		_, err := a.Rollback(t.Context(), 1, of(hawser.RequestSave, a))
+		_, err := a.Rollback(t.Context(), aged.Version(1), of(hawser.RequestSave, a))
 		wantError(t, err, hawser.ErrInvalid)
 		_, err = a.Save(t.Context(), nil, of(hawser.RequestRollback, a))
 		wantError(t, err, hawser.ErrInvalid)
@@ -205,19 +206,19 @@ func TestAgent_Pin(t *testing.T) {
 		a := c.Agent("a")
 		save(t, a)
 		for range 2 {
-			if v, err := a.Pin(ctx, 1); err != nil || !v.Pinned || v.Number != 1 {
+			if v, err := a.Pin(ctx, aged.Version(1)); err != nil || !v.Pinned || v.Number != aged.Version(1) {
 				t.Errorf("pin: %+v, %v", v, err)
 			}
 		}
-		if v, err := a.Unpin(ctx, 1); err != nil || v.Pinned {
+		if v, err := a.Unpin(ctx, aged.Version(1)); err != nil || v.Pinned {
 			t.Errorf("unpin: %+v, %v", v, err)
 		}
-		_, err := a.Pin(ctx, 7)
+		_, err := a.Pin(ctx, aged.Version(7))
 		wantError(t, err, hawser.ErrNotFound)
 		_, err = a.Pin(ctx, 0)
 		wantError(t, err, hawser.ErrInvalid)
 		cluster.SetFault(fakecluster.Script("Pin", fakecluster.BreakAfter, fakecluster.Refuse(hawser.CodeRefused)))
-		_, err = a.Pin(ctx, 1)
+		_, err = a.Pin(ctx, aged.Version(1))
 		wantError(t, err, hawser.ErrOutcomeUnknown)
 	})
 }
@@ -232,7 +233,7 @@ func TestAgent_RemoveVersions(t *testing.T) {
 		for range 4 {
 			save(t, a)
 		}
-		if _, err := a.Pin(ctx, 2); err != nil {
+		if _, err := a.Pin(ctx, aged.Version(2)); err != nil {
 			t.Fatal(err)
 		}
 		wantError(t, a.RemoveVersions(ctx, 1, 2), hawser.ErrRefused)
@@ -241,7 +242,7 @@ func TestAgent_RemoveVersions(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		_, err := a.Restore(ctx, client.AtVersion(1))
+		_, err := a.Restore(ctx, client.AtVersion(aged.Version(1)))
 		wantError(t, err, hawser.ErrVersionGone)
 		wantError(t, a.RemoveVersions(ctx, 9), hawser.ErrNotFound)
 		for _, numbers := range [][]uint64{nil, {0}, make([]uint64, hawser.MaxRemoved+1)} {
@@ -302,18 +303,18 @@ func TestAgent_Diff(t *testing.T) {
 			save(t, a, []byte(state))
 		}
 		reader := c.Agent("a")
-		d, err := reader.Diff(ctx, 1, 2)
-		if err != nil || !d.JSON || d.From.Number != 1 || d.To.Number != 2 || len(d.Changes) != 2 || reader.Head() != 0 {
+		d, err := reader.Diff(ctx, aged.Version(1), aged.Version(2))
+		if err != nil || !d.JSON || d.From.Number != aged.Version(1) || d.To.Number != aged.Version(2) || len(d.Changes) != 2 || reader.Head() != 0 {
 			t.Fatalf("%+v, head %d: %v", d, reader.Head(), err)
 		}
 		if got := fmt.Sprint(d.Changes); got != `[{changed /plan/step 1 2} {added /log/1  "b"}]` {
 			t.Errorf("changes %s", got)
 		}
-		d, err = reader.Diff(ctx, 3, 0, client.Stale())
-		if err != nil || d.JSON || len(d.Ranges) != 1 || d.To.Number != 4 || d.Ranges[0] != (client.Range{OldStart: 6, OldEnd: 7, NewStart: 6, NewEnd: 8}) {
+		d, err = reader.Diff(ctx, aged.Version(3), 0, client.Stale())
+		if err != nil || d.JSON || len(d.Ranges) != 1 || d.To.Number != aged.Version(4) || d.Ranges[0] != (client.Range{OldStart: 6, OldEnd: 7, NewStart: 6, NewEnd: 8}) {
 			t.Errorf("%+v: %v", d, err)
 		}
-		_, err = reader.Diff(ctx, 1, 9)
+		_, err = reader.Diff(ctx, aged.Version(1), aged.Version(9))
 		wantError(t, err, hawser.ErrNotFound)
 		_, err = c.Agent("").Diff(ctx, 1, 2)
 		wantError(t, err, hawser.ErrInvalid)
@@ -327,7 +328,7 @@ func TestClient_Impact(t *testing.T) {
 		cluster, c := start(t, 3)
 		source := c.Agent("source")
 		save(t, source)
-		ref := hawser.VersionRef{Agent: source.ID(), Number: 1}
+		ref := hawser.VersionRef{Agent: source.ID(), Number: aged.Version(1)}
 		v, err := c.Agent("derived").Save(ctx, nil, client.DerivedFrom(ref))
 		if err != nil || len(v.DerivedFrom) != 1 || v.DerivedFrom[0] != ref {
 			t.Fatalf("%+v: %v", v, err)
@@ -346,7 +347,7 @@ func TestClient_Impact(t *testing.T) {
 		}
 		_, err = c.Impact(ctx, hawser.VersionRef{Agent: c.Agent("nobody").ID(), Number: 1})
 		wantError(t, err, hawser.ErrNotFound)
-		future := hawser.VersionRef{Agent: source.ID(), Number: 2}
+		future := hawser.VersionRef{Agent: source.ID(), Number: aged.Version(2)}
 		_, err = c.Impact(ctx, future)
 		wantError(t, err, hawser.ErrNotFound)
 		if _, err := c.Agent("early").Save(ctx, nil, client.DerivedFrom(future)); err != nil {
@@ -397,7 +398,7 @@ func TestClient_Verify(t *testing.T) {
 			return names, bad, last
 		}
 		names, bad, err := collect("crew")
-		if err != nil || strings.Join(names, " ") != "crew/a crew/a/x crew/b crew/b/x" || len(bad) != 1 || bad[0].Number != 1 {
+		if err != nil || strings.Join(names, " ") != "crew/a crew/a/x crew/b crew/b/x" || len(bad) != 1 || bad[0].Number != aged.Version(1) {
 			t.Errorf("%v, %v: %v", names, bad, err)
 		}
 		for found, err := range c.Verify(ctx, "") {

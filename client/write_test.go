@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -40,7 +41,7 @@ func TestSave_AfterAnUnknownOutcome(t *testing.T) {
 				cluster, c := start(t, 3)
 				a := c.Agent("a")
 				v, err := a.Save(t.Context(), []byte("1"))
-				wantNumber(t, v, err, 1)
+				wantNumber(t, v, err, aged.Version(1))
 
 				var straggler atomic.Pointer[fakecluster.Call]
 				cluster.SetFault(fakecluster.Always("Save", func(ctx context.Context, call fakecluster.Call) (any, error) {
@@ -61,14 +62,14 @@ func TestSave_AfterAnUnknownOutcome(t *testing.T) {
 					return call.Execute()
 				}))
 				v, err = a.Save(t.Context(), []byte("3"))
-				wantNumber(t, v, err, want)
+				wantNumber(t, v, err, aged.Version(want))
 				if when == never {
 					if _, err := straggler.Load().Execute(); err == nil || cluster.Executions(id.Nonce) != 0 {
 						t.Errorf("the straggler was executed over a newer version")
 					}
 				}
 				v, err = a.Save(t.Context(), []byte("4"))
-				wantNumber(t, v, err, want+1)
+				wantNumber(t, v, err, aged.Version(want+1))
 			})
 		})
 	}
@@ -84,7 +85,7 @@ func TestSave_AfterAnUnknownOutcomeStillConflicts(t *testing.T) {
 		wantUnknown(t, err)
 		cluster.SetFault(nil)
 		v, err := c.Agent("a").Save(t.Context(), []byte("other"))
-		wantNumber(t, v, err, 1)
+		wantNumber(t, v, err, aged.Version(1))
 		_, err = a.Save(t.Context(), []byte("2"))
 		wantError(t, err, hawser.ErrConflict)
 		if a.Head() != 0 {
@@ -100,19 +101,19 @@ func TestDelete_UnknownOutcome(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
 		v, err := a.Save(t.Context(), []byte("1"))
-		wantNumber(t, v, err, 1)
+		wantNumber(t, v, err, aged.Version(1))
 		cluster.SetFault(fakecluster.Always("Delete", fakecluster.Swallow))
 		unknown := wantUnknown(t, a.Delete(t.Context()))
 		cluster.SetFault(nil)
 		out, err := c.Outcome(t.Context(), unknown.RequestID)
-		if err != nil || out.State != client.OutcomeDone || out.Number != 2 {
+		if err != nil || out.State != client.OutcomeDone || out.Number != aged.Version(2) {
 			t.Errorf("outcome %+v, %v", out, err)
 		}
 		if err := c.Agent("a").Delete(t.Context(), client.WithRequestID(unknown.RequestID)); err != nil {
 			t.Errorf("repeating the delete: %v", err)
 		}
 		v, err = a.Save(t.Context(), []byte("3"))
-		wantNumber(t, v, err, 3)
+		wantNumber(t, v, err, aged.Version(3))
 	})
 }
 
@@ -134,7 +135,7 @@ func TestSave_PendingOutcomeUnavailable(t *testing.T) {
 		}
 		cluster.Lead(1)
 		v, err := a.Save(t.Context(), []byte("2"))
-		wantNumber(t, v, err, 2)
+		wantNumber(t, v, err, aged.Version(2))
 	})
 }
 
@@ -253,10 +254,10 @@ func TestSave_LateRepeatDoesNotMoveTheHandleBack(t *testing.T) {
 		id := wantUnknown(t, err).RequestID
 		cluster.SetFault(nil)
 		v, err := a.Save(t.Context(), []byte("2"))
-		wantNumber(t, v, err, 2)
+		wantNumber(t, v, err, aged.Version(2))
 		v, err = a.Save(t.Context(), []byte("1"), client.WithRequestID(id))
-		wantNumber(t, v, err, 1)
+		wantNumber(t, v, err, aged.Version(1))
 		v, err = a.Save(t.Context(), []byte("3"))
-		wantNumber(t, v, err, 3)
+		wantNumber(t, v, err, aged.Version(3))
 	})
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -474,7 +475,7 @@ func TestAccess_ForceEndsNoClaimOfOthers(t *testing.T) {
 				return err
 			},
 			"roll back": func() error {
-				_, err := by.Agent("crew/a").Rollback(ctx, 1, client.Force(), client.Overwrite())
+				_, err := by.Agent("crew/a").Rollback(ctx, aged.Version(1), client.Force(), client.Overwrite())
 				return err
 			},
 		} {

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -173,7 +174,7 @@ func TestCuts_BadInput(t *testing.T) {
 		t.Error(err)
 	}
 	report, err := c.RollbackTo(t.Context(), "most")
-	if err != nil || len(report.Agents) != hawser.MaxCutAgents || report.Agents[249].Made != 2 {
+	if err != nil || len(report.Agents) != hawser.MaxCutAgents || report.Agents[249].Made != aged.Version(2) {
 		t.Errorf("rolled back %d agents: %v", len(report.Agents), err)
 	}
 	for name, err := range map[string]error{
@@ -220,12 +221,12 @@ func TestRollbackTo_IsDoneOnce(t *testing.T) {
 			t.Errorf("%v, %v", parsed, err)
 		}
 		first, err := c.RollbackTo(t.Context(), "k", client.RepeatOf(id))
-		if err != nil || first.Agents[0].Made != 2 { // the client may have retried the call after a late response
+		if err != nil || first.Agents[0].Made != aged.Version(2) { // the client may have retried the call after a late response
 			t.Fatalf("%+v, %v", first, err)
 		}
 		cluster.KillLeader()
 		again, err := c.RollbackTo(t.Context(), "k", client.RepeatOf(id))
-		if err != nil || !again.Repeated || again.Agents[0].Made != 2 || again.Revision != first.Revision {
+		if err != nil || !again.Repeated || again.Agents[0].Made != aged.Version(2) || again.Revision != first.Revision {
 			t.Errorf("%+v, %v", again, err)
 		}
 		if _, err := c.RollbackTo(t.Context(), "k", client.RepeatOf(id), client.LeaveOut()); !errors.Is(err, hawser.ErrRequestMismatch) {
@@ -240,7 +241,7 @@ func TestRollbackTo_IsDoneOnce(t *testing.T) {
 		if _, err := c.RollbackTo(t.Context(), "k", client.RepeatOf(id)); !errors.Is(err, hawser.ErrOutcomeUnknown) || !errors.Is(err, hawser.ErrNotFound) {
 			t.Errorf("of another cut with the name: %v", err)
 		}
-		if v, err := head(t, a); err != nil || v.Number != 2 {
+		if v, err := head(t, a); err != nil || v.Number != aged.Version(2) {
 			t.Errorf("%+v, %v", v, err)
 		}
 	})
@@ -285,7 +286,7 @@ func TestCuts_KeepTheirVersions(t *testing.T) {
 			})
 		}
 		await(6, 5, 4, 1)
-		if cp, err := c.Agent("a").Restore(t.Context(), client.AtVersion(1)); err != nil || string(cp.State) != "state 1" {
+		if cp, err := c.Agent("a").Restore(t.Context(), client.AtVersion(aged.Version(1))); err != nil || string(cp.State) != "state 1" {
 			t.Errorf("%q, %v", cp.State, err)
 		}
 		if err := c.DeleteCut(t.Context(), "k"); err != nil {

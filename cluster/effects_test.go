@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -448,7 +449,7 @@ func TestEffects_BadInput(t *testing.T) {
 			t.Errorf("%s: %v, want %v", what, c.got, c.want)
 		}
 	}
-	if a.Head() != 1 {
+	if a.Head() != aged.Version(1) {
 		t.Errorf("one of the saves was made: the head is version %d", a.Head())
 	}
 }

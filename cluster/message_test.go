@@ -24,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -176,7 +177,7 @@ func TestMessages_BadInput(t *testing.T) {
 				t.Errorf("%s: %v, want %v", test.what, test.err, test.want)
 			}
 		}
-		if in := collectMessages(t, a); len(in) != 1 || a.Head() != 1 {
+		if in := collectMessages(t, a); len(in) != 1 || a.Head() != aged.Version(1) {
 			t.Errorf("%d messages, head %d", len(in), a.Head())
 		}
 		// A save with the largest allowed state and messages still fits into one log entry.

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -66,7 +67,7 @@ func TestQueues_TenantCannotUseAnotherLimit(t *testing.T) {
 			"rollback": func(name string) error {
 				saveDue(t, acme, "chat/acme/"+name, nil, limited(name))
 				saveDue(t, acme, "chat/acme/"+name, nil, client.Overwrite())
-				return second(own(name).Rollback(t.Context(), 1, client.Overwrite()))
+				return second(own(name).Rollback(t.Context(), aged.Version(1), client.Overwrite()))
 			},
 			"claim": func(name string) error {
 				saveDue(t, admin, "chat/acme/"+name, nil, limited(name))
@@ -94,7 +95,7 @@ func TestQueues_TenantCannotUseAnotherLimit(t *testing.T) {
 					decided <- second(acme.Transact(t.Context(), client.Txn{ID: name, Participants: []client.TxnTask{{Agent: "chat/acme/" + name}}, Timeout: time.Minute}))
 				}()
 				c.Eventually("the transaction has begun", func() error { return second(acme.Txn(t.Context(), name)) })
-				return errors.Join(own(name).VoteYes(t.Context(), name, nil, true, limited(name), client.ExpectVersion(1)), <-decided)
+				return errors.Join(own(name).VoteYes(t.Context(), name, nil, true, limited(name), client.ExpectVersion(aged.Version(1))), <-decided)
 			},
 		}
 		for name, route := range routes {

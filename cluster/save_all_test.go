@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -43,11 +44,11 @@ func TestSaveAll_AllOrNone(t *testing.T) {
 					t.Errorf("save %d: version %d at %d, want %d at %d", i, v.Number, v.Revision, n+1, versions[0].Revision)
 				}
 			}
-			if versions[2].Epoch != 1 || versions[0].Labels["n"] != fmt.Sprint(n) || n > 0 && versions[0].StoredSize > 1000 {
+			if versions[2].Epoch != aged.Epoch(1) || versions[0].Labels["n"] != fmt.Sprint(n) || n > 0 && versions[0].StoredSize > 1000 {
 				t.Errorf("%+v", versions)
 			}
 		}
-		if a.Head() != 3 || own.Agent().Head() != 3 {
+		if a.Head() != aged.Version(3) || own.Agent().Head() != aged.Version(3) {
 			t.Errorf("the handles stand at %d and %d", a.Head(), own.Agent().Head())
 		}
 		cluster.KillLeader()
@@ -59,7 +60,7 @@ func TestSaveAll_AllOrNone(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = c.SaveAll(t.Context(), client.SaveOf(a, []byte("a")), client.SaveOf(b, []byte("b")), client.SaveOf(fresh, []byte("f")))
-		if conflict, ok := errors.AsType[*hawser.ConflictError](err); !ok || conflict.Agent != b.ID() || conflict.Head.Number != 4 {
+		if conflict, ok := errors.AsType[*hawser.ConflictError](err); !ok || conflict.Agent != b.ID() || conflict.Head.Number != aged.Version(4) {
 			t.Errorf("conflict: %v", err)
 		}
 		_, err = c.SaveAll(t.Context(), client.SaveOf(a, []byte("a")), client.SaveOf(own.Agent(), []byte("b")))
@@ -107,7 +108,7 @@ func TestSaveAll_BadInputAndRepeats(t *testing.T) {
 		"bad name":   {[]client.Saving{client.SaveOf(c.Agent("a//b"), nil)}, hawser.ErrInvalid},
 		"too large":  {[]client.Saving{client.SaveOf(a, random), client.SaveOf(c.Agent("b"), random)}, hawser.ErrTooLarge},
 		"very large": {[]client.Saving{client.SaveOf(a, make([]byte, 5<<20))}, hawser.ErrTooLarge},
-		"conflict":   {[]client.Saving{client.SaveOf(a, nil, client.ExpectVersion(7))}, hawser.ErrConflict},
+		"conflict":   {[]client.Saving{client.SaveOf(a, nil, client.ExpectVersion(aged.Version(7)))}, hawser.ErrConflict},
 	} {
 		if v, err := c.SaveAll(t.Context(), test.saves...); !errors.Is(err, test.want) {
 			t.Errorf("%s: %v, %v", name, v, err)
@@ -134,13 +135,13 @@ func TestSaveAll_BadInputAndRepeats(t *testing.T) {
 		t.Fatal(err)
 	}
 	again, err := both("y")
-	if err != nil || again[0].Number != 1 || again[1].Revision != first[0].Revision {
+	if err != nil || again[0].Number != aged.Version(1) || again[1].Revision != first[0].Revision {
 		t.Errorf("%+v, %v", again, err)
 	}
 	if _, err := both("z"); !errors.Is(err, hawser.ErrRequestMismatch) {
 		t.Errorf("with another content: %v", err)
 	}
-	if out, err := c.Outcome(t.Context(), y); err != nil || out.State != client.OutcomeDone || out.Number != 1 {
+	if out, err := c.Outcome(t.Context(), y); err != nil || out.State != client.OutcomeDone || out.Number != aged.Version(1) {
 		t.Errorf("%+v, %v", out, err)
 	}
 	if _, err := c.SaveAll(t.Context(), client.SaveOf(c.Agent("x"), nil, client.WithRequestID(x)), client.SaveOf(a, nil)); !errors.Is(err, hawser.ErrInvalid) {

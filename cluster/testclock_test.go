@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -110,7 +111,7 @@ func TestTestClock_WakesRetention(t *testing.T) {
 		}
 		saveDue(t, c.Client(), "idle", nil)
 		time.Sleep(5 * time.Second)
-		if v, err := head(t, c.Client().Agent("idle")); err != nil || v.Number != 1 {
+		if v, err := head(t, c.Client().Agent("idle")); err != nil || v.Number != aged.Version(1) {
 			t.Fatalf("before the advance: %+v, %v", v, err)
 		}
 		advanceTo(t, c, 2*testDay, 2*testDay)

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -92,7 +93,7 @@ func TestTransact_Once(t *testing.T) {
 		if _, err := c.Transact(ctx, client.Txn{ID: "order", Once: true, Participants: tasks("a")}); !errors.Is(err, hawser.ErrRequestMismatch) {
 			t.Errorf("other participants: %v", err)
 		}
-		if _, err := c.Agent("b").Rollback(ctx, 1, client.ExpectVersion(2)); err != nil {
+		if _, err := c.Agent("b").Rollback(ctx, aged.Version(1), client.ExpectVersion(aged.Version(2))); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := c.Transact(ctx, order); !errors.Is(err, hawser.ErrTxnUndone) || !strings.Contains(err.Error(), `for "b";`) {

@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -364,7 +365,7 @@ func TestTransact_JoinedByIDAndDeadline(t *testing.T) {
 	if _, err := other.Transact(t.Context(), late); !errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrOutcomeUnknown) {
 		t.Errorf("past its deadline: %v", err)
 	}
-	if cp, err := c.Agent("a").Restore(t.Context()); err != nil || cp.Version.Number != 1 || cp.Version.Txn != txn.ID {
+	if cp, err := c.Agent("a").Restore(t.Context()); err != nil || cp.Version.Number != aged.Version(1) || cp.Version.Txn != txn.ID {
 		t.Errorf("%+v, %v", cp.Version, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -28,7 +29,7 @@ func TestUndelete(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := a.Pin(ctx, 3); err != nil {
+	if _, err := a.Pin(ctx, aged.Version(3)); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.Delete(ctx); err != nil {
@@ -38,7 +39,7 @@ func TestUndelete(t *testing.T) {
 		t.Fatalf("restored while it was deleted: %v", err)
 	}
 	for range 2 { // a second Undelete returns the same version
-		if v, err := a.Undelete(ctx); err != nil || v.Number != 70 {
+		if v, err := a.Undelete(ctx); err != nil || v.Number != aged.Version(70) {
 			t.Fatalf("%+v %v", v, err)
 		}
 	}
@@ -47,7 +48,7 @@ func TestUndelete(t *testing.T) {
 			t.Errorf("version %d: %q %v", number, got.State, err)
 		}
 	}
-	if v, err := a.Save(ctx, []byte("goes on")); err != nil || v.Number != 72 { // the deletion used version number 71
+	if v, err := a.Save(ctx, []byte("goes on")); err != nil || v.Number != aged.Version(72) { // the deletion used version number 71
 		t.Errorf("%+v %v", v, err)
 	}
 
@@ -57,10 +58,10 @@ func TestUndelete(t *testing.T) {
 	if _, err := c.Agent("a").Save(ctx, []byte("another one")); err != nil {
 		t.Fatal(err)
 	}
-	if v, err := a.Undelete(ctx); err != nil || v.Number != 74 {
+	if v, err := a.Undelete(ctx); err != nil || v.Number != aged.Version(74) {
 		t.Errorf("the new agent has lost its head: %+v %v", v, err)
 	}
-	if got, err := c.Agent("a").Restore(ctx, client.AtVersion(72)); err != nil || string(got.State) != "goes on" {
+	if got, err := c.Agent("a").Restore(ctx, client.AtVersion(aged.Version(72))); err != nil || string(got.State) != "goes on" {
 		t.Errorf("the last version before the delete: %q %v", got.State, err)
 	}
 	if err := c.Agent("a").Delete(ctx); err != nil {

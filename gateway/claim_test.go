@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -35,7 +36,7 @@ func TestClaims(t *testing.T) {
 		a.call("PUT", "/v1/state/x", "1").want(t, 201, "")
 		first, second := a.lease("60000"), a.lease("60000")
 		var h held
-		if a.call("POST", "/v1/claims/x?lease="+first, "").want(t, 200, "").decode(t, &h); !h.Granted || h.Head != 1 || len(h.Fence) < 19 {
+		if a.call("POST", "/v1/claims/x?lease="+first, "").want(t, 200, "").decode(t, &h); !h.Granted || h.Head != aged.Version(1) || len(h.Fence) < 19 {
 			t.Fatalf("claimed: %+v", h)
 		}
 		a.call("POST", "/v1/claims/x?lease="+second, "").want(t, 409, "busy")
@@ -55,7 +56,7 @@ func TestClaims(t *testing.T) {
 		}()
 		a.call("DELETE", "/v1/claims/x?lease="+first, "").want(t, 204, "")
 		next := <-granted
-		if !next.Granted || next.Head != 2 || next.Fence <= h.Fence {
+		if !next.Granted || next.Head != aged.Version(2) || next.Fence <= h.Fence {
 			t.Errorf("the next owner: %+v after %+v", next, h)
 		}
 		a.call("PUT", "/v1/state/x", "late", "Hawser-Fence: "+h.Fence).want(t, 409, "fenced")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/gateway"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -51,7 +52,7 @@ func TestServer_RestoresReserveMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		node.call("PUT", "/v1/state/b", string(state[1:])).want(t, http.StatusCreated, "")
-		found, err := c.Client().Agent("b").Restore(t.Context(), client.AtVersion(2), client.DeltaFrom(first))
+		found, err := c.Client().Agent("b").Restore(t.Context(), client.AtVersion(aged.Version(2)), client.DeltaFrom(first))
 		if err != nil || found.Delta != nil {
 			t.Errorf("the base was read: a delta of %d bytes, %v", len(found.Delta), err)
 		}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -141,7 +142,7 @@ func TestSave_Conditions(t *testing.T) {
 		if got := a.call("POST", "/v1/state/x", "").want(t, 501, "unimplemented"); got.Header.Get("Allow") == "" {
 			t.Error("the refusal of a method does not name the others")
 		}
-		if v, err := c.Client().Agent("x").Show(t.Context()); err != nil || v.Head != 3 {
+		if v, err := c.Client().Agent("x").Show(t.Context()); err != nil || v.Head != aged.Version(3) {
 			t.Errorf("head %d, %v", v.Head, err)
 		}
 	})
@@ -192,7 +193,7 @@ func TestLists(t *testing.T) {
 			Head    uint64
 			Version version
 		}
-		if a.call("GET", "/v1/agents/many", "").want(t, 200, "").decode(t, &shown); shown.Head != 7 || shown.Version.Version != 7 {
+		if a.call("GET", "/v1/agents/many", "").want(t, 200, "").decode(t, &shown); shown.Head != aged.Version(7) || shown.Version.Version != 7 {
 			t.Errorf("shown %+v", shown)
 		}
 	})

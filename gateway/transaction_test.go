@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -57,7 +58,7 @@ func TestVotes(t *testing.T) {
 		}
 
 		decided := begin("move")
-		if d := wait("alice"); d.Turn.Txn != "move" || d.Payload != "-30" || d.Head != 1 {
+		if d := wait("alice"); d.Turn.Txn != "move" || d.Payload != "-30" || d.Head != aged.Version(1) {
 			t.Fatalf("alice hears %+v", d)
 		}
 		a.call("PUT", "/v1/votes/alice?txn=move", "70", `If-Match: "1"`).want(t, 409, "fenced")
@@ -89,7 +90,7 @@ func TestVotes(t *testing.T) {
 		a.call("DELETE", "/v1/votes/alice?txn=move&committed=true", "", fence["alice"]).want(t, 204, "")
 
 		decided = begin("again")
-		if d := wait("bob"); d.Turn.Txn != "again" || d.Head != 2 || len(d.Decided) != 0 {
+		if d := wait("bob"); d.Turn.Txn != "again" || d.Head != aged.Version(2) || len(d.Decided) != 0 {
 			t.Errorf("bob hears %+v", d)
 		}
 		a.call("POST", "/v1/votes/bob?txn=again", `{"yes":true}`, fence["bob"]).want(t, 204, "")

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -107,7 +108,7 @@ func TestTurn_AskImpact(t *testing.T) {
 			t.Fatal(err)
 		}
 		first := func(name string) (affected []string) {
-			impact, err := c.Impact(t.Context(), hawser.VersionRef{Agent: hawser.AgentID{Namespace: "default", Name: name}, Number: 1})
+			impact, err := c.Impact(t.Context(), hawser.VersionRef{Agent: hawser.AgentID{Namespace: "default", Name: name}, Number: aged.Version(1)})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -88,7 +89,7 @@ func TestRun_LastStepOnce(t *testing.T) {
 		if err := agent.Run(t.Context(), c, cfg, sendAndFinish(&ran)); err != nil || ran.Load() != 2 {
 			t.Errorf("a later start did %d steps, want one: %v", ran.Load()-1, err)
 		}
-		if _, err := c.Agent("a").Rollback(t.Context(), 1, client.Overwrite(), client.Force()); err != nil {
+		if _, err := c.Agent("a").Rollback(t.Context(), aged.Version(1), client.Overwrite(), client.Force()); err != nil {
 			t.Fatal(err)
 		}
 		cfg.Once = true

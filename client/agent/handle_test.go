@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -175,7 +176,7 @@ func TestHandle_FollowsAParticipantWithCommit(t *testing.T) {
 	withAccount(t, func(t *testing.T, a *account) {
 		a.participate(client.Participant{Prepare: a.deposit, Commit: ignoreCommit})
 		a.transact("yes")
-		a.must(client.SaveJSON(t.Context(), a.handle, 131, client.ExpectVersion(2)))
+		a.must(client.SaveJSON(t.Context(), a.handle, 131, client.ExpectVersion(aged.Version(2))))
 		a.transact("yes")
 		a.must(a.handle.Restore(t.Context()))
 		a.must(client.SaveJSON(t.Context(), a.handle, 162))
@@ -227,7 +228,7 @@ func TestHandle_WarnsOfASave(t *testing.T) {
 				ctx := t.Context()
 				steps := map[string]func(){
 					"load":           func() { _, err = a.handle.Restore(ctx) },
-					"load-2":         func() { _, err = a.handle.Restore(ctx, client.AtVersion(2)) },
+					"load-2":         func() { _, err = a.handle.Restore(ctx, client.AtVersion(aged.Version(2))) },
 					"other":          func() { a.overwrite(130) },
 					"schema":         func() { a.overwrite(130, client.Schema("cents")) },
 					"claim":          func() { own, err = a.handle.Claim(ctx) },

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -66,7 +67,7 @@ func TestHealthHandler(t *testing.T) {
 		close(stuck)
 		eventually(t, "it has none", func() bool {
 			code, s := probe(t, "/health", "a")
-			return code == http.StatusOK && s.Steps == 1 && s.Version == 1
+			return code == http.StatusOK && s.Steps == 1 && s.Version == aged.Version(1)
 		})
 		if code, s := probe(t, "/ready", "a"); code != http.StatusOK || s.State != "active" {
 			t.Errorf("ready: %d, %+v", code, s)

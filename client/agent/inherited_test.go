@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -36,7 +37,7 @@ func TestRun_UnderAgentRun(t *testing.T) {
 		if err := agent.Run(t.Context(), c, cfg, upTo(3)); err != nil {
 			t.Fatal(err)
 		}
-		if state, v := head(t, parent, "a"); state.N != 3 || v.Number != 4 || ownerOf(t, parent, "a") != parent.Instance() {
+		if state, v := head(t, parent, "a"); state.N != 3 || v.Number != aged.Version(4) || ownerOf(t, parent, "a") != parent.Instance() {
 			t.Errorf("%+v in version %d, owned by %q", state, v.Number, ownerOf(t, parent, "a"))
 		}
 		if _, err := parent.Agent("default/a").Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {

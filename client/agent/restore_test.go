@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -29,7 +30,7 @@ func TestRun_EmptyVersion(t *testing.T) {
 
 		check(c.Send(ctx, "a", nil, client.CreateRecipient()))
 		check(nil, run())
-		check(c.Agent("a").Rollback(ctx, 1, client.Overwrite(), client.Force()))
+		check(c.Agent("a").Rollback(ctx, aged.Version(1), client.Overwrite(), client.Force()))
 		check(nil, run())
 
 		check(c.Agent("a").Save(ctx, nil, client.Overwrite(), client.Force()))

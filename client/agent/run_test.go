@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/lossy"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -135,13 +136,13 @@ func TestRun_Saves(t *testing.T) {
 		}
 		state, v := head(t, c, name)
 		// The agent ran eight steps: seven that count up, and one that returns Done.
-		if want := uint64((8 + every - 1) / every); state.N != 7 || v.Number != want {
+		if want := uint64((8 + every - 1) / every); state.N != 7 || v.Number != aged.Version(want) {
 			t.Errorf("every %d: counted to %d in %d versions, want %d", every, state.N, v.Number, want)
 		}
 		if v.ContentType != "application/json" || v.Schema != "v1" || v.Epoch == 0 {
 			t.Errorf("version %+v", v)
 		}
-		if n := len(events.of(agent.Saved)); uint64(n) != v.Number {
+		if n := len(events.of(agent.Saved)); aged.Version(uint64(n)) != v.Number {
 			t.Errorf("%d events of %d saves", n, v.Number)
 		}
 		if err := agent.Run(t.Context(), c, cfg, upTo(9)); err != nil {
@@ -173,7 +174,7 @@ func TestRun_StepFails(t *testing.T) {
 		if !errors.Is(err, broken) || !strings.Contains(err.Error(), `agent "a": step`) {
 			t.Fatalf("ended with %v", err)
 		}
-		if state, v := head(t, c, "a"); state.N != 2 || v.Number != 2 {
+		if state, v := head(t, c, "a"); state.N != 2 || v.Number != aged.Version(2) {
 			t.Errorf("saved %+v as version %d", state, v.Number)
 		}
 		if ended := events.of(agent.Ended); len(ended) != 1 || !errors.Is(ended[0].Err, broken) {
@@ -207,14 +208,14 @@ func TestRun_WalksBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		bad, rolled := events.of(agent.Bad), events.of(agent.RolledBack)
-		if len(bad) != 2 || bad[0].Version != 6 || bad[1].Version != 5 || len(rolled) != 1 || rolled[0].Version != 7 {
+		if len(bad) != 2 || bad[0].Version != aged.Version(6) || bad[1].Version != aged.Version(5) || len(rolled) != 1 || rolled[0].Version != aged.Version(7) {
 			t.Errorf("bad %v, rolled back %v", bad, rolled)
 		}
 		state, v := head(t, c, "a")
-		if state.N != 4 || v.Number != 9 {
+		if state.N != 4 || v.Number != aged.Version(9) {
 			t.Errorf("went on to %+v, version %d", state, v.Number)
 		}
-		if v, err := c.Agent("a").ShowVersion(t.Context(), 6); err != nil || !v.Pinned {
+		if v, err := c.Agent("a").ShowVersion(t.Context(), aged.Version(6)); err != nil || !v.Pinned {
 			t.Errorf("the bad version: %+v, %v", v, err)
 		}
 	})
@@ -232,7 +233,7 @@ func TestRun_NoValidVersion(t *testing.T) {
 		if !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "check") {
 			t.Fatalf("ended with %v", err)
 		}
-		if a, err := c.Agent("a").Show(t.Context()); err != nil || a.Head != 1 {
+		if a, err := c.Agent("a").Show(t.Context()); err != nil || a.Head != aged.Version(1) {
 			t.Errorf("the agent: %+v, %v", a, err)
 		}
 	})
@@ -391,7 +392,7 @@ func TestRun_Interval(t *testing.T) {
 		if took := time.Since(begin); took < 100*time.Millisecond {
 			t.Errorf("the step's context ended after %v", took)
 		}
-		if state, v := head(t, c, "a"); state.N != 2 || v.Number != 1 {
+		if state, v := head(t, c, "a"); state.N != 2 || v.Number != aged.Version(1) {
 			t.Errorf("%+v, version %d", state, v.Number)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -69,7 +70,7 @@ func TestServe_LeavesForeignStates(t *testing.T) {
 			post(t, c, "chat/a", "hello")
 			serve(t, c, agent.Service[tally]{Config: agent.Config[tally]{Check: check}}, hear)
 			time.Sleep(10 * time.Second)
-			if got, err := a.Show(t.Context()); err != nil || got.Head != 2 {
+			if got, err := a.Show(t.Context()); err != nil || got.Head != aged.Version(2) {
 				t.Errorf("%s: %+v, %v", foreign, got, err)
 			}
 		})

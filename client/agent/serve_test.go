@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -98,7 +99,7 @@ func TestServe_Messages(t *testing.T) {
 		}
 		expectIdle(t, c, "chat/long", 7, texts...)
 		expectIdle(t, c, "chat/large", 7, slices.Repeat([]string{large}, 6)...)
-		if a, err := c.Agent("chatter/other").Show(t.Context()); err != nil || a.Head != 1 {
+		if a, err := c.Agent("chatter/other").Show(t.Context()); err != nil || a.Head != aged.Version(1) {
 			t.Errorf("an agent outside of the prefix has run: %+v, %v", a, err)
 		}
 	})
@@ -141,6 +142,7 @@ func TestServe_WakeTimes(t *testing.T) {
 
 // Claim: neither Concurrency nor a limit in the agents' labels is exceeded, also after the first save.
 func TestServe_Limits(t *testing.T) {
+	aged.Exempt(t, "the restore that ages a cluster delays agents with a limit")
 	for want, labels := range map[int64]map[string]string{3: nil, 2: {hawser.LabelLimit: "k", hawser.LabelConcurrency: "2"}} {
 		simtest.Run(t, func(t *testing.T) {
 			c := simtest.Start(t)
@@ -275,7 +277,7 @@ func TestServe_RepeatedCrashes(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		serve(t, c, agent.Service[tally]{}, hear)
 		time.Sleep(500 * time.Millisecond)
-		if a, err := c.Agent("chat/a").Show(t.Context()); err != nil || a.Head != 1 {
+		if a, err := c.Agent("chat/a").Show(t.Context()); err != nil || a.Head != aged.Version(1) {
 			t.Errorf("the agent has run at once: %+v, %v", a, err)
 		}
 		time.Sleep(time.Second)

@@ -27,6 +27,7 @@ import (
 	"github.com/hawserdb/hawser/client/recovery"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -274,7 +275,7 @@ func TestSupervise_RollsBackToTheLastGood(t *testing.T) {
 		t.Fatalf("it is not done; decisions %v", w.made())
 	}
 	cp, err := c.Agent("a").Restore(t.Context())
-	if err != nil || string(cp.State) != "good" || cp.Version.Number != 7 {
+	if err != nil || string(cp.State) != "good" || cp.Version.Number != aged.Version(7) {
 		t.Errorf("version %d is %q, %v; want 7, after one of the worse state", cp.Version.Number, cp.State, err)
 	}
 }

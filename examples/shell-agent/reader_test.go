@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/examples/internal/fleet"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 const (
@@ -110,11 +111,11 @@ func TestReader_SurvivesKills(t *testing.T) {
 		t.Errorf("%d processes print the report, want one:\n%s", reports, want)
 	}
 	for v, err := range c.Agent(agent).Versions(ctx) {
-		if err != nil || v.Number > lines {
+		if err != nil || v.Number > aged.Version(lines) {
 			t.Fatalf("version %d, %v", v.Number, err)
 		}
 		cp, err := c.Agent(agent).Restore(ctx, client.AtVersion(v.Number))
-		if want := strings.Join(report[:v.Number], ""); err != nil || string(cp.State) != want {
+		if want := strings.Join(report[:v.Number-aged.Version(0)], ""); err != nil || string(cp.State) != want {
 			t.Errorf("version %d is %q, %v; want %q", v.Number, cp.State, err, want)
 		}
 	}
@@ -150,7 +151,7 @@ func await(ctx context.Context, t *testing.T, c *client.Client, version uint64) 
 		if err != nil {
 			t.Fatal(err)
 		}
-		if cp.Version.Number >= version {
+		if cp.Version.Number >= aged.Version(version) {
 			time.Sleep(rand.N(300 * time.Millisecond))
 			return
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/examples/internal/fleet"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 const (
@@ -89,7 +90,7 @@ func TestSupport_GoesOnAfterKills(t *testing.T) {
 	all.Wait()
 	for i := range people {
 		for m, err := range d.c.Agent(customers + fmt.Sprint("customer-", i)).Messages(ctx) {
-			if err != nil || m.Number > questions {
+			if err != nil || m.Number > aged.Message(questions) {
 				t.Errorf("customer %d got one more answer: %s, %v", i, m.Payload, err)
 			}
 		}
@@ -192,7 +193,7 @@ func (d *desks) receive(ctx context.Context, customer string) {
 		}
 		d.answered <- arrival{time.Now(), got.By}
 		want.Answer, want.By = text, got.By
-		if got != want || m.Number != uint64(want.Number) {
+		if got != want || m.Number != aged.Message(uint64(want.Number)) {
 			d.t.Errorf("message %d of %s is %+v, want %+v", m.Number, customer, got, want)
 		}
 		if said = append(said, want); len(said) == questions {

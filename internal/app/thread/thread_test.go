@@ -10,6 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -71,12 +72,12 @@ func TestOperations_ConcurrentDuplicate(t *testing.T) {
 			}
 		}
 		race(func(last func() error) error { return thread.Fork(ctx, t.c, "t", 1, "copy", last) }, func() error {
-			_, err := t.c.Agent("t").Fork(ctx, "copy", client.AtVersion(1))
+			_, err := t.c.Agent("t").Fork(ctx, "copy", client.AtVersion(aged.Version(1)))
 			return err
 		})
 		t.want("copy/sub", "first")
 		race(func(last func() error) error { return thread.Rollback(ctx, t.c, "t", 1, thread.Condition{}, last) }, func() error {
-			_, err := t.c.Agent("t").Rollback(ctx, 1, client.ExpectVersion(2))
+			_, err := t.c.Agent("t").Rollback(ctx, aged.Version(1), client.ExpectVersion(aged.Version(2)))
 			return err
 		})
 		t.want("t/sub", "first")
@@ -93,7 +94,7 @@ func TestRollback_Conflict(t *testing.T) {
 		err := thread.Rollback(t.Context(), t.c, "t", 1, thread.Condition{}, func() error {
 			_, err := t.c.Agent("t").Save(t.Context(), []byte("third"), client.Overwrite(), client.ContentType(thread.ContentType))
 			t.must(err)
-			_, err = t.c.Agent("t").Rollback(t.Context(), 1, client.ExpectVersion(2))
+			_, err = t.c.Agent("t").Rollback(t.Context(), aged.Version(1), client.ExpectVersion(aged.Version(2)))
 			return err
 		})
 		if !errors.Is(err, hawser.ErrConflict) {
@@ -111,7 +112,7 @@ func TestRollback_Retry(t *testing.T) {
 		id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestRollback, Agent: a.ID(), Seen: 2, Generation: t.c.Generation()}
 		rollback := func() {
 			t.must(thread.Rollback(t.Context(), t.c, "t", 1, thread.Condition{Request: &id}, func() error {
-				_, err := a.Rollback(t.Context(), 1, client.WithRequestID(id))
+				_, err := a.Rollback(t.Context(), aged.Version(1), client.WithRequestID(id))
 				return err
 			}))
 		}

@@ -6,10 +6,10 @@
 from __future__ import annotations
 
 import contextlib
-import secrets
 import sys
 from collections.abc import Iterator
 
+import aged
 import pytest
 from wait import until
 
@@ -21,7 +21,7 @@ from hawserdb.durable.run import Stopped
 def db(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> Iterator[Hawser]:
     """A namespace without runs, which is also the default of this process and its children."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
-    monkeypatch.setenv("HAWSER_NAMESPACE", f"runs-{secrets.token_hex(4)}")
+    monkeypatch.setenv("HAWSER_NAMESPACE", aged.namespace())
     with Hawser() as client:
         yield client
 

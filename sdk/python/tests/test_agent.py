@@ -6,6 +6,7 @@ from __future__ import annotations
 import os
 import pickle
 
+import aged
 import pytest
 
 from hawserdb import Agent, Conflict, Hawser, Invalid, NotFound, VersionGone, testing
@@ -13,11 +14,13 @@ from hawserdb import Agent, Conflict, Hawser, Invalid, NotFound, VersionGone, te
 
 def test_saves_on_top_of_what_it_loaded(hawser: testing.Server, agent: Agent) -> None:
     assert agent.load(default={"step": 0}) == {"step": 0}
-    assert agent.save({"step": 1}, labels={"who": "ä, b=c", "empty": ""}, schema="s1").number == 1
+    assert agent.save(
+        {"step": 1}, labels={"who": "ä, b=c", "empty": ""}, schema="s1"
+    ).number == aged.version(1)
     other = hawser.agent(agent.name)
     with pytest.raises(Conflict, match=r"load\(\)") as refused:
         other.save({"step": 5})  # this handle has loaded nothing, so it can only create the agent
-    assert refused.value.head == 1
+    assert refused.value.head == aged.version(1)
     assert refused.value.version is not None
     assert other.load() == {"step": 1}
     other.save({"step": 2})
@@ -25,21 +28,21 @@ def test_saves_on_top_of_what_it_loaded(hawser: testing.Server, agent: Agent) ->
         agent.save({"step": 2})
     agent.save({"step": 3}, overwrite=True)
     assert agent.load() == {"step": 3}
-    assert agent.load(version=1) == {"step": 1}
+    assert agent.load(version=aged.version(1)) == {"step": 1}
     assert agent.load(label={"who": "ä, b=c"}) == {"step": 1}
-    assert agent.head == 3
+    assert agent.head == aged.version(3)
     versions = list(agent.versions())
-    assert [v.number for v in versions] == [3, 2, 1]
+    assert [v.number for v in versions] == [aged.version(3), aged.version(2), aged.version(1)]
     assert versions[2].labels == {"who": "ä, b=c", "empty": ""}
     assert versions[2].schema == "s1"
     assert versions[2].instance == hawser.instance
-    assert [v.number for v in agent.versions(limit=2)] == [3, 2]
-    assert [v.number for v in agent.versions(label={"empty": ""})] == [1]
-    assert pickle.loads(pickle.dumps(refused.value)).head == 1
+    assert [v.number for v in agent.versions(limit=2)] == [aged.version(3), aged.version(2)]
+    assert [v.number for v in agent.versions(label={"empty": ""})] == [aged.version(1)]
+    assert pickle.loads(pickle.dumps(refused.value)).head == aged.version(1)
 
 
 def test_overwrites_what_is_not_there(agent: Agent) -> None:
-    assert agent.save("new", overwrite=True).number == 1
+    assert agent.save("new", overwrite=True).number == aged.version(1)
 
 
 def test_deletes_what_it_knows(hawser: testing.Server, agent: Agent) -> None:
@@ -54,7 +57,7 @@ def test_deletes_what_it_knows(hawser: testing.Server, agent: Agent) -> None:
         agent.load()
     with pytest.raises(NotFound):
         hawser.agent(agent.name).delete()
-    assert agent.save("again").number > 2
+    assert agent.save("again").number > aged.version(2)
 
 
 def test_lists_agents(hawser: testing.Server) -> None:
@@ -62,8 +65,8 @@ def test_lists_agents(hawser: testing.Server) -> None:
         for name in ("crew/rät ?", "crew/b%2F", "else"):
             other.agent(name).save(name)
         assert [(a.name, a.head) for a in other.agents("crew")] == [
-            ("crew/b%2F", 1),
-            ("crew/rät ?", 1),
+            ("crew/b%2F", aged.version(1)),
+            ("crew/rät ?", aged.version(1)),
         ]
         assert other.agent("crew/b%2F").load() == "crew/b%2F"
         assert [a.name for a in other.agents(limit=1)] == ["crew/b%2F"]

@@ -9,6 +9,7 @@ import inspect
 import threading
 from typing import Any
 
+import aged
 import pytest
 from relay import Relay
 
@@ -50,7 +51,7 @@ def test_the_same_awaited(hawser: testing.Server, agent: Agent) -> None:
         mine = client.agent(agent.name)
         assert await mine.load(default={}) == {}
         await mine.save({"step": 1}, labels={"a": "b"})
-        assert [v.number async for v in mine.versions()] == [1]
+        assert [v.number async for v in mine.versions()] == [aged.version(1)]
         assert [a.name async for a in client.agents(agent.name)] == [agent.name]
         with pytest.raises(Conflict):
             await client.agent(agent.name).save({})

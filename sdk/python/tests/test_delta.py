@@ -8,6 +8,7 @@ import hashlib
 import json
 import random
 
+import aged
 import pytest
 from relay import Relay
 from seed import chosen_seed
@@ -153,7 +154,7 @@ def test_a_save_sends_the_whole_where_the_node_cannot_use_a_delta(
         mine = client.agent(agent.name)
         mine.save("a" * 100000)
         mine._cache.base = (mine.head, b"b" * 100000)
-        assert mine.save("b" * 100000).number == 2
+        assert mine.save("b" * 100000).number == aged.version(2)
         _, delta, whole = relay.requests
         assert delta["Idempotency-Key"] == whole["Idempotency-Key"]
     assert agent.load() == "b" * 100000

@@ -8,6 +8,7 @@ from __future__ import annotations
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import aged
 import pytest
 from outside import working
 from runs import idle_in
@@ -69,7 +70,7 @@ def test_saves_share_a_request_and_fail_separately(db, monkeypatch, routes):
     a, b, c = save_together(db, monkeypatch, agents := [db.agent(name) for name in "abc"])
     assert routes == ["state", "save-each"]
     assert (a.result().agent, c.result().agent, type(b.exception())) == ("a", "c", Conflict)
-    assert agents[0].save("again").number == 2
+    assert agents[0].save("again").number == aged.version(2)
     assert [db.agent(name).load() for name in "abc"] == ["again", "earlier", "c"]
 
 
@@ -85,16 +86,16 @@ def test_a_lost_response_saves_nothing_twice(db, monkeypatch, recovers):
 
     for save in save_together(db, monkeypatch, [db.agent(name) for name in "ab"], intercept):
         if recovers:
-            assert save.result().number == 1
+            assert save.result().number == aged.version(1)
         else:
             assert isinstance(save.exception(), OutcomeUnknown)
-    assert [db.agent(name).show().head for name in "ab"] == [1, 1]
+    assert [db.agent(name).show().head for name in "ab"] == [aged.version(1), aged.version(1)]
 
 
 def test_a_stalled_request_does_not_block_later_saves(db):
     batcher, agent = _batch.SaveBatcher(db), db.agent("a")
     batcher._in_flight, agent._batcher = 1, batcher
-    assert agent.save(1).number == 1
+    assert agent.save(1).number == aged.version(1)
 
 
 @pytest.fixture
@@ -118,7 +119,7 @@ def test_a_run_needs_one_save_for_each_step_and_one_at_each_end(db, routes):
         12,
         13,
     )
-    assert (db.agent("runs/a").show().head, durable.status("a").owner) == (12, "")
+    assert (db.agent("runs/a").show().head, durable.status("a").owner) == (aged.version(12), "")
 
 
 @pytest.mark.usefixtures("on_time")

@@ -14,6 +14,7 @@ import re
 import threading
 import time
 
+import aged
 import pytest
 from outside import working
 from runs import advance, idle_in
@@ -272,7 +273,7 @@ def test_workers_with_different_limits_do_not_pass_a_run_back_and_forth(db):
     with working(db, old), working(db, new):
         until(lambda: total(db, "waiting_workers") == 2)
         assert durable.workflow(name="job")(lambda run: 7).start("a").result(timeout=120) == 7
-    assert db.agent("runs/a").show().head <= 5  # each worker may save its limit once
+    assert db.agent("runs/a").show().head <= aged.version(5)  # each worker may save its limit once
 
 
 def test_limits_hold_on_nodes_that_know_no_definitions(db, monkeypatch, caplog):

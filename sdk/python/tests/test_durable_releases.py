@@ -19,6 +19,7 @@ import time
 import zipfile
 from typing import NamedTuple
 
+import aged
 import pytest
 from outside import working
 from runs import advance, idle_in
@@ -165,7 +166,7 @@ def test_workers_of_both_releases_take_turns_at_an_old_run_and_old_workers_skip_
         with working(db, releases.order) if number == 1 else releases.old_worker():
             idle_in("old", "waiting")
         if number == 0 and release.format < FORMAT:
-            assert db.agent("runs/new").show().head == 1
+            assert db.agent("runs/new").show().head == aged.version(1)
             durable.cancel("new")
         durable.answer("old", "yes")
     assert advance(db, releases.order, "old") == RESULT

@@ -8,11 +8,11 @@ from __future__ import annotations
 import datetime
 import functools
 import logging
-import secrets
 import zoneinfo
 from collections.abc import Iterator
 from typing import Any
 
+import aged
 import pytest
 from outside import working
 from wait import until
@@ -33,7 +33,7 @@ HOUR = datetime.timedelta(hours=1)
 def db(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     """A namespace without runs, which is also the default."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
-    monkeypatch.setenv("HAWSER_NAMESPACE", f"series-{secrets.token_hex(4)}")
+    monkeypatch.setenv("HAWSER_NAMESPACE", aged.namespace())
     with Hawser() as client:
         yield client
 

@@ -7,6 +7,7 @@ import contextlib
 import datetime
 import zoneinfo
 
+import aged
 import pytest
 from wait import until
 
@@ -26,9 +27,9 @@ def node():
 
 
 @pytest.fixture
-def week(node, monkeypatch, request):
+def week(node, monkeypatch):
     monkeypatch.setenv("HAWSER_URL", node.url)
-    monkeypatch.setenv("HAWSER_NAMESPACE", f"week-{abs(hash(request.node.name))}")
+    monkeypatch.setenv("HAWSER_NAMESPACE", aged.namespace())
     with Kit() as kit:
         yield Week(kit)
 

@@ -22,6 +22,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
+import aged
 import pytest
 from outside import command, output, python, working
 from wait import until
@@ -624,7 +625,7 @@ if __name__ == "__main__":
 @pytest.fixture
 def own_place(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setenv("HAWSER_URL", hawser.url)
-    monkeypatch.setenv("HAWSER_NAMESPACE", secrets.token_hex(8))
+    monkeypatch.setenv("HAWSER_NAMESPACE", aged.namespace())
     with testing.Hawser() as client:
         yield client
 
@@ -640,7 +641,9 @@ def test_two_programs_called_main(own_place: Any, tmp_path: pathlib.Path) -> Non
             until(lambda: own_place.agent("runs/shipping").load().get("result") == "shipping")
         finally:
             worker.kill()
-    assert own_place.agent("runs/billing").show().head == 1  # the worker has already seen the run
+    assert own_place.agent("runs/billing").show().head == aged.version(
+        1
+    )  # the worker has already seen the run
 
 
 def test_a_run_that_kills_its_worker_is_set_aside_alone(

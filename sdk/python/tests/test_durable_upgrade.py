@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import datetime
 import json
-import secrets
 from collections.abc import Iterator
 from typing import Any
 
+import aged
 import old_shop
 import pytest
 from outside import working
@@ -50,7 +50,7 @@ def old(
     monkeypatch.setattr(worker, "YIELD", 0)
     monkeypatch.setattr(replay, "GRACE", 0.2 if "caught" in request.node.name else 60)
     old_shop.calls.clear()
-    with Hawser(hawser.url, namespace=f"old-{secrets.token_hex(4)}") as client:
+    with Hawser(hawser.url, namespace=aged.namespace()) as client:
         yield client
 
 

@@ -13,6 +13,7 @@ import signal
 import threading
 from concurrent.futures import Future
 
+import aged
 import pytest
 from outside import captured_stderr, command, output, python, working
 from runs import idle_in
@@ -200,7 +201,10 @@ def test_an_old_worker_leaves_a_run_with_a_new_argument(db, caplog, decorate):
         handle = new.start("a", 1, coupon="SPRING")
         until(lambda: "leaving run 'a' to workers with different code" in caplog.text)
         assert old.start("b", 2).result(timeout=120) == "old"
-        assert (idle_in("a", "open").questions, db.agent("runs/a").show().head) == ({}, 1)
+        assert (idle_in("a", "open").questions, db.agent("runs/a").show().head) == (
+            {},
+            aged.version(1),
+        )
         with working(db, new):
             assert handle.result(timeout=120) == "new"
     assert caplog.text.count("to workers with different code") == 1

@@ -9,6 +9,7 @@ import datetime
 import threading
 from typing import Any
 
+import aged
 import pytest
 from relay import Relay
 from wait import until
@@ -30,21 +31,24 @@ from hawserdb import (
 def test_goes_back_forks_and_compares(hawser: testing.Server, agent: Agent) -> None:
     for step in range(1, 4):
         agent.save({"step": step, "log": ["x"] * step})
-    assert hawser.agent(agent.name).rollback(1).origin == (agent.name, 1)
+    assert hawser.agent(agent.name).rollback(aged.version(1)).origin == (
+        agent.name,
+        aged.version(1),
+    )
     assert agent.load() == {"step": 1, "log": ["x"]}
-    assert agent.rollback(3).number == 5
-    fork = agent.fork(agent.name + "/fork", version=2)
+    assert agent.rollback(aged.version(3)).number == aged.version(5)
+    fork = agent.fork(agent.name + "/fork", version=aged.version(2))
     fork.save({"what": "if"})
-    assert [v.number for v in fork.versions()] == [2, 1]
-    assert fork.load(version=1)["step"] == 2
-    changes = agent.diff(1, 2).changes
+    assert [v.number for v in fork.versions()] == [aged.version(2), aged.version(1)]
+    assert fork.load(version=aged.version(1))["step"] == 2
+    changes = agent.diff(aged.version(1), aged.version(2)).changes
     assert [(c.kind, c.path, c.old, c.new) for c in changes] == [
         ("changed", "/step", "1", "2"),
         ("added", "/log/1", "", '"x"'),
     ]
-    agent.pin(2)
-    assert [v.number for v in agent.versions() if v.pinned] == [2]
-    agent.pin(2, pinned=False)
+    agent.pin(aged.version(2))
+    assert [v.number for v in agent.versions() if v.pinned] == [aged.version(2)]
+    agent.pin(aged.version(2), pinned=False)
     assert not any(v.pinned for v in agent.versions())
 
 
@@ -60,11 +64,12 @@ def test_run_leaves_an_intact_version_that_does_not_decode(
     agent.save(Count(7))
     agent.save(state)
     with pytest.raises(
-        HawserError, match=r"version 2 .* is intact, but this build cannot decode it"
+        HawserError,
+        match=f"version {aged.version(2)} .* is intact, but this build cannot decode it",
     ) as raised:
         hawser.run(agent.name, lambda _: Done, start=Count(0))
     assert raised.value.code == "schema"
-    assert (agent.show().head, agent.show().owner) == (2, "")
+    assert (agent.show().head, agent.show().owner) == (aged.version(2), "")
 
 
 @pytest.mark.parametrize(
@@ -85,9 +90,9 @@ def test_a_rollback_passes_no_version_of_another_build(
     agent.save(Count(7))
     agent.save(state, schema=schema)
     agent.save(Count(-1))
-    with pytest.raises(HawserError, match=f"version 2 .* {problem}"):
+    with pytest.raises(HawserError, match=f"version {aged.version(2)} .* {problem}"):
         hawser.run(agent.name, lambda _: Done, start=Count(0), check=lambda state: state.steps > 0)
-    assert agent.show().head == 3
+    assert agent.show().head == aged.version(3)
 
 
 def test_watches(hawser: testing.Server, agent: Agent) -> None:
@@ -98,16 +103,16 @@ def test_watches(hawser: testing.Server, agent: Agent) -> None:
         assert (first.kind, first.name, first.number, first.instance) == (
             "VERSION_SAVED",
             agent.name,
-            1,
+            aged.version(1),
             hawser.instance,
         )
         agent.save(2)
-        assert next(events).number == 2
+        assert next(events).number == aged.version(2)
         threading.Timer(0.1, events.close).start()
         assert list(events) == []
     with hawser.watch(agent.name, after=first.cursor) as events:
         second = next(events)
-        assert (second.kind, second.number) == ("VERSION_SAVED", 2)
+        assert (second.kind, second.number) == ("VERSION_SAVED", aged.version(2))
 
 
 def test_a_watch_goes_on_at_another_node(hawser: testing.Server, agent: Agent) -> None:
@@ -115,10 +120,10 @@ def test_a_watch_goes_on_at_another_node(hawser: testing.Server, agent: Agent) -
         one.faults = ["page"]
         with client.watch(agent.name) as events:
             agent.save(1)
-            assert next(events).number == 1
+            assert next(events).number == aged.version(1)
             cut(events)
             agent.save(2)
-            assert next(events).number == 2
+            assert next(events).number == aged.version(2)
 
 
 def test_a_watch_goes_on_when_a_node_ends_it_at_once(hawser: testing.Server, agent: Agent) -> None:
@@ -129,7 +134,7 @@ def test_a_watch_goes_on_when_a_node_ends_it_at_once(hawser: testing.Server, age
             one.faults = ["end", "page"]
             cut(events)
             agent.save(1)
-            assert next(events).number == 1
+            assert next(events).number == aged.version(1)
         assert one.faults == []
 
 
@@ -158,9 +163,9 @@ def test_run_goes_back_to_a_version_that_the_check_accepts(
     with pytest.raises(Corrupt, match="nothing was written"):
         hawser.run(agent.name, lambda _: Done, start={}, check=lambda _: False)
     assert [(v.number, v.pinned) for v in agent.versions(limit=3)] == [
-        (6, False),
-        (5, False),
-        (4, True),
+        (aged.version(6), False),
+        (aged.version(5), False),
+        (aged.version(4), True),
     ]
 
 

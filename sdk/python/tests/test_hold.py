@@ -9,6 +9,7 @@ import subprocess
 import sys
 import threading
 
+import aged
 import pytest
 from leases import EXPIRING_TTL
 from relay import Relay
@@ -138,7 +139,11 @@ def test_writes_nothing_after_it_was_frozen(hawser: testing.Server, agent: Agent
             output, _ = process.communicate("go on\n")
             assert output == "lost\n"
             own.save("and next")
-    assert [v.number for v in agent.versions()] == [3, 2, 1]
+    assert [v.number for v in agent.versions()] == [
+        aged.version(3),
+        aged.version(2),
+        aged.version(1),
+    ]
 
 
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="there is no fork here")
@@ -166,7 +171,7 @@ def test_unclaim_lets_everybody_write(agent: Agent) -> None:
         agent.unclaim("we edit it by hand")
         with pytest.raises((Fenced, OwnershipLost)):
             own.save(2)
-    assert agent.save(agent.load() + 2).number == 2
+    assert agent.save(agent.load() + 2).number == aged.version(2)
 
 
 def test_a_wait_for_a_lock_of_this_process_says_so(

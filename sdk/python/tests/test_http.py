@@ -15,6 +15,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import aged
 import pytest
 from relay import Relay, impatient
 from wait import until
@@ -43,13 +44,13 @@ def test_repeats_a_lost_save_elsewhere_under_one_key(hawser: testing.Server, age
         mine = client.agent(agent.name)
         mine.save(1)
         one.faults, two.faults = ["lose"], ["page"]
-        assert mine.save(2).number == 2
+        assert mine.save(2).number == aged.version(2)
         first, second, third = [*one.requests[1:2], *two.requests, *one.requests[2:]]
         assert first["Idempotency-Key"] == second["Idempotency-Key"] == third["Idempotency-Key"]
         assert third["Idempotency-Key"] != one.requests[0]["Idempotency-Key"]
         assert first["Hawser-Seen"] == second["Hawser-Seen"] == third["Hawser-Seen"]
         assert [r.get("Hawser-Attempt") for r in (first, second, third)] == [None, "2", "3"]
-    assert [v.number for v in agent.versions()] == [2, 1]
+    assert [v.number for v in agent.versions()] == [aged.version(2), aged.version(1)]
 
 
 def test_goes_on_after_a_save_of_unknown_outcome(hawser: testing.Server, agent: Agent) -> None:
@@ -60,7 +61,7 @@ def test_goes_on_after_a_save_of_unknown_outcome(hawser: testing.Server, agent: 
         with pytest.raises(OutcomeUnknown), impatient(client):
             mine.save(2)
         relay.heal(lost=1)
-        assert mine.save(3).number == 3
+        assert mine.save(3).number == aged.version(3)
         relay.faults = ["page"] * 100
         with pytest.raises(OutcomeUnknown), impatient(client):
             mine.save(4)
@@ -69,7 +70,7 @@ def test_goes_on_after_a_save_of_unknown_outcome(hawser: testing.Server, agent: 
         agent.save(4)  # the same content from another writer
         agent._db = other = Hawser(hawser.url)
         with other:
-            assert agent.save(5).number == 5
+            assert agent.save(5).number == aged.version(5)
         with pytest.raises(Conflict):
             mine.save(6)
 
@@ -100,7 +101,7 @@ def test_an_owner_creates_an_agent_again_though_an_answer_is_lost(
         client.agent(agent.name).claim(ttl=600) as own,
     ):
         relay.faults = ["page"]
-        assert own.save("new").number == 72
+        assert own.save("new").number == aged.version(72)
         assert relay.faults == []
 
 
@@ -131,8 +132,10 @@ def test_saves_each_once_while_the_leader_dies() -> None:
             if number == 100:
                 threading.Timer(0.01, cluster.kill_leader).start()
             assert mine.save(number).number == number
-        assert [v.number for v in mine.versions()] == list(range(200, 0, -1))
-        assert mine.load(version=100) == 100
+        assert [v.number for v in mine.versions()] == list(
+            range(200, aged.version(0), -aged.version(1))
+        )
+        assert mine.load(version=aged.version(100)) == 100
 
 
 def test_a_repeated_wait_gets_its_time(hawser: testing.Server, agent: Agent) -> None:

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import aged
+
 from hawserdb import Agent
 from hawserdb._base.version import filter_of
 
@@ -27,7 +29,7 @@ def test_a_filter_finds_a_label_with_any_characters(agent: Agent) -> None:
     for number, labels in enumerate(LABELS):
         assert [version.labels for version in agent.versions(label=labels)] == [labels]
         assert agent.load(label=labels) == number
-    assert agent.head == len(LABELS) + 1
+    assert agent.head == aged.version(len(LABELS) + 1)
 
 
 def test_only_a_key_with_an_equals_sign_needs_a_node_of_this_release() -> None:

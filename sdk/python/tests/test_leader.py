@@ -15,6 +15,7 @@ import signal
 import threading
 import uuid
 
+import aged
 import pytest
 from relay import Relay
 from wait import until
@@ -82,7 +83,7 @@ def new_agent(urls):
 def save(agent, times):
     for _ in range(times):
         head = agent.head
-        assert agent.save(head).number == head + 1
+        assert agent.save(head).number == (head + 1 if head else aged.version(1))
         await_search()
 
 

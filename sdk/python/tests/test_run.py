@@ -17,6 +17,7 @@ from collections.abc import Callable
 from typing import Any
 from urllib.parse import urlsplit
 
+import aged
 import pytest
 from http_errors import http_error
 from leases import EXPIRING_TTL, end_lease, holders
@@ -176,7 +177,7 @@ def survive(hawser: testing.Server, faults: int, log: pathlib.Path) -> None:
     assert len(known) == steps
     assert calls <= steps + faults
     assert agent.load() == squares
-    assert agent.show().head == steps + 1
+    assert agent.show().head == aged.version(steps + 1)
 
 
 def test_goes_on_while_the_leader_dies() -> None:
@@ -197,7 +198,7 @@ def test_goes_on_while_the_leader_dies() -> None:
 
     with testing.server(nodes=3) as cluster:
         assert cluster.run("x", step, start=[]) == list(range(150))
-        assert cluster.agent("x").show().head == 151
+        assert cluster.agent("x").show().head == aged.version(151)
     assert len(calls) <= 151  # a call is repeated only if the claim was lost during it
 
 
@@ -219,7 +220,7 @@ def test_a_failed_step_never_was(hawser: testing.Server, agent: Agent) -> None:
         hawser.run(agent.name, step, start={"steps": 0})
     assert not failures
     assert agent.load() == {"steps": 2}
-    assert [v.number for v in agent.versions()] == [2, 1]
+    assert [v.number for v in agent.versions()] == [aged.version(2), aged.version(1)]
 
 
 @dataclasses.dataclass
@@ -443,7 +444,7 @@ def test_states_of_older_programs_are_migrated(hawser: testing.Server, agent: Ag
         HawserError, match="'research/2', and there is no migration from it to 'research/1'"
     ):
         hawser.run(agent.name, step, start={}, schema="research/1")
-    assert agent.show().head == 2
+    assert agent.show().head == aged.version(2)
 
 
 def test_reports_how_it_does(hawser: testing.Server, agent: Agent) -> None:

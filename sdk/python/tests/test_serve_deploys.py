@@ -14,6 +14,7 @@ import threading
 import uuid
 from dataclasses import dataclass, field
 
+import aged
 import pydantic
 import pytest
 from test_serve import is_idle, serving
@@ -239,7 +240,11 @@ def test_steps_saves_and_transactions_of_run_keep_unknown_fields(hawser, agent):
     assert waits.wait(120)
     hawser.transact({agent.name: None}, timeout=120)
     running.result(120)
-    assert agent.load(version=3) == {**stored, "count": 1, "todo": [B, {**A, "done": True}]}
+    assert agent.load(version=aged.version(3)) == {
+        **stored,
+        "count": 1,
+        "todo": [B, {**A, "done": True}],
+    }
     assert agent.load() == {
         **stored,
         "count": 3,
@@ -260,7 +265,7 @@ def test_serve_reports_an_ambiguous_step_and_a_migration_removes_the_field(hawse
     agent.send("next")
     with serving(hawser, agent.name, step, start=Board()):
         until(lambda: "cannot keep the field state.current.owner" in caplog.text)
-    assert agent.show().head == 1
+    assert agent.show().head == aged.version(1)
     with serving(
         hawser, agent.name, step, start=Board(), schema="board/2", migrations={"": drop_owner}
     ):

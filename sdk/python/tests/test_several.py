@@ -9,6 +9,7 @@ import threading
 from types import SimpleNamespace
 from typing import Any, cast
 
+import aged
 import pytest
 from relay import Relay, impatient
 
@@ -45,9 +46,15 @@ def test_changes_several_agents_or_none(hawser: testing.Server, agent: Agent) ->
         t[alice]["balance"] /= 0
     assert hawser.agent(alice).load() == {"balance": 70}
     one, two = hawser.agent(agent.name + "/1"), hawser.agent(agent.name + "/2")
-    assert [v.number for v in hawser.save_all({one: b"\xff\n", two: "ä"})] == [1, 1]
-    assert [v.number for v in hawser.save_all({one: 1, two: 2})] == [2, 2]
-    assert one.load(version=1) == b"\xff\n"
+    assert [v.number for v in hawser.save_all({one: b"\xff\n", two: "ä"})] == [
+        aged.version(1),
+        aged.version(1),
+    ]
+    assert [v.number for v in hawser.save_all({one: 1, two: 2})] == [
+        aged.version(2),
+        aged.version(2),
+    ]
+    assert one.load(version=aged.version(1)) == b"\xff\n"
 
 
 def test_transfers_keep_the_sum(hawser: testing.Server, agent: Agent) -> None:
@@ -120,7 +127,7 @@ def test_a_lost_answer_repeats_no_message(hawser: testing.Server, agent: Agent) 
         with pytest.raises(OutcomeUnknown), impatient(client):
             mine.save(1, send=[(agent.name, 4)])
         relay.heal(lost=3)
-        assert mine.save(1, send=[(agent.name, 4)]).number == 2
+        assert mine.save(1, send=[(agent.name, 4)]).number == aged.version(2)
     assert [agent.receive().json() for _ in range(4)] == [1, 2, 3, 4]  # type: ignore[union-attr]
     assert agent.receive(timeout=0) is None
 
@@ -240,15 +247,12 @@ def test_loads_a_history_by_differences(agent: Agent, monkeypatch: pytest.Monkey
     states, log = {}, b"".join(b"%d " % (i * i) for i in range(2000))
     for number in range(1, 81):  # more than one delta chain
         log += b"and %d " % number
-        states[number] = b"%d: " % number + log
-        agent.save(states[number])
-    agent.remove(3, *range(20, 40), 78)
-    every = [(agent.name, number) for number in range(1, 81)]
-    left = [
-        (agent.name, number, states[number])
-        for _, number in every
-        if number != 3 and number != 78 and not 20 <= number < 40
-    ]
+        state = b"%d: " % number + log
+        states[agent.save(state).number] = state
+    removed = [aged.version(n) for n in (3, *range(20, 40), 78)]
+    agent.remove(*removed)
+    every = [(agent.name, number) for number in states]
+    left = [(agent.name, number, states[number]) for _, number in every if number not in removed]
     apply, applied = _delta.apply, []
 
     def counted(base: bytes, delta: bytes) -> bytes:
@@ -266,9 +270,9 @@ def test_lazy_states_need_one_request_unless_a_version_is_missing_or_damaged(age
     states, log = {}, b"".join(b"%d " % (i * i) for i in range(2000))
     for number in range(1, 7):
         log += b"and %d " % number
-        states[agent.name, number] = b"%d: " % number + log
-        agent.save(states[agent.name, number])
-    agent.remove(3)
+        states[agent.name, number] = b"%d: " % aged.version(number) + log
+        agent.save(states[agent.name, aged.version(number)])
+    agent.remove(aged.version(3))
     requested = []
 
     def call(*arguments: Any, body: bytes, **options: Any) -> SimpleNamespace:
@@ -278,5 +282,8 @@ def test_lazy_states_need_one_request_unless_a_version_is_missing_or_damaged(age
         return SimpleNamespace(body=response.replace(b"and 6", b"AND 6") if is_first else response)
 
     lazy = LazyStates(cast("Hawser", SimpleNamespace(call=call)), list(states), 0)
-    assert {key: lazy.get(key) for key in reversed(states)} == {**states, (agent.name, 3): None}
-    assert requested == [[1, 2, 3, 4, 5, 6], [6], [3]]
+    assert {key: lazy.get(key) for key in reversed(states)} == {
+        **states,
+        (agent.name, aged.version(3)): None,
+    }
+    assert requested == [[number for _, number in states], [aged.version(6)], [aged.version(3)]]

@@ -11,6 +11,7 @@ import sys
 import threading
 import urllib.request
 
+import aged
 import pytest
 from relay import Relay
 from runs import advance
@@ -74,7 +75,11 @@ def test_a_save_commits_a_turn_and_a_failure_resets_it(hawser, agent):
         "<commit>",
         "<end>",
     ]
-    assert [event.version for event in events if event.type == "commit"] == [1, 2, 3]
+    assert [event.version for event in events if event.type == "commit"] == [
+        aged.version(1),
+        aged.version(2),
+        aged.version(3),
+    ]
     assert events[-1].reason == "finished"
     for i, event in enumerate(events, 1):
         assert list(agent.follow_stream(after=event.id)) == events[i:]

@@ -10,6 +10,7 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import aged
 import pytest
 from relay import Relay
 from test_votes import LONG, credits_of, pay, wallet
@@ -51,10 +52,14 @@ def test_a_repeat_returns_the_first_commit(hawser: testing.Server, agent: Agent,
         assert other.value.code == "request_mismatch"
     assert credits_of(hawser, agent.name) == [70]
     found = hawser.show_transaction(txn)
-    assert (found.state, found.once, found.participants[0].version) == ("COMMITTED", True, 2)
+    assert (found.state, found.once, found.participants[0].version) == (
+        "COMMITTED",
+        True,
+        aged.version(2),
+    )
 
     with agent.claim(ttl=30) as own:
-        own.rollback(1)
+        own.rollback(aged.version(1))
     with pytest.raises(Undone):
         hawser.transact({agent.name: -30}, id=txn, timeout=LONG)
     assert hawser.show_transaction(txn).undone

@@ -13,6 +13,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+import aged
 import pytest
 
 from hawserdb import Hawser, HawserError, testing
@@ -95,4 +96,4 @@ def test_loads_through_a_proxy_that_makes_tags_weak(
         return answer
 
     monkeypatch.setattr(Hawser, "call", weakened)
-    assert (agent.load(), agent.head) == ("state", 1)
+    assert (agent.load(), agent.head) == ("state", aged.version(1))

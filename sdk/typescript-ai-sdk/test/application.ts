@@ -17,6 +17,10 @@ import { eventually } from "./faults.js";
 import { finish, type ModelPart, type Prompt, streamOf, text } from "./model.js";
 import { lines, load, type Page, waiting } from "./page.js";
 
+const aged: typeof import("../../typescript/dist/test/aged.js") = await import(
+  new URL("../../../typescript/dist/test/aged.js", import.meta.url).href
+);
+
 export const server = await startServer();
 after(() => server.stop());
 
@@ -25,7 +29,7 @@ export const unavailable = () => new APICallError({ message: "injected", url: ""
 
 /** An application with one chat, in a namespace of its own. A test replaces its behaviour. */
 export class Application {
-  readonly namespace = crypto.randomUUID();
+  readonly namespace = aged.namespace();
   readonly hawser = new Hawser({ url: server.url, namespace: this.namespace });
   readonly chats = new HawserChats({ hawser: this.hawser });
   readonly agent = this.chats.agent("a");

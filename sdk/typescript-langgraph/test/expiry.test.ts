@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Hawser } from "hawserdb";
 import { type Server, startServer } from "hawserdb/testing";
+import * as aged from "../../typescript/dist/test/aged.js";
 import { ClusterClock } from "../src/expiry.js";
 import { HawserStore } from "../src/index.js";
 
@@ -15,7 +16,6 @@ const created = "2026-01-01T00:00:00+00:00";
 const httpOffset = 60; // of a node's HTTP port from its port for the command
 
 let server: Server;
-let namespaces = 0;
 beforeAll(async () => {
   server = await startServer();
 });
@@ -26,7 +26,7 @@ const connect = (node: Server, namespace: string) => new Hawser({ url: node.url,
 
 /** Returns a store with items as Python saves them. The namespace "gone" has only an expired item. */
 async function stocked(): Promise<HawserStore> {
-  const hawser = connect(server, `expiry-${namespaces++}`);
+  const hawser = connect(server, aged.namespace());
   const now = Date.now() / 1000;
   const item = (expires: number) => ({ value: {}, ttl: 60, expires, created_at: created, updated_at: created });
   const labels = { expires: String(now - hour) };
@@ -84,7 +84,7 @@ it("shows expired items while retention is paused after a restore", async () => 
   const { namespace } = (await stocked()).hawser;
   const folder = mkdtempSync(join(tmpdir(), "hawser-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const restored = await startServer();
+  const restored = await aged.exempt("a full restore needs a new cluster", startServer);
   onTestFinished(() => restored.stop());
   command(server, "snapshot", "save", join(folder, "all.hawser"), "--all-namespaces");
   command(restored, "snapshot", "restore", join(folder, "all.hawser"));

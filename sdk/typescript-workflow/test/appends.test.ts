@@ -10,6 +10,10 @@ import { Hawser, HawserError } from "hawserdb";
 import { AppendedLines } from "../src/appends.js";
 import { begin, bytes, hawser, relayTo, worldOf, write } from "./harness.js";
 
+const aged: typeof import("../../typescript/dist/test/aged.js") = await import(
+  new URL("../../../typescript/dist/test/aged.js", import.meta.url).href
+);
+
 const add = (to: AppendedLines, line: string) => to.append(() => ({ lines: [line], labels: {}, tags: ["test"], order: 1 }));
 const lineOf = (i: number) => createHash("sha512").update(String(i)).digest("hex");
 
@@ -47,7 +51,7 @@ test("a merge survives the loss of its base, and a chain that belongs to another
   await copy.save(await hawser.agent("original").load(), {
     labels: (await hawser.agent("original").show()).version?.labels ?? {},
   });
-  await hawser.agent("original").remove(1);
+  await hawser.agent("original").remove(aged.version(1));
   for (const name of ["original", "fork", "copy"]) {
     const writer = new AppendedLines(hawser, name);
     for (const line of lines.slice(58)) await add(writer, line);
@@ -103,9 +107,9 @@ test("an append that recreates a deleted agent survives a lost request", async (
 test("a cached run decides no request after a rollback or a delete", async () => {
   const world = worldOf("stale");
   await write(world, await begin(world, "run"), "run_cancelled");
-  await hawser.agent("stale/runs/run").rollback(1);
+  await hawser.agent("stale/runs/run").rollback(aged.version(1));
   assert.equal((await write(world, "run", "run_cancelled")).event?.eventType, "run_cancelled");
-  await hawser.agent("stale/runs/run").rollback(1);
+  await hawser.agent("stale/runs/run").rollback(aged.version(1));
   assert.equal((await write(world, "run", "step_started", "s", { stepName: "pay", input: bytes })).stepCreated, true);
   await hawser.agent("stale/runs/run").delete();
   await assert.rejects(write(world, "run", "step_completed", "s", { result: bytes }), { name: "WorkflowRunNotFoundError" });

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Hawser, NotDone } from "../src/index.js";
 import { freeBase, type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { until } from "./relay.js";
 
 let hawser: Server;
@@ -22,16 +23,16 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 test("a handle saves on top of what it loaded", async () => {
   const agent = hawser.agent("crew/writer");
   assert.deepEqual(await agent.load({ default: { step: 0 } }), { step: 0 });
-  assert.equal((await agent.save({ step: 1 }, { labels: { model: "small, cheap" } })).version, 1);
+  assert.equal((await agent.save({ step: 1 }, { labels: { model: "small, cheap" } })).version, aged.version(1));
   assert.equal((await agent.save({ step: 2 }, { schema: "v2" })).schema, "v2");
 
   const other = hawser.agent("crew/writer");
-  await assert.rejects(other.save({ step: 9 }), { code: "conflict", head: 2 });
+  await assert.rejects(other.save({ step: 9 }), { code: "conflict", head: aged.version(2) });
   assert.deepEqual(await other.load({ labels: { model: "small, cheap" } }), { step: 1 });
   assert.deepEqual(await other.load(), { step: 2 });
   await other.save({ step: 3 });
-  await assert.rejects(agent.save({ step: 9 }), { code: "conflict", head: 3 });
-  assert.equal((await agent.save({ step: 4 }, { overwrite: true })).version, 4);
+  await assert.rejects(agent.save({ step: 9 }), { code: "conflict", head: aged.version(3) });
+  assert.equal((await agent.save({ step: 4 }, { overwrite: true })).version, aged.version(4));
 });
 
 test("a filter finds a label with any characters", async () => {
@@ -90,15 +91,15 @@ test("versions, rollback, fork, pin and delete", async () => {
   for (let step = 1; step <= 12; step++) await agent.save({ step });
   const numbers = async (limit?: number) =>
     (await all(agent.versions(limit === undefined ? {} : { limit }))).map((v) => v.version);
-  assert.deepEqual(await numbers(2), [12, 11]);
+  assert.deepEqual(await numbers(2), [aged.version(12), aged.version(11)]);
   assert.equal((await numbers()).length, 12);
 
-  await agent.pin(3);
-  const back = await agent.rollback(3);
-  assert.deepEqual([back.version, back.origin?.version], [13, 3]);
+  await agent.pin(aged.version(3));
+  const back = await agent.rollback(aged.version(3));
+  assert.deepEqual([back.version, back.origin?.version], [aged.version(13), aged.version(3)]);
   assert.deepEqual(await agent.load(), { step: 3 });
 
-  const fork = await agent.fork("history/what-if", { version: 5 });
+  const fork = await agent.fork("history/what-if", { version: aged.version(5) });
   assert.deepEqual(await fork.load(), { step: 5 });
   await fork.save({ step: 50 });
   assert.deepEqual(

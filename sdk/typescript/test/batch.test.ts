@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { type Agent, type Call, done, Hawser } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
@@ -39,7 +40,10 @@ test("a transaction changes several agents or none", async () => {
     pay(1, () => Promise.reject(new Error("a bug"))),
     { message: "a bug" },
   );
-  assert.deepEqual([await hawser.agent("alice").load(), (await hawser.agent("bob").show()).head], [{ balance: 70 }, 3]);
+  assert.deepEqual(
+    [await hawser.agent("alice").load(), (await hawser.agent("bob").show()).head],
+    [{ balance: 70 }, aged.version(3)],
+  );
 });
 
 test("many states come with one request", async () => {
@@ -51,9 +55,9 @@ test("many states come with one request", async () => {
   await hawser.agent("many/1").save("newer", { overwrite: true });
   const wanted = [
     ["many/2", 0],
-    ["many/1", 1],
+    ["many/1", aged.version(1)],
     ["nobody", 0],
-    ["many/1", 7],
+    ["many/1", aged.version(7)],
     ["many/1", 0],
   ] as const;
   const states = await hawser.loadAll(wanted.map(([agent, version]) => ({ agent, version })));
@@ -72,7 +76,7 @@ test("a history is loaded by differences", async () => {
     states.push(bytes(`${number}: ${log}`)); // 80 versions need more than one chain of deltas
     await agent.save(states.at(-1));
   }
-  await agent.remove(3, 20, 21, 22, 78);
+  await agent.remove(...[3, 20, 21, 22, 78].map(aged.version));
   for (const number of [3, 20, 21, 22, 78]) states[number - 1] = undefined;
   const client = new Hawser({ url: hawser.url });
   const call = client.call.bind(client);
@@ -83,7 +87,7 @@ test("a history is loaded by differences", async () => {
     if (sizes.length === 1) answer.body.fill(0, -3); // corrupts the last delta, so the state is reloaded in full
     return answer;
   };
-  const every = states.map((_, i) => ({ agent: "history", version: i + 1 }));
+  const every = states.map((_, i) => ({ agent: "history", version: aged.version(i + 1) }));
   assert.deepEqual(await client.loadAll(every), states);
   assert.equal(sizes.length, 2);
   assert.ok((sizes[0] as number) < 5 * log.length, `${sizes}`);
@@ -95,7 +99,7 @@ test("a response that ends early omits no state", async () => {
   for (const state of [11, 22, 33]) await agent.save(state);
   const client = new Hawser({ url: hawser.url });
   const call = client.call.bind(client);
-  const load = (length: (first: number) => number, versions = [1, 2, 3]) => {
+  const load = (length: (first: number) => number, versions = [1, 2, 3].map(aged.version)) => {
     client.call = async (...request) => {
       client.call = call;
       const answer = await call(...request);
@@ -107,7 +111,7 @@ test("a response that ends early omits no state", async () => {
   for (const length of [() => 0, () => 5, (first: number) => first - 1])
     await assert.rejects(load(length), { code: "unavailable" });
   for (const more of [0, 5]) assert.deepEqual(await load((first) => first + more), [11, 22, 33]);
-  const newest = load((first) => first, [1, 0]);
+  const newest = load((first) => first, [aged.version(1), 0]);
   await assert.rejects(newest, { code: "unavailable" });
 });
 
@@ -120,16 +124,18 @@ test("states are asked for again when a node stops between them", async () => {
     const answer = await call(...request);
     if (++calls > 1) return answer;
     const second = answer.body.indexOf(10) + 1 + 1; // skips the first version's header line and state
-    const stopping = new TextEncoder().encode(`${JSON.stringify({ agent: "stops", version: 2, size: 0, problem })}\n`);
+    const stopping = new TextEncoder().encode(
+      `${JSON.stringify({ agent: "stops", version: aged.version(2), size: 0, problem })}\n`,
+    );
     answer.body = Uint8Array.from([...answer.body.subarray(0, second), ...stopping]);
     return answer;
   };
   const agent = hawser.agent("stops");
   for (const state of [1, 2, 3]) await agent.save(state);
-  assert.deepEqual(await client.loadAll([1, 2, 3].map((version) => ({ agent: "stops", version }))), [1, 2, 3]);
+  assert.deepEqual(await client.loadAll([1, 2, 3].map(aged.version).map((version) => ({ agent: "stops", version }))), [1, 2, 3]);
   assert.equal(calls, 2);
   calls = 0; // the next load must fail, because a request for a newest version cannot be continued in a second request
-  const newest = client.loadAll([1, 0].map((version) => ({ agent: "stops", version })));
+  const newest = client.loadAll([aged.version(1), 0].map((version) => ({ agent: "stops", version })));
   await assert.rejects(newest, { code: "unavailable" });
 });
 
@@ -171,16 +177,16 @@ test("saveAll saves each on top of what its handle knows", async () => {
       [one, bytes],
       [two, "ä"],
     ]),
-    [1, 1],
+    [aged.version(1), aged.version(1)],
   );
   assert.deepEqual(
     await numbers([
       [one, 1],
       [two, 2],
     ]),
-    [2, 2],
+    [aged.version(2), aged.version(2)],
   );
-  assert.deepEqual(await one.load({ version: 1 }), bytes);
+  assert.deepEqual(await one.load({ version: aged.version(1) }), bytes);
   await assert.rejects(
     hawser.saveAll([
       [one, 3],
@@ -211,7 +217,7 @@ test("messages belong to saves", async () => {
   });
   assert.equal(await hawser.agent("crew/poet").receive({ timeout: 0 }), undefined);
   const poem = await writer.receive();
-  assert.deepEqual([poem.json(), poem.from?.agent, poem.from?.version], ["a poem", "crew/poet", 2]);
+  assert.deepEqual([poem.json(), poem.from?.agent, poem.from?.version], ["a poem", "crew/poet", aged.version(2)]);
   await assert.rejects(poet.save(2, { consume: [task] }), { code: "message_gone" });
   await assert.rejects(poet.save(2, { consume: [task], overwrite: true }), { code: "invalid" });
   await assert.rejects(poet.receive({ signal: AbortSignal.timeout(10) }), { name: "TimeoutError" });
@@ -252,9 +258,9 @@ test("a lost answer repeats no message and no save", { timeout: 60_000 }, async 
   await mine.send(3);
   await mine.load();
   await cutOff(/outcome_unknown/, ["lose"], () => mine.save(1, { send: [["inbox", 4]] }));
-  assert.equal((await mine.save(1, { send: [["inbox", 4]] })).version, 2);
+  assert.equal((await mine.save(1, { send: [["inbox", 4]] })).version, aged.version(2));
   await cutOff(/outcome_unknown/, ["lose"], () => mine.save(2));
-  assert.equal((await mine.save(3)).version, 4); // the save whose response was lost has created version 3
+  assert.equal((await mine.save(3)).version, aged.version(4)); // the save whose response was lost has created version 3
   const received: unknown[] = [];
   for (let message = await agent.receive({ timeout: 0 }); message; message = await agent.receive({ timeout: 0 }))
     received.push(message.json());
@@ -268,7 +274,7 @@ test("a repetition elsewhere has the same key", async () => {
   await agent.save(1);
   one.faults = ["lose"];
   two.faults = ["page", { code: "overloaded", retry: "backoff" }];
-  assert.equal((await agent.save(2)).version, 2);
+  assert.equal((await agent.save(2)).version, aged.version(2));
   const sent = [...one.requests, ...two.requests].slice(1);
   assert.ok(sent.length >= 3);
   assert.equal(new Set(sent.map((headers) => `${headers["idempotency-key"]} ${headers["hawser-seen"]}`)).size, 1);
@@ -331,6 +337,6 @@ test("an owner creates an agent again though an answer is lost", async () => {
     relay.faults = ["page"];
     return (await own.save("new")).version;
   };
-  assert.equal(await new Hawser({ url: relay.url }).agent("again").claim(work, { ttl: 600_000 }), 72);
+  assert.equal(await new Hawser({ url: relay.url }).agent("again").claim(work, { ttl: 600_000 }), aged.version(72));
   assert.deepEqual(relay.faults, []);
 });

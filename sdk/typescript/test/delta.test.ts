@@ -7,6 +7,7 @@ import { after, before, test } from "node:test";
 import { deltaType, difference } from "../src/codec/delta.js";
 import { Hawser } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { Random } from "./random.js";
 import { relayTo } from "./relay.js";
 
@@ -104,7 +105,7 @@ test("a node that cannot use a delta gets the whole", async () => {
   const agent = client.agent("whole");
   await agent.save("a".repeat(100_000));
   relay.faults = [{ code: "keyframe_needed", retry: "never" }];
-  assert.equal((await agent.save(`${"a".repeat(100_000)}b`)).version, 2);
+  assert.equal((await agent.save(`${"a".repeat(100_000)}b`)).version, aged.version(2));
   const [, delta, whole] = relay.requests;
   assert.deepEqual([delta?.["content-type"], whole?.["content-type"]], [deltaType, "application/json"]);
   assert.equal(delta?.["idempotency-key"], whole?.["idempotency-key"]);

@@ -11,6 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -69,7 +70,7 @@ async function until(t: TestContext, { child }: ReturnType<typeof start>, condit
 
 test("the samples of the guides have the right types, and print what the guides show", { timeout: 240_000 }, async (t) => {
   compile(Object.fromEntries(guides.map((guide) => [guide, programOf(guide)])));
-  const hawser = await startServer();
+  const hawser = await aged.exempt("the guides show the numbers of a new cluster", startServer);
   t.after(() => hawser.stop());
   for (const guide of guides) {
     const env = { ...process.env, HAWSER_URL: hawser.url, HAWSER_NAMESPACE: guide };

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { done, Hawser } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { relayTo } from "./relay.js";
 
 let hawser: Server;
@@ -26,16 +27,16 @@ test("versions are found by labels and compared", async () => {
   }
   assert.deepEqual(
     (await all(agent.versions({ labels: { odd: "1" } }))).map((version) => version.version),
-    [3, 1],
+    [aged.version(3), aged.version(1)],
   );
-  assert.deepEqual((await agent.diff(1, 2)).changes, [
+  assert.deepEqual((await agent.diff(aged.version(1), aged.version(2))).changes, [
     { change: "changed", path: "/step", old: "1", new: "2" },
     { change: "added", path: "/log/1", new: '"x"' },
   ]);
-  assert.equal((await agent.diff(1)).to.version, 3);
-  await agent.remove(1, 2);
-  await assert.rejects(agent.load({ version: 1 }), { code: "version_gone" });
-  await assert.rejects(agent.remove(3), { code: "refused" });
+  assert.equal((await agent.diff(aged.version(1))).to.version, aged.version(3));
+  await agent.remove(aged.version(1), aged.version(2));
+  await assert.rejects(agent.load({ version: aged.version(1) }), { code: "version_gone" });
+  await assert.rejects(agent.remove(aged.version(3)), { code: "refused" });
 });
 
 test("run goes back to a version that it can use", async () => {
@@ -61,19 +62,22 @@ test("run goes back to a version that it can use", async () => {
   assert.deepEqual(
     (await all(agent.versions({ limit: 3 }))).map(({ version, pinned }) => [version, pinned]),
     [
-      [5, false],
-      [4, false],
-      [3, true],
+      [aged.version(5), false],
+      [aged.version(4), false],
+      [aged.version(3), true],
     ],
   );
-  assert.match(log.join(), /^agent back: rolling back from version 3 to 1: the check rejected the state/);
+  assert.match(
+    log.join(),
+    RegExp(`^agent back: rolling back from version ${aged.version(3)} to ${aged.version(1)}: the check rejected the state`),
+  );
   await hawser.agent("bad").save({ steps: -1 });
   await assert.rejects(run("bad"), { code: "corrupt", message: /nothing was written/ });
-  assert.equal((await hawser.agent("bad").show()).head, 1);
+  assert.equal((await hawser.agent("bad").show()).head, aged.version(1));
   const foreign: [unknown, string, RegExp][] = [
-    [{ no: "count" }, "", /version 2 .* is intact, but this build cannot decode it/],
-    [new Uint8Array([255]), "", /version 2 .* is intact, but this build cannot decode it/],
-    [{ steps: 8 }, "count/2", /version 2 .* no migration from it to ""/],
+    [{ no: "count" }, "", RegExp(`version ${aged.version(2)} .* is intact, but this build cannot decode it`)],
+    [new Uint8Array([255]), "", RegExp(`version ${aged.version(2)} .* is intact, but this build cannot decode it`)],
+    [{ steps: 8 }, "count/2", RegExp(`version ${aged.version(2)} .* no migration from it to ""`)],
   ];
   for (const [i, [state, schema, message]] of foreign.entries()) {
     for (const head of [2, 3]) {
@@ -82,7 +86,7 @@ test("run goes back to a version that it can use", async () => {
       await other.save(state, { schema });
       if (head === 3) await other.save({ steps: -1 }); // the rollback of this version does not pass version 2
       await assert.rejects(run(other.name), { code: "schema", message });
-      assert.equal((await other.show()).head, head);
+      assert.equal((await other.show()).head, aged.version(head));
     }
   }
 });
@@ -93,15 +97,18 @@ test("a watch misses nothing", async () => {
   await hawser.agent("elsewhere").save(1);
   await agent.save(1);
   const { value: first } = await events.next();
-  assert.deepEqual([first?.kind, first?.name, first?.number, first?.instance], ["VERSION_SAVED", "watched", 1, hawser.instance]);
+  assert.deepEqual(
+    [first?.kind, first?.name, first?.number, first?.instance],
+    ["VERSION_SAVED", "watched", aged.version(1), hawser.instance],
+  );
   await agent.save(2);
   for await (const event of events) {
-    assert.equal(event.number, 2);
+    assert.equal(event.number, aged.version(2));
     break;
   }
   assert.deepEqual(await all(events), []);
   const later = await hawser.watch({ prefix: "watched", after: first?.cursor as string });
-  assert.equal((await later.next()).value?.number, 2);
+  assert.equal((await later.next()).value?.number, aged.version(2));
   const waiting = later.next();
   later.close();
   assert.equal((await waiting).done, true);
@@ -114,7 +121,7 @@ test("a watch continues when its connection breaks", async () => {
   const events = await new Hawser({ url: `${relay.url},${hawser.url}` }).watch({ prefix: "cut" });
   for (let number = 1; number <= 3; number++) {
     await agent.save(number);
-    assert.equal((await events.next()).value?.number, number);
+    assert.equal((await events.next()).value?.number, aged.version(number));
     relay.cut();
   }
   assert.ok(relay.requests.length > 0);

@@ -9,6 +9,7 @@ import { after, type TestContext, test } from "node:test";
 import { Hawser } from "../src/index.js";
 import { startServer } from "../src/testing.js";
 import { Leader } from "../src/transport/leader.js";
+import * as aged from "./aged.js";
 import { type Relay, relayTo, until } from "./relay.js";
 
 const node = await startServer();
@@ -30,7 +31,7 @@ async function connect(t: TestContext, urls: string[]) {
   async function save(): Promise<number[]> {
     const [before, head] = [relays.map(saves), agent.head];
     await agent.save(head);
-    assert.equal(agent.head, head + 1);
+    assert.equal(agent.head, head === 0 ? aged.version(1) : head + 1);
     return relays.flatMap((relay, i) => (saves(relay) === before[i] ? [] : [i]));
   }
   return { relays, save };

@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { Hawser, type RetentionOptions } from "../src/index.js";
 import { startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { until } from "./relay.js";
 
 const hawser = await startServer();
@@ -45,10 +46,10 @@ test("a deleted agent comes back, unless it was purged", async () => {
   const agent = hawser.agent("gone");
   await agent.save("mine");
   await agent.delete();
-  assert.equal((await agent.undelete()).version, 1);
+  assert.equal((await agent.undelete()).version, aged.version(1));
   await hawser.agent("gone").delete(); // delete through a new handle, which has loaded no version
   await agent.undelete();
-  await hawser.agent("gone").rollback(1);
+  await hawser.agent("gone").rollback(aged.version(1));
   assert.equal(await agent.load(), "mine");
   await hawser.agent("gone").save("theirs", { overwrite: true });
   await assert.rejects(agent.delete({ purge: true }), { code: "conflict" });
@@ -112,6 +113,6 @@ test("an unknown effect is resolved as done, failed or to be retried", async () 
 test("saves above the agent's limit wait, and none is lost or made twice", async () => {
   const agent = new Hawser({ url: hawser.url, namespace: "limited", timeout: 120_000 }).agent("loop");
   const began = performance.now();
-  for (let i = 1; i <= 3; i++) assert.equal((await agent.save(i)).version, i);
+  for (let i = 1; i <= 3; i++) assert.equal((await agent.save(i)).version, aged.version(i));
   assert.ok(performance.now() - began > 1900);
 });

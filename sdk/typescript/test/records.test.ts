@@ -8,6 +8,7 @@ import { runInNewContext } from "node:vm";
 import { Hawser } from "../src/index.js";
 import { decodeRow, encodeRow, type Job, Jobs, Rows } from "../src/records.js";
 import { type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
@@ -48,7 +49,7 @@ test("two processes lose no row, and an id without rows has no agent", async () 
   await Promise.all([0, 1, 2, 3, 4, 5].map((i) => (i % 2 ? a : b).change(id, (rows) => [...rows, i].sort())));
   for await (const rows of a.readAll([a.nameOf("none"), a.nameOf(id)])) assert.deepEqual(rows, [0, 1, 2, 3, 4, 5]);
   await a.change(id, (rows) => rows);
-  assert.equal((await hawser.agent(a.nameOf(id)).show()).head, 7);
+  assert.equal((await hawser.agent(a.nameOf(id)).show()).head, aged.version(7));
 
   // This change would delete all rows, but a row that is added concurrently must survive.
   await a.change(id, async (rows) => {

@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { isTransient } from "../src/agents/run.js";
 import { done, HawserError } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { endLease, leaseOf, useLongLeases } from "./leases.js";
 import { until } from "./relay.js";
 
@@ -127,7 +128,7 @@ test("states of an older program are converted", async () => {
     code: "schema",
     message: /there is no migration/,
   });
-  assert.equal((await agent.show()).head, 2);
+  assert.equal((await agent.show()).head, aged.version(2));
 });
 
 test("run reports how the agent does", { timeout: 60_000 }, async () => {

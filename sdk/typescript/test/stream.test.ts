@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { type Agent, done, Hawser, HawserError, type Step, type StreamEvent } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
@@ -56,7 +57,7 @@ test("a reader that arrives first gets every value unchanged, and can resume aft
   assert.deepEqual(
     events.slice(-2).map(({ id, ...event }) => event),
     [
-      { type: "commit", step: "turn-1", version: 1 },
+      { type: "commit", step: "turn-1", version: aged.version(1) },
       { type: "end", reason: "finished" },
     ],
   );

@@ -8,6 +8,7 @@ import { after, before, test } from "node:test";
 import { isTransient } from "../src/base/transient.js";
 import { done, Hawser, type Step, type Turn, type TxnRequest, VoteNo } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { awaitUndelete } from "./copies.js";
 import { relayTo, until } from "./relay.js";
 
@@ -214,7 +215,7 @@ test("a repeat returns the first commit, unless a rollback has undone it", async
   assert.equal(await stop(), 70);
   assert.equal((await hawser.showTransaction(order.id)).state, "COMMITTED");
 
-  await hawser.agent("buyer").claim((own) => own.rollback(1), { ttl: options.ttl });
+  await hawser.agent("buyer").claim((own) => own.rollback(aged.version(1)), { ttl: options.ttl });
   await assert.rejects(hawser.transact({ buyer: -30 }, order), { code: "txn_undone" });
   assert.equal((await hawser.showTransaction(order.id)).undone, true);
 });

@@ -13,6 +13,8 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
+import aged
+
 from hawserdb import Hawser, HawserError, testing
 
 PERIOD = 5.0  # seconds from one kill to the next
@@ -67,8 +69,7 @@ class Outages:
 def check_in_outages(*checks: Callable[[Any], None]) -> None:
     """Run checks, each time in a new namespace, while three leaders are killed."""
     with testing.server(nodes=3) as cluster, Outages(cluster) as outages:
-        attempts = 0
         while outages.kills < 3:
-            attempts += 1
+            namespace = aged.namespace()
             for check in checks:
-                check(Hawser(cluster.url, namespace=f"attempt-{attempts}"))
+                check(Hawser(cluster.url, namespace=namespace))

@@ -11,6 +11,7 @@ import os
 import pathlib
 import uuid
 
+import aged
 import httpx
 from langgraph_sdk import get_sync_client
 from starter import ServerProcess
@@ -50,9 +51,7 @@ class Deployment(contextlib.ExitStack):
         super().__init__()
         self.folder, self.env = folder, {**os.environ, "PYTHONPATH": PATH, "HAWSER_URL": ""}
         if node:
-            self.hawser = self.enter_context(
-                hawserdb.Hawser(node.url, namespace=f"server-{uuid.uuid4().hex[:8]}")
-            )
+            self.hawser = self.enter_context(hawserdb.Hawser(node.url, namespace=aged.namespace()))
             self.env.update(HAWSER_URL=node.url, HAWSER_NAMESPACE=self.hawser.namespace)
         (folder / "langgraph.json").write_text(json.dumps({"graphs": GRAPHS, **config}))
 

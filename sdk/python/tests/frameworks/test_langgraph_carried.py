@@ -15,6 +15,7 @@ import sys
 import uuid
 from typing import Annotated, TypedDict
 
+import aged
 import pytest
 from forking import new_process
 from graphs import at
@@ -104,7 +105,7 @@ def test_a_step_needs_one_save_and_keeps_its_result(saver, way):
                 stream_mode="messages" if way == "stream" else "values",
             )
         )
-    assert saver.agent("t").show().head == len(RESULTS)
+    assert saver.agent("t").show().head == aged.version(len(RESULTS))
     saver.copy_thread("t", "copy")
     assert results(saver) == results(other(saver)) == results(saver, at("copy")) == RESULTS
 
@@ -124,7 +125,7 @@ def test_a_checkpoint_waits_for_the_writes_that_it_has_overtaken(saver):
     line(Swapping(saver.hawser, prefix=saver._prefix, ttl=600)).invoke(
         INPUT, THREAD, durability="sync"
     )
-    assert saver.agent("t").show().head == len(RESULTS)
+    assert saver.agent("t").show().head == aged.version(len(RESULTS))
 
 
 def test_the_reader_of_a_stream_finds_held_writes_in_the_state(saver):

@@ -18,6 +18,7 @@ import tempfile
 from collections.abc import Iterator
 from typing import Any
 
+import aged
 import psycopg
 import pytest
 from databases import postgres
@@ -239,7 +240,7 @@ def test_verify_names_what_differs(address: str, target: HawserSaver) -> None:
         copy_threads(source, target)
         target.put_writes(where("thread-0", "0004"), [("notes", ["another"])], "another")
         agent = target.hawser.agent(f"{target._prefix}/thread-1")
-        agent.remove(2, 3)
+        agent.remove(aged.version(2), aged.version(3))
         target.delete_thread("thread-2")
         assert sorted(verify_threads(source, target).problems) == [
             "thread 'thread-0', checkpoint 0004: different writes",
@@ -252,7 +253,7 @@ def test_what_retention_removed_is_not_copied_again(address: str, target: Hawser
     with opened(address) as source:
         fill(source, 1, 5)
         copy_threads(source, target)
-        target.hawser.agent(f"{target._prefix}/thread-0").remove(1, 2)
+        target.hawser.agent(f"{target._prefix}/thread-0").remove(aged.version(1), aged.version(2))
         for work in (copy_threads, verify_threads):
             report = work(source, target)
             assert (report.removed, report.problems) == (2, [])

@@ -8,6 +8,7 @@ from __future__ import annotations
 import subprocess
 import uuid
 
+import aged
 import pytest
 from graphs import State, at, echo
 from langgraph.graph import START, StateGraph
@@ -106,7 +107,7 @@ def test_a_rejected_rollback_changes_no_subgraph(chat):
         stale.rollback(first)
     with chat.saver.own("t"), pytest.raises(Fenced):
         chat.hawser.agent(chat.name).rollback(first)
-    subgraph.remove(*range(1, head))
+    subgraph.remove(*range(aged.version(1), head))
     with chat.saver.own("t") as own, pytest.raises(VersionGone, match="was removed"):
         own.rollback(first)
     assert subgraph.show().head == head

@@ -9,6 +9,7 @@ import uuid
 from typing import Any
 from unittest import mock
 
+import aged
 import pytest
 from graphs import at, echo, remembering
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
@@ -234,7 +235,7 @@ def test_a_space_at_the_end_of_a_name_becomes_an_escape_unless_the_agent_exists(
         lines.change(lambda before: [*before, b"{}"])
         return found
 
-    first, db = (Hawser(hawser.url, namespace=uuid.uuid4().hex) for _ in range(2))
+    first, db = (Hawser(hawser.url, namespace=aged.namespace()) for _ in range(2))
     assert use(first) == [0, 0, 0]
     names = [
         "langgraph-store/Anna%20",

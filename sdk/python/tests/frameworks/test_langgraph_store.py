@@ -10,6 +10,7 @@ import math
 import random
 from typing import Any
 
+import aged
 import pytest
 from langgraph.store.base import (
     BaseStore,
@@ -283,7 +284,7 @@ def test_expired_items_are_not_shown_and_few_reads_save(
         clock[0] += 1
         assert store.get(long, "read")
         assert store.get(long, "left", refresh_ttl=False)
-    assert store.hawser.agent(store._name(long)).show().head == 3
+    assert store.hawser.agent(store._name(long)).show().head == aged.version(3)
     clock[0] += 599
     assert store.get(long, "left") is None
     assert [item.key for item in store.search((), refresh_ttl=False)] == ["kept", "read"]

@@ -10,9 +10,9 @@ import os
 import pathlib
 import subprocess
 import time
-import uuid
 import zipfile
 
+import aged
 import pytest
 from langgraph_sdk.errors import ConflictError
 from server_processes import Deployment
@@ -138,7 +138,7 @@ def test_concurrent_and_later_starts_agree(hawser, earlier, expected):
         return choice
 
     async def choices():
-        async with AsyncHawser(hawser.url, namespace=f"ids-{uuid.uuid4().hex[:8]}") as client:
+        async with AsyncHawser(hawser.url, namespace=aged.namespace()) as client:
             await client.agent(earlier).save({})
             concurrent = await asyncio.gather(*(start(client) for _ in range(8)))
             return {*concurrent, await start(client)}

@@ -11,8 +11,8 @@ import datetime
 import json
 import time
 import types
-import uuid
 
+import aged
 import pytest
 from server_processes import Deployment, say
 
@@ -32,7 +32,7 @@ YEAR = 365 * 86400
 @pytest.fixture
 def run(hawser):
     """Calls a coroutine function with the records of a new process. All calls share a namespace."""
-    namespace = f"records-{uuid.uuid4().hex[:8]}"
+    namespace = aged.namespace()
 
     async def call(function):
         async with AsyncHawser(hawser.url, namespace=namespace) as client:
@@ -159,8 +159,10 @@ def test_opening_large_events_early_creates_no_agent(run):
         await records.save(records.agent("threads", "t"), thread)
         with pytest.raises(NotFound, match="no large events"):
             await records.open_large("t", "r", "values", may_create=False)
-        assert (await records.open_large("t", "r", "values")).head == 1
-        assert (await records.open_large("t", "r", "values", may_create=False)).head == 1
+        assert (await records.open_large("t", "r", "values")).head == aged.version(1)
+        assert (
+            await records.open_large("t", "r", "values", may_create=False)
+        ).head == aged.version(1)
         with pytest.raises(NotFound, match="no longer has run"):
             await records.open_large("t", "other", "values", may_create=False)
 

@@ -15,9 +15,13 @@ import type { Event } from "./application.js";
 import type { Fault, Plan } from "./plan.js";
 import type { Question } from "./worker.js";
 
+const aged: typeof import("../../../typescript/dist/test/aged.js") = await import(
+  new URL("../../../../typescript/dist/test/aged.js", import.meta.url).href
+);
+
 /** A worker that reaches the cluster through a proxy, in a namespace of its own. */
 export class Deployment {
-  readonly namespace = crypto.randomUUID();
+  readonly namespace = aged.namespace();
   readonly hawser: Hawser;
   readonly chats: HawserChats;
   /** The events of each chat, in all workers. */
