@@ -118,7 +118,8 @@ func (e *Enforce) Note() *audit.Note {
 	return &audit.Note{Action: "switch off access control"}
 }
 
-// Apply adds a token, and removes those of the same identity that have expired.
+// Apply adds a token, and removes those of the same identity that have expired. From
+// [table.Level8] on, it removes all expired tokens at the limit.
 func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
 	if a.ID == (TokenID{}) || a.Hash == (auth.Hash{}) || !table.ValidPart(a.Identity) {
 		return tx.Refuse(table.Invalid("create token", "invalid token id, hash or identity"))
@@ -140,6 +141,9 @@ func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
 		return tx.Refuse(table.Invalid("create token", "the expiry time is in the past according to the cluster's clock"))
 	}
 	r.Tokens = slices.DeleteFunc(r.Tokens, func(t Token) bool { return t.Identity == a.Identity && !t.IsLive(now) })
+	if len(r.Tokens) >= maxAccessTokens && tx.State.Level >= table.Level8 {
+		r.Tokens = slices.DeleteFunc(r.Tokens, func(t Token) bool { return !t.IsLive(now) })
+	}
 	if len(r.Tokens) >= maxAccessTokens {
 		return tx.Refuse(tooMany("create token", a.Identity, len(r.Tokens), "tokens"))
 	}
