@@ -116,6 +116,15 @@ export class Hawser {
     this.keeper = new LeaseKeeper(this.#transport);
   }
 
+  /**
+   * Waits for the messages that are being sent, and ends the client's sender session, which otherwise
+   * counts toward the cluster's limit on senders. It never rejects. Watches, workers and claims
+   * continue, and the client can be used again.
+   */
+  async close(): Promise<void> {
+    await this.sender.close();
+  }
+
   /** The name that identifies this process to other processes. */
   get instance(): string {
     this.#instance ??= `js-${random(6)}`;

@@ -79,11 +79,15 @@ const ambiguousCodes = ["outcome_unknown", "request_expired", "request_mismatch"
 /** Reports whether a sequence number was too high. Nodes report that with no code of its own. */
 const isGap = (error: unknown) => error instanceof HawserError && error.reasonCode === "sequence_gap";
 
+const closeTimeout = 2000;
+
 /** Sends messages in order and exactly once, despite retries. */
 export class Sender {
   readonly #db: Connection;
   #session = "";
   #sequence = 0;
+  /** Whether the session may exist in the cluster, and can be ended safely. */
+  #mustEnd = false;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(db: Connection) {
@@ -99,7 +103,7 @@ export class Sender {
       try {
         return await this.#next(agent, data, headers, create);
       } catch (error) {
-        // A session expires after a day without use. A restore from a backup sets its sequence number back.
+        // An idle session expires or is evicted. A restore from a backup sets its sequence number back.
         if (!isOld || !(isGap(error) || hasCode(error, "request_expired"))) throw error;
         return this.#next(agent, data, headers, create);
       }
@@ -108,18 +112,38 @@ export class Sender {
     return sent;
   }
 
+  /** Ends the session after all earlier messages. On failure, the session expires. */
+  async close(): Promise<void> {
+    this.#last = this.#last.then(async () => {
+      if (!this.#mustEnd) return;
+      const session = this.#session;
+      this.#forgetSession();
+      await this.#db.call("DELETE", `sessions/${session}`, { timeout: closeTimeout }).catch(() => {});
+    });
+    await this.#last;
+  }
+
+  #forgetSession(): void {
+    this.#session = "";
+    this.#sequence = 0;
+    this.#mustEnd = false;
+  }
+
   /** Sends the session's next message. A rejected message does not use up a sequence number. */
   async #next(agent: string, body: Bytes, headers: Record<string, string>, create: boolean): Promise<number> {
     this.#session ||= random(16);
     const query = { session: this.#session, sequence: this.#sequence + 1, create: create ? "true" : undefined };
     try {
       const answer = await this.#db.call("POST", `messages/${agent}`, { query, headers, body, write: true });
+      // A delayed attempt of the first message would reopen an ended session, and be delivered again.
+      if (this.#sequence === 0) this.#mustEnd = !answer.isRetried;
       this.#sequence++;
       return (answer.json() as WireMessage).number;
     } catch (error) {
       if (!(error instanceof HawserError) || ambiguousCodes.includes(error.code) || isGap(error)) {
-        this.#session = "";
-        this.#sequence = 0;
+        this.#forgetSession();
+      } else if (this.#sequence === 0 && error.code !== "unavailable") {
+        this.#mustEnd = true; // even a rejected first message opens the session
       }
       if (hasCode(error, "not_found"))
         throw new HawserError({ code: error.code, retry: error.retry, detail: error.detail, agent });

@@ -62,6 +62,8 @@ export interface Answer {
   body: Uint8Array<ArrayBuffer>;
   /** The body as a stream. It is set only if the request had the option `silence`. */
   stream?: AsyncIterable<Uint8Array>;
+  /** @internal Whether an earlier attempt has an unknown outcome, and so may still reach a node. */
+  isRetried?: boolean;
   /** Parses the body as JSON. */
   json(): unknown;
 }
@@ -197,6 +199,7 @@ export class Transport {
         const role = answer.headers.get(roleHeader) ?? "";
         if (this.#leader.observe(place, role)) void this.#searchLeader(place, role);
       }
+      if (answer && sent > 0) answer.isRetried = true;
       if (answer) return answer;
       if (error.retry === "never") throw error;
       this.#leader.drop(place);

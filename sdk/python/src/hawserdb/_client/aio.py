@@ -800,12 +800,18 @@ class AsyncHawser:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        self.close()
+        if not self.sync._sender.must_end:
+            self.close()
+            return
+        try:
+            await _call(self.sync._sender.close, always=True)
+        finally:
+            self.sync._transport.close()
 
     def close(self) -> None:
-        """End the watches and stream readers, and close the connections.
+        """End the sender session, the watches and stream readers, and close the connections.
 
-        See :meth:`Hawser.close`.
+        See :meth:`Hawser.close`. Prefer ``async with``, which does not block the event loop.
         """
         self.sync.close()
 

@@ -131,12 +131,17 @@ class Hawser:
         self.close()
 
     def close(self) -> None:
-        """End the watches and stream readers, and close the connections.
+        """End the sender session, the watches and stream readers, and close the connections.
 
         The client also stops keeping a folder's node running. A call in progress continues, and
         closes its connection when it ends. The client can be used again.
+
+        If the client has sent messages, ``close`` waits up to two seconds for the cluster.
         """
-        self._transport.close()
+        try:
+            self._sender.close()
+        finally:
+            self._transport.close()
 
     @property
     def instance(self) -> str:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import datetime
 import os
 import secrets
@@ -26,6 +27,7 @@ ANSWERS = "hawser.answers"  # the label of an answer: the id of the question
 IN_DOUBT = ("outcome_unknown", "request_expired", "request_mismatch")
 # Part of the error for a sequence number that is too high. Nodes report it with no code of its own.
 GAP = "sequence_gap"
+CLOSE_TIMEOUT = 2  # seconds for ending a session
 
 
 @dataclass(frozen=True)
@@ -108,7 +110,31 @@ class Sender:
 
     def _reset(self) -> None:
         self._pid, self._lock = os.getpid(), threading.Lock()
+        self._is_closing = False
+        self._new_session()
+
+    def _new_session(self) -> None:
         self._session, self._sequence = secrets.token_hex(16), 0
+        # Whether the session may exist in the cluster, and can be ended safely.
+        self.must_end = False
+
+    def close(self) -> None:
+        """End the session. If a message is being sent, its thread ends the session afterwards."""
+        if self._pid != os.getpid():  # the session belongs to the parent process
+            return
+        self._is_closing = True
+        if not self._lock.acquire(blocking=False):
+            return
+        try:
+            self._is_closing = False
+            session, must_end = self._session, self.must_end
+            if not must_end:
+                return
+            self._new_session()
+        finally:
+            self._lock.release()
+        with contextlib.suppress(HawserError):  # on failure, the session expires
+            self._db.call("DELETE", "sessions/" + session, timeout=CLOSE_TIMEOUT)
 
     def send(
         self, agent: str, payload: Any, labels: Mapping[str, str] | None, create: bool = False
@@ -118,12 +144,19 @@ class Sender:
         headers = {"Hawser-Instance": self._db.instance, **header_of(labels)}
         if self._pid != os.getpid():  # a forked process needs its own session
             self._reset()
+        try:
+            return self._send(agent, data, headers, create)
+        finally:
+            if self._is_closing:
+                self.close()
+
+    def _send(self, agent: str, data: bytes, headers: Mapping[str, str], create: bool) -> int:
         with self._lock:
             is_old = self._sequence > 0
             try:
                 return self._next(agent, data, headers, create)
             except HawserError as error:
-                # A session expires after a day without use. A restore from a backup sets its
+                # An idle session expires or is evicted. A restore from a backup sets its
                 # sequence number back.
                 if not is_old or (error.code != "request_expired" and error.reason_code != GAP):
                     raise
@@ -149,7 +182,9 @@ class Sender:
                 or error.code in IN_DOUBT
                 or error.reason_code == GAP
             ):
-                self._session, self._sequence = secrets.token_hex(16), 0
+                self._new_session()
+            elif self._sequence == 0 and error.code != "unavailable":
+                self.must_end = True  # even a rejected first message opens the session
             if isinstance(error, NotFound):
                 error.agent = agent
             elif isinstance(error, Invalid) and error.reason_code == "feature_level":
@@ -158,5 +193,9 @@ class Sender:
                     "so upgrade all nodes to 0.3.0 or later"
                 )
             raise
+        if self._sequence == 0:
+            # A delayed attempt of the first message would reopen an ended session, and be
+            # delivered again.
+            self.must_end = not answer._is_retried
         self._sequence += 1
         return int(answer.json()["number"])

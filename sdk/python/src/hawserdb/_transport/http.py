@@ -18,7 +18,7 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import quote, quote_plus, urlencode
 
@@ -66,6 +66,8 @@ class Answer:
     _fields: Mapping[str, str]
     body: bytes
     stream: Stream | None = None
+    # Whether an earlier attempt has an unknown outcome, and so may still reach a node.
+    _is_retried: bool = False
 
     @functools.cached_property
     def headers(self) -> http.client.HTTPMessage:
@@ -331,7 +333,7 @@ class Transport:
                 self.clock.observe_header(error._fields.get(TEST_CLOCK), sent_at)
                 if seeks_leader and self._leader.observe(index, exchange.role):
                     self._search_leader(index, exchange.role, closes)
-                return error
+                return replace(error, _is_retried=True) if sent else error
             if error.retry == "never" or (interrupt and interrupt.fired.is_set()):
                 try:
                     raise error
