@@ -29,6 +29,9 @@ const (
 	// ReasonSequenceGap means that a message skips a sequence number of its session, as happens
 	// after a restore. Start a new session.
 	ReasonSequenceGap Reason = "sequence_gap"
+	// ReasonSessionEvicted means that a message is retried in a session that was evicted at the limit
+	// on senders. The message was delivered earlier, so do not send it again.
+	ReasonSessionEvicted Reason = "session_evicted"
 	// ReasonUnknownTxn means that a transaction never began, or is no longer recorded.
 	ReasonUnknownTxn Reason = "unknown_txn"
 	// ReasonTxnIDInUse means that an aborted attempt still occupies a transaction's id.

@@ -24,8 +24,8 @@ import (
 // are serialized.
 //
 // The first message opens a session, in which messages are numbered so that the cluster can detect
-// duplicates. A session expires after a day without use, and the next message opens a new one.
-// [Sender.Close] ends the session.
+// duplicates. A session expires after a day without use, or after an hour at the limit on senders.
+// The next message then opens a new one. [Sender.Close] ends the session.
 type Sender struct {
 	client *Client
 	// sem is the sender's lock, which is held during a call. It guards the fields below.
@@ -150,6 +150,8 @@ func (s *Sender) send(ctx context.Context, m *outgoingMessage) (hawser.Message, 
 		case errors.Is(err, hawser.ErrRequestMismatch) && s.pending != hawser.Hash{}:
 			s.sequence, s.pending = id.Sequence, hawser.Hash{} // the earlier message, whose outcome was unknown, was sent after all
 			continue
+		case errors.Is(err, hawser.ErrOutcomeUnknown) && hawser.ReasonOf(err) == hawser.ReasonSessionEvicted:
+			s.pending = digest // the caller may retry, which in a new session would deliver m again
 		case errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration):
 			// The session has ended. Retry in a new session if m was certainly not sent.
 			s.session, s.sequence, s.pending = hawser.SessionID{}, 0, hawser.Hash{}

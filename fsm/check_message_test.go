@@ -32,7 +32,15 @@ func (x *messageChecker) value(key, value []byte) error {
 	if key[0] == table.PrefixSession {
 		namespace, _, isSession := bytes.Cut(key[1:], []byte{0})
 		if isSession {
-			x.sessions[string(namespace)]++
+			var instance string
+			var ended, evicted, asks bool
+			f := table.Decoder(value)
+			f.Format()
+			f.String(&instance)
+			table.Flags(&f, &ended, &evicted, &asks)
+			if !evicted {
+				x.sessions[string(namespace)]++
+			}
 			return nil
 		}
 		f, n := table.Decoder(value), uint64(0)

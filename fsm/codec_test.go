@@ -171,6 +171,7 @@ var (
 		&twophase.SweepTxns{IDs: []hawser.TxnID{sampleTxnID, {Namespace: "n", ID: "u"}}},
 		&inbox.OpenSession{Namespace: "default", Session: hawser.SessionID{1}, Instance: "i", Deadline: 1e18, Generation: 300},
 		&inbox.CloseSession{Namespace: "default", Session: hawser.SessionID{1}, Generation: 300},
+		&inbox.EvictSessions{Namespace: "default", Owner: "ci", Sessions: []hawser.SessionID{{1}, {2}}},
 		&inbox.ExpireSessions{Sessions: []inbox.SessionRef{{Namespace: "default", Session: hawser.SessionID{1}}, {Namespace: "other", Session: hawser.SessionID{2}}}},
 		&cut.MakeCut{Name: sampleRef.Agent, Agents: []string{"a", "b/c"}, Label: "l", Generation: 301},
 		&cut.MakeCut{Name: sampleRef.Agent, ByPrefix: true, Prefix: "crew/"},

@@ -127,6 +127,7 @@ var commandTypes = [...]struct {
 	82: {table.Level7, newCommand[txnlog.Trim]},
 	83: {table.Level7, newCommand[twophase.ReportFailure]},
 	84: {table.Level7, newCommand[history.RestoreJournal]},
+	85: {table.Level8, newCommand[inbox.EvictSessions]},
 }
 
 func newCommand[T any, P interface {

@@ -58,6 +58,10 @@ func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error)
 		defer func() { _ = in.client.Close() }() // Close also ends the sender session that was opened for this message
 	}
 	m, err := send(ctx, in.Name, in.Payload, options...)
+	if in.Sequence > 1 && hawser.ReasonOf(err) == hawser.ReasonSessionEvicted {
+		// After request_expired, the Python and TypeScript clients would send the message again in a new session.
+		return nil, &hawser.Error{Code: hawser.CodeOutcomeUnknown, Reason: hawser.ReasonSessionEvicted, Msg: err.Error()}
+	}
 	return &sentAnswer{m.Number, m.ID.String(), m.SentAt.UTC()}, err
 }
 

@@ -46,8 +46,12 @@ func (s *Service) OpenSession(ctx context.Context, r *hawserv1.OpenSessionReques
 	c := &inbox.OpenSession{
 		Namespace: namespace, Session: session, Instance: r.GetInstance(), Deadline: deadline, Generation: r.GetGeneration(), Owner: s.owner(ctx),
 	}
-	return executeMessage(ctx, s, r, "open session", session.String(), c, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.OpenSessionResponse {
-		return &hawserv1.OpenSessionResponse{Header: h}
+	return routeCommand(ctx, s, command[*hawserv1.OpenSessionResponse]{
+		request: r, op: "open session", key: session.String(), Command: c, advice: adviceRetryUnchanged,
+		before: func(b *Backend) { s.evictor.evict(ctx, b, sessionPool{namespace: c.Namespace, owner: c.Owner}) },
+		answer: func(h *hawserv1.Header, _ fsm.Result) *hawserv1.OpenSessionResponse {
+			return &hawserv1.OpenSessionResponse{Header: h}
+		},
 	})
 }
 
@@ -153,6 +157,8 @@ func setSaveMessages(command *history.Save, r *hawserv1.SaveRequest) error {
 	return nil
 }
 
+const adviceRetryUnchanged = "the request may have been executed; retry it unchanged"
+
 // executeMessage routes a message command to the leader. The state machine deduplicates all such
 // commands.
 func executeMessage[T proto.Message](
@@ -161,7 +167,7 @@ func executeMessage[T proto.Message](
 	return routeCommand(ctx, s, command[T]{
 		request: r, op: op, key: key, Command: c, answer: answer,
 		settles: func(err error) bool { return errors.Is(err, hawser.ErrRequestMismatch) },
-		advice:  "the request may have been executed; retry it unchanged",
+		advice:  adviceRetryUnchanged,
 	})
 }
 

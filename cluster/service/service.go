@@ -131,6 +131,7 @@ type Service struct {
 
 	backend atomic.Pointer[Backend]
 	forests health.Forests
+	evictor sessionEvictor
 	sizes   sizeCache
 	stopped atomic.Bool
 	waiting func() (hawser.Reason, string)

@@ -108,6 +108,9 @@ func exportSession(key, value []byte, yield func(snapshot.Item) error) error {
 	if err != nil || !ok {
 		return table.Damaged("session "+ref.Session.String(), table.ErrMalformed)
 	}
+	if s.evicted {
+		s.deadline = evictedDeadline
+	}
 	return yield(&snapshot.Session{
 		Namespace: ref.Namespace, ID: ref.Session, Instance: s.instance, Owner: s.owner, Deadline: s.deadline, Touched: s.touched, Ended: s.ended,
 		Sequence: s.sequence, Digest: s.digest, Agent: s.agent, Number: s.number, Revision: s.revision, Sent: s.sent,
@@ -241,6 +244,7 @@ func (c Inboxes) ImportSession(item *snapshot.Session) (refusal, err error) {
 		deadline: min(item.Deadline, c.State.Time+maxOpening), touched: c.State.Time, ended: item.Ended,
 		sequence: item.Sequence, digest: item.Digest, agent: item.Agent, number: item.Number, revision: item.Revision, sent: item.Sent,
 	}
+	s.evicted = c.State.Level >= table.Level8 && item.Deadline == evictedDeadline
 	limit := uint64(maxSessions)
 	if s.inOwnerPool {
 		limit *= 2 // the owner may have reached both limits: the namespace's limit before level 3, and its own limit afterwards
@@ -249,11 +253,14 @@ func (c Inboxes) ImportSession(item *snapshot.Session) (refusal, err error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case there != nil || n >= limit:
+	case there != nil || (n >= limit && !s.evicted):
 		return fmt.Errorf("session %s comes twice, or is one too many", item.ID), nil
 	case len(item.Instance) > table.MaxKeyPart || len(item.Owner) > table.MaxKeyPart:
 		return fmt.Errorf("who opened session %s has too long a name", item.ID), nil
 	}
 	c.putSession(item.Namespace, item.ID, s)
+	if s.evicted {
+		return nil, nil
+	}
 	return nil, c.countSessions(s.pool(item.Namespace), 1)
 }

@@ -130,6 +130,8 @@ func (s *SendMessage) Send(tx *table.Tx, create func(instance string) (refusal, 
 	switch {
 	case session == nil:
 		return refuse(hawser.CodeRequestExpired, "the session does not exist or has expired; it is unknown whether its message %d was sent", s.ID.Sequence)
+	case session.rejects(s, digest):
+		return c.Refuse(evictedError(s, session))
 	case s.ID.Sequence == session.sequence && digest == session.digest:
 		return c.sentBefore(s, session), nil
 	case s.ID.Sequence == session.sequence:
@@ -170,6 +172,7 @@ func (s *SendMessage) Send(tx *table.Tx, create func(instance string) (refusal, 
 func (c Inboxes) recordSent(s *SendMessage, session *sessionRecord, digest hawser.Hash, number uint64) {
 	session.sequence, session.digest, session.touched = s.ID.Sequence, digest, c.State.Time
 	session.agent, session.number, session.revision, session.sent = s.Agent.Name, number, c.State.Revision, c.State.Time
+	session.asks = c.State.Level >= table.Level8 && s.expectsAnswer()
 	c.putSession(s.Agent.Namespace, s.ID.Session, session)
 }
 

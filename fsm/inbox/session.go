@@ -121,13 +121,16 @@ type sessionRecord struct {
 	// inOwnerPool is set if the session counts toward its owner's session limit instead of the
 	// namespace's. It is stored from [table.Level3] on.
 	inOwnerPool bool
+	// evicted is set if the session counts toward no limit; see [EvictSessions]. asks is set if its
+	// last message is a question. Both are stored from [table.Level8] on.
+	evicted, asks bool
 }
 
 // Fields implements [table.Record].
 func (s *sessionRecord) Fields(f *table.Fields) {
 	f.Format()
 	f.String(&s.instance)
-	f.Bool(&s.ended)
+	table.Flags(f, &s.ended, &s.evicted, &s.asks)
 	f.Raw(s.digest[:])
 	f.Int63(&s.deadline, &s.touched)
 	f.Uint(&s.sequence, &s.number, &s.revision)
@@ -215,6 +218,9 @@ func (c Inboxes) putSession(namespace string, id hawser.SessionID, s *sessionRec
 
 func (c Inboxes) dropSession(namespace string, id hawser.SessionID, s *sessionRecord) error {
 	c.Drop(sessionKey(namespace, id))
+	if s.evicted {
+		return nil
+	}
 	return c.countSessions(s.pool(namespace), -1)
 }
 
@@ -278,7 +284,7 @@ func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	if n >= maxSessions {
 		return c.Refuse(hawser.Errorf(hawser.CodeOverloaded, "open session", o.Session.String(),
-			"%d sender sessions are open in the namespace; close unused sessions (Sender.Close, Client.Close), or wait: an idle session expires after a day", n))
+			"%d sender sessions are open in the namespace; reuse one client for many messages and close it afterwards, or wait until idle sessions end", n))
 	}
 	c.putSession(o.Namespace, o.Session, s)
 	return c.Result(), c.countSessions(s.pool(o.Namespace), 1)

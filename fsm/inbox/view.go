@@ -84,17 +84,24 @@ func (c Inboxes) ExpiredSessions(now time.Time, limit int) ([]SessionRef, error)
 // SessionsOf lists up to limit sessions that an identity has open in a namespace. An empty owner
 // selects the sessions opened without an identity.
 func (c Inboxes) SessionsOf(namespace, owner string, limit int) (ids []hawser.SessionID, err error) {
+	err = c.scanSessions(namespace, func(id hawser.SessionID, s *sessionRecord) bool {
+		if s.owner == owner && !s.ended && !s.evicted {
+			ids = append(ids, id)
+		}
+		return len(ids) < limit
+	})
+	return ids, err
+}
+
+// scanSessions yields the sessions of a namespace in a view, until yield returns false.
+func (c Inboxes) scanSessions(namespace string, yield func(hawser.SessionID, *sessionRecord) bool) error {
 	lower := append(sessionsKey(namespace), 0)
-	err = c.Scan(lower, table.KeyAfter(lower), func(key, value []byte) (bool, error) {
+	return c.Scan(lower, table.KeyAfter(lower), func(key, value []byte) (bool, error) {
 		ref, ok := splitSessionKey(key)
 		s, err := table.Parse[sessionRecord](value)
 		if !ok || err != nil {
 			return false, table.Damaged("session "+ref.Session.String(), table.ErrMalformed)
 		}
-		if s.owner == owner && !s.ended {
-			ids = append(ids, ref.Session)
-		}
-		return len(ids) < limit, nil
+		return yield(ref.Session, s), nil
 	})
-	return ids, err
 }
