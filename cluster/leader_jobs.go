@@ -36,6 +36,7 @@ func (n *Node) startJobs() {
 		"trail":    audit.ExpireEntries,
 		"members":  audit.RecordMembers(n.configuredMembers, func() uint32 { return n.machine.Info().Level }),
 		"quota":    ratelimit.Count,
+		"limits":   n.limitUse.Run,
 		"health":   n.health.Run,
 		"lease":    n.leases.Run,
 		"dispatch": n.dispatcher.Run,

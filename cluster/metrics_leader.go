@@ -8,9 +8,14 @@ import "github.com/prometheus/client_golang/prometheus"
 const (
 	cleanupName = "hawser_cleanup_round_seconds"
 	cleanupHelp = "Time for which a cleanup task of the leader has been working or failing without finishing a round, in seconds."
+	limitName   = "hawser_limit_used_ratio"
+	limitHelp   = "Used share of a limit that fills over time, for the fullest namespace or agent. Reported by the leader."
 )
 
-var cleanupDesc = prometheus.NewDesc(cleanupName, cleanupHelp, []string{"name"}, nil)
+var (
+	cleanupDesc = prometheus.NewDesc(cleanupName, cleanupHelp, []string{"name"}, nil)
+	limitDesc   = prometheus.NewDesc(limitName, limitHelp, []string{"name"}, nil)
+)
 
 // leaderMetrics collects the metrics of the leader's background jobs. Only the leader exports them.
 type leaderMetrics struct{ node *Node }
@@ -18,6 +23,7 @@ type leaderMetrics struct{ node *Node }
 // Describe implements prometheus.Collector.
 func (leaderMetrics) Describe(descs chan<- *prometheus.Desc) {
 	descs <- cleanupDesc
+	descs <- limitDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -27,5 +33,8 @@ func (c leaderMetrics) Collect(metrics chan<- prometheus.Metric) {
 	}
 	for task, age := range c.node.janitor.Unfinished() {
 		metrics <- prometheus.MustNewConstMetric(cleanupDesc, prometheus.GaugeValue, age.Seconds(), task)
+	}
+	for _, use := range c.node.limitUse.Uses() {
+		metrics <- prometheus.MustNewConstMetric(limitDesc, prometheus.GaugeValue, use.Ratio(), use.Limit)
 	}
 }

@@ -30,6 +30,7 @@ func TestMetrics_AreDocumented(t *testing.T) {
 		rows[v.name+"{queue,topic}"] = v.help
 	}
 	rows[cleanupName+"{name}"] = cleanupHelp
+	rows[limitName+"{name}"] = limitHelp
 	rows[writeSecondsName+"{stage}"] = writeSecondsHelp
 	for name, help := range rows {
 		if row := "| `" + name + "` | " + help + " |"; !strings.Contains(string(guide), row) {

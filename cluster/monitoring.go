@@ -56,6 +56,7 @@ func (n *Node) snapshot() *monitor.Snapshot {
 		s.Plans, s.Members, s.Upgrade = n.controller.Notes(), n.followers(), n.upgrade()
 		s.Tokens, s.Now, s.WebhookFailure = n.guard.ExpiringTokens(), n.now(), n.webhook.Failure()
 		s.Cleanup = n.janitor.Unfinished()
+		s.Limits = n.limitUse.Uses()
 		s.TimeAhead = s.Now.Sub(n.cfg.Tuning.Wall.Now())
 	}
 	return s

@@ -151,6 +151,8 @@ type Node struct {
 
 	// board holds the current conditions: problems that do not stop the node.
 	board *condition.Board
+	// limitUse measures the use of fixed limits while the node leads.
+	limitUse monitor.Limits
 	// hotAgents tracks the agents that write the most.
 	hotAgents *monitor.HotAgents
 	writes    *writeTimes

@@ -113,6 +113,13 @@ var conditions = []rule{
 		More:    "reference/history.md#retention-rules",
 	}, true, cleanupStalled},
 	{condition.Kind{
+		Name:    "limit-near",
+		Help:    "The cluster, a namespace or an agent uses at least 80 % of a limit that fills over time, such as sender sessions, tokens, cuts, a quota or the transaction log.",
+		Follows: "At the limit, calls that need more are refused, or old entries are dropped early.",
+		Do:      "hawser cluster status   # names each limit; the runbook links to its remedy",
+		More:    "reference/limits.md#limits-that-fill-over-time",
+	}, true, limitNear},
+	{condition.Kind{
 		Name:    "backup-old",
 		Help:    "The newest archive is too old, or there is none.",
 		Follows: "If a majority of the voters lose their disks, everything saved since the last backup is lost.",

@@ -24,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -69,6 +70,9 @@ var triggers = map[string]struct {
 	"cleanup-stalled": {func(s *monitor.Snapshot) {
 		s.Cleanup = map[string]time.Duration{"events": time.Minute, "retention": time.Hour}
 	}, "n1", "a round: retention for 1h0m0s."},
+	"limit-near": {func(s *monitor.Snapshot) {
+		s.Limits = []monitor.LimitUse{{Fill: table.Fill{Limit: "tokens", Used: 1600, Max: 2000}, Near: 1}}
+	}, "", "tokens: 1600 of 2000 (80 %)"},
 	"cluster-time-ahead": {func(s *monitor.Snapshot) {
 		s.Now, s.TimeAhead = time.Now().Add(time.Hour), time.Hour
 	}, "", "is 1h0m0s ahead of the clocks of most voters"},

@@ -10,6 +10,10 @@
 // conditions.go, and the rules are in rules.go. [Upgrade], a part of the snapshot, also decides when
 // the cluster may raise its feature level.
 //
+// # Limits
+//
+// [Limits] scans the state on the leader, and keeps the fullest subject of each fixed limit.
+//
 // # Busiest agents
 //
 // [HotAgents] tracks the agents that write the most, and exports them as metrics.
@@ -21,5 +25,5 @@
 // a crash loses at most one step. The file holds a hawser.v1.TrendResponse in protobuf encoding.
 // Nothing else depends on the file: a Recorder that cannot read or write it logs a warning and continues.
 //
-// The package starts no goroutines. The caller runs [Recorder.Run].
+// The package starts no goroutines. The caller runs [Recorder.Run] and [Limits.Run].
 package monitor

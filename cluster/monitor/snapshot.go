@@ -62,6 +62,8 @@ type Snapshot struct {
 	WebhookFailure string
 	// Cleanup holds, by task of the leader's janitor, the age of the task's unfinished round.
 	Cleanup map[string]time.Duration
+	// Limits is the result of [Limits.Uses].
+	Limits []LimitUse
 	// TimeAhead is how far Now is ahead of the leader's wall clock.
 	TimeAhead time.Duration
 	// UnencryptedBytes is the number of bytes that are not yet encrypted with the newest key.

@@ -136,17 +136,9 @@ func (s *SetRetention) check() error {
 
 // putPolicy replaces the stored policy have with want. A nil value means no policy.
 func (c Histories) putPolicy(key, have, want []byte) (refusal, err error) {
-	counter := []byte{table.PrefixPolicy}
-	value, err := c.Get(counter)
+	n, err := c.policyCount()
 	if err != nil {
 		return nil, err
-	}
-	var n uint64
-	if value != nil {
-		f := table.Decoder(value)
-		if f.Uint(&n); f.End() != nil {
-			return nil, table.Damaged("number of retention policies", table.ErrMalformed)
-		}
 	}
 	switch {
 	case have == nil && n >= maxPolicies:
@@ -161,8 +153,20 @@ func (c Histories) putPolicy(key, have, want []byte) (refusal, err error) {
 	} else {
 		c.Put(key, want)
 	}
-	c.Put(counter, binary.AppendUvarint(nil, n))
+	c.Put([]byte{table.PrefixPolicy}, binary.AppendUvarint(nil, n))
 	return nil, nil
+}
+
+func (c Histories) policyCount() (n uint64, err error) {
+	value, err := c.Get([]byte{table.PrefixPolicy})
+	if err != nil || value == nil {
+		return 0, err
+	}
+	f := table.Decoder(value)
+	if f.Uint(&n); f.End() != nil {
+		return 0, table.Damaged("number of retention policies", table.ErrMalformed)
+	}
+	return n, nil
 }
 
 // policyKey appends the key of a policy. The prefix byte alone is the key of the number of
