@@ -211,11 +211,8 @@ def send(id: str, value: Any, *, hawser: Hawser | None = None) -> None:  # noqa:
     try:
         agent.send(payload.encode(errors="backslashreplace"), labels={TYPED: "true"})
     finally:
-        # Sending opens a session on the cluster, which limits the number of sessions. If the client
-        # was created only for this call, end its session now.
-        if hawser is None:
-            with contextlib.suppress(HawserError):
-                agent._db.call("DELETE", "sessions/" + agent._db._sender._session, timeout=1)
+        if hawser is None:  # the client was created only for this call
+            agent._db._sender.close()
 
 
 def retry(id: str, *, hawser: Hawser | None = None) -> None:  # noqa: A002
