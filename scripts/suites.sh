@@ -40,6 +40,10 @@ job_long() { # the long Go tests, or those below FOLDERS, or those EXCEPT some
 	bash scripts/test-go.sh long
 }
 
+job_long-history() { # restore, back up and verify ten million versions of one agent
+	HAWSER_TEST_ARCHIVE_VERSIONS=10000000 "${GO:-go}" test -count=1 -v -timeout 30m -run '^TestLongHistory$' ./internal/app/backupclient
+}
+
 job_race-modules() { # the nested modules that start goroutines, under the race detector
 	# The assistant has no quick test that starts a goroutine, and its SDKs take minutes to compile.
 	bash scripts/test-race.sh ${MODULES/examples\/assistant/}
