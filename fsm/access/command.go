@@ -144,10 +144,10 @@ func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
 	if len(r.Tokens) >= maxAccessTokens && tx.State.Level >= table.Level8 {
 		r.Tokens = slices.DeleteFunc(r.Tokens, func(t Token) bool { return !t.IsLive(now) })
 	}
-	if len(r.Tokens) >= maxAccessTokens {
+	if len(r.Tokens) >= limit(tx, maxAccessTokens) {
 		return tx.Refuse(tooMany("create token", a.Identity, len(r.Tokens), "tokens"))
 	}
-	if a.Admin && !r.grant(auth.Rule{Identity: a.Identity, Role: auth.Admin}) {
+	if a.Admin && !r.grant(tx, auth.Rule{Identity: a.Identity, Role: auth.Admin}) {
 		return tx.Refuse(tooMany("create token", a.Identity, len(r.Rules), "rules"))
 	}
 	i, _ := r.token(a.ID)
@@ -156,13 +156,22 @@ func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), nil
 }
 
+// limit returns the max number of tokens or rules. From [table.Level8] on, a restore may exceed the usual
+// limit, because it adds those of a full cluster to the new cluster's own.
+func limit(tx *table.Tx, usual int) int {
+	if tx.State.Importing && tx.State.Level >= table.Level8 {
+		return 2 * usual
+	}
+	return usual
+}
+
 // grant sets a rule. It reports false if the limit on rules is reached.
-func (r *Record) grant(rule auth.Rule) bool {
+func (r *Record) grant(tx *table.Tx, rule auth.Rule) bool {
 	i, there := r.rule(rule)
 	switch {
 	case there:
 		r.Rules[i] = rule
-	case len(r.Rules) >= maxAccessRules:
+	case len(r.Rules) >= limit(tx, maxAccessRules):
 		return false
 	default:
 		r.Rules = slices.Insert(r.Rules, i, rule)
@@ -207,7 +216,7 @@ func (s *SetRule) Apply(tx *table.Tx) (table.Result, error) {
 		return res, nil
 	case s.Role == auth.None:
 		r.Rules = slices.Delete(r.Rules, i, i+1)
-	case !r.grant(s.Rule):
+	case !r.grant(tx, s.Rule):
 		return tx.Refuse(tooMany("access rule", s.Identity, len(r.Rules), "rules"))
 	}
 	if r.Enforced && !r.hasAdmin() {
