@@ -237,3 +237,9 @@ test("an error has the reason code of the node", async () => {
   await send(1);
   await assert.rejects(send(3), { code: "invalid", reasonCode: "sequence_gap" });
 });
+
+test("an inherited epoch counts no owners, for which the hang limit would double", async () => {
+  for (const epoch of [1, 3]) {
+    await hawser.agent("unsaved").claim(async (own) => assert.deepEqual(own.hold.epochs, [epoch, 0]));
+  }
+});
