@@ -23,6 +23,7 @@ from hawserdb.testing._warnings import replay_warnings
 __all__ = ["_first_execution", "program"]
 
 REVIEW = "async def review(): return await run.ask('Allow?')"
+SINCE_3_12 = pytest.mark.skipif(sys.version_info < (3, 12), reason="wait_for hides what it awaits")
 
 
 @pytest.fixture
@@ -45,6 +46,10 @@ def source_of(warning):
         "await asyncio.wait_for(run.ask('Allow?'), 600)",
         "await asyncio.wait_for(run.step('a', review), 600)",
         "async def limited(): await asyncio.wait_for(review(), 600)\nawait run.step('a', limited)",
+        pytest.param("await asyncio.wait_for(asyncio.gather(review()), 600)", marks=SINCE_3_12),
+        pytest.param(
+            "await asyncio.wait_for(asyncio.create_task(run.ask('Allow?')), 600)", marks=SINCE_3_12
+        ),
     ],
 )
 def test_a_timeout_around_a_question_warns_once(program, warned, line):
@@ -71,6 +76,13 @@ def test_other_timers_and_a_cache_cause_no_warning(program, warned, line):
     assert warned() == []
 
 
+def test_a_timeout_beside_a_question_causes_no_warning(program, warned):
+    limited = "asyncio.wait_for(run.step('a', int), 600)"
+    deploy(program, REVIEW, f"await asyncio.gather({limited}, review())")
+    assert program.answer("yes") is None
+    assert warned() == []
+
+
 @pytest.mark.parametrize("call", ["ask()", "asyncio.create_task(ask())", "run.step('a', ask)"])
 def test_a_question_with_a_changing_text_warns_once(program, warned, call):
     ask = "async def ask(): await run.ask(f'Pay {random.random()}?')"
@@ -93,6 +105,9 @@ def test_a_deploy_may_change_the_text_of_a_question(program, warned):
 IMPORTS = "import dataclasses, logging, secrets, time, uuid"
 UNSTABLE = {
     "time.time()": "time",
+    "time.strftime('%H:%M')": "strftime",
+    "time.localtime()": "localtime",
+    "asyncio.get_running_loop().time()": "loop.time",
     "datetime.datetime.now()": "datetime.now",
     "datetime.date.today()": "date.today",
     "random.choice('ab')": "random.choice",
@@ -107,6 +122,7 @@ UNSTABLE = {
 STABLE = [
     "random.Random(7).choice('ab'), random.Random(7).random()",
     "datetime.datetime(2026, 1, 1).time(), uuid.uuid5(uuid.NAMESPACE_DNS, 'a')",
+    "datetime.date(2026, 1, 1).strftime('%Y'), datetime.date(2026, 1, 1).ctime()",
     "logging.getLogger('shop').warning('a library reads the clock')",
     "await run.step('d', lambda: time.time()), await run.step('e', uuid.uuid4)",
     "durable.step(lambda: in_pool(lambda _: time.time(), [1]))()",

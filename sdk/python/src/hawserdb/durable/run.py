@@ -26,7 +26,7 @@ from .._engine.operation import AgentStep, Deadline, Kind
 from .._engine.questions import text_in_step
 from .._engine.scope import RECEIVE, SLEEP
 from ._asyncio.async_steps import AsyncStep, StepScheduler
-from ._concurrency.open_timeouts import innermost_timeout
+from ._asyncio.shared_loop import timeout_around_caller
 from ._concurrency.tasks import branch_of_caller
 from ._driver import announce, contract, stream
 from ._driver.callee import Callee
@@ -286,7 +286,7 @@ class Run:
         if replaces_answer:
             contract.warn(site.where, contract.NEW_QUESTION)
         # A timeout around an agent limits its model and tools, and the remedy does not apply.
-        if not agent and (enclosing := innermost_timeout(self.id)):
+        if not agent and (enclosing := timeout_around_caller(self.id)):
             contract.warn(site.where or enclosing.where, contract.TIMEOUT_AROUND_QUESTION)
         if previous.get() is not None:
             previous.set(name_of_question(question))

@@ -42,11 +42,15 @@ _BUILTINS = frozenset(
         time.time_ns,
     }
 )
+# These read the clock unless they get a time, and a profile function cannot see their arguments.
+_CONVERTERS = frozenset({time.asctime, time.ctime, time.gmtime, time.localtime, time.strftime})
+_LOOP_TIME = asyncio.BaseEventLoop.time.__code__
 _WAIT = asyncio.wait.__code__
 _UUID1 = uuid.uuid1.__code__
 _GENERATORS = ("random", "secrets", "uuid")  # modules that call the built-ins for their callers
 
 _VALUE = "so a replay gets another value; move the call into a step"
+_DEFAULT_TIME = "which reads the clock unless you pass a time; move the call into a step"
 _ORDER = "and its sets have another order in a replay; loop over your own list of tasks"
 
 
@@ -60,11 +64,15 @@ def _on_event(frame: types.FrameType, event: str, function: Any) -> None:
     if event == "c_call":
         if function in _BUILTINS:
             _report(function.__qualname__, frame, _VALUE)
+        elif function in _CONVERTERS:
+            _report(function.__qualname__, frame, _DEFAULT_TIME)
     elif event == "call":
         if inside.get() or not contract.observers:
             sys.setprofile(None)
         elif frame.f_code is _WAIT and frame.f_back:
             _report("asyncio.wait", frame.f_back, _ORDER)
+        elif frame.f_code is _LOOP_TIME and frame.f_back:
+            _report("loop.time", frame.f_back, _VALUE)
         elif frame.f_code is _UUID1:
             _report("uuid.uuid1", frame, _VALUE)
 

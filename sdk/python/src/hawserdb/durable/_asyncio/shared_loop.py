@@ -19,11 +19,12 @@ import math
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from .._concurrency.open_timeouts import OpenTimeout, is_timeout
+from .._concurrency.open_timeouts import OpenTimeout, innermost_timeout, is_timeout
 from .._concurrency.tasks import END_OF_SLEEP
 from .._concurrency.timers import RECHECK
 from .._driver import contract
@@ -51,6 +52,7 @@ class Tenant:
         self.workflow = execution.journal.workflow_name
         self.run_id = execution.id
         self.tasks = execution.tasks
+        self.timeouts: weakref.WeakSet[OpenTimeout] = weakref.WeakSet()
         # With one executor for all runs, the blocking steps of one run could starve the others.
         self.executor: concurrent.futures.Executor | None = concurrent.futures.ThreadPoolExecutor(
             thread_name_prefix="asyncio"
@@ -71,6 +73,19 @@ class Tenant:
 current_tenant: contextvars.ContextVar[Tenant | None] = contextvars.ContextVar(
     "hawserdb tenant", default=None
 )
+
+
+def timeout_around_caller(run_id: str) -> OpenTimeout | None:
+    """Return an asyncio timeout of a run that surrounds the caller, if any."""
+    if inherited := innermost_timeout(run_id):
+        return inherited
+    tenant = current_tenant.get()
+    is_on_loop = isinstance(asyncio._get_running_loop(), BaseLoop)
+    if not (tenant and is_on_loop and tenant.run_id == run_id):
+        return None
+    # In wait_for(gather(...)), the tasks start before the timeout, so they do not inherit it.
+    task = asyncio.current_task()
+    return next((each for each in tenant.timeouts if each.would_cancel(task)), None)
 
 
 def _create_task(
@@ -136,6 +151,7 @@ class BaseLoop(_PlatformLoop):
         timeout = OpenTimeout(tenant.run_id, call_site(CallSite()).where)
         handle = self._schedule(when, timeout.expire, (callback, *args), context)
         timeout.enter(handle)
+        tenant.timeouts.add(timeout)
         return handle
 
     def _schedule(

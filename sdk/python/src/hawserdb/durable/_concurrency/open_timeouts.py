@@ -10,6 +10,8 @@ import contextvars
 import weakref
 from collections.abc import Callable
 
+from .tasks import awaited_by, branch_of_caller
+
 MAX_TRACKED = 10  # the max number of nested timeouts that a task remembers
 
 # The names of the callbacks with which asyncio, async_timeout and anyio end a wait. Other timers,
@@ -25,6 +27,7 @@ class OpenTimeout:
         self.where = where
         # A handle keeps its context alive, and with it the previous timeout of the task.
         self._handle: weakref.ref[asyncio.TimerHandle] | None = None
+        self._task: weakref.ref[asyncio.Future[object]] | None = None  # that has set the timeout
 
     @property
     def is_pending(self) -> bool:
@@ -35,8 +38,14 @@ class OpenTimeout:
     def enter(self, handle: asyncio.TimerHandle) -> None:
         """Apply the timeout to the current task, and to the tasks that it starts from now on."""
         self._handle = weakref.ref(handle)
+        caller = branch_of_caller()
+        self._task = weakref.ref(caller) if asyncio.isfuture(caller) else None
         outer = [each for each in _open.get() if each.is_pending]
         _open.set((self, *outer[: MAX_TRACKED - 1]))
+
+    def would_cancel(self, task: object) -> bool:
+        """Report whether the timeout is pending, and the task that has set it awaits ``task``."""
+        return self.is_pending and self._task is not None and task in awaited_by(self._task())
 
     def expire(self, callback: Callable[..., object], *args: object) -> None:
         """Call the timer's callback."""

@@ -74,6 +74,19 @@ def awaits(task: asyncio.Task[Any]) -> Awaits:
     return {"sleep": Awaits.SLEEP, "acquire": Awaits.LOCK}.get(function, Awaits.TASK)
 
 
+def awaited_by(task: object) -> set[object]:
+    """Return the futures that a task awaits, also through other tasks and ``gather``."""
+    found: set[object] = set()
+    unvisited = [getattr(task, "_fut_waiter", None)]
+    while unvisited:
+        future = unvisited.pop()
+        if future is not None and future not in found:
+            found.add(future)
+            unvisited.append(getattr(future, "_fut_waiter", None))
+            unvisited.extend(getattr(future, "_children", ()))
+    return found
+
+
 class Tasks:
     """The tasks that a workflow has started outside of its steps.
 
