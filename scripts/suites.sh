@@ -209,7 +209,7 @@ job_server-oldest() { # the LangGraph server with the oldest releases that its e
 	use_python sdk/python/tests/frameworks/requirements-oldest.txt
 	cd sdk/python
 	PYTHONPATH=src "$python" -m pytest -p no:cacheprovider \
-		tests/test_cron.py tests/frameworks/test_server_{api,deploys,factories,faults,projects,results,safety,webapp}.py
+		tests/test_cron.py tests/frameworks/test_server_{api,calls,deploys,factories,faults,namespaces,projects,results,safety,webapp}.py
 }
 
 job_frontends() { # both React hooks and agent-chat-ui (needs Node.js, Chromium and GitHub)
