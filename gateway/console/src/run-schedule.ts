@@ -117,7 +117,7 @@ function hasNewAnswer({ phases }: Snapshot, before: Snapshot | undefined): boole
 function isExternal(snapshot: Snapshot, before: Snapshot | undefined): boolean {
   const { version } = snapshot;
   const isCancel = version.labels.run === "cancelled" || "cancelling" in version.labels;
-  return version.version === 1 || version.epoch === 0 || Boolean(version.origin) || isCancel || hasNewAnswer(snapshot, before);
+  return version.parent === 0 || version.epoch === 0 || Boolean(version.origin) || isCancel || hasNewAnswer(snapshot, before);
 }
 
 /**

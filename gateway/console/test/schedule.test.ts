@@ -18,7 +18,8 @@ function describe(...saves: Save[]): string[] {
   const { lanes, takeovers } = scheduleOf(
     saves.map(([at, epoch, run, state, wake], i) => {
       const labels: Record<string, string> = { run, ...(wake && { wake: String(wake) }) };
-      const version = { version: i + 1, created_at: new Date(1000 * at).toISOString(), epoch, instance: `p${epoch}`, labels };
+      const numbers = { version: 5001 + i, parent: i === 0 ? 0 : 5000 + i }; // as in an old namespace
+      const version = { ...numbers, created_at: new Date(1000 * at).toISOString(), epoch, instance: `p${epoch}`, labels };
       return snapshotOf(version as Version, state);
     }),
   );

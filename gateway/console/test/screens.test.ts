@@ -263,3 +263,22 @@ test("long states are loaded in pieces", async () => {
   await page.getByText("1.0 MB of 3.0 MB are shown.").waitFor();
   assert.deepEqual(faults, []);
 });
+
+// Claim: the slider covers the retained versions, however high their numbers are.
+test("the slider of a pruned history", async () => {
+  const agent = hawser.agent("pruned/history");
+  const numbers: number[] = [];
+  for (let step = 0; step < 130; step++) numbers.push((await agent.save({ step })).version);
+  await agent.remove(...numbers.slice(0, 60));
+  await agent.remove(...numbers.slice(61, 70));
+  const { page } = await openConsole(browser, hawser.url, "#/agent/pruned/history");
+  await page.setViewportSize({ width: 2400, height: 1000 });
+  const maxColumns = 56;
+  const slider = page.getByRole("slider", { name: "Position in the history" });
+  await slider.and(page.locator(`[min="${numbers[60 + maxColumns - 1]}"]`)).waitFor();
+
+  await agent.remove(...numbers.slice(70, -1));
+  await page.reload();
+  await page.getByText(`Version ${agent.head} was saved`).waitFor();
+  assert.equal(await slider.count(), 0);
+});

@@ -19,7 +19,7 @@ import { change, go, here, href, type Place } from "../route";
 import { Heading, Members, ServerThread } from "../thread-page";
 import { Timeline, useColumns } from "../timeline";
 import { type Chosen, VersionView } from "../version";
-import { versionAt } from "../versions";
+import { oldestNumber, versionAt } from "../versions";
 import { type Known, useWaiting } from "../waiting";
 
 const maxRecent = 3; // recent events that are listed
@@ -58,6 +58,13 @@ export function AgentScreen({ place }: { place: Place }) {
     [head > 0, isLive ? 0 : end, columns],
   );
   const versions = shown.data?.versions ?? [];
+  const retained = agent.data?.versions ?? 0;
+  const isLong = retained > columns;
+  const oldest = useLoad(
+    async (signal) => (isLong ? oldestNumber(namespace, name, head, retained, signal) : undefined),
+    [isLong],
+  );
+  const firstEnd = (oldest.data ?? head - retained + 1) + columns - 1;
   const past = usePast(place, versions, isLive ? 0 : end);
   const reload = () => {
     for (const loaded of [agent, claim, inbox, ...(isLive ? [shown] : [])]) loaded.reload();
@@ -142,7 +149,7 @@ export function AgentScreen({ place }: { place: Place }) {
           pick={pick}
         />
       )}
-      {head > columns && <HistorySlider place={place} head={head} end={isLive ? head : end} columns={columns} />}
+      {isLong && <HistorySlider place={place} head={head} end={isLive ? head : end} firstEnd={firstEnd} />}
     </>
   );
   // A conversation or a run opens with its content. Any other agent opens with its history.
@@ -295,15 +302,15 @@ function RecentEvents({ place: { name }, past }: { place: Place; past: TimedHist
   );
 }
 
-/** Controls for navigating a long history. */
-function HistorySlider({ place, head, end, columns }: { place: Place; head: number; end: number; columns: number }) {
+/** Controls for navigating a long history. `firstEnd` is the `end` at which the oldest version is shown. */
+function HistorySlider({ place, head, end, firstEnd }: { place: Place; head: number; end: number; firstEnd: number }) {
   const local = (time: string) => new Date(time).toISOString();
   return (
     <form class="travel" onSubmit={(event) => event.preventDefault()}>
       <input
         type="range"
         aria-label="Position in the history"
-        min={Math.min(columns, head)}
+        min={Math.min(firstEnd, head)}
         max={head}
         value={end}
         onInput={(event) => {
