@@ -67,6 +67,7 @@ func Exempt(t testing.TB, reason string) {
 // Applies reports whether a cluster that t starts now begins aged.
 func Applies(t testing.TB) bool {
 	t.Helper()
+	_ = os.Getenv("TEST_AGED") //nolint:forbidigo // go test caches results by the variables that a running test reads
 	for name := t.Name(); name != ""; name = name[:max(0, strings.LastIndex(name, "/"))] {
 		if isAged, ok := choices.Load(name); ok {
 			return isAged == true

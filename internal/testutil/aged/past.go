@@ -87,7 +87,7 @@ func restorePast(ctx context.Context, c *client.Client) error {
 	defer cancel()
 	header := Header()
 	start := client.ImportStart{
-		Archive: hawser.Hash{1}, Generation: header.Generation, Revision: header.Revision,
+		Archive: sha256.Sum256([]byte("aged")), Generation: header.Generation, Revision: header.Revision,
 		Agents: 1, Versions: uint64(len(retained)), Work: true,
 	}
 	items := func(yield func([]byte, error) bool) {
