@@ -238,14 +238,18 @@ func TestAgent_ConcurrentSavesOfOneHandleAreSerialized(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if _, twice := seen.LoadOrStore(v.Number, i); twice || v.Parent != v.Number-1 {
+				parent := v.Number - 1
+				if v.Number == aged.Version(1) {
+					parent = 0
+				}
+				if _, twice := seen.LoadOrStore(v.Number, i); twice || v.Parent != parent {
 					t.Errorf("version %d after %d, twice: %v", v.Number, v.Parent, twice)
 				}
 			})
 		}
 		wg.Wait()
-		if a.Head() != saves {
-			t.Errorf("head %d, want %d", a.Head(), saves)
+		if a.Head() != aged.Version(saves) {
+			t.Errorf("head %d, want %d", a.Head(), aged.Version(saves))
 		}
 	})
 }

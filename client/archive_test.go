@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -21,6 +22,7 @@ var errCallee = errors.New("the callee's own")
 
 // An export delivers every item once, in order, and either completes or returns an error.
 func TestClient_Export(t *testing.T) {
+	aged.Exempt(t, "the test counts the agents of all namespaces")
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
 		cluster, c := start(t, 3)

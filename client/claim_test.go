@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -162,7 +163,7 @@ func claimSuccessiveOwners(t *testing.T, c testCluster) {
 		t.Fatal(err)
 	}
 	next := <-granted
-	if next.Head() == nil || next.Head().Number != 1 {
+	if next.Head() == nil || next.Head().Number != aged.Version(1) {
 		t.Errorf("granted at %+v", next.Head())
 	}
 	if _, err := own.Save(t.Context(), []byte("late")); !errors.Is(err, hawser.ErrOwnershipLost) || !errors.Is(own.Err(), hawser.ErrOwnershipLost) {
@@ -406,7 +407,7 @@ func TestWatch_FromACursor(t *testing.T) {
 		saving.Wait()
 		want := make([]uint64, saves)
 		for i := range want {
-			want[i] = uint64(i) + 1
+			want[i] = aged.Version(uint64(i) + 1)
 		}
 		if !slices.Equal(numbers, want) {
 			t.Fatalf("told of %v", numbers)
@@ -416,7 +417,7 @@ func TestWatch_FromACursor(t *testing.T) {
 				t.Fatal(err)
 			}
 			if len(b.Events) > 0 {
-				if first := b.Events[0].Number; first <= saves/2 || first > saves {
+				if first := b.Events[0].Number; first <= aged.Version(saves/2) || first > aged.Version(saves) {
 					t.Errorf("goes on at %d", first)
 				}
 				break

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
@@ -23,6 +24,7 @@ import (
 // work is not counted.
 func TestCosts(t *testing.T) {
 	testutil.SkipUnderRace(t)
+	aged.Exempt(t, "the recorded costs are those of a new cluster")
 	bubble(t, func(t *testing.T) {
 		cluster := fakecluster.Start(t, 1)
 		cluster.MultiplexRestores = true

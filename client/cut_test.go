@@ -31,7 +31,7 @@ func TestInbox_RollbackToCut(t *testing.T) {
 			if deliveries == 3 {
 				return
 			}
-			must[hawser.Version](t)(a.Save(ctx, nil, client.Overwrite(), client.Consume(1)))
+			must[hawser.Version](t)(a.Save(ctx, nil, client.Overwrite(), client.Consume(aged.Message(1))))
 			must[hawser.RollbackReport](t)(c.RollbackTo(ctx, "k"))
 		}
 		t.Errorf("the inbox ended after %d deliveries", deliveries)

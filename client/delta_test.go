@@ -111,7 +111,7 @@ func TestDelta_HistoryRestores(t *testing.T) {
 		}
 		for _, reader := range []*client.Agent{a, dial(t, cluster).Agent("a")} {
 			for i, want := range states {
-				cp, err := reader.Restore(t.Context(), client.AtVersion(uint64(i+1)))
+				cp, err := reader.Restore(t.Context(), client.AtVersion(aged.Version(uint64(i+1))))
 				if err != nil || !bytes.Equal(cp.State, want) {
 					t.Fatalf("version %d: %v", i+1, err)
 				}
@@ -246,7 +246,7 @@ func TestDelta_KeyframeNeededAtAnyMoment(t *testing.T) {
 				all := saves.take()
 				whole := false
 				for i, s := range all {
-					if s.attempt != uint32(i) || s.nonce != all[0].nonce || s.expect == nil || *s.expect != 1 || s.delta && s.base != 1 {
+					if s.attempt != uint32(i) || s.nonce != all[0].nonce || s.expect == nil || *s.expect != aged.Version(1) || s.delta && s.base != aged.Version(1) {
 						t.Errorf("attempt %d: %+v", i, s)
 					}
 					if whole && s.delta {

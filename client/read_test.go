@@ -169,7 +169,7 @@ func TestList_Pages(t *testing.T) {
 		})
 		for limit, want := range map[int][2]int{0: {total, 2}, 1: {1, 1}, hawser.DefaultPage: {hawser.DefaultPage, 1}, 150: {150, 1}, 5000: {total, 1}} {
 			calls = 0
-			next := uint64(total)
+			next := aged.Version(total)
 			n := 0
 			for v, err := range a.Versions(t.Context(), client.Limit(limit)) {
 				if err != nil || v.Number != next {

@@ -95,7 +95,7 @@ func TestRestore_FromBaseOption(t *testing.T) {
 		restore := func(agent string, number uint64, base client.Checkpoint, want []byte, wantKeyframes int) client.Checkpoint {
 			t.Helper()
 			keyframes = 0
-			cp, err := reader.Agent(agent).Restore(t.Context(), client.AtVersion(number), client.FromBase(base))
+			cp, err := reader.Agent(agent).Restore(t.Context(), client.AtVersion(aged.Version(number)), client.FromBase(base))
 			if err != nil || !bytes.Equal(cp.State, want) || keyframes != wantKeyframes {
 				t.Fatalf("restored %d bytes with %d keyframes: %v", len(cp.State), keyframes, err)
 			}
@@ -123,7 +123,7 @@ func TestRestore_DeltaFrom(t *testing.T) {
 		versions := make([]hawser.Version, 6)
 		for i := 1; i < 6; i++ {
 			var err error
-			if versions[i], err = writer.ShowVersion(t.Context(), uint64(i)); err != nil {
+			if versions[i], err = writer.ShowVersion(t.Context(), aged.Version(uint64(i))); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -131,13 +131,13 @@ func TestRestore_DeltaFrom(t *testing.T) {
 			reader := dialWith(t, cluster, client.Config{MaxCachedBytes: cached}).Agent("a")
 			restore := func(number uint64, from hawser.Version, wantDelta bool) {
 				t.Helper()
-				cp, err := reader.Restore(t.Context(), client.AtVersion(number), client.DeltaFrom(from))
-				if err != nil || (cp.Delta != nil) != wantDelta || (cp.State == nil) != wantDelta || cp.Version.Number != number {
+				cp, err := reader.Restore(t.Context(), client.AtVersion(aged.Version(number)), client.DeltaFrom(from))
+				if err != nil || (cp.Delta != nil) != wantDelta || (cp.State == nil) != wantDelta || cp.Version.Number != aged.Version(number) {
 					t.Fatalf("version %d from %d: %d bytes of state, %d of a delta, %v", number, from.Number, len(cp.State), len(cp.Delta), err)
 				}
 				state := cp.State
 				if wantDelta {
-					if state, err = delta.Apply(states[from.Number-1], cp.Delta, 1<<20); err != nil || len(cp.Delta) > 100 {
+					if state, err = delta.Apply(states[from.Number-aged.Version(1)], cp.Delta, 1<<20); err != nil || len(cp.Delta) > 100 {
 						t.Fatalf("a delta of %d bytes: %v", len(cp.Delta), err)
 					}
 				}
@@ -234,7 +234,7 @@ func TestReadBase_RepeatsOverALongHistory(t *testing.T) {
 		}
 		cluster.SetFault(fakecluster.Script("Save", fakecluster.Break))
 		v, err := dial(t, cluster).Agent("a").Save(t.Context(), []byte("new"), client.Overwrite(), client.ReadBase())
-		if err != nil || v.Number != hawser.IdempotencyWindow+11 {
+		if err != nil || v.Number != aged.Version(hawser.IdempotencyWindow+11) {
 			t.Errorf("version %d: %v", v.Number, err)
 		}
 	})

@@ -236,20 +236,20 @@ func TestAgent_RemoveVersions(t *testing.T) {
 		if _, err := a.Pin(ctx, aged.Version(2)); err != nil {
 			t.Fatal(err)
 		}
-		wantError(t, a.RemoveVersions(ctx, 1, 2), hawser.ErrRefused)
+		wantError(t, a.RemoveVersions(ctx, aged.Version(1), aged.Version(2)), hawser.ErrRefused)
 		for range 2 {
-			if err := a.RemoveVersions(ctx, 3, 1); err != nil {
+			if err := a.RemoveVersions(ctx, aged.Version(3), aged.Version(1)); err != nil {
 				t.Error(err)
 			}
 		}
 		_, err := a.Restore(ctx, client.AtVersion(aged.Version(1)))
 		wantError(t, err, hawser.ErrVersionGone)
-		wantError(t, a.RemoveVersions(ctx, 9), hawser.ErrNotFound)
+		wantError(t, a.RemoveVersions(ctx, aged.Version(9)), hawser.ErrNotFound)
 		for _, numbers := range [][]uint64{nil, {0}, make([]uint64, hawser.MaxRemoved+1)} {
 			wantError(t, a.RemoveVersions(ctx, numbers...), hawser.ErrInvalid)
 		}
 		cluster.SetFault(fakecluster.Script("RemoveVersions", fakecluster.BreakAfter, fakecluster.Refuse(hawser.CodeRefused)))
-		wantError(t, a.RemoveVersions(ctx, 1), hawser.ErrOutcomeUnknown)
+		wantError(t, a.RemoveVersions(ctx, aged.Version(1)), hawser.ErrOutcomeUnknown)
 	})
 }
 
@@ -279,7 +279,7 @@ func TestAgent_VersionsWithLabels(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					found = append(found, v.Number)
+					found = append(found, v.Number-aged.Version(0))
 				}
 				if got := fmt.Sprint(found); got != want {
 					t.Errorf("ignores labels %t: found %s, want %s", ignores, got, want)
@@ -287,7 +287,7 @@ func TestAgent_VersionsWithLabels(t *testing.T) {
 			}
 		}
 		heads, revision, err := c.Heads(t.Context(), []hawser.AgentID{{Namespace: "default", Name: "b"}, a.ID()})
-		if err != nil || revision == 0 || fmt.Sprint(heads) != "[0 7]" {
+		if err != nil || revision == 0 || fmt.Sprint(heads) != fmt.Sprint([]uint64{0, aged.Version(7)}) {
 			t.Errorf("heads %v at %d, %v", heads, revision, err)
 		}
 	})
@@ -338,7 +338,7 @@ func TestClient_Impact(t *testing.T) {
 		}
 		impact, err := c.Impact(ctx, ref)
 		if err != nil || impact.Truncated || len(impact.Affected) != 2 || impact.Affected[0].Via != ref ||
-			impact.Affected[0].Agent.Name != "derived" || impact.Affected[1].Agent.Name != "fork" || impact.Affected[1].Versions[0] != 1 {
+			impact.Affected[0].Agent.Name != "derived" || impact.Affected[1].Agent.Name != "fork" || impact.Affected[1].Versions[0] != aged.Version(1) {
 			t.Errorf("%+v: %v", impact, err)
 		}
 		impact, err = c.Impact(ctx, ref, client.Limit(1), client.Stale())
@@ -398,7 +398,7 @@ func TestClient_Verify(t *testing.T) {
 			return names, bad, last
 		}
 		names, bad, err := collect("crew")
-		if err != nil || strings.Join(names, " ") != "crew/a crew/a/x crew/b crew/b/x" || len(bad) != 1 || bad[0].Number != aged.Version(1) {
+		if err != nil || strings.Join(names, " ") != "crew/a crew/a/x crew/b crew/b/x" || len(bad) != 1 || bad[0].Number != 1 {
 			t.Errorf("%v, %v: %v", names, bad, err)
 		}
 		for found, err := range c.Verify(ctx, "") {

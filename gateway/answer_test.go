@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: an answer to a message is marked as a person's. A string arrives as text, and any other value
 // as JSON.
 func TestAnswers_Payload(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		a := serve(t, cluster, 0)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -51,6 +52,7 @@ func (a *appender) check(t *testing.T, versions ...int) {
 // Claim: appends of any size can follow a small state until the chain has 64 deltas. An append to
 // an older version then shortens the chain, also if it is sent in parts through a follower.
 func TestAppend_ChainLimit(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
 		a := newAppender(t, serve(t, c, (c.Leader()+1)%3))
@@ -74,6 +76,7 @@ func TestAppend_ChainLimit(t *testing.T) {
 
 // Claim: the node saves nothing if the base or the body differs from what the caller has declared.
 func TestAppend_Rejected(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := newAppender(t, serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0))
 		a.add(1, "x", "", "Content-Digest: "+digestOf("y]")).want(t, 400, "invalid")
@@ -93,6 +96,7 @@ func TestAppend_Rejected(t *testing.T) {
 
 // Claim: an append can be a part of POST /v1/save-each.
 func TestAppend_InSaveEach(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := newAppender(t, serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0))
 		fields := fmt.Sprintf(`"agent":"log","append":"base=1&base_size=2&keep=1","headers":{"Hawser-Base-Digest":%q,"Repr-Digest":%q}`, digestOf("[]"), digestOf("[x]"))

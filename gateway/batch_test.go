@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/internal/codec/delta"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -24,6 +25,7 @@ func part(line, state string) string {
 // consume and send and the effects that they finish. A retry of the request saves nothing again.
 // One response returns many states, byte for byte.
 func TestParts(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const key = "Idempotency-Key: 000102030405060708090a0b0c0d0e0f"
@@ -91,6 +93,7 @@ func restored(t *testing.T, answer string) (all []restoredState) {
 // each later version as one delta from the previously sent version. A version older than the
 // previous one, or a state that differs too much, is sent whole.
 func TestStates_Deltas(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		first := ""

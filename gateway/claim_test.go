@@ -157,6 +157,7 @@ func TestEffects(t *testing.T) {
 
 // Claim: a message that is sent twice with one id is delivered once, and wakes a waiting receiver.
 func TestMessages(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		a.call("PUT", "/v1/state/x", "1").want(t, 201, "")

@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: the commands in docs/http.md work as written, apart from the port.
 func TestDocs_CurlCommands(t *testing.T) {
+	aged.Exempt(t, "the guide shows the numbers of a new cluster")
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("there is no curl on this machine")
 	}

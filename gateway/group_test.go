@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -17,6 +18,7 @@ import (
 // adjacent in sort order. With detail=true, the agent list also includes each agent's inbox length
 // and recent state sizes.
 func TestGroups(t *testing.T) {
+	aged.Exempt(t, "the test lists all namespaces")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		for _, name := range []string{"crew", "crew-2", "crew/a", "crew/b/1", "crew/b/2", "lone"} {
@@ -99,6 +101,7 @@ func TestGroups(t *testing.T) {
 // Claim: a client can read a byte range of a state, list versions starting from a given number, and
 // list the effects within a time range.
 func TestParts_OfStatesAndHistories(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		for _, state := range []string{"", "0123456789", "abc"} {

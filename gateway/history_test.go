@@ -12,12 +12,14 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a client can compare, pin, roll back to and fork versions over HTTP. A write takes effect
 // only once if it is retried with the same idempotency key.
 func TestHistory(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		for _, state := range []string{`{"step":1,"x":"a"}`, `{"step":2,"x":"a"}`} {
@@ -94,6 +96,7 @@ func TestManage(t *testing.T) {
 
 // Claim: events arrive as they happen, and a client that reconnects with the last id resumes there.
 func TestEvents(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	a := serve(t, hawsertest.StartCluster(t, 1, simtest.Alone), 0)
 	a.call("GET", "/v1/events?kinds=SAVED", "").want(t, 400, "invalid")
 	last, saved := "", 0

@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a request that omits a setting or contains a garbled name changes nothing. A byte order
 // mark is accepted.
 func TestInput_AbsentSettingsAndGarbledNames(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		a.call("POST", "/v1/save-all", "\ufeff{\"agent\":\"a\",\"size\":1}\r\nx").want(t, http.StatusCreated, "")

@@ -10,12 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: every route that filters by label finds exactly the version with that label, whatever
 // characters the key and the value contain. The parameter label keeps its literal meaning.
 func TestLabelFilter_AcceptsEveryCharacter(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	pairs := [][2]string{
 		{"a=b", "c"},
 		{"a", "b=c"},

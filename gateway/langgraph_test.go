@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -15,6 +16,7 @@ import (
 // is preserved. Unsupported cases are rejected with advice. The adapters' own tests resume graphs
 // with such answers.
 func TestAnswers_Thread(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const head = `{"format":1,"thread":"a<b","ns":"","id":"7","parent":"6","labels":{"step":"1"},"newest":"7","last":"7","parts":[["checkpoint","json",2],["history","x"]%s]}`

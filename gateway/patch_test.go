@@ -12,12 +12,14 @@ import (
 
 	"github.com/hawserdb/hawser/internal/codec/delta"
 	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // A node stores a shortened form of the caller's delta, and a keyframe when the chain is
 // full. A delta that does not produce the announced state saves nothing.
 func TestSave_KeepsTheCallersDelta(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
 		a := serve(t, c, 0)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -17,6 +18,7 @@ import (
 // never comes from a different version than the caller named. Method: a short state, and one large
 // enough to be cached.
 func TestRestore_Preconditions(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const piece = "Range: bytes=5-"
@@ -49,6 +51,7 @@ func TestRestore_Preconditions(t *testing.T) {
 
 // Claim: the preconditions of a write may contain lists of tags, the wildcard * and weak tags.
 func TestWrite_Preconditions(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const state, back = "PUT /v1/state/x", "POST /v1/rollback/x"
@@ -96,6 +99,7 @@ func TestWrite_Preconditions(t *testing.T) {
 // the key is formatted. This holds whether or not the new version satisfies the write's
 // precondition.
 func TestWrite_RepeatsWithAnyPrecondition(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		for i, condition := range []string{`If-Match: *`, `If-Match: "1", "2", "3"`, `If-Match: "1", "9"`, `If-None-Match: "2"`} {

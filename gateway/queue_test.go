@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 type dueClaims struct {
@@ -65,6 +66,7 @@ func awaitQueue(c *hawsertest.Cluster, a *api, want jsonview.Queue) {
 // A message creates an agent and wakes a call that waits at a follower. The claim is an ordinary
 // claim, and a retry returns it again.
 func TestQueues_MessageWakesAWaitingCall(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	c := hawsertest.StartCluster(t, 3)
 	a := serve(t, c, (c.Leader()+1)%3)
 	body, answered := dueBody(2, `, "serve": true, "wait_ms": 60000`), make(chan answer, 1)
@@ -132,6 +134,7 @@ func TestQueues_ServeAndPostpone(t *testing.T) {
 // A claim from a queue with its own wake label does not fence the agent, because programs that
 // predate the cluster's index of due agents write without claims.
 func TestQueues_WakeLabelDoesNotFence(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	c := hawsertest.StartCluster(t, 1)
 	a := serve(t, c, 0)
 	a.call("PUT", "/v1/state/chat/job", "state", "Hawser-Label: due=0").want(t, 201, "")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/codec/delta"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -20,6 +21,7 @@ import (
 // does not produce the announced state, the node rejects it with an error code that asks for the
 // whole state.
 func TestSave_Delta(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
 		nodes := []*api{serve(t, c, 0), serve(t, c, 1), serve(t, c, 2)}
@@ -50,6 +52,7 @@ func TestSave_Delta(t *testing.T) {
 
 // Claim: several agents are recorded in a cut and rolled back to it together.
 func TestCuts(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		for _, name := range []string{"crew/a", "crew/b"} {
@@ -250,6 +253,7 @@ func TestWaiting_ReportsScanPosition(t *testing.T) {
 // person can also answer a question to an agent that no process runs. The rest of each state is
 // preserved exactly.
 func TestAnswers(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const run = `{"input":[9007199254740993],"questions":{"Ship?":{"choices":["yes",2.50],"kind":"program"},"Why?":{}},"steps":{"pay":{"result":1.0}},"workflow":"order"}`

@@ -8,11 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: each save of a request succeeds or fails on its own, and a retry saves nothing again.
 func TestSaveEach(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const key = `"Idempotency-Key":"000102030405060708090a0b0c0d0e0f"`

@@ -36,6 +36,7 @@ func digestOf(state string) string {
 // with such a name is distinct from the agent without the whitespace. A save never reaches an agent
 // that the path does not name.
 func TestState_WhitespaceAtTheEndOfNames(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		a.call("PUT", "/v1/state/writer", "short").want(t, 201, "")
@@ -52,6 +53,7 @@ func TestState_WhitespaceAtTheEndOfNames(t *testing.T) {
 // Claim: a state and its metadata round-trip under a name with slashes, spaces and non-Latin
 // characters.
 func TestState_RoundTrip(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const path, state = "/v1/state/crew/r%C3%A4t%20%3F/x", "{\"step\":1}\x00\xff"
@@ -101,6 +103,7 @@ func TestState_RoundTrip(t *testing.T) {
 // Claim: preconditions are enforced, all attempts with one key create one version, and
 // contradictory or misspelled requests are rejected before any change.
 func TestSave_Conditions(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
 		a := serve(t, c, 0)
@@ -142,7 +145,7 @@ func TestSave_Conditions(t *testing.T) {
 		if got := a.call("POST", "/v1/state/x", "").want(t, 501, "unimplemented"); got.Header.Get("Allow") == "" {
 			t.Error("the refusal of a method does not name the others")
 		}
-		if v, err := c.Client().Agent("x").Show(t.Context()); err != nil || v.Head != aged.Version(3) {
+		if v, err := c.Client().Agent("x").Show(t.Context()); err != nil || v.Head != 3 {
 			t.Errorf("head %d, %v", v.Head, err)
 		}
 	})
@@ -150,6 +153,7 @@ func TestSave_Conditions(t *testing.T) {
 
 // Claim: paginated lists omit no item, and versions can be found by their labels.
 func TestLists(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		for i := range 7 {
@@ -193,7 +197,7 @@ func TestLists(t *testing.T) {
 			Head    uint64
 			Version version
 		}
-		if a.call("GET", "/v1/agents/many", "").want(t, 200, "").decode(t, &shown); shown.Head != aged.Version(7) || shown.Version.Version != 7 {
+		if a.call("GET", "/v1/agents/many", "").want(t, 200, "").decode(t, &shown); shown.Head != 7 || shown.Version.Version != 7 {
 			t.Errorf("shown %+v", shown)
 		}
 	})
@@ -202,6 +206,7 @@ func TestLists(t *testing.T) {
 // Claim: a growing state is stored as deltas, even if each save uses a different node, with or
 // without a precondition.
 func TestSave_ThroughAnyNode(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	c := hawsertest.StartCluster(t, 3)
 	nodes := []*api{serve(t, c, 0), serve(t, c, 1), serve(t, c, 2)}
 	random := rand.New(rand.NewPCG(1, 2))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // copyCluster restores an export of the cluster from into the empty cluster to.
@@ -51,6 +52,7 @@ func followAll(t *testing.T, a *client.Agent, opts ...client.FollowOption) (type
 // In every protocol, the reader of a restored agent gets "expired" first, or an error if it has a
 // position from the lost cluster.
 func TestStreams_AfterRestore(t *testing.T) {
+	aged.Exempt(t, "a full restore needs a new cluster")
 	const expired = `{"type":"expired"}`
 	lost, a := startStreams(t, 1)
 	a.call("PUT", "/v1/state/a", "1").want(t, 201, "")
@@ -103,6 +105,7 @@ func TestStreams_AfterRestore(t *testing.T) {
 
 // The HTTP API shows the pause of retention after a restore, and ends it.
 func TestRetention_AfterRestore(t *testing.T) {
+	aged.Exempt(t, "a full restore needs a new cluster")
 	lost, _ := startStreams(t, 1)
 	restored, a := startStreams(t, 1)
 	copyCluster(t, lost.Client(), restored.Client())

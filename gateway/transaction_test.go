@@ -28,6 +28,7 @@ type duties struct {
 // cause a second decision. A single no vote aborts the transaction for all agents. A participant
 // that must acknowledge the decision is reminded until it does.
 func TestVotes(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
 		asks, a := serve(t, c, 0), serve(t, c, 1)
@@ -58,7 +59,7 @@ func TestVotes(t *testing.T) {
 		}
 
 		decided := begin("move")
-		if d := wait("alice"); d.Turn.Txn != "move" || d.Payload != "-30" || d.Head != aged.Version(1) {
+		if d := wait("alice"); d.Turn.Txn != "move" || d.Payload != "-30" || d.Head != 1 {
 			t.Fatalf("alice hears %+v", d)
 		}
 		a.call("PUT", "/v1/votes/alice?txn=move", "70", `If-Match: "1"`).want(t, 409, "fenced")
@@ -90,7 +91,7 @@ func TestVotes(t *testing.T) {
 		a.call("DELETE", "/v1/votes/alice?txn=move&committed=true", "", fence["alice"]).want(t, 204, "")
 
 		decided = begin("again")
-		if d := wait("bob"); d.Turn.Txn != "again" || d.Head != aged.Version(2) || len(d.Decided) != 0 {
+		if d := wait("bob"); d.Turn.Txn != "again" || d.Head != 2 || len(d.Decided) != 0 {
 			t.Errorf("bob hears %+v", d)
 		}
 		a.call("POST", "/v1/votes/bob?txn=again", `{"yes":true}`, fence["bob"]).want(t, 204, "")

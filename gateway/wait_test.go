@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -23,6 +24,7 @@ func claimChat(a *api) (lease, fence string) {
 
 // Claim: a save ends its claim's lease only if the save succeeds, and never ends another lease.
 func TestSave_EndsLease(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		lease, fence := claimChat(a)
@@ -52,6 +54,7 @@ func TestSave_EndsLease(t *testing.T) {
 
 // Claim: a save with Hawser-If-Unowned needs no fence between two claims, and never disturbs an owner.
 func TestSave_IfUnowned(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		lease, fence := claimChat(a)
@@ -68,6 +71,7 @@ func TestSave_IfUnowned(t *testing.T) {
 // Claim: a wait ends when the owner releases a changed agent, when another writer changes or deletes the
 // agent, or after its timeout.
 func TestWait(t *testing.T) {
+	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const path, timeout = "/v1/state/chat/a", 5 * time.Second

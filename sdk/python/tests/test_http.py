@@ -131,7 +131,7 @@ def test_saves_each_once_while_the_leader_dies() -> None:
         for number in range(1, 201):
             if number == 100:
                 threading.Timer(0.01, cluster.kill_leader).start()
-            assert mine.save(number).number == number
+            assert mine.save(number).number == aged.version(number)
         assert [v.number for v in mine.versions()] == list(
             range(200, aged.version(0), -aged.version(1))
         )

@@ -18,6 +18,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+import aged
 import pytest
 from wait import until
 
@@ -197,7 +198,7 @@ def test_a_blocked_process_keeps_what_it_owns(
         others, "owns"
     )
     assert pool.wake() == "owns"
-    assert many.wake() == "saved 1"
+    assert many.wake() == f"saved {aged.version(1)}"
     for program in (many, pool):
         assert program.communicate() == ("", None)
         assert program.returncode == 0

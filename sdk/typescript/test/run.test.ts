@@ -123,7 +123,7 @@ test("states of an older program are converted", async () => {
   const options = { start: { notes: [] }, schema: "research/2", migrations };
   assert.deepEqual(await hawser.run("old", step, options), { notes: ["old", "new"] });
   const { version, head } = await agent.show();
-  assert.deepEqual([version?.schema, head], ["research/2", 2]);
+  assert.deepEqual([version?.schema, head], ["research/2", aged.version(2)]);
   await assert.rejects(hawser.run("old", step, { ...options, schema: "research/3" }), {
     code: "schema",
     message: /there is no migration/,
