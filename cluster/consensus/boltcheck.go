@@ -4,11 +4,13 @@
 package consensus
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/fnv"
 	"io"
+	"slices"
 
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
@@ -49,7 +51,7 @@ func checkBolt(files disk.FS, path string) error {
 		return damaged(path, "file has %d bytes, want at least %d", info.Size(), want)
 	}
 	t := boltTree{file: f, meta: newer, seen: map[uint64]bool{}}
-	if err := t.check(newer.root, 0); err != nil {
+	if err := t.check(newer.root, 0, boltRange{}); err != nil {
 		return damaged(path, "%w", err)
 	}
 	return nil
@@ -107,9 +109,9 @@ func decodeBoltMeta(b []byte, id uint64) (boltMeta, error) {
 	return m, nil
 }
 
-// boltTree validates the pages reachable from the root of a bbolt file. bbolt does the same walk on
-// open to find the free pages. But it does so on its own goroutine and panics at the first invalid
-// page, and callers cannot recover from that panic. The layout is:
+// boltTree validates the pages reachable from the root of a bbolt file, and the order of their keys.
+// bbolt does the same walk on open to find the free pages. But it does so on its own goroutine, which
+// can panic after an invalid page or key, and callers cannot recover from that panic. The layout is:
 //
 //	page header: id u64, flags u16, count u16, overflow u32
 //	branch element: position u32, key size u32, page u64
@@ -135,8 +137,17 @@ const (
 	boltMaxDepth = 64
 )
 
+// boltRange is the range [from, to) of the keys in a subtree. A nil key sets no bound.
+type boltRange struct{ from, to []byte }
+
+// boltChild is a reference to a page.
+type boltChild struct {
+	id   uint64
+	keys boltRange
+}
+
 // check validates the subtree rooted at page id. No page may be reached twice.
-func (t *boltTree) check(id uint64, depth int) error {
+func (t *boltTree) check(id uint64, depth int, keys boltRange) error {
 	if depth > boltMaxDepth {
 		return fmt.Errorf("page %d: deeper than %d levels", id, boltMaxDepth)
 	}
@@ -144,12 +155,12 @@ func (t *boltTree) check(id uint64, depth int) error {
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
-	below, err := boltChildren(b)
+	below, err := boltChildren(b, keys)
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
 	for _, next := range below {
-		if err := t.check(next, depth+1); err != nil {
+		if err := t.check(next.id, depth+1, next.keys); err != nil {
 			return err
 		}
 	}
@@ -182,8 +193,8 @@ func (t *boltTree) page(id uint64) ([]byte, error) {
 	return b, err
 }
 
-// boltChildren returns the IDs of the pages that page b refers to.
-func boltChildren(b []byte) ([]uint64, error) {
+// boltChildren returns the pages that page b refers to. The page's keys must ascend within a range.
+func boltChildren(b []byte, keys boltRange) ([]boltChild, error) {
 	if len(b) < boltHeaderSize {
 		return nil, errors.New("truncated")
 	}
@@ -195,14 +206,21 @@ func boltChildren(b []byte) ([]uint64, error) {
 	if count*boltElementSize > len(b)-boltHeaderSize || flags == boltBranchFlag && count == 0 {
 		return nil, fmt.Errorf("invalid element count %d", count)
 	}
-	var below []uint64
-	for i := range count {
+	var below []boltChild
+	for i := count - 1; i >= 0; i-- { // each key is the upper bound of the preceding element
 		at := boltHeaderSize + i*boltElementSize
+		key, err := boltKey(b, at, flags)
+		if err != nil {
+			return nil, err
+		}
+		isTooHigh := keys.to != nil && bytes.Compare(key, keys.to) >= 0
+		if isTooHigh || bytes.Compare(key, keys.from) < 0 {
+			return nil, fmt.Errorf("key %d is out of order", i)
+		}
+		subtree := boltRange{from: key, to: keys.to}
+		keys.to = key
 		if flags == boltBranchFlag {
-			if _, err := boltBytes(b, at, order.Uint32(b[at:]), 0, order.Uint32(b[at+4:])); err != nil {
-				return nil, err
-			}
-			below = append(below, order.Uint64(b[at+8:]))
+			below = append(below, boltChild{id: order.Uint64(b[at+8:]), keys: subtree})
 			continue
 		}
 		value, err := boltBytes(b, at, order.Uint32(b[at+4:]), order.Uint32(b[at+8:]), order.Uint32(b[at+12:]))
@@ -218,18 +236,28 @@ func boltChildren(b []byte) ([]uint64, error) {
 		}
 		below = append(below, roots...)
 	}
+	slices.Reverse(below) // read the file forward
 	return below, nil
 }
 
+// boltKey returns the key of the element at offset at, in a page with the given flags.
+func boltKey(b []byte, at int, flags uint16) ([]byte, error) {
+	fields := b[at:]
+	if flags == boltLeafFlag {
+		fields = fields[4:] // skip the element's own flags
+	}
+	return boltBytes(b, at, binary.LittleEndian.Uint32(fields), 0, binary.LittleEndian.Uint32(fields[4:]))
+}
+
 // boltBucketRoots returns the pages that a bucket refers to.
-func boltBucketRoots(value []byte) ([]uint64, error) {
+func boltBucketRoots(value []byte) ([]boltChild, error) {
 	if len(value) < boltBucketSize {
 		return nil, errors.New("truncated bucket")
 	}
 	if root := binary.LittleEndian.Uint64(value); root != 0 {
-		return []uint64{root}, nil
+		return []boltChild{{id: root}}, nil
 	}
-	return boltChildren(value[boltBucketSize:])
+	return boltChildren(value[boltBucketSize:], boltRange{})
 }
 
 // boltBytes returns size bytes of b from offset at+position+skip, or an error if they are out of

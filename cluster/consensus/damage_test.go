@@ -5,6 +5,7 @@ package consensus
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -174,6 +175,26 @@ func damageFile(t *testing.T, sound, kind, file string) {
 			b[at] ^= 1 << (i % 8)
 			return os.WriteFile(p, b, 0o600)
 		})
+	}
+}
+
+// Claim: a bbolt log with a damaged key is reported as damaged, and its file is released. bbolt itself
+// checks the order of keys on another goroutine, and can crash the process if the order is wrong.
+func TestDamage_BoltKeysOutOfOrder(t *testing.T) {
+	dir := intactDir(t, LogBoltDB)
+	path := filepath.Join(dir, boltFile)
+	whole, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := func(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
+	for index := uint64(140); index < 146; index++ { // keys at both ends of a page
+		for _, wrong := range []uint64{0, index - 1, index + 1, 1 << 40} {
+			if err := os.WriteFile(path, bytes.ReplaceAll(whole, key(index), key(wrong)), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			checkNamed(t, readAll(t, dir, LogBoltDB), dir, boltFile)
+		}
 	}
 }
 

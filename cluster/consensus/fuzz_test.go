@@ -64,7 +64,7 @@ func FuzzBoltBelow(f *testing.F) {
 	leaf[8], leaf[10] = boltLeafFlag, 1
 	f.Add(leaf)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if below, err := boltChildren(b); err == nil && len(below) > len(b)/boltElementSize {
+		if below, err := boltChildren(b, boltRange{}); err == nil && len(below) > len(b)/boltElementSize {
 			t.Errorf("%d pages from %d bytes", len(below), len(b))
 		}
 	})

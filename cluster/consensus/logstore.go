@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/storage/disk"
@@ -400,7 +400,7 @@ func openError(err error, path string) error {
 // openReason classifies an error from opening a file. It distinguishes a corrupt file from a file
 // that cannot be opened. For a file that cannot be opened, it returns the given reason.
 func openReason(err error, reason halt.Reason) halt.Reason {
-	if errors.Is(err, bbolt.ErrTimeout) {
+	if errors.Is(err, bolterrors.ErrTimeout) {
 		return halt.Directory // another process has the file open
 	}
 	return halt.Opening(err, reason)

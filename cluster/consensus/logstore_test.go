@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/hawserdb/hawser/internal/halt"
@@ -147,8 +146,7 @@ func TestLogStore_RoundTrip(t *testing.T) {
 	}
 }
 
-// After a conflict the log continues from the truncation point, even after a restart. Plain
-// raft-wal cannot read the truncated segment ("no index block").
+// After a conflict the log continues from the truncation point, even after a restart.
 func TestLogStore_ReadableAfterSuffixDeletionAndRestart(t *testing.T) {
 	for _, kind := range logKinds {
 		t.Run(kind, func(t *testing.T) {
@@ -172,32 +170,6 @@ func TestLogStore_ReadableAfterSuffixDeletionAndRestart(t *testing.T) {
 			_ = l.Close()
 		})
 	}
-	// Reproduce the raft-wal bug. If it is ever fixed, walFiler can be removed.
-	dir := t.TempDir()
-	w, err := wal.Open(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries(1, 20, 1, 10) {
-		if err := w.StoreLog(e); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := errors.Join(w.DeleteRange(11, 20), w.Close()); err != nil {
-		t.Fatal(err)
-	}
-	// raft-wal leaks the handle that locks its bbolt file, so open a copy of the directory.
-	copied := t.TempDir()
-	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
-		t.Fatal(err)
-	}
-	if w, err = wal.Open(copied); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.GetLog(5, &raft.Log{}); err == nil {
-		t.Error("raft-wal reads a cut segment after a restart: its trap is gone")
-	}
-	_ = w.Close()
 }
 
 // The log refuses to delete a suffix with committed, applied or snapshotted entries, or a prefix

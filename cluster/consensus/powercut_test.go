@@ -4,9 +4,13 @@
 package consensus
 
 import (
+	"bytes"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
@@ -46,25 +50,80 @@ func failures(t *testing.T, prepare func(*simdisk.Disk) (write func() error), ch
 	}
 }
 
-// Claim: opening the log makes its existing entries durable, so that they and later appends survive
-// a power failure. This is needed because a follower acknowledges existing entries without writing
-// them again.
-func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
-	open := func(t *testing.T, d *simdisk.Disk) *testLog {
+// openSimulatedLog opens a log with segments of 16 KiB.
+func openSimulatedLog(t *testing.T, d *simdisk.Disk) *testLog {
+	t.Helper()
+	c := logConfig(t, "/", LogWAL)
+	c.FS, c.Retention.SegmentBytes = d.FS(), 16<<10
+	l := &testLog{halts: &halts{}, at: &fakeProgress{}}
+	var err error
+	if l.logStore, err = openLog(c, newFailStop(c.FS, c.Dir, time.Hour, c.Logger, l.halts.halt), l.at); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// Claim: a crash at any point of a suffix deletion keeps the earlier entries, and the log accepts
+// the new leader's entries afterwards. The deletion appends an index block to the newest segment.
+func TestLogStore_CrashDuringSuffixDeletion(t *testing.T) {
+	const kept, stored = 190, 200 // the index block spans several sectors
+	want := slices.Concat(entries(1, kept, 1, 1), entries(kept+1, kept+2, 2, 1))
+	resume := func(t *testing.T, how string, d *simdisk.Disk) {
 		t.Helper()
-		c := logConfig(t, "/", LogWAL)
-		c.FS, c.Retention.SegmentBytes = d.FS(), 16<<10
-		l := &testLog{halts: &halts{}, at: &fakeProgress{}}
-		var err error
-		if l.logStore, err = openLog(c, newFailStop(c.FS, c.Dir, time.Hour, c.Logger, l.halts.halt), l.at); err != nil {
-			t.Fatal(err)
+		l := openSimulatedLog(t, d)
+		if _, last := l.bounds(); last != kept && last != stored {
+			t.Fatalf("%s: the log ends at %d, want %d or %d", how, last, kept, stored)
 		}
-		return l
+		if err := l.DeleteRange(kept+1, stored); err != nil {
+			t.Fatalf("%s: %v", how, err)
+		}
+		l.store(t, want[kept:])
+		d.Restart(simdisk.PowerCut)
+		_ = l.Close()
+		l = openSimulatedLog(t, d)
+		defer func() { _ = l.Close() }()
+		for _, w := range want {
+			var got raft.Log
+			if err := l.read(w.Index, &got); err != nil {
+				t.Fatalf("%s: %v", how, err)
+			}
+			if !bytes.Equal(got.Data, w.Data) {
+				t.Fatalf("%s: entry %d is %q, want %q", how, w.Index, got.Data, w.Data)
+			}
+		}
 	}
 	test := func(t *testing.T) {
 		t.Helper()
 		failures(t, func(d *simdisk.Disk) func() error {
-			l := open(t, d)
+			l := openSimulatedLog(t, d)
+			if err := l.StoreLogs(entries(1, stored, 1, 1)); err != nil {
+				t.Fatal(err)
+			}
+			return func() error {
+				defer func() { _ = l.Close() }()
+				return l.DeleteRange(kept+1, stored)
+			}
+		}, func(how string, d *simdisk.Disk) {
+			for _, loss := range []simdisk.Loss{simdisk.Kill, simdisk.PowerCut, simdisk.Torn, simdisk.Torn} {
+				crashed := d.Clone()
+				crashed.Restart(loss)
+				resume(t, how+", "+loss.String(), crashed)
+			}
+		})
+	}
+	t.Run("plain", test)
+	withKeys(t)
+	t.Run("encrypted", test)
+}
+
+// Claim: opening the log makes its existing entries durable, so that they and later appends survive
+// a power failure. This is needed because a follower acknowledges existing entries without writing
+// them again.
+func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
+	test := func(t *testing.T) {
+		t.Helper()
+		failures(t, func(d *simdisk.Disk) func() error {
+			l := openSimulatedLog(t, d)
 			l.store(t, entries(1, 1, 1, 5000))
 			return func() (err error) {
 				defer func() { _ = l.Close() }()
@@ -78,14 +137,14 @@ func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
 		}, func(how string, d *simdisk.Disk) {
 			for _, more := range []uint64{0, 1} {
 				d := d.Clone()
-				l := open(t, d)
+				l := openSimulatedLog(t, d)
 				_, want := l.bounds()
 				if want += more; more > 0 {
 					l.store(t, entries(want, want, 2, 10))
 				}
 				d.Restart(simdisk.PowerCut)
 				_ = l.Close()
-				l = open(t, d)
+				l = openSimulatedLog(t, d)
 				if _, got := l.bounds(); got != want {
 					t.Errorf("%s: the log ended at %d, and after a power cut at %d", how, want, got)
 				}

@@ -93,10 +93,9 @@ func walBytes(files disk.FS, dir string, segmentSize int64) (int64, error) {
 	return max(0, sum-segmentSize), nil
 }
 
-// walFiler works around a bug in raft-wal. After a suffix deletion, raft-wal seals the truncated
-// segment without an index block, and after a restart all its entries would be unreadable ("sealed
-// segment has no index block"). walFiler scans such a segment in the same way as the newest
-// segment.
+// walFiler opens sealed segments that have no index block, which raft-wal rejects. finishRotation
+// seals such segments, and so did raft-wal 0.4.0 after a suffix deletion. walFiler scans them in the
+// same way as the newest segment.
 //
 // walFiler also reports the creation of each new segment to the rotation in its field next.
 type walFiler struct {
@@ -180,14 +179,12 @@ func (v *trackingVFS) stopTracking() {
 // walLog wraps raft-wal so that an append that fills the newest segment returns only after the next
 // segment exists.
 //
-// raft-wal adds the next segment to its segment list and creates the file in the background, and
-// only appends wait for that rotation. If a deletion runs first, raft-wal seals the wrong segment
-// and adds a segment that starts at entry 1, which destroys the segment list. Also, raft-wal only
-// logs a rotation error such as a full disk, and the next append fails without reporting the cause.
+// raft-wal creates the next segment in the background. It only logs a failure such as a full disk,
+// and the next append then fails without reporting the cause.
 type walLog struct {
 	*wal.WAL
 	next *rotation
-	// writing is held by every call that changes the log.
+	// writing makes Close wait for an append. Close would cancel the rotation that the append awaits.
 	writing sync.Mutex
 }
 
@@ -206,13 +203,6 @@ func (l *walLog) StoreLogs(logs []*raft.Log) error {
 
 // StoreLog implements backend.
 func (l *walLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
-
-// DeleteRange implements backend.
-func (l *walLog) DeleteRange(lo, hi uint64) error {
-	l.writing.Lock()
-	defer l.writing.Unlock()
-	return l.WAL.DeleteRange(lo, hi)
-}
 
 // Close implements backend.
 func (l *walLog) Close() error {
@@ -311,7 +301,8 @@ func (f *walFiler) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, err
 // finishRotation completes a segment rotation that a crash interrupted: it lists the full segment
 // as sealed and adds a new one. Otherwise raft-wal would try to append to the full segment, and
 // permanently reject every append with types.ErrSealed. Replicas fill their segments at the same
-// entry, so a cluster-wide power failure could do that to a quorum.
+// entry, so a cluster-wide power failure could do that to a quorum. An interrupted suffix deletion
+// leaves a segment in the same state.
 //
 // As usual, an append that did not completely reach the disk is discarded.
 //

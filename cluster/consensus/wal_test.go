@@ -125,7 +125,7 @@ func TestLogStore_CrashWhileAFileIsFilled(t *testing.T) {
 }
 
 // Claim: a deletion right after an append that filled a segment leaves the log intact. raft-wal
-// lists the next segment in the background, and the deletion can overtake it. This happens on a
+// lists the next segment in the background, and the deletion must wait for it. This happens on a
 // follower whose newest entries conflict with a new leader's.
 func TestLogStore_DeletesRightAfterAFileWasFilled(t *testing.T) {
 	for name, cut := range map[string]func(last uint64) (lo, hi uint64){

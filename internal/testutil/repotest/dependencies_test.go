@@ -110,7 +110,7 @@ var homes = map[string]string{
 var pins = map[string]string{
 	"github.com/hashicorp/raft":           "v1.7.3",
 	"github.com/hashicorp/raft-boltdb/v2": "v2.3.1",
-	"github.com/hashicorp/raft-wal":       "v0.4.0",
+	"github.com/hashicorp/raft-wal":       "v0.4.2",
 	"github.com/hashicorp/memberlist":     "v0.6.0",
 	"github.com/cockroachdb/pebble/v2":    "v2.1.7",
 	"github.com/klauspost/compress":       "v1.20.3",
