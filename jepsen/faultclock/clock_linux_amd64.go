@@ -56,7 +56,7 @@ func Attach(pid int) (*Clock, error) {
 	}
 	at += begin
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); { // threads stop slowly on a busy machine
-		installed, err := install(pid, memory, at, size)
+		installed, err := install(pid, memory, at, size, deadline)
 		if err != nil {
 			return nil, fmt.Errorf("clock of process %d: %w", pid, err)
 		}
@@ -69,8 +69,8 @@ func Attach(pid int) (*Clock, error) {
 }
 
 // install stops the process and overwrites its clock_gettime function with the replacement code. It
-// returns false without writing if a thread is still running or is inside clock_gettime.
-func install(pid int, memory *os.File, at, size int64) (done bool, err error) {
+// returns false without writing if a thread is inside clock_gettime, or still runs at the deadline.
+func install(pid int, memory *os.File, at, size int64, deadline time.Time) (done bool, err error) {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		return false, err
 	}
@@ -81,10 +81,14 @@ func install(pid int, memory *os.File, at, size int64) (done bool, err error) {
 	}
 	for _, t := range tasks {
 		pc, still, err := threadAt(pid, t.Name())
+		for err == nil && !still && time.Now().Before(deadline) { // a thread needs a CPU in order to stop
+			time.Sleep(time.Millisecond)
+			pc, still, err = threadAt(pid, t.Name())
+		}
 		if err != nil {
 			return false, err
 		}
-		if !still || pc >= at && pc < at+size {
+		if !still || (pc >= at && pc < at+size) {
 			return false, nil
 		}
 	}
