@@ -8,6 +8,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sort"
+	"time"
 
 	"github.com/hawserdb/hawser"
 )
@@ -17,6 +19,10 @@ const (
 	defaultChangeLogBytes = 16 << 20
 	// changeTrimBytes is the min number of bytes that one trim removes from the change log.
 	changeTrimBytes = 128 << 10
+	// changeTTL is the age at which a row expires, and changeExpiryInterval is the time between two
+	// searches for expired rows.
+	changeTTL            = int64(30 * 24 * time.Hour)
+	changeExpiryInterval = int64(time.Hour)
 	// ContentKeyLen is the length of the key of a content: the prefix, the segment and the position.
 	ContentKeyLen = 1 + 8 + 4
 )
@@ -27,7 +33,7 @@ const (
 //
 // An entry that wrote such keys gets one row, in the same batch. The row contains the entry's time
 // and the keys. Its own key is the total size of all rows so far, which is equal on all replicas.
-// Each replica removes old rows by its own limit, so the digests do not cover the rows.
+// Each replica removes old rows by age and by its own size limit, so the digests do not cover the rows.
 type ChangeLog struct {
 	// MaxBytes is the size of the change log above which its oldest rows are removed. Zero means 16
 	// MiB.
@@ -37,6 +43,8 @@ type ChangeLog struct {
 	// trimmed is a lower bound on the keys of the rows that are still stored.
 	offset, trimmed uint64
 	isLoaded        bool
+	// nextExpiry is the cluster time of the next search for expired rows.
+	nextExpiry int64
 	// keys holds the storage keys that the current Raft log entry has changed. Each key is preceded
 	// by its length.
 	keys []byte
@@ -109,6 +117,7 @@ func (tx *Tx) WriteChanges(before *State) (err error) {
 			tx.batch.Batch.DeleteRange([]byte{PrefixChanges}, []byte{PrefixChanges + 1})
 		}
 		l.offset, l.trimmed, l.isLoaded = 0, 0, true
+		l.nextExpiry = now.Time + changeTTL
 		err = tx.writeChangeRow(l)
 	case before.Level < Level7 && now.Level >= Level7, before.Level < Level8 && now.Level >= Level8:
 		// These levels add fields to archived versions and agents, so no increment may continue an
@@ -122,7 +131,8 @@ func (tx *Tx) WriteChanges(before *State) (err error) {
 	return err
 }
 
-// writeChangeRow appends a row to l, and removes the oldest rows if l is too large.
+// writeChangeRow appends a row to l, and removes the oldest rows if l is too large or they
+// have expired.
 func (tx *Tx) writeChangeRow(l *ChangeLog) error {
 	if !l.isLoaded {
 		newest, err := NewestPosition(tx.Source)
@@ -138,6 +148,35 @@ func (tx *Tx) writeChangeRow(l *ChangeLog) error {
 	limit := cmp.Or(l.MaxBytes, defaultChangeLogBytes)
 	if l.offset-l.trimmed > limit+min(limit, changeTrimBytes) {
 		tx.trimChanges(l, l.offset-limit)
+	}
+	if tx.State.Time < l.nextExpiry {
+		return nil
+	}
+	l.nextExpiry = tx.State.Time + changeExpiryInterval
+	return tx.expireChanges(l)
+}
+
+// expireChanges removes the expired rows of l, except the newest of them. That row is the position
+// of a backup that lacks only the later changes, such as the last backup before an idle period.
+func (tx *Tx) expireChanges(l *ChangeLog) error {
+	it, err := tx.Source.Iter(changeKey(nil, l.trimmed), []byte{PrefixChanges + 1})
+	if err != nil {
+		return err
+	}
+	// The times of the rows never decrease, so the search ends at the newest expired row.
+	expiredBytes := sort.Search(int(l.offset-l.trimmed), func(i int) bool {
+		if err != nil || !it.Seek(changeKey(nil, l.trimmed+uint64(i)+1)) {
+			return true
+		}
+		var row Position
+		row, _, err = parseChangeRow(it.Key(), it.Value())
+		return row.Time > tx.State.Time-changeTTL
+	})
+	if err := errors.Join(err, it.Close()); err != nil {
+		return err
+	}
+	if expiredBytes > 0 {
+		tx.trimChanges(l, l.trimmed+uint64(expiredBytes))
 	}
 	return nil
 }
