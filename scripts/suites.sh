@@ -149,6 +149,10 @@ job_postgres-soak() { # transfers between agents and PostgreSQL under faults, fo
 	"$GO" -C examples/postgres test -count=1 -v -timeout "$TEST_TIMEOUT" -run '^TestSoak$' . -args -soak.duration="${DURATION:-1m}"
 }
 
+job_year() { # three nodes live through a year, and are restored from their backups (Linux on amd64)
+	"$GO" test -count=1 -v -timeout 20m ./tests/year -args -year.python="$PYTHON"
+}
+
 # Earlier releases.
 
 job_reasons() { # the Go client finds the reasons of errors with nodes of 0.3.0

@@ -76,6 +76,9 @@ increments: ## measure the bytes of increments, their time with AGENTS (1000000)
 	$(GO) test -run '^$$' -bench '^BenchmarkIncrement_' -benchtime $(or $(ROUNDS),12)x -timeout 30m ./cluster -args \
 		-increments.clients=$(or $(CLIENTS),1) -increments.every=$(or $(EVERY),5s)
 
+year-costs: ## report the CPU time and disk space of each month of a year, with CUSTOMERS (16) per shop in ten days
+	$(GO) test -count=1 -v -timeout 60m ./tests/year -args -year.python='$(PYTHON)' -year.customers=$(or $(CUSTOMERS),16)
+
 large-store: ## save, restore, restart and catch up with a store of ten times a node's MEMORY (256 MiB; as root)
 	$(GO) test -count=1 -v -timeout 90m -run '^TestLargeStore$$' ./tests/trials -args -growth.memory=$(or $(MEMORY),256) \
 		-growth.agents=$$((400 * $(or $(MEMORY),256))) -growth.versions=10 -growth.size=2500 -growth.clients=64 -growth.duration=$(or $(DURATION),20s)
