@@ -46,7 +46,7 @@ type NamespaceSize struct {
 type Version struct {
 	Namespace   string            `json:"namespace"`
 	Agent       string            `json:"agent"`
-	Version     uint64            `json:"version" doc:"version number, starting at 1"`
+	Version     uint64            `json:"version" doc:"version number; the first can be higher than 1"`
 	Size        int64             `json:"size"`
 	StoredSize  int64             `json:"stored_size" doc:"bytes stored for this version"`
 	SHA256      string            `json:"sha256"`
