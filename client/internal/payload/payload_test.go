@@ -6,8 +6,10 @@ package payload
 import (
 	"encoding/json"
 	"log/slog"
+	"maps"
 	"math/big"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -91,6 +93,8 @@ func TestEncode_KeepsValues(t *testing.T) {
 		{&r, original},
 		{[]*reply{&r, nil}, `[` + original + `,null]`},
 		{map[string]any{"a": r}, `{"a":` + original + `}`},
+		{map[int]reply{7: r}, `{"7":` + original + `}`},
+		{struct{ A any }{[]any{1, &r}}, `{"A":[1,` + original + `]}`},
 		{struct{ inner }{inner{&r}}, `{"r":` + original + `}`},
 		{replyOf(original, editNote), `{"arguments":"17","note":"b"}`},
 		{reply{Note: "built"}, `{"note":"built"}`},
@@ -137,6 +141,36 @@ func TestEncode_Warns(t *testing.T) {
 		if warned() != c.want {
 			t.Errorf("%#v: got warnings of %q, want %q", c.value, warned(), c.want)
 		}
+	}
+}
+
+// numberSet is encoded as a list in random order.
+type numberSet map[int]bool
+
+func (s numberSet) MarshalJSON() ([]byte, error) { return json.Marshal(slices.Collect(maps.Keys(s))) }
+
+func (s *numberSet) UnmarshalJSON(data []byte) error {
+	var numbers []int
+	err := json.Unmarshal(data, &numbers)
+	*s = numberSet{}
+	for _, n := range numbers {
+		(*s)[n] = true
+	}
+	return err
+}
+
+// Claim: the order in which a set encodes its items causes no warning.
+func TestEncode_Set(t *testing.T) {
+	type wrapped struct{ numberSet }
+	encoder, warned := newEncoder()
+	numbers := numberSet{}
+	for n := range 30 {
+		numbers[n] = true
+		encoder.Encode("send", "a", numbers)
+		encoder.Encode("send", "a", wrapped{numbers})
+	}
+	if warned() != "" {
+		t.Errorf("got warnings of %q, want none", warned())
 	}
 }
 

@@ -128,7 +128,7 @@ func (w *walker) decodeAndCompare(value reflect.Value, s State) {
 		w.compared = map[uintptr]bool{}
 	}
 	w.compare(value, restored.Elem())
-	if w.isPayload || (w.isJSON && shapeOf(value.Type()).hasResponse) {
+	if shape := shapeOf(value.Type()); (w.isPayload && shape.hasMethod) || (w.isJSON && shape.hasResponse) {
 		w.compareEncodings(value, restored.Elem())
 	}
 }

@@ -61,6 +61,10 @@ func (w *walker) diff(t reflect.Type, before, after any) {
 		}
 	case []any:
 		if after, _ := after.([]any); len(after) == len(before) {
+			if isSet(t) {
+				sortItems(before)
+				sortItems(after)
+			}
 			for i := range before {
 				w.diff(itemType(t), before[i], after[i])
 			}
@@ -99,6 +103,16 @@ func (w *walker) belowField(t reflect.Type, index []int, visit func(reflect.Type
 	}
 	f := indirect(t).Field(index[0])
 	w.below(segment{name: f.Name}, func() { w.belowField(f.Type, index[1:], visit) })
+}
+
+// isSet reports whether a type that is encoded as a list keeps its items in a map, so that their order is random.
+func isSet(t reflect.Type) bool {
+	isMap := func(f reflect.StructField) bool { return indirect(f.Type).Kind() == reflect.Map }
+	return t.Kind() == reflect.Map || (t.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(t), isMap))
+}
+
+func sortItems(list []any) {
+	slices.SortFunc(list, func(a, b any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 }
 
 func itemType(t reflect.Type) reflect.Type {

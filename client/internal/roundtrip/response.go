@@ -59,19 +59,45 @@ func decodesTo(data []byte, v reflect.Value) bool {
 // of encoding/json for value. It is returned unchanged if value contains no response.
 func KeepResponses(value any, data []byte) []byte { return keep(reflect.ValueOf(value), data) }
 
-func keep(v reflect.Value, data []byte) []byte {
+// mayHoldResponse reports whether the type of v, or of an interface's content in v, contains a response.
+// That is much cheaper than parsing the JSON of v.
+func mayHoldResponse(v reflect.Value, depth int) bool {
 	if !v.IsValid() {
-		return data
+		return false
 	}
 	s := shapeOf(v.Type())
 	switch kind := v.Kind(); {
-	case !s.hasResponse && !s.hasInterface:
+	case s.hasResponse || !s.hasInterface:
+		return s.hasResponse
+	case depth > maxDepth:
+		return true
+	case kind == reflect.Pointer || kind == reflect.Interface:
+		return mayHoldResponse(v.Elem(), depth+1)
+	case kind == reflect.Struct:
+		for _, index := range s.members {
+			if field, err := v.FieldByIndexErr(index); err == nil && mayHoldResponse(field, depth+1) {
+				return true
+			}
+		}
+	default: // a list or a map
+		for _, item := range v.Seq2() {
+			if mayHoldResponse(item, depth+1) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func keep(v reflect.Value, data []byte) []byte {
+	switch kind := v.Kind(); {
+	case !mayHoldResponse(v, 0):
 		return data
 	case kind == reflect.Pointer || kind == reflect.Interface:
 		return keep(v.Elem(), data)
 	case kind == reflect.Slice || kind == reflect.Array:
 		return keepItems(v, data)
-	case s.isResponse:
+	case shapeOf(v.Type()).isResponse:
 		if original := originalJSON(v); decodesTo(original, v) {
 			return original
 		}
@@ -131,8 +157,8 @@ func isAbsent(parent, field reflect.Value, data []byte) bool {
 // memberOf returns the part of a struct or map that is encoded under name, or the zero Value.
 func memberOf(v reflect.Value, name string) reflect.Value {
 	t := v.Type()
-	if t.Kind() == reflect.Map && t.Key().Kind() == reflect.String {
-		return v.MapIndex(reflect.ValueOf(name).Convert(t.Key()))
+	if t.Kind() == reflect.Map {
+		return entryOf(v, name)
 	}
 	index, ok := shapeOf(t).members[name]
 	if !ok {
@@ -140,6 +166,20 @@ func memberOf(v reflect.Value, name string) reflect.Value {
 	}
 	field, _ := v.FieldByIndexErr(index) // the zero Value below a nil pointer
 	return field
+}
+
+// entryOf returns the entry of a map whose key is encoded as name, or the zero Value.
+func entryOf(m reflect.Value, name string) reflect.Value {
+	keyType := m.Type().Key()
+	if keyType.Kind() == reflect.String {
+		return m.MapIndex(reflect.ValueOf(name).Convert(keyType))
+	}
+	object, _ := encode(map[string]struct{}{name: {}}) // every string has an encoding
+	keys := reflect.New(reflect.MapOf(keyType, opaque))
+	if (State{Data: object}).decodeInto(keys.Interface()) != nil {
+		return reflect.Value{}
+	}
+	return m.MapIndex(keys.Elem().MapKeys()[0])
 }
 
 // join builds a JSON list or object. Package json would remove the white space from the parts.

@@ -21,6 +21,8 @@ type shape struct {
 	hasInterface bool
 	// encodesItself is set if the type has a method for its encoding.
 	encodesItself bool
+	// hasMethod is set if the type or one of its parts has a method for its encoding or decoding.
+	hasMethod bool
 	// isResponse is set for a [response] without an encoder, and hasResponse if the type is or contains one.
 	isResponse, hasResponse bool
 	// members maps the JSON names of a struct without an encoder to the indexes of its fields.
@@ -52,6 +54,7 @@ func (s *shape) scan(t reflect.Type, at path, seen map[reflect.Type]bool) {
 		return
 	}
 	seen[t] = true
+	s.hasMethod = s.hasMethod || hasMethod(t)
 	switch kind := t.Kind(); {
 	case kind == reflect.Interface:
 		s.hasInterface = true
@@ -109,6 +112,11 @@ func hasEncoder(t reflect.Type) bool {
 
 func hasDecoder(t reflect.Type) bool {
 	return t.Implements(reflect.TypeFor[json.Unmarshaler]()) || t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+}
+
+// hasMethod reports whether t, or the key of the map type t, has an encoder or a decoder.
+func hasMethod(t reflect.Type) bool {
+	return encodesItself(t) || hasDecoder(reflect.PointerTo(t)) || (t.Kind() == reflect.Map && hasMethod(t.Key()))
 }
 
 // lacksMethod reports whether v's type encodes itself, but encoding/json finds no method in one
