@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
 	"strings"
 
@@ -29,6 +30,9 @@ type QuestionAsker interface {
 // hawser.LabelManualAnswer. For any other answer that cannot be decoded, the error matches
 // hawser.ErrInvalid, because a program might repeat its work for a second question. To ask that
 // question, call AskJSON again in the same step.
+//
+// Some JSON sets no part of a T, such as null for an int. From a person, such an answer counts as one
+// that cannot be decoded. A program may mean the zero value, so AskJSON returns that with a warning.
 func AskJSON[T any](ctx context.Context, from QuestionAsker, agent string, question any, opts ...MessageOption) (T, error) {
 	var none T
 	encoder := encoderOf(from)
@@ -44,6 +48,10 @@ func AskJSON[T any](ctx context.Context, from QuestionAsker, agent string, quest
 			return none, err
 		}
 		value, err := decodeAnswer[T](answer)
+		if err == nil && !isManual(answer) && isIgnored(answer.Payload, value) {
+			encoder.Logger.WarnContext(ctx, "an answer sets no part of the expected type, and becomes its zero value; correct the type, or use a pointer to accept null",
+				"agent", answer.Agent.String(), "asked", agent, "type", reflect.TypeFor[T]().String())
+		}
 		if err == nil || isOutsideAgent {
 			return value, err
 		}
@@ -61,7 +69,7 @@ func isManual(answer hawser.Message) bool { return answer.Labels[hawser.LabelMan
 func decodeAnswer[T any](answer hawser.Message) (T, error) {
 	var none T
 	value, err := DecodeJSON[T](answer.Payload)
-	if err == nil && isManual(answer) && isIgnored[T](answer.Payload) {
+	if err == nil && isManual(answer) && isIgnored(answer.Payload, value) {
 		err = hawser.Errorf(hawser.CodeInvalid, "decode", "", "the answer sets no part of a %T", value)
 	}
 	switch {
@@ -73,27 +81,45 @@ func decodeAnswer[T any](answer hawser.Message) (T, error) {
 	return none, err
 }
 
-// isIgnored reports whether encoding/json accepts data for a T without reading a value from it. It does
-// that with null, and with an object whose members are all unknown.
-func isIgnored[T any](data []byte) bool {
-	if string(bytes.TrimSpace(data)) == "null" {
+// isIgnored reports whether encoding/json has decoded data into value without reading anything from it.
+// It does that with null, and with an object whose members are all null or unknown.
+func isIgnored[T any](data []byte, value T) bool {
+	t := baseType[T]()
+	if t.Size() == 0 {
+		return false // the answer is only an acknowledgement
+	}
+	if isNull(data) {
 		kind := reflect.TypeFor[T]().Kind()
 		return kind != reflect.Pointer && kind != reflect.Interface && kind != reflect.Map && kind != reflect.Slice
 	}
-	t := baseType[T]()
-	if t.Kind() != reflect.Struct || t.NumField() == 0 || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+	if t.Kind() != reflect.Struct || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
 		return false
 	}
-	members, _ := DecodeJSON[map[string]json.RawMessage](data) // empty unless data is an object
-	for name := range members {
-		probe, _ := json.Marshal(map[string]*int{name: nil})
+	if !reflect.Indirect(reflect.ValueOf(value)).IsZero() {
+		return false
+	}
+	members := nonNullMembers(data)
+	if len(members) == 0 { // that is a complete answer if every field is optional
+		zero, _ := json.Marshal(value) // empty if T has no encoding
+		return len(nonNullMembers(zero)) > 0
+	}
+	for name, member := range members {
+		probe, _ := json.Marshal(map[string]json.RawMessage{name: member})
 		decoder := json.NewDecoder(bytes.NewReader(probe))
 		decoder.DisallowUnknownFields()
 		if decoder.Decode(new(T)) == nil {
 			return false
 		}
 	}
-	return len(members) > 0
+	return true
+}
+
+func isNull(data []byte) bool { return string(bytes.TrimSpace(data)) == "null" }
+
+func nonNullMembers(object []byte) map[string]json.RawMessage {
+	members, _ := DecodeJSON[map[string]json.RawMessage](object) // empty unless it is an object
+	maps.DeleteFunc(members, func(_ string, member json.RawMessage) bool { return isNull(member) })
+	return members
 }
 
 // baseType returns T, or the type to which T points.

@@ -82,6 +82,14 @@ func TestAskJSON_Person(t *testing.T) {
 		checkAnswers[any](t, c, 42.0, "42")
 		checkAnswers(t, c, 42, "many", "", "null", "4.2", "42\n")
 		checkAnswers(t, c, decision{true}, "yes", `{"ok":true}`, `{"approved":true,"note":"x"}`)
+		checkAnswers(t, c, decision{}, `{}`, `{"approved":null}`, `{"approved":false,"note":"x"}`)
+		checkAnswers(t, c, &decision{}, `{}`, `{"approved":false}`)
+		checkAnswers(t, c, struct{ D decision }{}, `{"d":{"ok":true}}`, `{"d":{"approved":false}}`)
+		checkAnswers(t, c, struct{ Limit *int }{}, `{"limt":1}`, `{"limit":null}`)
+		checkAnswers(t, c, struct{}{}, "null")
+		// The decoder of slog.Level rejects null, and INFO is its zero value.
+		checkAnswers(t, c, struct{ Level slog.Level }{slog.LevelWarn}, `{"level":"WARN"}`)
+		checkAnswers(t, c, struct{ Level slog.Level }{}, `{"level":"INFO"}`)
 	})
 }
 
@@ -124,6 +132,36 @@ func TestAskJSON_UnusableAnswerOfAProgram(t *testing.T) {
 		}
 		if err := run(); err != nil || got != 2 {
 			t.Errorf("got %d and %v, want the second answer", got, err)
+		}
+	})
+}
+
+// Claim: a program's null becomes a zero value with a warning, unless the type can represent null.
+func TestAskJSON_NullOfAProgram(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		simtest.AwaitLevel(t, c)
+		answerer, _ := config("answerer")
+		start(t, c, answerer, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			q, err := turn.Message(ctx)
+			if err != nil {
+				return err
+			}
+			return turn.AnswerJSON(q, nil)
+		})
+		var log strings.Builder
+		cfg := agent.Config[tally]{Name: "asker", Logger: slog.New(slog.NewTextHandler(&log, nil))}
+		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			if _, err := client.AskJSON[*int](ctx, turn, "answerer", "How many?"); err != nil {
+				return err
+			}
+			if _, err := client.AskJSON[int](ctx, turn, "answerer", "How many?"); err != nil {
+				return err
+			}
+			return agent.Done
+		})
+		if got := log.String(); err != nil || strings.Count(got, "zero value") != 1 || !strings.Contains(got, "type=int") {
+			t.Errorf("got %v and this log, want one warning for int:\n%s", err, got)
 		}
 	})
 }
