@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import Any
@@ -19,7 +19,6 @@ from ....errors import Fenced, HawserError, OwnershipLost
 from .._access.auth import Caller
 from .._access.local import run_caller
 from .._common.log import log
-from .._common.tasks import background
 from .._common.wire import plain
 from .._graph.calls import Calls
 from .._graph.changes import GraphChanged
@@ -39,9 +38,10 @@ from .._resources.answers import (
 from .._resources.backend import Backend
 from .._resources.state import reading
 from .._schema.run import RunError, RunOutcome, RunStatus, StoredRun, has_failed, is_answer
-from .._schema.thread import EntryNotes, Receipt, RunEntry, StoredThread
+from .._schema.thread import EntryNotes, RunEntry, StoredThread
 from .._storage.events import UNTRACKED, EventWriter
 from .invoke import invoke
+from .receipts import noting_receipts
 from .repair import Inspection, continue_from
 from .run_parts import PAUSED
 
@@ -183,26 +183,10 @@ class GraphExecution:
             delivery.received.update(receipt["questions"])
         return delivery
 
-    @contextlib.asynccontextmanager
-    async def _noting_receipts(self, delivery: Delivery) -> AsyncIterator[None]:
-        """Note the received answers during a block. LangGraph saves them only when a task ends."""
-        has_news, loop = asyncio.Event(), asyncio.get_running_loop()
-
-        async def note() -> None:
-            while await has_news.wait():
-                has_news.clear()
-                questions = sorted(delivery.received)
-                receipt = Receipt(questions=questions, code=self.backend.project.code)
-                await self.note({"receipt": receipt})
-
-        delivery.on_receipt = lambda: loop.call_soon_threadsafe(has_news.set)
-        async with background(note()) if delivery.by_id else contextlib.nullcontext():
-            yield
-
     async def _run_graph(self, delivery: Delivery) -> Result | None:
         halt, result = Halt(), None
         halt.activate()
-        async with self._noting_receipts(delivery):
+        async with noting_receipts(delivery, self.backend.project.code, self.note):
             with contextlib.suppress(GraphDrained):
                 result = await self._stream(delivery, halt)
         if isinstance(halt.reason, UnusedAnswer):
