@@ -101,6 +101,22 @@ renamed_node = sequence(("call", sequence(pay, ask).compile(name=f"agent {IS_NEW
 branching = calling(lambda state: (charge if is_first(state) else screen)(state))
 
 
+def with_local_tasks(*, branches):
+    @task(name="fetch" if IS_NEW and not branches else None)
+    def load(state):
+        pay(state)
+
+    @task
+    def reuse(_):
+        pass
+
+    return calling(lambda state: (load if is_first(state) or not branches else reuse)(state))
+
+
+branching_locally = with_local_tasks(branches=True)
+renamed_local_task = with_local_tasks(branches=False)
+
+
 def choose(state):
     (payment if is_first(state) else screening).invoke(state)
     return ask(state)

@@ -5,7 +5,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import pathlib
+import threading
 
 import pytest
 import server_calls
@@ -18,17 +20,20 @@ from test_server_results import Chat, error_of
 from wait import until
 
 from hawserdb.langgraph import HawserSaver
+from hawserdb.langgraph.server._graph.delivery import Delivery
+from hawserdb.langgraph.server._worker import receipts
 
 NAMES = [name for name, value in vars(server_calls).items() if isinstance(value, StateGraph)]
 MISSING = {
     **dict.fromkeys(["renamed_task", "caught_task", "inner_task"], "the task 'bill'"),
     **dict.fromkeys(["replaced_task", "added_task", "removed_task"], "the task 'charge'"),
     **dict.fromkeys(["added_subgraph", "added_similar", "removed_similar"], "'pay'"),
+    "renamed_local_task": "the task 'load'",
     "asking_task": "the task 'order'",
     "added_agent": "the earlier call of the subgraph in 'work'",
     "removed_handler": "__error_handler__fail",
 }
-COMPATIBLE = ("appended", "extended", "renamed_node", "branching")
+COMPATIBLE = ("appended", "extended", "renamed_node", "branching", "branching_locally")
 
 
 class Fleet:
@@ -183,3 +188,23 @@ def test_a_subgraph_without_checkpoints_receives_its_answer(fleet, graph):
 def test_a_send_to_the_end_leaves_nothing_pending(fleet):
     chat = Chat(fleet.front, "ending")
     assert (error_of(chat.run({"name": chat.id})), chat.state()["next"]) == (None, [])
+
+
+@pytest.mark.parametrize("is_slow", [False, True])
+def test_a_node_waits_for_its_receipt_unless_the_cluster_is_slow(monkeypatch, is_slow):
+    monkeypatch.setattr(receipts, "MAX_WAIT", 0 if is_slow else 600)
+    delivery, saved, has_continued = Delivery({"question": "yes"}), [], threading.Event()
+
+    async def note(fields):
+        if is_slow:
+            has_continued.wait(60)
+        saved.extend(fields["receipt"]["questions"])
+
+    async def node():
+        async with receipts.noting_receipts(delivery, "code", note):
+            delivery.receive("question", "task", ())
+            assert saved == ([] if is_slow else ["question"])
+            has_continued.set()
+            until(lambda: saved)
+
+    asyncio.run(node())

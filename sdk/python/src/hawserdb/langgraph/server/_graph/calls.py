@@ -11,6 +11,7 @@ of other code can stop a run. Releases up to 0.6.0 have saved no marks.
 
 from __future__ import annotations
 
+import inspect
 import itertools
 import re
 import sys
@@ -34,6 +35,7 @@ from .pending import PendingStep
 
 MARK = "hawser_call"  # the key of a mark in a task's write, and in a subgraph's checkpoint
 UNNAMED = "LangGraph"  # the default name of a graph
+LOCALS = ".<locals>."  # follows the enclosing function in a qualified name
 ReadStep = Callable[[str], PendingStep | None]  # returns the newest step of a namespace
 
 
@@ -197,7 +199,8 @@ class _SavedTasks:
         if is_saved:
             return None
         for mark in displaced:
-            if mark["caller"] != call["caller"] or not _is_defined(mark):
+            is_renamed = mark["function"] == call["function"]
+            if is_renamed or mark["caller"] != call["caller"] or not _is_defined(mark):
                 return mark
             # The deploy may not concern this caller, whose data can have selected another task.
             log.warning("the task %r replaces a saved call of %r", call["name"], mark["name"])
@@ -224,19 +227,29 @@ def _mark_of(caller: Any, task: Any, code: str) -> TaskMark:
 
 
 def _names_in(code: object) -> set[str]:
-    """Return the names that a code object uses, except those of its local variables."""
+    """Return the names that a code object uses. Of local names, only functions count."""
     if not isinstance(code, types.CodeType):
         return set()
-    return {*code.co_names, *code.co_freevars}.union(*map(_names_in, code.co_consts))
+    inner = [each for each in code.co_consts if isinstance(each, types.CodeType)]
+    functions = [each.co_name for each in inner if each.co_name.isidentifier()]
+    return {*code.co_names, *code.co_freevars, *functions}.union(*map(_names_in, inner))
 
 
 def _is_defined(mark: TaskMark) -> bool:
-    """Report whether the module of a task still exports it under the same name."""
+    """Report whether the module of a task still defines it under the same name."""
     module, qualified_name = mark["function"]
-    found: object = sys.modules.get(module)
-    for name in qualified_name.split("."):
+    exported, _, local = qualified_name.partition(LOCALS)
+    found: Any = sys.modules.get(module)
+    for name in exported.split("."):
         found = getattr(found, name, None)
-    return getattr(found, "__name__", None) == mark["name"]
+    if not local:
+        return getattr(found, "__name__", None) == mark["name"]
+    path = local.replace(LOCALS, ".").split(".")
+    code = getattr(inspect.unwrap(found), "__code__", None)
+    for name in path:
+        constants = code.co_consts if code else ()
+        code = next((each for each in constants if getattr(each, "co_name", "") == name), None)
+    return code is not None and path[-1] == mark["name"]
 
 
 def _is_same(a: SubgraphMark, b: SubgraphMark) -> bool:
