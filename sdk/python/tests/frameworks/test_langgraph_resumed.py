@@ -19,9 +19,10 @@ import pytest
 from graphs import State, at
 from langgraph.config import get_config
 from langgraph.errors import GraphDrained, GraphRecursionError
+from langgraph.func import task
 from langgraph.graph import START, StateGraph
 from langgraph.runtime import RunControl, get_runtime
-from langgraph.types import interrupt
+from langgraph.types import Command, interrupt
 from wait import until
 
 from hawserdb.langgraph import CannotResume, ConcurrentRun, HawserSaver
@@ -273,3 +274,35 @@ def test_an_answered_thread_keeps_its_config_and_breakpoints(saver, keeps_config
         config = next(configs)
     assert graph.invoke(None, config if keeps_config else at())["messages"] == ["yes", "search"]
     assert calls == []
+
+
+@pytest.mark.parametrize("place", ["node", "task", "subgraph"])
+@pytest.mark.parametrize("edits", [False, True])
+@pytest.mark.parametrize("answers", [1, 2])
+def test_each_answer_of_a_failed_task_reaches_one_question(saver, place, edits, answers):
+    failures = []
+
+    def ask(_):
+        first = interrupt(1)
+        if edits:
+            first["comment"] = ""
+        if failures:
+            raise failures.pop()
+        interrupt(2)
+        interrupt(3)
+
+    work = {
+        "node": ask,
+        "task": lambda state: task(ask)(state).result(),
+        "subgraph": chain({"ask": ask}),
+    }
+    graph = chain({"work": work[place]}, saver)
+    graph.invoke({"messages": []}, at())
+    for _ in range(answers - 1):
+        graph.invoke(Command(resume={"approved": True}), at())
+    failures.append(ConnectionError())
+    with pytest.raises(ConnectionError):
+        graph.invoke(Command(resume={"approved": True}), at())
+    make_due(saver)
+    [result] = take_over(saver, graph)
+    assert [each.value for each in result["__interrupt__"]] == [answers + 1]

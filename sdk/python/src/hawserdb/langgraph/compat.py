@@ -36,6 +36,7 @@ POSTGRES = Release(
 PYDANTIC = Release("Pydantic", "pydantic", "2.14.4", warns=False)
 
 with RELEASE.checked({}):
+    import langgraph.types
     import ormsgpack
     from langchain_core.callbacks import BaseCallbackHandler
     from langchain_core.callbacks.manager import BaseRunManager
@@ -64,6 +65,7 @@ PARTS = {
 # LangGraph's keys in ``configurable``.
 DURABILITY, RUNTIME = "__pregel_durability", "__pregel_runtime"
 RESUMING, RESUME_MAP = "__pregel_resuming", "__pregel_resume_map"
+SCRATCHPAD = "__pregel_scratchpad"
 # A key in the config of a subgraph whose thread continues from an old checkpoint.
 REPLAYS = "__pregel_replay_state"
 PRIVATE_PREFIX = "__pregel_"  # begins all of these keys; LangGraph's debug output omits such keys
@@ -77,6 +79,7 @@ _KEYS = {
     "RESUMING": RESUMING,
     "RESUME_MAP": RESUME_MAP,
     "REPLAY_STATE": REPLAYS,
+    "SCRATCHPAD": SCRATCHPAD,
 }
 _LOOP_FIELDS = (
     *(
@@ -97,6 +100,8 @@ _READ = {
     "langgraph._internal._constants.ERROR": "=__error__",
     "langgraph._internal._constants.NULL_TASK_ID": "=" + NULL_TASK,
     "langgraph._internal._queue.SyncQueue.__init__._queue": "",
+    "langgraph.pregel._loop.AsyncPregelLoop.aaccept_push": "self task write_idx call",
+    "langgraph.pregel._loop.SyncPregelLoop.accept_push": "self task write_idx call",
     **{
         f"langgraph._internal._constants.CONFIG_KEY_{name}": "=" + key
         for name, key in _KEYS.items()
@@ -132,6 +137,10 @@ PYDANTIC.check({f"pydantic.BaseModel.{name}": "" for name in _MODEL_SLOTS})
 # Transcripts have no public classes. These are None before langgraph-checkpoint 4.4.
 TranscriptWrite: Any = getattr(types, "_TranscriptWrite", None)
 TranscriptRef: Any = getattr(types, "_TranscriptRef", None)
+
+# Returns the id of a question from its task's namespace, and the number of earlier answers. It is
+# None in the releases that give all questions of a task the same id.
+question_id: Any = getattr(langgraph.types, "_interrupt_id", None)
 
 # The public model_extra would run Python code for each message.
 extra_of = operator.attrgetter("__pydantic_extra__")
@@ -292,6 +301,32 @@ class Loop:
 
         loop.tick = tick
 
+    def withhold_used_answers(self, counts: dict[str, int]) -> None:
+        """Keep tasks from receiving an answer again. ``counts`` has their numbers of saved answers.
+
+        LangGraph passes the answer to a task's first question to its next question too. The ids of
+        those questions depend on the task's name, which is unknown until the task is planned.
+        """
+        answers, ref = self.config["configurable"][RESUME_MAP], self.ref
+
+        def withhold(task: Any) -> None:
+            count = counts.pop(task.id, 0)
+            if not count:
+                return
+            where = task.config["configurable"]
+            answers.pop(question_id(where["checkpoint_ns"], 0), None)
+            if question_id(where["checkpoint_ns"], count) not in answers:
+                del where[SCRATCHPAD].resume[count:]
+
+        def tick(proceed: Callable[[], bool]) -> bool:
+            has_step = proceed()
+            for task in ref().tasks.values() if has_step else ():
+                withhold(task)
+            return has_step
+
+        LoopHook(self._loop, "tick", tick)
+        on_call(self._loop, lambda _, task: withhold(task))
+
     @property
     def is_done(self) -> bool:
         """Whether the graph has no work left."""
@@ -339,6 +374,26 @@ class LoopHook:
         loop = self._loop()
         proceed = self._earlier or functools.partial(getattr(type(loop), self._name), loop)
         return self._function(functools.partial(proceed, **options), *args)
+
+
+def on_call(loop: Any, examine: Callable[[Any, Any], None]) -> None:
+    """Before a ``@task`` function starts, pass its caller's task and its own to ``examine``."""
+
+    def accepted(caller: Any, task: Any) -> Any:
+        if task:
+            examine(caller, task)
+        return task
+
+    def accept(proceed: Callable[..., Any], caller: Any, *args: Any) -> Any:
+        return accepted(caller, proceed(caller, *args))
+
+    async def aaccept(proceed: Callable[..., Any], caller: Any, *args: Any) -> Any:
+        return accepted(caller, await proceed(caller, *args))
+
+    if hasattr(loop, "aaccept_push"):
+        LoopHook(loop, "aaccept_push", aaccept)
+    else:
+        LoopHook(loop, "accept_push", accept)
 
 
 class Progress:

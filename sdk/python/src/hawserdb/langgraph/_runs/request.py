@@ -22,7 +22,15 @@ from langgraph.checkpoint.base import EXCLUDED_METADATA_KEYS, PendingWrite
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
 
-from ..compat import DURABILITY, ERROR_PREFIX, NULL_TASK, PRIVATE_PREFIX, Loop
+from ..compat import (
+    DURABILITY,
+    ERROR_PREFIX,
+    NULL_TASK,
+    PRIVATE_PREFIX,
+    RESUME_MAP,
+    Loop,
+    question_id,
+)
 from ..errors import CannotResume
 from ..record import Record, Value
 from ..values import dump, load
@@ -161,20 +169,26 @@ class Request:
             self, answers={ids.pop(): given} if given is not None and len(ids) == 1 else {}
         )
 
-    def unused_answers(self, writes: Sequence[PendingWrite]) -> dict[str, Any]:
-        """Return the answers to the questions that are still open in the writes of a checkpoint."""
+    def restore_answers(self, loop: Loop, writes: Sequence[PendingWrite]) -> None:
+        """Give a starting graph the answers to the open questions in its checkpoint's writes.
+
+        A task that has failed after it received an answer still shows its question.
+        """
+        questions = [(task, key) for task, key in _questions(writes) if key in self.answers]
+        answers = {key: self.answers[key] for _, key in questions}
+        loop.configure(RESUME_MAP, answers)
         failed = {task for task, channel, _ in writes if channel == ERROR}
         used = {
-            task: value[-1:]
-            for task, channel, value in writes
-            if channel == RESUME and task in failed
+            task: value for task, channel, value in writes if channel == RESUME and task in failed
         }
-        answers = self.answers
-        return {
-            id: answers[id]
-            for task, id in _questions(writes)  # noqa: A001
-            if id in answers and used.get(task) != [answers[id]]
-        }
+        if not used:
+            return
+        if question_id:
+            loop.withhold_used_answers({task: len(values) for task, values in used.items()})
+            return
+        for task, key in questions:  # only the values distinguish questions with equal ids
+            if task in used and used[task][-1:] == [self.answers[key]]:
+                answers.pop(key, None)
 
     def restore(self, loop: Loop, *, is_secret: bool) -> None:
         """Give the request's arguments to a starting run, or raise CannotResume.

@@ -20,7 +20,7 @@ from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde.types import RESUME
 
 from .._checkpoints.thread import CheckpointLog, HeldWrites
-from ..compat import NULL_TASK, PRIVATE_PREFIX, RESUME_MAP, Loop, Progress
+from ..compat import NULL_TASK, PRIVATE_PREFIX, Loop, Progress
 from ..place import Place
 from ..record import Record
 from .run import Run
@@ -109,7 +109,7 @@ class Scope:
             return saved
         # An answer without an id would go to the next question, even if the interrupted run has
         # already used that answer.
-        loop.configure(RESUME_MAP, request.unused_answers(writes))
+        request.restore_answers(loop, writes)
         return saved._replace(
             pending_writes=[write for write in writes if write[:2] != (NULL_TASK, RESUME)]
         )

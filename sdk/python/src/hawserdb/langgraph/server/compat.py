@@ -63,8 +63,6 @@ _LANGGRAPH_PARTS = {
     "langgraph._internal._constants.RETURN": "=" + RETURN,
     "langgraph._internal._constants.CONFIG_KEY_SEND": "=" + SEND,
     "langgraph.graph.state._DEFAULT_ERROR_HANDLER_NODE": "=" + DEFAULT_HANDLER,
-    "langgraph.pregel._loop.AsyncPregelLoop.aaccept_push": "self task write_idx call",
-    "langgraph.pregel._loop.SyncPregelLoop.accept_push": "self task write_idx call",
     "langgraph._internal._queue.AsyncQueue._put": "",
     "langgraph._internal._queue.AsyncQueue.wait": "",
     "langgraph.graph.state._CHANNEL_BRANCH_TO": "=" + BRANCH + "{}",

@@ -20,7 +20,7 @@ from langgraph.checkpoint.base import copy_checkpoint
 from langgraph.pregel import Pregel
 from pydantic import BaseModel
 
-from ...compat import LoopHook
+from ...compat import LoopHook, on_call
 from .._common.wire import Json
 from ..compat import PUT_CHECKPOINT, SNAPSHOTS
 
@@ -109,22 +109,7 @@ class GraphSteps:
 
     def on_call(self, examine: Callable[[Any, Any], None]) -> None:
         """Before a ``@task`` function starts, pass its caller's task and its own to ``examine``."""
-
-        def accepted(caller: Any, task: Any) -> Any:
-            if task:
-                examine(caller, task)
-            return task
-
-        def accept(proceed: Callable[..., Any], caller: Any, *args: Any) -> Any:
-            return accepted(caller, proceed(caller, *args))
-
-        async def aaccept(proceed: Callable[..., Any], caller: Any, *args: Any) -> Any:
-            return accepted(caller, await proceed(caller, *args))
-
-        if hasattr(self._loop, "aaccept_push"):
-            LoopHook(self._loop, "aaccept_push", aaccept)
-        else:
-            LoopHook(self._loop, "accept_push", accept)
+        on_call(self._loop, examine)
 
     def on_step_end(self, check: Callable[[], None]) -> None:
         """Call ``check`` when all tasks of a step have finished, before their writes apply."""

@@ -31,7 +31,7 @@ from ..._checkpoints.origin import origins_in
 from ..._runs.request import RESUMED_ID, Request, is_storable, without_unstored
 from ..._runs.request import is_by_id as is_by_id
 from ..._runs.scope import scope_of
-from ...compat import NULL_TASK, RESUME_MAP, Loop, starting_run
+from ...compat import NULL_TASK, Loop, starting_run
 from ...place import place_of
 from ...store import HawserStore
 from .._access.local import check_run
@@ -45,7 +45,7 @@ from .halt import Halt, without_unwinding
 from .last_valid import keep_last_valid
 from .loop import GraphSteps, Writes
 from .pending import PendingStep, is_trigger
-from .steps_saver import StepsSaver, answered_in
+from .steps_saver import StepsSaver
 from .stepwise import current_listing
 from .targets import Targets
 from .untracked import Untracked
@@ -132,13 +132,6 @@ def _reporting_answers(task: Any) -> Iterator[None]:
     yield
 
 
-def _withhold_saved_answers(loop: Loop, step: PendingStep) -> None:
-    """Keep a takeover from passing an answer that a failed task has saved to its next question."""
-    answers = loop.config["configurable"].get(RESUME_MAP) or {}
-    if saved := answered_in(step) & answers.keys():
-        loop.configure(RESUME_MAP, {key: answers[key] for key in answers.keys() - saved})
-
-
 def _follow(run: ServedRun, loop: Loop, namespace: str) -> GraphSteps:
     """Pass the steps of a starting graph to the observers of its run."""
     steps, ref = GraphSteps(loop.ref()), loop.ref
@@ -214,7 +207,6 @@ class ServerSaver(StepsSaver):
             stored := self.steps_through_edits(place.thread, place.ns, saved.checkpoint["id"])
         ):
             _check_first_step(run, steps, stored[0])
-            _withhold_saved_answers(loop, stored[0])
             run.targets.restore(place.ns, (step.checkpoint for step in stored))
         if scope and scope.run.has_new_answer:
             return saved  # the console has answered before the server adopted the thread

@@ -67,11 +67,11 @@ class StepsSaver(HawserSaver):
         saved the answer. LangGraph would continue with that answer, and ignore another one.
         """
         shown = {key for task in step.unfinished for key in ids_in(task.progress.interrupts)}
-        closed = answered_in(step)
+        closed = _answered_in(step)
         unknown = shown - closed - _open(step)
         inner = list(self._subgraph_steps(thread_id, step)) if unknown else []
         for each in inner:
-            closed |= answered_in(each)
+            closed |= _answered_in(each)
             unknown -= _open(each)
         for each in inner:
             if unknown - closed and not _is_fresh_edit(each):
@@ -135,7 +135,7 @@ def _open(step: PendingStep) -> set[str]:
     return {task.question_id(task.progress.answers) for task in step.unfinished}
 
 
-def answered_in(step: PendingStep) -> set[str]:
+def _answered_in(step: PendingStep) -> set[str]:
     """Return the ids of the questions after which a task of a step has finished or failed."""
     finished = (each for each in step.progress.values() if each.is_finished)
     found = {key for each in finished for key in ids_in(each.interrupts)}
