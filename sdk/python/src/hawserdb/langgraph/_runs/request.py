@@ -186,9 +186,9 @@ class Request:
         if question_id:
             loop.withhold_used_answers({task: len(values) for task, values in used.items()})
             return
-        for task, key in questions:  # only the values distinguish questions with equal ids
-            if task in used and used[task][-1:] == [self.answers[key]]:
-                answers.pop(key, None)
+        # Only the values distinguish questions with equal ids.
+        unused = {key for task, key in questions if used.get(task, [])[-1:] != [answers[key]]}
+        loop.configure(RESUME_MAP, {key: answers[key] for key in unused})
 
     def restore(self, loop: Loop, *, is_secret: bool) -> None:
         """Give the request's arguments to a starting run, or raise CannotResume.
