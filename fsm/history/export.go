@@ -403,6 +403,9 @@ func (x *exporter) segment(item *snapshot.Segment, last uint32) error {
 		if err := x.content(at, x.contents.Value()); err != nil {
 			return err
 		}
+		if from == last { // a Seek is cheap after a Seek, but searches every level of the store after a Next
+			break
+		}
 		from++
 	}
 	return nil
