@@ -165,6 +165,10 @@ func TestUnfence(t *testing.T) {
 			Endpoints:   []string{nodes.Endpoint(0)},
 			DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial), grpc.WithChainUnaryInterceptor(claimFirst)},
 		}
+		ofPrefix := must(Unfence(ctx, cfg, UnfenceOptions{Prefix: "deleted", DryRun: true}))
+		if got, want := fmt.Sprint(ofPrefix), "{[default/deleted] 0}"; got != want {
+			t.Errorf("with a prefix: got %s, want %s", got, want)
+		}
 		for _, step := range []struct {
 			isDryRun bool
 			want     string

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/flowcontrol/stall"
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 // maxUnfencing is the max number of agents that [Unfence] handles concurrently.
@@ -121,10 +122,31 @@ func (o UnfenceOptions) scan(ctx context.Context, cfg client.Config) (map[string
 	defer timer.Stop()
 	agents := map[string][]claimEvidence{}
 	scanner := newClaimScanner(func(e claimEvidence) { agents[e.ID.Namespace] = append(agents[e.ID.Namespace], e) })
+	if o.Prefix != "" { // the export of a prefix has no floor
+		if scanner.floors[namespace], err = readFloor(ctx, conn); err != nil {
+			return nil, stall.Wrap(ctx, err)
+		}
+	}
 	err = conn.Export(ctx, namespace, o.Prefix, func(client.ExportStart) error { return nil }, func(items [][]byte) error {
 		return scanner.addEncoded(items...)
 	}, client.OnExportProgress(timer.Reset))
 	return agents, stall.Wrap(ctx, err)
+}
+
+// readFloor returns the floor of the client's namespace, which precedes the agents in an export. The
+// result is zero if the caller may export only a prefix, so that deleted agents stay fenced.
+func readFloor(ctx context.Context, conn *client.Client) (snapshot.Floor, error) {
+	scanner := newClaimScanner(func(claimEvidence) {})
+	err := conn.Export(ctx, conn.Namespace(), "", func(client.ExportStart) error { return nil }, func(items [][]byte) error {
+		if err := scanner.addEncoded(items...); err != nil || scanner.current.ID.IsZero() {
+			return err
+		}
+		return errStop
+	})
+	if errors.Is(err, errStop) || errors.Is(err, hawser.ErrPermissionDenied) {
+		err = nil
+	}
+	return scanner.floors[conn.Namespace()], err
 }
 
 func (o UnfenceOptions) unfence(ctx context.Context, agent *client.Agent, e claimEvidence) (fenceOutcome, error) {
