@@ -234,3 +234,10 @@ def test_errors_end_an_agent_and_name_the_cause(folder, monkeypatch, binary, mes
         with pytest.raises(HawserError, match=message) as raised:
             call()
         assert raised.value.code == "invalid"
+
+
+def test_close_does_not_start_a_node_to_end_its_session(folder):
+    with Hawser() as db:
+        db.agent("a").send("one", create=True)
+        killed = kill_node(folder)
+    assert address(folder) == killed

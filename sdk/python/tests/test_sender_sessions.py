@@ -66,6 +66,7 @@ def test_close_during_a_send_ends_the_session_afterwards(client: Hawser, relay: 
 
     relay.on_request = close_once
     client.agent("a").send("one")
+    assert not client._transport._endpoints[0]._idle
     assert end_sessions(client) == 0
 
 

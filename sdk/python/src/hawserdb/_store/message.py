@@ -133,6 +133,8 @@ class Sender:
             self._new_session()
         finally:
             self._lock.release()
+        if self._db._transport.would_start_node():
+            return
         with contextlib.suppress(HawserError):  # on failure, the session expires
             self._db.call("DELETE", "sessions/" + session, timeout=CLOSE_TIMEOUT)
 
@@ -149,6 +151,7 @@ class Sender:
         finally:
             if self._is_closing:
                 self.close()
+                self._db._transport.disconnect()
 
     def _send(self, agent: str, data: bytes, headers: Mapping[str, str], create: bool) -> int:
         with self._lock:

@@ -180,7 +180,7 @@ class Transport:
             # A forked child shares the connection with its parent, and must not close it.
             if close and pid == os.getpid():
                 close()
-        self._disconnect()
+        self.disconnect()
 
     def _read_clock(self, timeout: float | None) -> Answer:
         """Request the node's status, which reports the cluster's time."""
@@ -191,7 +191,12 @@ class Transport:
         readers = self._readers
         readers[weakref.WeakMethod(close, lambda method: readers.pop(method, None))] = os.getpid()
 
-    def _disconnect(self) -> None:
+    def would_start_node(self) -> bool:
+        """Report whether a call would start a folder's node again, because it has stopped."""
+        return self._folder is not None and self._folder.has_stopped()
+
+    def disconnect(self) -> None:
+        """Close the idle connections, and stop keeping a folder's node running."""
         for endpoint in self._endpoints:
             endpoint.close()
         if self._folder:
@@ -321,7 +326,7 @@ class Transport:
                 method, target, body, all_headers, max(limit - wait, min(limit, attempt))
             )
             if closes != self._closes:  # a call that began before close leaves nothing open
-                self._disconnect()
+                self.disconnect()
             self._pin.update(pin, exchange.cluster)
             expected += limit + exchange.duration
             if timeout is None:
