@@ -63,6 +63,7 @@ func (d *driver) disturb(rng *rand.Rand, id hawser.AgentID) {
 		}
 	})
 	some := all[rng.IntN(1+rng.IntN(len(all)))]
+	request := history.Request{Nonce: hawser.Nonce{1, byte(d.index), byte(d.index >> 8)}, Seen: all[0].Number}
 	switch n := rng.IntN(100); {
 	case n < 15:
 		d.results(&history.Pin{Agent: id, Number: some.Number, Pinned: !some.Pinned})
@@ -71,9 +72,15 @@ func (d *driver) disturb(rng *rand.Rand, id hawser.AgentID) {
 	case n < 35:
 		d.results(&history.Remove{Agent: id, Numbers: []uint64{some.Number}})
 	case n < 37:
-		request := history.Request{Nonce: hawser.Nonce{1, byte(d.index), byte(d.index >> 8)}, Seen: all[0].Number}
 		d.results(&history.Delete{Agent: id, Request: request, Keep: true})
 		d.results(&history.Undelete{Agent: id})
+	case n < 39: // a later undelete joins the two histories
+		d.results(&history.Delete{Agent: id, Request: request, Keep: true})
+		d.save(id)
+	case n < 54:
+		d.results(&history.Undelete{Agent: id})
+	case n < 60:
+		d.results(&history.Rollback{Agent: id, Request: request, Number: some.Number})
 	}
 }
 
