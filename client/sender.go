@@ -66,7 +66,9 @@ const (
 //   - *hawser.UnknownMessageError if the message may have been sent
 //
 // After an unknown outcome, sending the same message again does not duplicate it. A different
-// message follows the first one if that was sent, and otherwise replaces it.
+// message follows the first one if that was sent, and otherwise replaces it. After an error with
+// hawser.ReasonSessionEvicted, the same message keeps failing until a different one is sent or the
+// session ends.
 func (s *Sender) Send(ctx context.Context, agent string, payload []byte, opts ...MessageOption) (hawser.Message, error) {
 	var o messageOptions
 	for _, opt := range opts {
@@ -150,7 +152,7 @@ func (s *Sender) send(ctx context.Context, m *outgoingMessage) (hawser.Message, 
 		case errors.Is(err, hawser.ErrRequestMismatch) && s.pending != hawser.Hash{}:
 			s.sequence, s.pending = id.Sequence, hawser.Hash{} // the earlier message, whose outcome was unknown, was sent after all
 			continue
-		case errors.Is(err, hawser.ErrOutcomeUnknown) && hawser.ReasonOf(err) == hawser.ReasonSessionEvicted:
+		case hawser.ReasonOf(err) == hawser.ReasonSessionEvicted:
 			s.pending = digest // the caller may retry, which in a new session would deliver m again
 		case errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration):
 			// The session has ended. Retry in a new session if m was certainly not sent.
@@ -261,6 +263,13 @@ func (c *Client) sendMessage(
 	cl.repeat, cl.bytes, cl.risk.needs, cl.throttled = repeat, len(m.payload), []hawser.AgentID{m.to}, true
 	cl.settledBy = notSent
 	resp, err := hawserv1.NewMessagesClient(cl).Send(ctx, req)
+	if hawser.ReasonOf(err) == hawser.ReasonSessionEvicted {
+		// The outcome is known, and the node's code, refused, would suggest that nothing was sent.
+		return hawser.Message{}, &hawser.Error{
+			Code: hawser.CodeRequestExpired, Reason: hawser.ReasonSessionEvicted, Op: "send", Key: id.String(),
+			Msg: "the idle session was evicted at the limit on senders; the message was delivered earlier, so do not send it again",
+		}
+	}
 	if errors.Is(err, hawser.ErrOutcomeUnknown) {
 		err = &hawser.UnknownMessageError{Agent: m.to, ID: id, Err: err}
 	}

@@ -5,7 +5,6 @@ package client_test
 
 import (
 	"context"
-	"errors"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -19,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Claim: if a session is evicted between two attempts of one Send, the caller's retry stays in that
-// session and fails.
+// Claim: if a session is evicted between two attempts of one Send, the caller's retries stay in that
+// session and fail.
 func TestSender_EvictedDuringASend(t *testing.T) {
 	attempts := map[string]int{} // by session
 	evict := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
@@ -31,7 +30,7 @@ func TestSender_EvictedDuringASend(t *testing.T) {
 		session := string(send.GetSession())
 		attempts[session]++
 		if attempts[session] > 1 {
-			return wire.ToStatus(&hawser.Error{Code: hawser.CodeRequestExpired, Reason: hawser.ReasonSessionEvicted}, wire.Leader{})
+			return wire.ToStatus(&hawser.Error{Code: hawser.CodeRefused, Reason: hawser.ReasonSessionEvicted}, wire.Leader{})
 		}
 		if err := invoke(ctx, method, req, reply, cc, opts...); err != nil {
 			return err
@@ -39,7 +38,7 @@ func TestSender_EvictedDuringASend(t *testing.T) {
 		return status.Error(codes.Unavailable, "connection reset by peer")
 	}
 	c, err := client.Dial(client.Config{
-		Endpoints: []string{hawsertest.StartCluster(t, 1).Endpoint(0)},
+		Endpoints:   []string{hawsertest.StartCluster(t, 1).Endpoint(0)},
 		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(evict)},
 	})
 	if err != nil {
@@ -50,9 +49,10 @@ func TestSender_EvictedDuringASend(t *testing.T) {
 		t.Fatal(err)
 	}
 	sender := c.Sender()
-	for _, want := range []error{hawser.ErrOutcomeUnknown, hawser.ErrRequestExpired} {
-		if _, err := sender.Send(t.Context(), "a", nil); !errors.Is(err, want) {
-			t.Fatalf("got %v, want %v", err, want)
+	for range 3 {
+		_, err := sender.Send(t.Context(), "a", nil)
+		if hawser.CodeOf(err) != hawser.CodeRequestExpired || hawser.ReasonOf(err) != hawser.ReasonSessionEvicted {
+			t.Fatalf("got %v, want request_expired with the reason session_evicted", err)
 		}
 	}
 	if len(attempts) != 1 {

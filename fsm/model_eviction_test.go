@@ -109,7 +109,11 @@ func (r *evictionRun) send(id hawser.SessionID) {
 	}
 	isRetry := c.ID.Sequence == s.last
 	if s.evicted {
-		err := r.want(hawser.CodeRequestExpired, c).Err
+		code := hawser.CodeRequestExpired
+		if isRetry {
+			code = hawser.CodeRefused // so that older Go clients keep the session
+		}
+		err := r.want(code, c).Err
 		if (hawser.ReasonOf(err) == hawser.ReasonSessionEvicted) != isRetry {
 			r.t.Fatalf("message %d after message %d has the reason %q", c.ID.Sequence, s.last, hawser.ReasonOf(err))
 		}

@@ -147,6 +147,7 @@ func evictedError(m *SendMessage, s *sessionRecord) error {
 		return hawser.Errorf(hawser.CodeRequestExpired, "send", m.ID.Session.String(),
 			"%s; message %d was not sent, so send it in a new session", cause, m.ID.Sequence)
 	}
-	return hawser.Errorf(hawser.CodeRequestExpired, "send", m.ID.Session.String(),
+	// After request_expired, an older Go client would send the caller's next retry in a new session.
+	return hawser.Errorf(hawser.CodeRefused, "send", m.ID.Session.String(),
 		"%s; message %d was delivered earlier, so do not send it again", cause, m.ID.Sequence).WithReason(hawser.ReasonSessionEvicted)
 }
