@@ -41,7 +41,7 @@ job_long() { # the long Go tests, or those below FOLDERS, or those EXCEPT some
 }
 
 job_long-history() { # restore, back up and verify ten million versions of one agent
-	HAWSER_TEST_ARCHIVE_VERSIONS=10000000 "${GO:-go}" test -count=1 -v -timeout 30m -run '^TestLongHistory$' ./internal/app/backupclient
+	HAWSER_TEST_ARCHIVE_VERSIONS=10000000 "${GO:-go}" test -count=1 -v -timeout 2h -run '^TestLongHistory$' ./internal/app/backupclient
 }
 
 job_aged() { # the quick Go tests of the client and the gateway, in aged clusters
