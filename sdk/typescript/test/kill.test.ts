@@ -9,6 +9,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { Hawser } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { Random } from "./random.js";
 
 const agents = Number(process.env.HAWSER_KILLS || 4);
@@ -56,7 +57,7 @@ async function survive(hawser: Server, namespace: string, onLine: () => void): P
   }
   // No step was lost, and none was done twice.
   for (let version = 1; version <= topics.length; version++) {
-    const { notes, todo } = await agent.load<{ notes: object; todo: string[] }>({ version });
+    const { notes, todo } = await agent.load<{ notes: object; todo: string[] }>({ version: aged.version(version) });
     assert.deepEqual([Object.keys(notes), todo], [topics.slice(0, version), topics.slice(version)]);
   }
   assert.deepEqual(Object.keys((await agent.load<{ notes: object }>()).notes), topics);
@@ -75,7 +76,7 @@ test("the example survives kill -9 while the leader dies; HAWSER_KILLS says how 
     const onLine = () => {
       if (--left === 0) death = hawser.killLeader();
     };
-    const agents = Array.from({ length: count }, (_, i) => survive(hawser, `crew-${i}`, onLine));
+    const agents = Array.from({ length: count }, () => survive(hawser, aged.namespace(), onLine));
     for (const { killed, repeated } of await Promise.all(agents)) {
       sum.killed += killed;
       sum.repeated += repeated;

@@ -16,6 +16,7 @@ import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { until } from "./relay.js";
 
 const ttl = 3000;
@@ -100,7 +101,7 @@ test("a blocked process keeps what it owns, gets its answers, and exits", patien
     return queued;
   });
   assert.equal(await queued.wake(), "owns");
-  assert.equal(await many.wake(), "200 1");
+  assert.equal(await many.wake(), `200 ${aged.version(1)}`);
   assert.deepEqual(await many.exit, [0, null]);
   assert.equal(await many.errors, "");
 });
@@ -172,7 +173,7 @@ test("the renewer proves who calls, follows the token, and reports", patient, as
       lock.progress();
       block();
       tell(lock);
-    }, { ttl });`,
+    }, { ttl: 4 * ttl });`, // the thread must start, load TLS and connect within one TTL
   );
   await until(() => seen.includes("Bearer hwt_one works"));
   writeFileSync(file("token"), "hwt_two");

@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { after, before, test } from "node:test";
 import { type Agent, done, Hawser, probe, type ServeOptions, type ServeStep } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import * as aged from "./aged.js";
 import { endLease, leaseOf, useLongLeases } from "./leases.js";
 import { relayTo, until } from "./relay.js";
 
@@ -127,7 +128,8 @@ test("steps that fail, hang or take no message block no other agent, and are rep
   await using served = serving("faults", step, { concurrency: 1 });
   for (const kind of kinds) await idle(hawser.agent(`faults/${kind}`), [kind]);
   assert.ok(hung?.aborted);
-  for (const text of ["broken", "no progress", "did not receive message 1"]) assert.match(served.logged.join(), RegExp(text));
+  const ignored = `did not receive message ${aged.message(1)}`;
+  for (const text of ["broken", "no progress", ignored]) assert.match(served.logged.join(), RegExp(text));
 });
 
 test("a step that fails after its save is repeated, and keeps the wake time", async () => {

@@ -42,7 +42,7 @@ async function wallet(name: string, step = idle): Promise<() => Promise<number>>
 
 test("all change or none", async () => {
   const [alice, bob] = [await wallet("alice"), await wallet("bob")];
-  assert.deepEqual(await hawser.transact({ alice: -30, bob: 30 }, long), { alice: 2, bob: 2 });
+  assert.deepEqual(await hawser.transact({ alice: -30, bob: 30 }, long), { alice: aged.version(2), bob: aged.version(2) });
   const no = { code: "txn_aborted", retry: "never", agent: "alice" };
   await assert.rejects(hawser.transact({ alice: -71, bob: 71 }, long), { ...no, reason: "no funds" });
   await assert.rejects(hawser.transact({ alice: null, bob: 1 }, long), { ...no, reason: "prepare failed with TypeError" });
@@ -169,7 +169,7 @@ test("the yes of an earlier owner binds, and wait returns after a transaction", 
     await hawser.call(method, `votes/${name}`, { query, body: JSON.stringify(body), headers });
   };
   const decision = hawser.transact({ heir: -30, late: 0 }, long);
-  const headers = { "Content-Type": "application/json", "If-Match": '"1"' };
+  const headers = { "Content-Type": "application/json", "If-Match": `"${aged.version(1)}"` };
   await hawser.agent("heir").claim((own) => vote("PUT", "heir", { credits: 70 }, { ...headers, ...own.fence() }), options);
   let next: Promise<unknown> | undefined;
   const step = async (turn: Turn<Wallet>) => {
@@ -210,7 +210,7 @@ test("a repeat returns the first commit, unless a rollback has undone it", async
   const [order, stop] = [await once("order-1"), await wallet("buyer")];
   await assert.rejects(hawser.showTransaction(order.id), { code: "not_found" });
   for (const repeated of [false, true])
-    assert.deepEqual(await hawser.transact({ buyer: -30 }, order), { versions: { buyer: 2 }, repeated });
+    assert.deepEqual(await hawser.transact({ buyer: -30 }, order), { versions: { buyer: aged.version(2) }, repeated });
   await assert.rejects(hawser.transact({ buyer: -31 }, order), { code: "request_mismatch" });
   assert.equal(await stop(), 70);
   assert.equal((await hawser.showTransaction(order.id)).state, "COMMITTED");
