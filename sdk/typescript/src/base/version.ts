@@ -7,7 +7,7 @@ export interface VersionRef {
   namespace?: string;
   /** The name of the agent. */
   agent: string;
-  /** The version number, starting at 1. */
+  /** The version number. Numbers start at 1, or higher if the namespace had agents that were deleted over 30 days ago. */
   version: number;
 }
 
