@@ -68,9 +68,9 @@ export async function startCluster(nodes: number, flags: string[]): Promise<Serv
     dev.stderr.on("data", (text) => {
       log = (log + text).slice(-4000);
     });
-    const pids: number[] = [];
+    let pids: number[];
     try {
-      await Promise.race([failed, ready(dev.stdout, pids)]);
+      pids = await Promise.race([failed, ready(dev.stdout)]);
     } catch (cause) {
       const detail = `${program} could not be started; ${installAdvice()}`;
       throw new HawserError({ code: "not_found", retry: "never", detail }, { cause });
@@ -95,14 +95,18 @@ export async function startCluster(nodes: number, flags: string[]): Promise<Serv
   }
 }
 
-/** Reads the output of "hawser dev" until all nodes are ready or the output ends. */
-async function ready(output: NodeJS.ReadableStream, pids: number[]): Promise<void> {
+/** Reads the output of "hawser dev". Returns the nodes' process ids, or none if it ends before they are ready. */
+async function ready(output: NodeJS.ReadableStream): Promise<number[]> {
+  const pids: number[] = [];
+  let isReady = false;
   for await (const line of createInterface({ input: output })) {
     const words = line.trim().split(/\s+/);
     if (words.length === 5 && words[2]?.startsWith("http://")) pids.push(Number(words[3]));
-    if (line.startsWith("Ready")) break;
+    isReady = line.startsWith("Ready");
+    if (isReady) break;
   }
   output.resume(); // drain further output
+  return isReady ? pids : [];
 }
 
 /** @internal Returns a base port for which all ports of `nodes` nodes are currently free. */
