@@ -11,7 +11,7 @@ import aged
 import pytest
 from leases import long_leases  # noqa: F401  # a fixture
 from outside import outside  # noqa: F401  # a fixture
-from runs import db, each_format, format_3  # noqa: F401  # fixtures
+from runs import db, each_format, format_3, unrestored_db  # noqa: F401  # fixtures
 
 from hawserdb import Agent, testing
 

@@ -26,6 +26,18 @@ def db(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> Iterator[Haws
         yield client
 
 
+@pytest.fixture
+def unrestored_db(db: Hawser, monkeypatch: pytest.MonkeyPatch) -> Iterator[Hawser]:
+    """Like ``db``, but never in an aged cluster, for tests of a rate with a long interval."""
+    if not aged.is_on():
+        yield db
+        return
+    with aged.exempt("a restore delays a rate by one interval"), testing.server() as server:
+        monkeypatch.setenv("HAWSER_URL", server.url)
+        with Hawser() as client:
+            yield client
+
+
 def start_in_format_3(monkeypatch):
     """Make the workflows that a test defines start their runs as 0.3.0 did."""
     monkeypatch.setattr(sys.modules["hawserdb.durable.workflow"], "TAG", "v3:")

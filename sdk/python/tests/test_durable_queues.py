@@ -253,16 +253,16 @@ def test_a_limit_holds_after_an_answer_that_drops_the_labels(db):
         assert [durable.result(run, timeout=120) for run in "ab"] == [[1, None]] * 2
 
 
-def test_a_rate_counts_starts_and_not_continuations(db):
+def test_a_rate_counts_starts_and_not_continuations(unrestored_db):
     job = durable.workflow(limit=durable.Limit(rate=1, per=datetime.timedelta(hours=1)))(
         lambda run: run.ask("Go?")
     )
     first, second = job.start("a"), job.start("b")
-    with working(db, job):
+    with working(unrestored_db, job):
         idle_in("a", "waiting")
         first.answer("yes")
         assert first.result(timeout=120) == "yes"
-        assert (second.status().state, total(db, "limited")) == ("open", 1)
+        assert (second.status().state, total(unrestored_db, "limited")) == ("open", 1)
 
 
 def test_workers_with_different_limits_do_not_pass_a_run_back_and_forth(db):

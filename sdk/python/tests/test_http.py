@@ -132,9 +132,7 @@ def test_saves_each_once_while_the_leader_dies() -> None:
             if number == 100:
                 threading.Timer(0.01, cluster.kill_leader).start()
             assert mine.save(number).number == aged.version(number)
-        assert [v.number for v in mine.versions()] == list(
-            range(200, aged.version(0), -aged.version(1))
-        )
+        assert [v.number for v in mine.versions()] == [aged.version(n) for n in range(200, 0, -1)]
         assert mine.load(version=aged.version(100)) == 100
 
 

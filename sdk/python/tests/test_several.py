@@ -105,7 +105,7 @@ def test_messages_belong_to_saves(hawser: testing.Server, agent: Agent) -> None:
     assert hawser.agent(poet.name).receive(timeout=0) is None
     poem = writer.receive()
     assert poem is not None
-    assert (poem.json(), poem.sender) == ("a poem", (poet.name, 2))
+    assert (poem.json(), poem.sender) == ("a poem", (poet.name, aged.version(2)))
     with pytest.raises(HawserError) as gone:
         poet.save(2, consume=[message])
     assert gone.value.code == "message_gone"
@@ -270,7 +270,7 @@ def test_lazy_states_need_one_request_unless_a_version_is_missing_or_damaged(age
     states, log = {}, b"".join(b"%d " % (i * i) for i in range(2000))
     for number in range(1, 7):
         log += b"and %d " % number
-        states[agent.name, number] = b"%d: " % aged.version(number) + log
+        states[agent.name, aged.version(number)] = b"%d: " % number + log
         agent.save(states[agent.name, aged.version(number)])
     agent.remove(aged.version(3))
     requested = []

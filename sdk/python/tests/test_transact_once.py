@@ -46,7 +46,8 @@ def test_a_repeat_returns_the_first_commit(hawser: testing.Server, agent: Agent,
     with wallet(hawser, agent.name):
         for is_repeat in (False, True):
             result = hawser.transact({agent.name: -30}, id=txn, timeout=LONG)
-            assert (result, result.id, result.repeated) == ({agent.name: 2}, txn, is_repeat)
+            assert result == {agent.name: aged.version(2)}
+            assert (result.id, result.repeated) == (txn, is_repeat)
         with pytest.raises(HawserError) as other:
             hawser.transact({agent.name: -31}, id=txn, timeout=LONG)
         assert other.value.code == "request_mismatch"
