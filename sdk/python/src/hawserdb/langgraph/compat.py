@@ -127,6 +127,8 @@ _TRANSCRIPT_CLASSES = ("_Transcript", "_TranscriptEntry", "_TranscriptRef", "_Tr
 _MODEL_SLOTS = ("__pydantic_extra__", "__pydantic_fields_set__", "__pydantic_private__")
 
 RELEASE.check(PARTS | _READ)
+if RELEASE.is_at_least("1.3"):
+    RELEASE.check({"langgraph.types._interrupt_id": "ns answered"})
 CHECKPOINT.check({f"langgraph.checkpoint.{path}": "" for path in _CHECKPOINT_PARTS})
 if CHECKPOINT.is_at_least("4.4"):
     CHECKPOINT.check(
