@@ -133,7 +133,9 @@ def test_the_common_id_of_a_default_assistant_means_its_old_id(old):
     found = old.ada.threads.search(metadata={"assistant_id": common_id("chat")})
     assert old.ids["failed"] in [each["thread_id"] for each in found]
     started = old.ada.runs.create(None, common_id("chat"), input=say("by the common id"))
-    assert started["assistant_id"] == run["assistant_id"] != common_id("chat")
+    assert started["assistant_id"] == run["assistant_id"]
+    has_own_id = old.commit in ("0c0f2053", "aa4609b9")  # later releases store the common id
+    assert (run["assistant_id"] != common_id("chat")) == has_own_id
 
 
 def test_a_breakpoint_takes_its_approval(old):
