@@ -57,7 +57,8 @@ class Operator:
     def _run(self, *args: str, codes: tuple[int, ...] = (0,)) -> subprocess.CompletedProcess[str]:
         host, _, port = self.url.removeprefix("http://").partition(":")
         endpoint = f"{host}:{int(port) - CLIENT_PORT_OFFSET}"
-        program = shutil.which(os.environ.get("HAWSER_BINARY", "hawser"))
+        unwrapped = os.environ.get("TEST_PROGRAM")  # tests/aged/hawser needs the environment
+        program = shutil.which(unwrapped or os.environ.get("HAWSER_BINARY", "hawser"))
         assert program, "set HAWSER_BINARY"
         done = subprocess.run(
             [Path(program).resolve(), *args],
