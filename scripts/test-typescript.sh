@@ -60,7 +60,7 @@ const state = await hawser.run("mine", step, { start: {} });
 const { value: event } = await events.next();
 events.close();
 await hawser.stop();
-if (state.steps !== 2 || state.said !== "a message" || event.number !== first.number) throw new Error(JSON.stringify(state));
+if (state.steps !== 2 || state.said !== "a message" || event.number !== first.version) throw new Error(JSON.stringify(state));
 console.log("installed, and works in", globalThis.Deno ? "Deno" : (globalThis.Bun ? "Bun" : "Node.js"));
 EOF
 cd "$built/project"
