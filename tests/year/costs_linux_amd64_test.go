@@ -22,6 +22,9 @@ import (
 // fsm/table/keys.go.
 type keyCounts map[string]int
 
+// auditTable is the table that contains the audit log.
+const auditTable = "m"
+
 // countKeys reads the store of a stopped node.
 func countKeys(t *testing.T, dataDir string) keyCounts {
 	t.Helper()

@@ -29,8 +29,7 @@ const (
 	day            = 24 * time.Hour
 	roundsPerMonth = 3
 	roundLength    = 365 * day / 12 / roundsPerMonth
-	// levelMonth is the month after which the store must stop growing. The longest retention is
-	// that of the audit log, with 90 days.
+	// levelMonth is the month after which the store must stop growing. The audit log needs one more.
 	levelMonth = 3
 )
 
@@ -75,6 +74,10 @@ func TestYear(t *testing.T) {
 			c.awaitRetention(t)
 			c.awaitBackups(t)
 			keys = c.advance(t)
+		}
+		if month == levelMonth+1 {
+			// The audit log records expiries only from the second month on, and keeps them for 90 days.
+			level[auditTable] = keys[auditTable]
 		}
 		if month == levelMonth {
 			level = keys
