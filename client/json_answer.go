@@ -100,11 +100,11 @@ func isIgnored[T any](data []byte, value T) bool {
 	}
 	members := nonNullMembers(data)
 	if len(members) == 0 { // that is a complete answer if every field is optional
-		zero, _ := json.Marshal(value) // empty if T has no encoding
+		zero, _ := json.Marshal(value) //nolint:errchkjson // empty if T has no encoding
 		return len(nonNullMembers(zero)) > 0
 	}
 	for name, member := range members {
-		probe, _ := json.Marshal(map[string]json.RawMessage{name: member})
+		probe, _ := json.Marshal(map[string]json.RawMessage{name: member}) //nolint:errchkjson // member is valid JSON
 		decoder := json.NewDecoder(bytes.NewReader(probe))
 		decoder.DisallowUnknownFields()
 		if decoder.Decode(new(T)) == nil {
@@ -141,6 +141,6 @@ func decodeText[T any](text string) (T, error) {
 	if value, ok := any(text).(T); ok {
 		return value, nil
 	}
-	quoted, _ := json.Marshal(text)
+	quoted, _ := json.Marshal(text) //nolint:errchkjson // every string has an encoding
 	return DecodeJSON[T](quoted)
 }

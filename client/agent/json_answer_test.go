@@ -29,7 +29,7 @@ func checkAnswers[T any](t *testing.T, c *client.Client, want T, answers ...stri
 	defer cancel()
 	person.Go(func() {
 		given := 0
-		for m, err := range c.Agent("manager").Inbox(ctx) {
+		for m, err := range c.Agent("manager").Inbox(ctx) { //nolint:contextcheck // the last answer's call may outlast ctx
 			if err != nil {
 				break
 			}

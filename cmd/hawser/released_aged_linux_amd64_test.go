@@ -167,7 +167,7 @@ func (r *agedRecorder) play(name, steps string) {
 		case step == "delete" && claim != nil:
 			err = claim.Delete(ctx)
 		case step == "delete":
-			r.run("agent delete " + name)
+			r.run("agent delete " + name) //nolint:contextcheck // commands use the test's context
 		default:
 			err = errors.New("unknown step")
 		}

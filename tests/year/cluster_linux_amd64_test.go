@@ -91,7 +91,7 @@ func (c *cluster) advance(t *testing.T) keyCounts {
 	// The restarted node leads again, because a new process starts all its cleanup at once.
 	cmdtest.Await(t, "an election moves the cluster's time", func() bool {
 		successor := leader
-		if c.leader(t) == leader {
+		if c.leader(t) == leader { //nolint:contextcheck // leader has its own deadline
 			successor = (leader + 1) % len(c.Nodes())
 		}
 		if err := c.db.Cluster().TransferLeadership(ctx, c.Nodes()[successor].Name); err != nil {

@@ -154,7 +154,7 @@ func TestUnfence(t *testing.T) {
 		owners := []*client.Claim{must(conn.Agent("claimed").Claim(ctx))}
 		claimFirst := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			if r, ok := req.(*hawserv1.UnclaimRequest); ok && r.GetAgent().GetName() == "other" {
-				owners = append(owners, must(conn.Agent("other").Claim(t.Context())))
+				owners = append(owners, must(conn.Agent("other").Claim(t.Context()))) //nolint:contextcheck // ctx has the metadata of another client
 			}
 			return call(ctx, method, req, reply, cc, opts...)
 		}
