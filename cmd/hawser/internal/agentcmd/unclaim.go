@@ -47,7 +47,17 @@ func UnclaimCommand(env *cmdutil.Env) *cli.Command {
 			if c.Bool(flagRestored) {
 				return unclaimRestored(env, c)
 			}
-			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error { return unclaimOne(ctx, env, c, conn) })
+			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
+				agent := conn.Agent(c.Args().First())
+				if err := agent.Unclaim(ctx, c.String(cmdutil.FlagReason)); err != nil {
+					return err
+				}
+				return env.Result(c, struct {
+					Namespace string `json:"namespace"`
+					Agent     string `json:"agent"`
+					Unclaimed bool   `json:"unclaimed"`
+				}{agent.ID().Namespace, agent.ID().Name, true}, "%s accepts writes without a claim\n", cmdutil.Escape(agent.ID().String()))
+			})
 		},
 	}
 }
@@ -68,18 +78,6 @@ func checkUnclaim(c *cli.Context) error {
 		return cmdutil.UsageErrorf("--%s excludes --%s and --%s", cmdutil.FlagAllNamespaces, cmdutil.FlagNamespace, cmdutil.FlagPrefix)
 	}
 	return nil
-}
-
-func unclaimOne(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client) error {
-	agent := conn.Agent(c.Args().First())
-	if err := agent.Unclaim(ctx, c.String(cmdutil.FlagReason)); err != nil {
-		return err
-	}
-	return env.Result(c, struct {
-		Namespace string `json:"namespace"`
-		Agent     string `json:"agent"`
-		Unclaimed bool   `json:"unclaimed"`
-	}{agent.ID().Namespace, agent.ID().Name, true}, "%s accepts writes without a claim\n", cmdutil.Escape(agent.ID().String()))
 }
 
 // unfencedView is the JSON result of "hawser agent unclaim --restored".
