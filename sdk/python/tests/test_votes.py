@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import aged
 import pytest
 from relay import Relay
 from wait import until
@@ -82,14 +83,16 @@ def test_an_undeleted_agent_votes(hawser, agent):
     with wallet(hawser, alice), wallet(hawser, bob):
         with pytest.raises(Aborted, match="no funds"):
             hawser.transact({alice: 101, bob: -101}, timeout=LONG)
-        assert hawser.transact({alice: -30, bob: 30}, timeout=LONG) == {alice: 3, bob: 2}
+        versions = hawser.transact({alice: -30, bob: 30}, timeout=LONG)
+        assert versions == {alice: aged.version(3), bob: aged.version(2)}
     assert credits_of(hawser, alice, bob) == [70, 130]
 
 
 def test_all_change_or_none(hawser: testing.Server, agent: Agent) -> None:
     alice, bob = agent.name + "/alice", agent.name + "/bob"
     with wallet(hawser, alice), wallet(hawser, bob):
-        assert hawser.transact({alice: -30, bob: 30}, timeout=LONG) == {alice: 2, bob: 2}
+        versions = hawser.transact({alice: -30, bob: 30}, timeout=LONG)
+        assert versions == {alice: aged.version(2), bob: aged.version(2)}
         with pytest.raises(Aborted, match="no funds") as no:
             hawser.transact({alice: -71, bob: 71}, timeout=LONG)
         assert (no.value.agent, no.value.reason, is_transient(no.value)) == (
@@ -260,7 +263,11 @@ def test_the_yes_of_an_earlier_owner_binds(
                 "PUT",
                 agent.name,
                 {"credits": 70},
-                {"Content-Type": "application/json", "If-Match": '"1"', **own._fence()},
+                {
+                    "Content-Type": "application/json",
+                    "If-Match": f'"{aged.version(1)}"',
+                    **own._fence(),
+                },
             )
         steps = iter([step])
         once = lambda turn: next(steps, lambda turn: (decision.result(LONG), step(turn)))(turn)  # noqa: E731
