@@ -46,6 +46,7 @@ NOT_NAMES = {
     "_before_model_request_step",  # checked only with Pydantic AI before 2.84, which has it
     "_call_output",  # the end of item types in OpenAI's public API
     "_blob_payloads",  # a channel that a graph may have
+    "__error_handler__",  # begins a node's name; no constant has it, and test_server_calls uses it
     "__is_for_execution__",  # a key that projects read from their config
     "__LANGGRAPH_DEFER_LOOPBACK_TRANSPORT",  # an environment variable
 }
