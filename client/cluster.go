@@ -57,6 +57,19 @@ func (c *Cluster) Promote(ctx context.Context, node string) error {
 	return err
 }
 
+// PromoteAll waits until all the given standbys have caught up, and then promotes them in a row. Use
+// it to add two voters, because a cluster with zones does not keep an even number of voters. The
+// errors are those of [Cluster.Promote], and hawser.ErrUnavailable if a node does not catch up in time.
+func (c *Cluster) PromoteAll(ctx context.Context, nodes ...string) error {
+	for _, node := range nodes {
+		api, id := c.change("promote", node)
+		if _, err := api.Promote(ctx, &hawserv1.PromoteRequest{Node: node, Request: id, Group: nodes}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Remove removes a node from the configuration. With force, it does so even if too few live voters
 // would remain. Removing an unknown node has no effect. The errors are those of [Cluster.Promote].
 func (c *Cluster) Remove(ctx context.Context, node string, force bool) error {
@@ -180,6 +193,10 @@ type Member struct {
 	FreeBytes    uint64
 	// Version is the node's software version.
 	Version string
+	// Zone is the node's failure domain. It is empty if the node has none, or if it is unknown.
+	Zone string
+	// NeverVote is set if the node always stays a standby.
+	NeverVote bool
 }
 
 // Status describes a node and its view of the cluster.
@@ -295,7 +312,7 @@ func memberFromProto(m *hawserv1.Member) Member {
 		PeerAddress: m.GetPeerAddress(), ClientAddress: m.GetClientAddress(),
 		GossipAddress: m.GetGossipAddress(), HTTPAddress: m.GetHttpAddress(),
 		AppliedIndex: m.GetAppliedIndex(), FeatureLevel: m.GetFeatureLevel(), FreeBytes: m.GetFreeBytes(),
-		Version: m.GetVersion(),
+		Version: m.GetVersion(), Zone: m.GetZone(), NeverVote: m.GetNeverVote(),
 	}
 }
 

@@ -144,10 +144,15 @@ type Member struct {
 	GossipAddress string   `protobuf:"bytes,8,opt,name=gossip_address,json=gossipAddress,proto3" json:"gossip_address,omitempty"`
 	HttpAddress   string   `protobuf:"bytes,9,opt,name=http_address,json=httpAddress,proto3" json:"http_address,omitempty"`
 	// The applied Raft index that the node last reported.
-	AppliedIndex  uint64 `protobuf:"varint,10,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
-	FeatureLevel  uint32 `protobuf:"varint,11,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
-	FreeBytes     uint64 `protobuf:"varint,12,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
-	Version       string `protobuf:"bytes,13,opt,name=version,proto3" json:"version,omitempty"`
+	AppliedIndex uint64 `protobuf:"varint,10,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	FeatureLevel uint32 `protobuf:"varint,11,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	FreeBytes    uint64 `protobuf:"varint,12,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	Version      string `protobuf:"bytes,13,opt,name=version,proto3" json:"version,omitempty"`
+	// The node's failure domain, from --zone. Empty if the node has none, or if it has not answered
+	// since the responding node started.
+	Zone string `protobuf:"bytes,14,opt,name=zone,proto3" json:"zone,omitempty"`
+	// Set if the node runs with --never-vote.
+	NeverVote     bool `protobuf:"varint,15,opt,name=never_vote,json=neverVote,proto3" json:"never_vote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -271,6 +276,20 @@ func (x *Member) GetVersion() string {
 		return x.Version
 	}
 	return ""
+}
+
+func (x *Member) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *Member) GetNeverVote() bool {
+	if x != nil {
+		return x.NeverVote
+	}
+	return false
 }
 
 type StatusRequest struct {
@@ -746,8 +765,11 @@ type PromoteRequest struct {
 	// Reject the change unless the configuration has this index. 0 matches any index.
 	ExpectConfiguration uint64     `protobuf:"varint,2,opt,name=expect_configuration,json=expectConfiguration,proto3" json:"expect_configuration,omitempty"`
 	Request             *RequestID `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The nodes that the caller promotes in a row, including this one. The call changes nothing and
+	// fails as unavailable until all of them have caught up. Nodes before 0.7.0 ignore this field.
+	Group         []string `protobuf:"bytes,4,rep,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PromoteRequest) Reset() {
@@ -797,6 +819,13 @@ func (x *PromoteRequest) GetExpectConfiguration() uint64 {
 func (x *PromoteRequest) GetRequest() *RequestID {
 	if x != nil {
 		return x.Request
+	}
+	return nil
+}
+
+func (x *PromoteRequest) GetGroup() []string {
+	if x != nil {
+		return x.Group
 	}
 	return nil
 }
@@ -2929,7 +2958,7 @@ var File_hawser_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x17hawser/v1/cluster.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xb1\x03\n" +
+	"\x17hawser/v1/cluster.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xe4\x03\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12#\n" +
@@ -2945,7 +2974,10 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\rfeature_level\x18\v \x01(\rR\ffeatureLevel\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\f \x01(\x04R\tfreeBytes\x12\x18\n" +
-	"\aversion\x18\r \x01(\tR\aversion\"%\n" +
+	"\aversion\x18\r \x01(\tR\aversion\x12\x12\n" +
+	"\x04zone\x18\x0e \x01(\tR\x04zone\x12\x1d\n" +
+	"\n" +
+	"never_vote\x18\x0f \x01(\bR\tneverVote\"%\n" +
 	"\rStatusRequest\x12\x14\n" +
 	"\x05alone\x18\x01 \x01(\bR\x05alone\"\xf1\a\n" +
 	"\x0eStatusResponse\x12)\n" +
@@ -2997,11 +3029,12 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x0fMembersResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12+\n" +
 	"\amembers\x18\x02 \x03(\v2\x11.hawser.v1.MemberR\amembers\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x87\x01\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x9d\x01\n" +
 	"\x0ePromoteRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x121\n" +
 	"\x14expect_configuration\x18\x02 \x01(\x04R\x13expectConfiguration\x12.\n" +
-	"\arequest\x18\x03 \x01(\v2\x14.hawser.v1.RequestIDR\arequest\"<\n" +
+	"\arequest\x18\x03 \x01(\v2\x14.hawser.v1.RequestIDR\arequest\x12\x14\n" +
+	"\x05group\x18\x04 \x03(\tR\x05group\"<\n" +
 	"\x0fPromoteResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x9c\x01\n" +
 	"\rRemoveRequest\x12\x12\n" +

@@ -454,7 +454,11 @@ type TermResponse struct {
 	MinFreeBytes *uint64 `protobuf:"varint,13,opt,name=min_free_bytes,json=minFreeBytes,proto3,oneof" json:"min_free_bytes,omitempty"`
 	// The remaining time, in nanoseconds, for which the node keeps the cluster from raising its
 	// feature level.
-	HoldNanos     int64 `protobuf:"varint,14,opt,name=hold_nanos,json=holdNanos,proto3" json:"hold_nanos,omitempty"`
+	HoldNanos int64 `protobuf:"varint,14,opt,name=hold_nanos,json=holdNanos,proto3" json:"hold_nanos,omitempty"`
+	// The node's failure domain, or empty.
+	Zone string `protobuf:"bytes,15,opt,name=zone,proto3" json:"zone,omitempty"`
+	// Set if the node must stay a standby.
+	NeverVote     bool `protobuf:"varint,16,opt,name=never_vote,json=neverVote,proto3" json:"never_vote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -585,6 +589,20 @@ func (x *TermResponse) GetHoldNanos() int64 {
 		return x.HoldNanos
 	}
 	return 0
+}
+
+func (x *TermResponse) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *TermResponse) GetNeverVote() bool {
+	if x != nil {
+		return x.NeverVote
+	}
+	return false
 }
 
 type ReadIndexRequest struct {
@@ -2451,7 +2469,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x0eleader_address\x18\x04 \x01(\tR\rleaderAddress\"9\n" +
 	"\vTermRequest\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"\xe6\x03\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"\x99\x04\n" +
 	"\fTermResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -2471,7 +2489,10 @@ const file_peer_proto_rawDesc = "" +
 	"\fpeer_address\x18\f \x01(\tR\vpeerAddress\x12)\n" +
 	"\x0emin_free_bytes\x18\r \x01(\x04H\x00R\fminFreeBytes\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"hold_nanos\x18\x0e \x01(\x03R\tholdNanosB\x11\n" +
+	"hold_nanos\x18\x0e \x01(\x03R\tholdNanos\x12\x12\n" +
+	"\x04zone\x18\x0f \x01(\tR\x04zone\x12\x1d\n" +
+	"\n" +
+	"never_vote\x18\x10 \x01(\bR\tneverVoteB\x11\n" +
 	"\x0f_min_free_bytes\"\x12\n" +
 	"\x10ReadIndexRequest\"=\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +
