@@ -64,8 +64,11 @@ func (s HealthState) Worse(other HealthState) HealthState {
 
 // Limits of health reports.
 const (
-	// MaxProblem is the maximum length in bytes of a report's Problem, LastOdd and WaitsFor.
+	// MaxProblem is the maximum length in bytes of a report's Problem, LastOdd and WaitsFor, and of
+	// each warning.
 	MaxProblem = 256
+	// MaxWarnings is the maximum number of warnings in a report.
+	MaxWarnings = 4
 	// MaxMetrics is the maximum number of metrics in a report. MaxMetricName is the maximum length
 	// of a metric name in bytes.
 	MaxMetrics    = 16
@@ -95,6 +98,9 @@ type HealthReport struct {
 	// Yield asks the leader to hand the agent over to a healthy waiting instance when this instance
 	// is unhealthy. The leader skips the handover if this instance shows signs of recovery.
 	Yield bool
+	// Warnings describes possible mistakes of the program, such as a write that no save contains.
+	// They do not count against the instance's health.
+	Warnings []string
 }
 
 // Metric is a number that an instance reports.
@@ -126,7 +132,7 @@ type InstanceHealth struct {
 	// Token is the claim's fencing token, or 0 for a waiting instance.
 	Token uint64
 	// State is HealthUnknown until the current leader has received enough reports. Reasons explains
-	// a state other than healthy.
+	// a state other than healthy, and an owner's wait for the decision of a transaction.
 	State   HealthState
 	Reasons []string
 	Trend   HealthTrend

@@ -152,9 +152,18 @@ func (r *Reporter) Set(report hawser.HealthReport) {
 	report.Problem, report.LastOdd = truncate(report.Problem, hawser.MaxProblem), truncate(report.LastOdd, hawser.MaxProblem)
 	report.WaitsFor = truncate(report.WaitsFor, hawser.MaxProblem)
 	report.Metrics = reportable(report.Metrics)
+	report.Warnings = reportableWarnings(report.Warnings)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report, r.fresh = report, true
+}
+
+// reportableWarnings returns a redacted copy of the last warnings that fit into a report.
+func reportableWarnings(all []string) (kept []string) {
+	for _, warning := range all[max(len(all)-hawser.MaxWarnings, 0):] {
+		kept = append(kept, truncate(config.RedactError(warning), hawser.MaxProblem))
+	}
+	return kept
 }
 
 // reportable returns a copy of the metrics that the cluster accepts.

@@ -28,6 +28,7 @@ type report struct {
 	Limit     uint64             `json:"limit_ms,omitempty" doc:"maximum time without a step while not waiting; 0 for no limit"`
 	WaitsFor  string             `json:"waits_for,omitempty"`
 	Problem   string             `json:"problem,omitempty" doc:"description of the current problem; empty if there is none"`
+	Warnings  []string           `json:"warnings,omitempty" doc:"up to 4 possible mistakes of the program, which do not count against its health"`
 	Metrics   map[string]float64 `json:"metrics,omitempty" doc:"up to 16 metrics, for display only"`
 	Yield     bool               `json:"yield,omitempty" doc:"whether to hand the agent to a healthy instance while this one is unhealthy"`
 }
@@ -36,7 +37,7 @@ func (r report) proto() (*hawserv1.HealthReport, error) {
 	id, err := hawser.NewAgentID(r.Namespace, r.Agent)
 	out := wire.HealthReport{Lease: hawser.LeaseID(r.Lease), Agent: id, HealthReport: hawser.HealthReport{
 		Steps: r.Steps, Waiting: r.Waiting, Limit: time.Duration(min(r.Limit, uint64(hawser.MaxTTL.Milliseconds()))) * time.Millisecond,
-		WaitsFor: r.WaitsFor, Problem: r.Problem, Yield: r.Yield,
+		WaitsFor: r.WaitsFor, Problem: r.Problem, Yield: r.Yield, Warnings: r.Warnings,
 	}}
 	for _, name := range slices.Sorted(maps.Keys(r.Metrics)) {
 		out.Metrics = append(out.Metrics, hawser.Metric{Name: name, Value: r.Metrics[name]})

@@ -53,7 +53,7 @@ func (s *Service) ListHealth(ctx context.Context, r *hawserv1.ListHealthRequest)
 	return route(ctx, b, leaderCall[*hawserv1.ListHealthResponse]{
 		local: func(ctx context.Context, _ uint32) (*hawserv1.ListHealthResponse, error) {
 			if r.GetName() != "" {
-				return b.agentHealth(agent)
+				return b.agentHealth(ctx, agent)
 			}
 			return b.listHealth(ctx, r, namespace, prefix)
 		},
@@ -64,10 +64,10 @@ func (s *Service) ListHealth(ctx context.Context, r *hawserv1.ListHealthRequest)
 	})
 }
 
-func (b *Backend) agentHealth(agent hawser.AgentID) (*hawserv1.ListHealthResponse, error) {
+func (b *Backend) agentHealth(ctx context.Context, agent hawser.AgentID) (*hawserv1.ListHealthResponse, error) {
 	resp := &hawserv1.ListHealthResponse{Header: b.nodeHeader()}
 	var err error
-	resp.Instances, err = b.withInstanceNames(b.Health.Agent(agent))
+	resp.Instances, err = b.withInstanceNames(ctx, b.Health.Agent(agent))
 	return resp, err
 }
 
@@ -86,7 +86,7 @@ func (b *Backend) listHealth(ctx context.Context, r *hawserv1.ListHealthRequest,
 	if n := countAgents(found); n == limit {
 		resp.NextPageToken = list.token(found[len(found)-1].Agent.Name)
 	}
-	resp.Instances, err = b.withInstanceNames(found)
+	resp.Instances, err = b.withInstanceNames(ctx, found)
 	return resp, err
 }
 
@@ -207,7 +207,7 @@ func countAgents(list []hawser.InstanceHealth) (n int) {
 }
 
 // withInstanceNames converts list to messages, and fills in each instance name from its lease.
-func (b *Backend) withInstanceNames(list []hawser.InstanceHealth) ([]*hawserv1.InstanceHealth, error) {
+func (b *Backend) withInstanceNames(ctx context.Context, list []hawser.InstanceHealth) ([]*hawserv1.InstanceHealth, error) {
 	view, err := b.Machine.View()
 	if err != nil {
 		return nil, err
@@ -222,6 +222,9 @@ func (b *Backend) withInstanceNames(list []hawser.InstanceHealth) ([]*hawserv1.I
 		if ok {
 			list[i].Instance = l.Instance
 			if err := markServiceWait(view, &list[i]); err != nil {
+				return nil, err
+			}
+			if err := b.markVoteWait(ctx, view, &list[i]); err != nil {
 				return nil, err
 			}
 			out = append(out, wire.InstanceHealthToProto(list[i]))

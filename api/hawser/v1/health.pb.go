@@ -106,7 +106,10 @@ type HealthReport struct {
 	// Requests a handover to a healthy instance while this instance is unhealthy.
 	Yield bool `protobuf:"varint,13,opt,name=yield,proto3" json:"yield,omitempty"`
 	// What the step is waiting for, such as an unavailable service. At most 256 bytes.
-	WaitsFor      string `protobuf:"bytes,14,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	WaitsFor string `protobuf:"bytes,14,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	// Possible mistakes of the program, which do not count against its health. At most 4, of at most
+	// 256 bytes each.
+	Warnings      []string `protobuf:"bytes,15,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -237,6 +240,13 @@ func (x *HealthReport) GetWaitsFor() string {
 		return x.WaitsFor
 	}
 	return ""
+}
+
+func (x *HealthReport) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // Metric is a named number. The name has at most 64 bytes.
@@ -1555,7 +1565,7 @@ var File_hawser_v1_health_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_health_proto_rawDesc = "" +
 	"\n" +
-	"\x16hawser/v1/health.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xb5\x03\n" +
+	"\x16hawser/v1/health.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xd1\x03\n" +
 	"\fHealthReport\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12&\n" +
 	"\x05agent\x18\x02 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
@@ -1571,7 +1581,8 @@ const file_hawser_v1_health_proto_rawDesc = "" +
 	"\x03odd\x18\v \x01(\x04R\x03odd\x12\x19\n" +
 	"\blast_odd\x18\f \x01(\tR\alastOdd\x12\x14\n" +
 	"\x05yield\x18\r \x01(\bR\x05yield\x12\x1b\n" +
-	"\twaits_for\x18\x0e \x01(\tR\bwaitsFor\"2\n" +
+	"\twaits_for\x18\x0e \x01(\tR\bwaitsFor\x12\x1a\n" +
+	"\bwarnings\x18\x0f \x03(\tR\bwarnings\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value\"\x92\x01\n" +

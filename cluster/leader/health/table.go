@@ -120,6 +120,7 @@ func (t *table) record(r *Report, token uint64, now time.Time) {
 	e.update(r, now)
 	if t.used > memoryBudget && t.keep == minKept {
 		e.report.Metrics, e.report.LastOdd, e.report.WaitsFor, e.wait.reason = nil, "", "", ""
+		e.report.Warnings = nil
 	}
 	e.evaluator.Keep(t.keep)
 	t.resize(e)
@@ -165,6 +166,9 @@ func (t *table) resize(e *entry) {
 	size := entrySize + e.evaluator.Size() + len(e.report.Problem) + len(e.report.LastOdd) + len(e.report.WaitsFor) + len(e.wait.reason)
 	for _, m := range e.report.Metrics {
 		size += 24 + len(m.Name)
+	}
+	for _, warning := range e.report.Warnings {
+		size += 16 + len(warning)
 	}
 	t.used += size - e.size
 	e.size = size

@@ -15,13 +15,14 @@ type Health struct {
 	Instance  string             `json:"instance"`
 	Role      string             `json:"role" enum:"owner,waiting"`
 	State     hawser.HealthState `json:"state"`
-	Reasons   []string           `json:"reasons" doc:"why the instance is not healthy"`
+	Reasons   []string           `json:"reasons" doc:"why the instance is not healthy, or waits for the decision of a transaction"`
 	AgeMS     int64              `json:"age_ms" doc:"time since the last report"`
 	IdleMS    int64              `json:"idle_ms" doc:"time since the last step"`
 	Steps     uint64             `json:"steps"`
 	Waiting   bool               `json:"waiting"`
 	WaitsFor  string             `json:"waits_for,omitempty"`
 	Problem   string             `json:"problem,omitempty"`
+	Warnings  []string           `json:"warnings,omitempty" doc:"possible mistakes of the program, which do not count against its health"`
 	Metrics   map[string]float64 `json:"metrics,omitempty"`
 	Trend     hawser.HealthTrend `json:"trend" doc:"trend of the most recent results"`
 	TookMS    int64              `json:"took_ms"`
@@ -49,7 +50,7 @@ func OfHealth(h hawser.InstanceHealth) Health {
 	view := Health{
 		Agent: h.Agent.Name, Instance: h.Instance, Role: "waiting", State: h.State, Reasons: append([]string{}, h.Reasons...),
 		AgeMS: h.Age.Milliseconds(), IdleMS: h.Idle.Milliseconds(), Steps: r.Steps, Waiting: r.Waiting, WaitsFor: r.WaitsFor,
-		Problem: r.Problem, Metrics: map[string]float64{}, Trend: h.Trend, TookMS: r.Took.Milliseconds(),
+		Problem: r.Problem, Warnings: r.Warnings, Metrics: map[string]float64{}, Trend: h.Trend, TookMS: r.Took.Milliseconds(),
 	}
 	if h.Token != 0 {
 		view.Role = "owner"

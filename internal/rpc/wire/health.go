@@ -6,6 +6,7 @@ package wire
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -33,6 +34,7 @@ func HealthReportToProto(r HealthReport) *hawserv1.HealthReport {
 	m := &hawserv1.HealthReport{
 		Lease: r.Lease[:], Agent: AgentToProto(r.Agent), Token: r.Token, Steps: r.Steps, Waiting: r.Waiting,
 		Problem: r.Problem, Observed: r.Observed, Odd: r.Odd, LastOdd: r.LastOdd, Yield: r.Yield, WaitsFor: r.WaitsFor,
+		Warnings: r.Warnings,
 	}
 	if r.Limit > 0 {
 		m.Limit = durationpb.New(r.Limit)
@@ -64,11 +66,18 @@ func HealthReportFromProto(m *hawserv1.HealthReport) (HealthReport, error) {
 	}
 	// Redact these texts, because they quote the application's errors and end up in logs, events
 	// and the webhook.
-	for _, text := range [...]*string{&r.Problem, &r.WaitsFor} {
-		redacted := config.RedactError(*text)
-		*text = strings.ToValidUTF8(redacted[:min(len(redacted), hawser.MaxProblem)], "")
+	r.Problem = redactReported(r.Problem)
+	r.WaitsFor = redactReported(r.WaitsFor)
+	for i, warning := range r.Warnings {
+		r.Warnings[i] = redactReported(warning)
 	}
 	return r, nil
+}
+
+// redactReported removes the secrets from a text of a report, and keeps the text within its limit.
+func redactReported(text string) string {
+	redacted := config.RedactError(text)
+	return strings.ToValidUTF8(redacted[:min(len(redacted), hawser.MaxProblem)], "")
 }
 
 // healthReport converts the report's fields without validating them. It omits the lease and agent.
@@ -76,6 +85,7 @@ func healthReport(m *hawserv1.HealthReport) HealthReport {
 	r := HealthReport{Token: m.GetToken(), HealthReport: hawser.HealthReport{
 		Steps: m.GetSteps(), Waiting: m.GetWaiting(), Problem: m.GetProblem(), Limit: max(m.GetLimit().AsDuration(), 0), Took: max(m.GetTook().AsDuration(), 0),
 		Observed: m.GetObserved(), Odd: m.GetOdd(), LastOdd: m.GetLastOdd(), Yield: m.GetYield(), WaitsFor: m.GetWaitsFor(),
+		Warnings: slices.Clone(m.GetWarnings()),
 	}}
 	for _, metric := range m.GetMetrics() {
 		r.Metrics = append(r.Metrics, hawser.Metric{Name: metric.GetName(), Value: metric.GetValue()})
@@ -84,7 +94,10 @@ func healthReport(m *hawserv1.HealthReport) HealthReport {
 }
 
 func badReport(r *hawser.HealthReport) string {
-	for _, text := range [...]string{r.Problem, r.LastOdd, r.WaitsFor} {
+	if len(r.Warnings) > hawser.MaxWarnings {
+		return fmt.Sprintf("%d warnings, the limit is %d", len(r.Warnings), hawser.MaxWarnings)
+	}
+	for _, text := range append([]string{r.Problem, r.LastOdd, r.WaitsFor}, r.Warnings...) {
 		if len(text) > hawser.MaxProblem || !utf8.ValidString(text) {
 			return fmt.Sprintf("invalid text of %d bytes: it must be valid UTF-8 of at most %d bytes", len(text), hawser.MaxProblem)
 		}

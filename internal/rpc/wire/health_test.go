@@ -20,7 +20,7 @@ func sampleReport() HealthReport {
 		Lease: hawser.LeaseID{1}, Agent: hawser.AgentID{Namespace: "team", Name: "a/b"}, Token: 7,
 		HealthReport: hawser.HealthReport{
 			Steps: 9, Waiting: true, Limit: time.Minute, Problem: "torn", Took: time.Second, Metrics: []hawser.Metric{{Name: "m", Value: 2.5}},
-			Observed: 100, Odd: 11, LastOdd: "m", Yield: true, WaitsFor: "a message",
+			Observed: 100, Odd: 11, LastOdd: "m", Yield: true, WaitsFor: "a message", Warnings: []string{"a write is lost"},
 		},
 	}
 }
@@ -75,7 +75,9 @@ func TestConvert_HealthReportRefuses(t *testing.T) {
 	long := strings.Repeat("x", hawser.MaxProblem+1)
 	for name, spoil := range map[string]func(*HealthReport){
 		"lease": func(r *HealthReport) { r.Lease = hawser.LeaseID{} }, "agent": func(r *HealthReport) { r.Agent.Name = "" },
-		"problem": func(r *HealthReport) { r.Problem = long }, "odd": func(r *HealthReport) { r.LastOdd = long }, "waits": func(r *HealthReport) { r.WaitsFor = long }, "text": func(r *HealthReport) { r.Problem = "\xff" },
+		"warning":  func(r *HealthReport) { r.Warnings = []string{long} },
+		"warnings": func(r *HealthReport) { r.Warnings = make([]string, hawser.MaxWarnings+1) },
+		"problem":  func(r *HealthReport) { r.Problem = long }, "odd": func(r *HealthReport) { r.LastOdd = long }, "waits": func(r *HealthReport) { r.WaitsFor = long }, "text": func(r *HealthReport) { r.Problem = "\xff" },
 		"metrics": func(r *HealthReport) { r.Metrics = make([]hawser.Metric, hawser.MaxMetrics+1) },
 		"name":    func(r *HealthReport) { r.Metrics[0].Name = long }, "no name": func(r *HealthReport) { r.Metrics[0].Name = "" },
 		"nan": func(r *HealthReport) { r.Metrics[0].Value = math.NaN() }, "inf": func(r *HealthReport) { r.Metrics[0].Value = math.Inf(-1) },

@@ -79,11 +79,14 @@ func FormatNonZero(n uint64) string {
 	return FormatUint(n)
 }
 
-// HealthReasons describes why an instance is not healthy, and what it is waiting for.
+// HealthReasons describes why an instance is not healthy, what it is waiting for, and its warnings.
 func HealthReasons(h hawser.InstanceHealth) string {
 	why := slices.Clone(h.Reasons)
 	if h.Report.WaitsFor != "" {
 		why = append(why, "waits for "+h.Report.WaitsFor)
+	}
+	for _, warning := range h.Report.Warnings {
+		why = append(why, "warning: "+warning)
 	}
 	return strings.Join(why, "; ")
 }
