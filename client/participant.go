@@ -19,10 +19,13 @@ import (
 )
 
 // Participant holds the callbacks with which an agent takes part in transactions. The client calls
-// them one at a time. This process or the agent's next owner may call a callback again for the same
-// transaction, so each callback must be idempotent for a transaction id. If a callback's error
-// causes a retry, the client logs it to Config.Logger as a warning, because the retries block the
-// agent's next transaction. The owner of a claim is also unhealthy while Commit or Rollback fails.
+// them one at a time. This process or the agent's next owner may call a callback again, so each
+// callback must be idempotent. An id can be prepared, rolled back, prepared again and committed, so
+// identify external work by the id and [AttemptOf], and let Rollback free that key.
+//
+// If a callback's error causes a retry, the client logs it to Config.Logger as a warning, because
+// the retries block the agent's next transaction. The owner of a claim is also unhealthy while
+// Commit or Rollback fails.
 type Participant struct {
 	// Prepare does the reversible part of the agent's work, and returns the state that the agent
 	// gets if the transaction commits. A nil state means no change. Return [VoteNo] to vote no.
@@ -57,6 +60,18 @@ type TxnRequest struct {
 	// Head is the version on which the next state must be based: the agent's newest, or 0 if it has
 	// none. If the head changes before the vote, Prepare is called again.
 	Head uint64
+	// Attempt distinguishes the transactions with one id; see [AttemptOf].
+	Attempt uint64
+}
+
+type attemptKey struct{}
+
+// AttemptOf returns the TxnInfo.Attempt of the transaction for which a [Participant]'s callback got
+// ctx. The number is the same in every callback and owner, and higher for a later transaction with the
+// same id. It is 0 for any other context, and below feature level 7.
+func AttemptOf(ctx context.Context) uint64 {
+	attempt, _ := ctx.Value(attemptKey{}).(uint64)
+	return attempt
 }
 
 // voteNoError is the error that [VoteNo] returns.
@@ -122,7 +137,7 @@ func (a *Agent) participate(ctx context.Context, p Participant, fence uint64) er
 	ctx = context.WithValue(ctx, viewKey{a}, view)
 	a.view.Store(view)
 	defer a.view.CompareAndSwap(view, nil)
-	w := &participantRunner{agent: a, fence: fence, participant: p, view: view, updates: newMailbox()}
+	w := &participantRunner{agent: a, fence: fence, participant: p, view: view, updates: newMailbox(), voter: stepping.VoterOf(ctx, a.id)}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -142,6 +157,7 @@ type participantRunner struct {
 	participant Participant
 	view        *participantView
 	updates     *mailbox
+	voter       stepping.Voter // nil outside of package agent
 
 	// The fields below belong to the goroutine that runs [participantRunner.run].
 
@@ -155,20 +171,17 @@ type participantRunner struct {
 }
 
 // txnKey identifies a transaction uniquely, even if its id is reused.
-type txnKey struct {
-	id    string
-	begun int64 // cluster time in nanoseconds
-}
+type txnKey = stepping.Attempt
 
-func keyOf(t hawser.TxnInfo) txnKey { return txnKey{t.ID.ID, t.BegunAt.UnixNano()} }
+func keyOf(t hawser.TxnInfo) txnKey { return txnKey{ID: t.ID.ID, Begun: t.BegunAt.UnixNano()} }
 
 func keyOfProto(t *hawserv1.Transaction) txnKey {
-	return txnKey{t.GetId().GetId(), t.GetBegunAt().AsTime().UnixNano()}
+	return txnKey{ID: t.GetId().GetId(), Begun: t.GetBegunAt().AsTime().UnixNano()}
 }
 
 // stagedState is the state that a vote has staged.
 type stagedState struct {
-	txn string
+	txn txnKey
 	// askedRevision is the revision at which the cluster asked the agent to vote. At that revision,
 	// the transaction was first in the agent's queue.
 	askedRevision uint64
@@ -201,7 +214,8 @@ func (w *participantRunner) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := w.adopt(ctx, m); err != nil {
+		hasCommitted, err := w.adopt(ctx, m)
+		if err != nil {
 			return err
 		}
 		for _, t := range m.GetOpen() {
@@ -210,29 +224,43 @@ func (w *participantRunner) run(ctx context.Context) error {
 			}
 		}
 		w.pruneFinished(m)
+		if err := w.updateVoter(m, hasCommitted); err != nil {
+			return err
+		}
 		if err := w.vote(ctx, m); err != nil {
 			return err
 		}
 	}
 }
 
+// updateVoter passes an update to package agent.
+func (w *participantRunner) updateVoter(m *hawserv1.ParticipateResponse, hasCommitted bool) error {
+	if w.voter == nil {
+		return nil
+	}
+	return w.voter.Update(stepping.Queue{
+		First: keyOfProto(m.GetTurn()), HasVoted: w.hasVoted(wire.TxnFromProto(m.GetTurn())), Now: m.GetHeader().GetMachineTime().AsTime(),
+		Head: m.GetHead().GetNumber(), HeadTxn: m.GetHead().GetTxn(), HasCommitted: hasCommitted,
+	})
+}
+
 // adopt records and caches the version that a committed transaction created, if that
 // version has the state that this participant sent with its vote. If the transaction ended without
 // creating such a version, adopt discards that state.
-func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateResponse) error {
+func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateResponse) (hasCommitted bool, err error) {
 	if w.staged == nil {
-		return nil
+		return false, nil
 	}
 	v := wire.VersionFromProto(m.GetHead())
 	isOlder := uint64(v.Revision) <= w.staged.askedRevision // an earlier transaction may have had the same id
-	if isOlder || v.Txn != w.staged.txn || v.SHA256 != w.staged.at.sha {
-		if m.GetTurn().GetId().GetId() != w.staged.txn && m.GetHeader().GetRevision() >= w.staged.askedRevision {
+	if isOlder || v.Txn != w.staged.txn.ID || v.SHA256 != w.staged.at.sha {
+		if keyOfProto(m.GetTurn()) != w.staged.txn && m.GetHeader().GetRevision() >= w.staged.askedRevision {
 			w.staged = nil
 		}
-		return nil
+		return false, nil
 	}
 	if err := w.agent.lock(ctx, "participate"); err != nil {
-		return err
+		return false, err
 	}
 	w.view.observe(positionAt(v, w.staged.at.generation))
 	w.agent.unlock()
@@ -242,7 +270,7 @@ func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateRe
 		w.agent.client.cache.put(at, w.staged.state)
 	}
 	w.staged = nil
-	return nil
+	return true, nil
 }
 
 // pruneFinished removes from w.finished the transactions that the cluster's update m no longer
@@ -280,6 +308,7 @@ func (w *participantRunner) finish(ctx context.Context, t hawser.TxnInfo, genera
 }
 
 func (w *participantRunner) applyDecision(ctx context.Context, t hawser.TxnInfo) error {
+	ctx = context.WithValue(ctx, attemptKey{}, t.Attempt)
 	if t.State == hawser.TxnAborted {
 		return w.rollback(ctx, t.ID)
 	}
@@ -312,6 +341,7 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 	if w.hasVoted(t) {
 		return nil
 	}
+	ctx = context.WithValue(ctx, attemptKey{}, t.Attempt)
 	left := t.DeadlineAt.Sub(m.GetHeader().GetMachineTime().AsTime())
 	voting, end := context.WithTimeout(ctx, max(left, 0))
 	defer end()
@@ -320,8 +350,11 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 	defer w.updates.watch(keyOf(t), cancel)()
 	b := &ballot{
 		w: w, id: t.ID, generation: hawser.Generation(m.GetHeader().GetGeneration()), askedRevision: m.GetHeader().GetRevision(),
-		headSchema: m.GetHead().GetSchema(), attempt: t.Attempt,
-		req: TxnRequest{ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: w.prepared(m, t.ID), Head: m.GetHead().GetNumber()},
+		headSchema: m.GetHead().GetSchema(), attempt: t.Attempt, key: keyOf(t),
+		req: TxnRequest{
+			ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: w.prepared(m, t.ID),
+			Head: m.GetHead().GetNumber(), Attempt: t.Attempt,
+		},
 	}
 	cast, err := b.cast(preparing, voting)
 	switch {

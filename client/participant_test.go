@@ -30,8 +30,8 @@ func TestParticipantRunner_DiscardsStagedState(t *testing.T) {
 		"aborted, another turn": {update(9, "u"), false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &participantRunner{staged: &stagedState{txn: "t", askedRevision: 7, state: make([]byte, 1)}}
-			if err := w.adopt(t.Context(), c.word); err != nil || (w.staged != nil) != c.kept {
+			w := &participantRunner{staged: &stagedState{txn: txnKey{ID: "t"}, askedRevision: 7, state: make([]byte, 1)}}
+			if _, err := w.adopt(t.Context(), c.word); err != nil || (w.staged != nil) != c.kept {
 				t.Errorf("%v, kept %t, want %t", err, w.staged != nil, c.kept)
 			}
 		})

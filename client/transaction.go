@@ -85,16 +85,17 @@ const decisionSlack = 5 * time.Second
 //
 // A step of package agent may begin a transaction with its own agent. Transact then lets
 // transactions change the step's state, as Turn.Wait does. Other goroutines of the step need
-// Turn.Wait for that.
+// Turn.Wait for that, and so does a step whose agent takes no part.
 func (c *Client) Transact(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 	x, err := c.newInitiator(ctx, t)
 	if err != nil {
 		return hawser.TxnInfo{}, err
 	}
 	var info hawser.TxnInfo
-	if gone := stepping.Wait(x.agents, func() { info, err = x.run(ctx, t) }); gone != nil {
-		return info, errors.Join(gone, err)
-	}
+	err = stepping.Transact(ctx, t.ID, x.agents, func() (err error) {
+		info, err = x.run(ctx, t)
+		return err
+	})
 	return info, err
 }
 

@@ -88,6 +88,7 @@ func (a *Agent) voteID(o *saveOptions) (id hawser.RequestID, repeat bool, err er
 type ballot struct {
 	w          *participantRunner
 	id         hawser.TxnID
+	key        txnKey
 	req        TxnRequest
 	generation hawser.Generation
 	// askedRevision is the revision at which the cluster asked the agent to vote.
@@ -155,6 +156,9 @@ func (b *ballot) voteNo(ctx context.Context, reason string) error {
 // quiet reports whether the participant has neither a Commit nor a Rollback callback, and therefore
 // has nothing to do after the decision.
 func (b *ballot) quiet() bool {
+	if b.w.voter != nil {
+		return b.w.voter.IsQuiet()
+	}
 	return b.w.participant.Commit == nil && b.w.participant.Rollback == nil
 }
 
@@ -179,7 +183,7 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestTxn, Agent: a.id, Generation: b.generation, Seen: head, Expect: &head}
 	// Record the staged state before sending the vote, because the transaction's decision may
 	// arrive before the response to the vote.
-	b.w.staged = &stagedState{txn: b.id.ID, askedRevision: b.askedRevision, state: bytes.Clone(next), at: versionMeta{agent: a.id, generation: b.generation, sha: out.hash, marks: out.marks}}
+	b.w.staged = &stagedState{txn: b.key, askedRevision: b.askedRevision, state: bytes.Clone(next), at: versionMeta{agent: a.id, generation: b.generation, sha: out.hash, marks: out.marks}}
 	repeat := false
 	var resp *hawserv1.SaveResponse
 	err := retry(ctx, isRetryable, func() (err error) {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/client/internal/transient"
@@ -48,6 +49,9 @@ type Status struct {
 	hangs bool
 	// Checks holds the results of the checks of Config.Health.
 	Checks []health.CheckReport `json:"checks,omitempty"`
+	// Warnings holds the newest warnings about steps that may have lost their own work or that of a
+	// transaction. They do not count as a problem.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // statusTracker tracks the status and progress of one running agent.
@@ -72,6 +76,7 @@ type statusTracker struct {
 	timeout      time.Duration
 	detector     *hangDetector // nil if the program set its own limit
 	calls        inFlight
+	txnWaits     int // the number of goroutines that wait for a transaction
 }
 
 // running holds the trackers of all agents that this process runs.
@@ -184,7 +189,7 @@ func (v *statusTracker) busy() string {
 	if left := time.Until(v.lastProgress.Add(v.timeout)).Round(time.Second); v.timeout > v.limit && left > 0 {
 		text += fmt.Sprintf(" and may need %v more", left)
 	}
-	return text
+	return text + "; to vote during a slow call or a transaction of other agents, a step must make it inside Turn.Wait"
 }
 
 // overdueLocked returns a description of the problem if the step is overdue, and otherwise "".
@@ -248,7 +253,36 @@ func (v *statusTracker) waitsForLocked() string {
 	if !v.waiting.IsZero() && v.blockedBy == "" {
 		return v.awaited
 	}
-	return cmp.Or(v.blockedBy, v.status.WaitsFor)
+	outage := cmp.Or(v.blockedBy, v.status.WaitsFor)
+	if outage == "" && v.txnWaits > 0 {
+		return aTransaction
+	}
+	return outage
+}
+
+// aTransaction is the text by which nodes recognize a wait for a transaction.
+const aTransaction = "a transaction"
+
+// awaitTxn records that the agent waits for a transaction, until done is called.
+func (v *statusTracker) awaitTxn() (done func()) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.txnWaits++
+	return func() {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		v.txnWaits--
+	}
+}
+
+// addWarning adds a warning to the status, and drops the oldest one if a report has no space for it.
+func (v *statusTracker) addWarning(text string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.status.Warnings = append(v.status.Warnings, text)
+	if len(v.status.Warnings) > hawser.MaxWarnings {
+		v.status.Warnings = v.status.Warnings[1:]
+	}
 }
 
 func (v *statusTracker) resume() {
@@ -270,6 +304,7 @@ func (v *statusTracker) baseStatus() Status {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := v.status
+	s.Warnings = slices.Clone(s.Warnings)
 	s.WaitsFor = cmp.Or(v.blockedBy, s.WaitsFor)
 	if s.State != "" && v.claim != nil && v.claim.Err() != nil {
 		s.State = "waiting" // the claim is lost, even if the step has not noticed yet

@@ -7,11 +7,32 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
+
+// lossError wraps the joined errors of a lost ownership. The claim, the context and the step may each
+// report the same cause, so its text omits the lines that another line contains.
+type lossError struct{ joined error }
+
+// Error implements error.
+func (e lossError) Error() string {
+	var kept []string
+	for line := range strings.SplitSeq(e.joined.Error(), "\n") {
+		if slices.ContainsFunc(kept, func(other string) bool { return strings.Contains(other, line) }) {
+			continue
+		}
+		kept = slices.DeleteFunc(kept, func(other string) bool { return strings.Contains(line, other) })
+		kept = append(kept, line)
+	}
+	return strings.Join(kept, "\n")
+}
+
+// Unwrap returns a list, so that [withoutSteps] examines the joined errors.
+func (e lossError) Unwrap() []error { return []error{e.joined} }
 
 // withoutSteps returns the part of err that no step has returned, or nil. Only that part is certain
 // to concern this agent.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/graft"
 	"github.com/hawserdb/hawser/client/internal/payload"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
@@ -42,8 +43,13 @@ type ownership[S any] struct {
 	state  *S              // guarded by lock
 	// unknown holds the stored fields that the type of state lacks; guarded by lock.
 	unknown *unknown.Fields
-	staged  staged[S]     // changes staged by the transaction that holds the lock
-	saving  chan struct{} // a semaphore of size one that serializes saves
+	// overlap tracks the commits during the waits of the running step; guarded by lock.
+	overlap graft.Overlap
+	// staged holds the changes of the undecided yes vote, or is nil. Only the participant's goroutine
+	// accesses staged and round.
+	staged *staged[S]
+	round  round
+	saving chan struct{} // a semaphore of size one that serializes saves
 	// unsettled is the last save if the outcome of that save is unknown, and otherwise nil. The
 	// saving semaphore guards the field.
 	unsettled *attempt[S]
@@ -106,9 +112,12 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 		t.tasks.Go(func() { t.savePeriodically(owned) })
 	}
 	if r.cfg.Participant.Prepare != nil {
+		if err := t.lock.acquire(owned, nil, votesHolder); err != nil { // queued transactions precede the first step too
+			return err
+		}
 		t.tasks.Go(func() { cancel(t.participate(owned)) })
-		defer stepping.Enter(claim.Agent().ID(), t.awaitOwn)()
 	}
+	r.commits.resume(claim, found.version)
 	if err = t.steps(ctx, owned); err != nil {
 		if errors.Is(context.Cause(owned), ErrStopping) && !t.hasUnsaved() {
 			return nil
@@ -144,6 +153,15 @@ func outlast(parent, other context.Context, by time.Duration) (context.Context, 
 // steps runs the agent's steps until a step returns Done, ctx ends, or a served agent has no more
 // work. The results of the last steps may still be unsaved when the method returns.
 func (t *ownership[S]) steps(ctx, owned context.Context) error {
+	if t.served == nil {
+		stepper := stepping.Stepper{Agent: t.claim.Agent().ID(), Observe: t.observeTxn}
+		if t.cfg.Participant.Prepare != nil {
+			stepper.Aside = t.awaitOwn
+		}
+		var leave func()
+		owned, leave = stepping.Enter(owned, stepper)
+		defer leave()
+	}
 	for ctx.Err() == nil {
 		if t.served != nil {
 			if hasWork, err := t.served.hasWork(owned); !hasWork {
@@ -157,15 +175,17 @@ func (t *ownership[S]) steps(ctx, owned context.Context) error {
 		case done || err != nil:
 			return err
 		}
+		t.commits.saved()
 	}
 	return nil
 }
 
 // doStep runs one step, and saves the result if a save is due.
 func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error) {
-	if err := t.lock.acquire(owned, ctx.Done(), stepHolder); err != nil {
+	if err := t.awaitRound(owned); err != nil {
 		return false, err
 	}
+	t.overlap = graft.Overlap{}
 	unlock := false
 	defer func() {
 		if unlock { // if unlock is false, the lock stays held, so that no transaction sees the state of a finished agent or a half-modified state
@@ -189,6 +209,9 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 	if err != nil && !done {
 		defer turn.resetStream(owned) // runs after recover, which may complete a save that commits the chunks
 		err = t.stepFailure(working, err)
+		if isPermanent(err) && !t.isOutage(err) && ctx.Err() == nil && owned.Err() == nil {
+			t.warnOfSkipped()
+		}
 		if t.isOutage(err) && ctx.Err() == nil && owned.Err() == nil {
 			unsaved := t.recover(owned)
 			if unlock = unsaved == nil; !unlock {
@@ -197,6 +220,8 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 		}
 		return false, err
 	}
+	t.warnOfSkipped()
+	t.warnOfOverlap(turn.State)
 	if err := t.settle(working, turn); err != nil {
 		return false, err
 	}
@@ -333,6 +358,7 @@ func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Versi
 	if err != nil {
 		return hawser.Version{}, err
 	}
+	t.warnOfOverlap(turn.State)
 	commit, err := turn.flushStream(ctx)
 	if err != nil {
 		return hawser.Version{}, err
@@ -347,6 +373,9 @@ func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Versi
 	v, err := t.save(ctx, a)
 	if turn.output.saved(err, t.unsettled == a); t.unsettled == a {
 		turn.open = a
+	}
+	if err == nil || turn.open == a {
+		t.commits.saved()
 	}
 	if err == nil {
 		turn.forget(a)

@@ -11,16 +11,19 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/graft"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/unknown"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Participant defines how the agent takes part in transactions. Transactions run between steps, and
-// while a step waits in [Turn.Wait] or [Turn.Message]. No step runs between a yes vote and the
-// decision, and steps see the changes of a committed transaction. A transaction that times out
-// while it waits for a step is aborted with that reason. As with [client.Participant], each
-// function may be called more than once for the same transaction.
+// Participant defines how the agent takes part in transactions. Before each step, the agent votes in
+// all transactions that are queued. It also votes while a step waits in [Turn.Wait] or
+// [Turn.Message]. No step runs between a yes vote and the decision, and steps see the changes of a
+// committed transaction. A transaction that times out while it waits for a step is aborted with that
+// reason. As with [client.Participant], each function may be called more than once, and
+// [client.AttemptOf] distinguishes the transactions with one id.
 //
 // A waiting step may have unsaved changes. Prepare is then called twice, and both calls must accept
 // the transaction. The first call gets the saved state and produces the next version. The second
@@ -28,10 +31,12 @@ import (
 type Participant[S any] struct {
 	// Prepare returns the state that the agent will have if the transaction commits, or nil for no
 	// change. It receives a copy of the state, which it may modify. Return [client.VoteNo] to vote
-	// no. After any other error, Prepare is retried until the deadline.
+	// no. After any other error, Prepare is retried until the deadline. The agent also votes no if
+	// Config.Check rejects the next version.
 	Prepare func(ctx context.Context, state *S, req client.TxnRequest) (next *S, err error)
 	// Commit and Rollback are called with the decision. Either may be nil. After an error they are
-	// retried. Until they succeed, no step runs, and the agent is unhealthy.
+	// retried. Until they succeed, no step runs, and the agent is unhealthy. Without both, a vote
+	// needs no acknowledgement, and [client.Client.TxnOf] may not find its transaction.
 	Commit   func(ctx context.Context, id hawser.TxnID, version uint64) error
 	Rollback func(ctx context.Context, id hawser.TxnID) error
 }
@@ -39,7 +44,7 @@ type Participant[S any] struct {
 // participate takes part in transactions until the ownership ends.
 func (t *ownership[S]) participate(ctx context.Context) error {
 	defer t.tracker.callbacks.Reset()
-	ctx = stepping.WithCommitsApplied(ctx, t.claim.Agent().ID())
+	ctx = stepping.WithVoter(ctx, t.claim.Agent().ID(), t)
 	return t.claim.Participate(ctx, client.Participant{
 		Prepare: t.prepare, Commit: t.commit, Rollback: t.rollback,
 		Schema: t.cfg.Schema, ContentType: t.cfg.Codec.ContentType(),
@@ -58,6 +63,10 @@ type staged[S any] struct {
 	state *S     // the state from which the agent's steps continue
 	// unknown holds the unknown fields of state.
 	unknown *unknown.Fields
+	// encoded is the encoding of state.
+	encoded []byte
+	// origins relates the parts of state to those of the waiting step's state. It is nil between steps.
+	origins *graft.Origins
 }
 
 // prepare waits until the step ends or starts to wait, then calls Participant.Prepare and stages
@@ -65,35 +74,71 @@ type staged[S any] struct {
 // step's messages. If the vote included those changes, the messages would be lost or sent twice
 // when the step is repeated.
 func (t *ownership[S]) prepare(ctx context.Context, req client.TxnRequest) (next []byte, err error) {
-	holder := holderOf(req.ID)
-	if err := t.acquireInTime(ctx, holder); err != nil {
+	if err := t.acquireInTime(ctx); err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			t.lock.release(holder)
-		}
-	}()
-	t.staged = staged[S]{}
+	changes, err := t.stage(ctx, req)
+	if err == nil {
+		t.staged = &changes
+		return changes.saved, nil
+	}
+	mayHaveVoted := t.staged != nil
+	if !mayHaveVoted && !errors.Is(err, client.VoteNo("")) {
+		t.endRound() // steps run while Prepare is retried
+	}
+	return nil, err
+}
+
+// stage returns the changes of a transaction.
+func (t *ownership[S]) stage(ctx context.Context, req client.TxnRequest) (none staged[S], err error) {
 	if err := t.saveFinished(ctx); err != nil {
-		return nil, err
+		return none, err
 	}
-	if err := t.checkHead(req.ID, req.Head); err != nil {
-		return nil, err
+	if err := t.checkHead(req.Head); err != nil {
+		return none, err
 	}
 	saved, unsaved, err := t.bases(ctx)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
-	changed, err := t.change(ctx, saved, req)
-	if next = changed.saved; err == nil && unsaved != nil {
-		changed, err = t.changeUnsaved(ctx, unsaved, req)
+	changes, err := t.change(ctx, saved, req, t.stepWaiting && unsaved == nil)
+	if err != nil {
+		return none, err
+	}
+	next := changes.encoded
+	if err := t.checkVote(req.ID, next); err != nil {
+		return none, t.withdraw(ctx, req.ID, err)
+	}
+	if unsaved != nil {
+		if changes, err = t.change(ctx, unsaved, req, true); err != nil {
+			return none, t.withdraw(ctx, req.ID, err)
+		}
+	}
+	changes.saved = next
+	return changes, nil
+}
+
+// checkVote returns a no vote if Config.Check rejects the state that a yes vote would store. The next
+// owner would otherwise roll that version back, and undo the commit for this agent only.
+func (t *ownership[S]) checkVote(id hawser.TxnID, data []byte) error {
+	if t.cfg.Check == nil || data == nil {
+		return nil
+	}
+	defer t.tracker.callbacks.Begin(watchdog.InTxn("Check", id.ID))()
+	state, err := t.decodeCopy(data)
+	if err == nil {
+		err = t.cfg.Check(state)
 	}
 	if err != nil {
-		return nil, err
+		return client.VoteNo("the check rejects its next state: " + config.RedactError(err.Error()))
 	}
-	t.staged = staged[S]{next, changed.state, changed.unknown}
-	return next, nil
+	return nil
+}
+
+// decodeCopy returns a state that shares no memory with data.
+func (t *ownership[S]) decodeCopy(data []byte) (*S, error) {
+	state := new(S)
+	return state, t.cfg.Codec.Decode(bytes.Clone(data), state)
 }
 
 // bases returns the states to which a transaction must be applied. saved is the state of the newest
@@ -142,34 +187,40 @@ func (t *ownership[S]) keep(version uint64, state []byte) {
 }
 
 // change returns the result of applying a transaction to a state. The result is zero for no change.
-func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRequest) (next staged[S], err error) {
+// isHeld is set if data encodes the state of a waiting step.
+func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRequest, isHeld bool) (next staged[S], err error) {
 	defer t.tracker.callbacks.Begin(watchdog.InTxn("Prepare", req.ID.ID))()
 	before, err := decodeState[S](t.cfg.Codec, bytes.Clone(data)) // a codec may keep the bytes
 	if err != nil {
 		return next, err
 	}
+	if isHeld {
+		base, err := t.decodeCopy(data)
+		if err != nil {
+			return next, err
+		}
+		next.origins = graft.Trace(t.state, base, before.state)
+	}
 	if next.state, err = t.cfg.Participant.Prepare(ctx, before.state, req); err != nil || next.state == nil {
 		return staged[S]{}, err
 	}
-	if next.saved, err = t.encode(next.state, before.unknown); err == nil && before.unknown != nil {
-		next.unknown, err = unknown.Find(next.saved, next.state)
+	if next.encoded, err = t.encode(next.state, before.unknown); err == nil && before.unknown != nil {
+		next.unknown, err = unknown.Find(next.encoded, next.state)
 	}
 	return next, err
 }
 
-// changeUnsaved applies a transaction to the unsaved state of a waiting step. Prepare has already
-// accepted the transaction for the saved state. If Prepare now votes no, changeUnsaved calls
-// Rollback to undo the first call's external work, because an agent that votes no is never notified
-// of the decision.
-func (t *ownership[S]) changeUnsaved(ctx context.Context, data []byte, req client.TxnRequest) (staged[S], error) {
-	state, err := t.change(ctx, data, req)
-	if rollback := t.cfg.Participant.Rollback; rollback != nil && errors.Is(err, client.VoteNo("")) {
-		defer t.tracker.callbacks.Begin(watchdog.InTxn("Rollback", req.ID.ID))()
-		if err := rollback(ctx, req.ID); err != nil {
-			return staged[S]{}, err
+// withdraw returns cause, which prevents a yes vote although Prepare has accepted the transaction for
+// the saved state. If cause is a no vote, withdraw first calls Rollback to undo Prepare's external work,
+// because an agent that votes no is never notified of the decision.
+func (t *ownership[S]) withdraw(ctx context.Context, id hawser.TxnID, cause error) error {
+	if rollback := t.cfg.Participant.Rollback; rollback != nil && errors.Is(cause, client.VoteNo("")) {
+		defer t.tracker.callbacks.Begin(watchdog.InTxn("Rollback", id.ID))()
+		if err := rollback(ctx, id); err != nil {
+			return err
 		}
 	}
-	return state, err
+	return cause
 }
 
 // voteReserveDivisor determines the time that a busy agent reserves for sending a no vote: the
@@ -179,14 +230,14 @@ const voteReserveDivisor = 20
 // acquireInTime waits for the state lock until shortly before the transaction's deadline. If a step
 // still holds the lock then, acquireInTime returns a no vote, so that the initiator learns what the
 // transaction waited for.
-func (t *ownership[S]) acquireInTime(ctx context.Context, holder string) error {
+func (t *ownership[S]) acquireInTime(ctx context.Context) error {
 	waitCtx := ctx
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		waitCtx, cancel = context.WithDeadline(ctx, deadline.Add(-time.Until(deadline)/voteReserveDivisor))
 		defer cancel()
 	}
-	err := t.lock.acquire(waitCtx, nil, holder)
+	err := t.lock.acquire(waitCtx, nil, votesHolder)
 	if err != nil && ctx.Err() == nil && t.lock.heldBy(stepHolder) {
 		return client.VoteNo(t.tracker.busy())
 	}
@@ -195,53 +246,66 @@ func (t *ownership[S]) acquireInTime(ctx context.Context, holder string) error {
 
 // checkHead ends the ownership if the agent has a version that this process has not seen, such as
 // one that a previous owner voted for. The state in this process is then outdated.
-func (t *ownership[S]) checkHead(id hawser.TxnID, version uint64) error {
+func (t *ownership[S]) checkHead(version uint64) error {
 	if version <= t.claim.Agent().Head() {
 		return nil
 	}
-	err := hawser.Errorf(hawser.CodeConflict, "participate", id.String(), "the agent has a newer version, %d, which must be restored first", version)
+	err := hawser.Errorf(hawser.CodeConflict, "participate", t.cfg.Name, "the agent has a newer version, %d, which must be restored first", version)
 	t.quit(err)
 	return err
 }
 
-// commit applies a committed transaction to the agent's state.
+// commit handles the commit of a transaction whose vote was not quiet. If a previous owner voted, this
+// process has already restored the committed state.
 func (t *ownership[S]) commit(ctx context.Context, id hawser.TxnID, version uint64) error {
-	if err := t.checkHead(id, version); err != nil {
+	if err := t.checkHead(version); err != nil {
 		return err
 	}
-	holder := holderOf(id)
-	if !t.lock.heldBy(holder) { // a previous owner voted, and this process has already restored the committed state
-		if err := t.lock.acquire(ctx, nil, holder); err != nil {
-			return err
-		}
-		t.staged = staged[S]{}
+	if err := t.lock.acquire(ctx, nil, votesHolder); err != nil {
+		return err
 	}
-	if t.staged.saved != nil {
-		t.keep(version, t.staged.saved)
-	}
-	if t.staged.state != nil {
-		t.state, t.unknown = t.staged.state, t.staged.unknown
-	}
-	if commit := t.cfg.Participant.Commit; commit != nil {
-		err := t.tracker.callbacks.Attempt(watchdog.InTxn("Commit", id.ID), func() error { return commit(ctx, id, version) })
-		if err != nil {
+	if id.ID == t.round.first.ID {
+		if err := t.applyStaged(version); err != nil {
 			return err
 		}
 	}
-	t.staged = staged[S]{}
-	t.lock.release(holder)
+	commit := t.cfg.Participant.Commit
+	if commit == nil {
+		return nil
+	}
+	return t.tracker.callbacks.Attempt(watchdog.InTxn("Commit", id.ID), func() error { return commit(ctx, id, version) })
+}
+
+// applyStaged applies the changes of the last vote, whose transaction has committed. It ends the
+// ownership if it fails.
+func (t *ownership[S]) applyStaged(version uint64) error {
+	changes := t.staged
+	t.staged = nil
+	if changes == nil {
+		return nil
+	}
+	if changes.saved != nil {
+		t.keep(version, changes.saved)
+	}
+	if changes.state == nil {
+		return nil
+	}
+	if changes.origins != nil {
+		if err := t.keepUnchanged(changes); err != nil {
+			t.quit(err)
+			return err
+		}
+		t.overlap.Commit(t.round.first.ID, t.state, changes.state)
+	}
+	t.state = changes.state
+	t.unknown = changes.unknown
 	return nil
 }
 
 func (t *ownership[S]) rollback(ctx context.Context, id hawser.TxnID) error {
-	if rollback := t.cfg.Participant.Rollback; rollback != nil {
-		err := t.tracker.callbacks.Attempt(watchdog.InTxn("Rollback", id.ID), func() error { return rollback(ctx, id) })
-		if err != nil {
-			return err
-		}
+	rollback := t.cfg.Participant.Rollback
+	if rollback == nil {
+		return nil
 	}
-	t.lock.release(holderOf(id))
-	return nil
+	return t.tracker.callbacks.Attempt(watchdog.InTxn("Rollback", id.ID), func() error { return rollback(ctx, id) })
 }
-
-func holderOf(id hawser.TxnID) string { return "transaction " + id.String() }

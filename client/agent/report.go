@@ -75,7 +75,11 @@ func (v *statusTracker) report() (hawser.HealthReport, []health.CheckReport) {
 	r := hawser.HealthReport{
 		Steps: v.status.Steps, Waiting: v.status.State != "active" || !v.waiting.IsZero() || v.refused || v.isStalledLocked(), Limit: v.limit, Problem: v.problem,
 		WaitsFor: v.waitsForLocked(),
+		Warnings: slices.Clone(v.status.Warnings),
 		Yield:    v.detector != nil && !v.refused, // do not offer the agent to another process if the store rejects saves, because the store would reject that process too
+	}
+	if v.txnWaits > 0 && v.began.IsZero() { // the next step cannot start before a decision
+		r.Waiting = true
 	}
 	if stall := v.callbacks.Stall(v.limit); r.Problem == "" {
 		r.Problem, r.Yield = stall.Problem, r.Yield && !isExternal(stall)

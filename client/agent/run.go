@@ -66,7 +66,8 @@ type Config[S any] struct {
 	// New returns the initial state of an agent that has no version. If nil, the zero value is
 	// used.
 	New func() *S
-	// Check returns an error for a state from which the agent must not resume.
+	// Check returns an error for a state from which the agent must not resume. The agent also votes
+	// against a transaction that would store such a state.
 	Check func(*S) error
 	// Codec encodes and decodes the state. If nil, [JSON] is used.
 	Codec Codec
@@ -270,6 +271,9 @@ type runner[S any] struct {
 	isLater  func(hawser.Version) bool
 	tracker  *statusTracker
 	reporter client.Reporter
+	commits  stepCommits
+	// warned holds the subjects of the logged warnings. Only the step goroutine accesses it.
+	warned map[hazard][]string
 	// pause is the latest backoff after an outage. stepsAtBackoff is the number of steps that had
 	// completed when that backoff began. stalled is the reason in the latest Stalled event.
 	pause          time.Duration
@@ -335,9 +339,12 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	})
 	stopLearning()
 	if lost := claim.Err(); lost != nil && err != nil {
-		return errors.Join(lost, err)
+		return lossError{errors.Join(lost, err)}
 	}
 	r.release(ctx, claim)
+	if isLost(err) {
+		return lossError{err}
+	}
 	return err
 }
 

@@ -93,8 +93,11 @@ func (s *Service[S]) withDefaults(step Step[S]) error {
 	switch {
 	case s.Prefix == "" || step == nil || s.Concurrency < 0:
 		return hawser.Errorf(hawser.CodeInvalid, "serve", s.Prefix, "Prefix and a step function are required, and Concurrency must not be negative")
-	case cfg.Name != "" || cfg.Every > 1 || cfg.Anomalies != nil || cfg.Participant.Prepare != nil:
-		return hawser.Errorf(hawser.CodeInvalid, "serve", s.Prefix, "Serve does not support Name, Every, Anomalies and Participant in Config; use Run or RunPool")
+	case cfg.Participant.Prepare != nil:
+		return hawser.Errorf(hawser.CodeInvalid, "serve", s.Prefix,
+			"served agents cannot vote, so Serve does not support Config.Participant; send the change with Turn.Send, or use Run or RunPool")
+	case cfg.Name != "" || cfg.Every > 1 || cfg.Anomalies != nil:
+		return hawser.Errorf(hawser.CodeInvalid, "serve", s.Prefix, "Serve does not support Name, Every and Anomalies in Config; use Run or RunPool")
 	}
 	s.Concurrency = cmp.Or(s.Concurrency, defaultConcurrency)
 	// Turn off retries in this process. The cluster schedules all retries, so that a failing agent

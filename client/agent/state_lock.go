@@ -8,11 +8,14 @@ import (
 	"sync"
 )
 
-// stepHolder is the name under which a step holds the state lock.
-const stepHolder = "step"
+// The names under which the state lock is held.
+const (
+	stepHolder  = "step"
+	votesHolder = "votes"
+)
 
 // stateLock is an exclusive lock on the agent's state, with a named holder. The holder is the step
-// or a transaction. A transaction holds the lock from its yes vote until its decision.
+// or a [round] of votes. Waiters get the lock in the order of their arrival.
 type stateLock struct {
 	free chan struct{} // contains one element while the lock is free
 
@@ -27,7 +30,7 @@ func newStateLock() *stateLock {
 }
 
 // acquire blocks until it gets the lock, ctx ends or stop is closed. It returns at once for a
-// transaction that already holds the lock.
+// round that already holds the lock.
 func (f *stateLock) acquire(ctx context.Context, stop <-chan struct{}, name string) error {
 	if name != stepHolder && f.heldBy(name) {
 		return nil

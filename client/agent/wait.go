@@ -25,6 +25,9 @@ import (
 // (see [Participant]). If the step fails later, it runs again with the same messages, from a state
 // that includes only the transaction's changes.
 //
+// The maps, slices and pointers that the step took from the state stay valid, unless a commit has
+// changed their content. A later write to such a part is lost, and causes a warning.
+//
 // The call must not access the state, and must not use any method of the turn except Effect, Ask,
 // Stream and Progress. Wait returns the call's error, or the reason that the step cannot continue.
 func (t *Turn[S]) Wait(ctx context.Context, call func(context.Context) error) error {
@@ -56,13 +59,16 @@ func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
 	t.stepWaiting = true
 	t.lock.release(stepHolder)
 	wait()
-	t.tracker.pause("a transaction")
+	t.tracker.pause(aTransaction)
 	defer t.tracker.resume()
 	if err := t.relock(); err != nil {
 		return err
 	}
 	t.stepWaiting = false
 	if turn.State != nil && t.state != turn.State { // a transaction replaced the state
+		if c, found := t.overlap.Resume(turn.State, t.state); found {
+			t.warn(overwritten, c.Path, c.Txn)
+		}
 		*turn.State = *t.state // overwrite the value instead of replacing the pointer, because the step may have kept a copy of the pointer
 	} else {
 		turn.State = t.state

@@ -5,19 +5,58 @@ package stepping
 
 import (
 	"context"
+	"time"
 
 	"github.com/hawserdb/hawser"
 )
 
-type commitsKey struct{ agent hawser.AgentID }
-
-// WithCommitsApplied returns the context for a participant that applies every commit to the agent's
-// state in memory before the next save.
-func WithCommitsApplied(ctx context.Context, agent hawser.AgentID) context.Context {
-	return context.WithValue(ctx, commitsKey{agent}, true)
+// Voter is a participant that applies every commit to the agent's state in memory before the next
+// save. Its methods are called on the goroutine of the participant's callbacks.
+type Voter interface {
+	// IsQuiet reports whether the prepared vote needs no acknowledgement. The voter then learns the
+	// decision from Update, because Commit and Rollback may not be called.
+	IsQuiet() bool
+	// Update is called after the callbacks of all decided transactions, and before Prepare is called
+	// for q.First. An error ends the participation.
+	Update(q Queue) error
 }
 
-// AppliesCommits reports whether ctx comes from [WithCommitsApplied] for the agent.
+// Queue describes an agent's transactions at one revision.
+type Queue struct {
+	// First is the agent's oldest undecided transaction. It is zero if there is none.
+	First Attempt
+	// HasVoted is set if this owner or a previous one has voted in First.
+	HasVoted bool
+	// Now is the cluster time.
+	Now time.Time
+	// Head is the agent's newest version, and HeadTxn is the id of the transaction that created it, if any.
+	Head    uint64
+	HeadTxn string
+	// HasCommitted is set if Head has the state of the voter's last vote.
+	HasCommitted bool
+}
+
+// Attempt identifies a transaction, even if its id is reused.
+type Attempt struct {
+	ID string
+	// Begun is the cluster time in nanoseconds.
+	Begun int64
+}
+
+type voterKey struct{ agent hawser.AgentID }
+
+// WithVoter returns the context for the agent's participant v.
+func WithVoter(ctx context.Context, agent hawser.AgentID, v Voter) context.Context {
+	return context.WithValue(ctx, voterKey{agent}, v)
+}
+
+// VoterOf returns the agent's voter from [WithVoter], or nil.
+func VoterOf(ctx context.Context, agent hawser.AgentID) Voter {
+	v, _ := ctx.Value(voterKey{agent}).(Voter)
+	return v
+}
+
+// AppliesCommits reports whether ctx comes from [WithVoter] for the agent.
 func AppliesCommits(ctx context.Context, agent hawser.AgentID) bool {
-	return ctx.Value(commitsKey{agent}) != nil
+	return VoterOf(ctx, agent) != nil
 }

@@ -1,0 +1,58 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+
+	"github.com/hawserdb/hawser/client/internal/unknown"
+)
+
+// keepUnchanged puts the parts of the waiting step's state that a commit has not changed into
+// changes.state. It keeps none if that would alter the stored value, as it can with a decoder that
+// reorders a list.
+func (t *ownership[S]) keepUnchanged(changes *staged[S]) (err error) {
+	want := changes.encoded
+	if changes.unknown != nil { // compare only the fields of the type
+		if want, err = t.encode(changes.state, nil); err != nil {
+			return err
+		}
+	}
+	changes.origins.Keep(changes.state)
+	if !t.encodesAs(changes.state, want) {
+		if changes.state, err = t.decodeCopy(changes.encoded); err != nil {
+			return fmt.Errorf("agent %q: decode the state after a transaction: %w", t.cfg.Name, err)
+		}
+	}
+	if changes.unknown != nil {
+		changes.unknown, err = unknown.Find(changes.encoded, changes.state)
+	}
+	return err
+}
+
+// encodesAs reports whether a save of state would store the same value as want.
+func (t *ownership[S]) encodesAs(state *S, want []byte) bool {
+	got, err := t.cfg.Codec.Encode(state)
+	if err != nil {
+		return false
+	}
+	if bytes.Equal(got, want) {
+		return true
+	}
+	a, errA := t.decodeCopy(got) // the order of the keys may differ
+	b, errB := t.decodeCopy(want)
+	return errA == nil && errB == nil && reflect.DeepEqual(a, b)
+}
+
+// warnOfOverlap reports the writes of a step that conflict with the commits during its waits.
+func (t *ownership[S]) warnOfOverlap(state *S) {
+	for _, c := range t.overlap.LostWrites(state) {
+		t.warn(lostWrite, c.Path, c.Txn)
+	}
+	if c, found := t.overlap.Overwritten(state); found {
+		t.warn(overwritten, c.Path, c.Txn)
+	}
+}

@@ -1,0 +1,55 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"fmt"
+	"slices"
+)
+
+// hazard describes a way in which a step and a transaction may lose each other's work. A correct step
+// can look the same, so a hazard causes only a warning.
+type hazard struct{ problem, remedy string }
+
+var (
+	lostWrite = hazard{
+		"a step wrote to a part of the state that a transaction had replaced, so the write is not saved",
+		"take that part from t.State again after the wait",
+	}
+	overwritten = hazard{
+		"a step has changed a field that a transaction changed during the step's wait",
+		"if the step used a value from before the wait, it has overwritten the transaction; read t.State after the wait",
+	}
+	skippedCommit = hazard{
+		"a repeated step did not reach a transaction that its earlier attempt committed",
+		`the commit remains; see "Pay from a step" in the manual`,
+	}
+	skippedUnknown = hazard{
+		"a repeated step did not reach a transaction that its earlier attempt may have committed",
+		`look it up with "hawser txn show", and see "Pay from a step" in the manual`,
+	}
+)
+
+// maxWarnedPaths limits the paths for which an agent reports one hazard.
+const maxWarnedPaths = 100
+
+// warn logs a hazard, and adds it to the agent's health. It reports each path once. path is empty for a
+// hazard that concerns no part of the state.
+func (r *runner[S]) warn(h hazard, path, txn string) {
+	subject := "transaction " + txn
+	attrs := []any{"agent", r.cfg.Name, "txn", txn}
+	if path != "" {
+		if slices.Contains(r.warned[h], path) || len(r.warned[h]) == maxWarnedPaths {
+			return
+		}
+		if r.warned == nil {
+			r.warned = map[hazard][]string{}
+		}
+		r.warned[h] = append(r.warned[h], path)
+		subject += fmt.Sprintf(", field %q", path)
+		attrs = append(attrs, "field", path)
+	}
+	r.cfg.Logger.Warn("agent: "+h.problem+"; "+h.remedy, attrs...) //nolint:sloglint // the message comes from a small fixed set
+	r.tracker.addWarning(fmt.Sprintf("%s (%s)", h.problem, subject))
+}

@@ -1,0 +1,206 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package graft
+
+import (
+	"reflect"
+	"slices"
+)
+
+// origin is a value of the step's state. It is zero if that value is unknown.
+type origin struct {
+	// held is the step's own value, and base is that value after encoding and decoding.
+	held, base reflect.Value
+}
+
+// fits reports whether both values have the type of v. An interface may decode to another type.
+func (o origin) fits(v reflect.Value) bool {
+	return o.held.IsValid() && o.base.IsValid() && o.held.Type() == v.Type() && o.base.Type() == v.Type()
+}
+
+// equals reports whether v has the stored value of o.
+func (o origin) equals(v reflect.Value) bool {
+	return o.fits(v) && reflect.DeepEqual(o.base.Interface(), v.Interface())
+}
+
+// child returns the origin of a value inside o.
+func (o origin) child(get func(reflect.Value) reflect.Value) origin {
+	if !o.held.IsValid() {
+		return origin{}
+	}
+	return origin{get(o.held), get(o.base)}
+}
+
+func (o origin) field(i int) origin {
+	return o.child(func(v reflect.Value) reflect.Value { return fieldOf(v, i) })
+}
+
+func (o origin) entry(key reflect.Value) origin {
+	return o.child(func(v reflect.Value) reflect.Value { return v.MapIndex(key) })
+}
+
+func (o origin) item(i int) origin {
+	return o.child(func(v reflect.Value) reflect.Value {
+		if i >= v.Len() {
+			return reflect.Value{}
+		}
+		return v.Index(i)
+	})
+}
+
+// Origins relates the parts of a decoded copy of a state to the parts of the state itself.
+type Origins struct {
+	root origin
+	// byCopy holds the origin of each part of the copy.
+	byCopy map[identity]origin
+	// visited holds the changed parts that Keep has entered.
+	visited map[identity]bool
+}
+
+// Trace returns the origins of the parts of clone, before a transaction changes it. base and clone must
+// be decoded separately from the encoding of held.
+func Trace[S any](held, base, clone *S) *Origins {
+	t := &Origins{
+		root:    origin{reflect.ValueOf(held).Elem(), reflect.ValueOf(base).Elem()},
+		byCopy:  map[identity]origin{},
+		visited: map[identity]bool{},
+	}
+	t.trace(reflect.ValueOf(clone).Elem(), t.root)
+	return t
+}
+
+func (t *Origins) trace(v reflect.Value, o origin) {
+	if !v.IsValid() || !o.fits(v) {
+		return
+	}
+	if id, ok := identify(v); ok {
+		if _, isKnown := t.byCopy[id]; isKnown {
+			return
+		}
+		t.byCopy[id] = o
+	}
+	switch kind := v.Kind(); {
+	case kind == reflect.Pointer || kind == reflect.Interface:
+		t.trace(v.Elem(), o.child(reflect.Value.Elem))
+	case kind == reflect.Struct:
+		for _, f := range layoutOf(v.Type()).stored {
+			t.trace(fieldOf(v, f.index), o.field(f.index))
+		}
+	case isList(kind) && !isScalar(v.Type().Elem()):
+		for i := range v.Len() {
+			t.trace(v.Index(i), o.item(i))
+		}
+	case kind == reflect.Map && !isScalar(v.Type().Elem()):
+		for key, item := range v.Seq2() {
+			t.trace(item, o.entry(key))
+		}
+	}
+}
+
+// Keep puts the step's parts into next, the result of the transaction, wherever their stored value is
+// unchanged. That includes a part that has moved. Keep also copies the root's fields that JSON omits.
+func (t *Origins) Keep(next any) {
+	v := reflect.ValueOf(next).Elem()
+	if !t.root.fits(v) {
+		return
+	}
+	t.keep(v, t.root, true)
+	if v.Kind() == reflect.Struct {
+		keepOmitted(v, t.root)
+	}
+}
+
+// keep replaces the variable v with the step's value if v is unchanged, and otherwise examines the values
+// inside v. o is the previous value at the place of v. isSame is set if v is known to be the successor of
+// that value. Otherwise v may be another record, whose equal parts are not those of the step's record.
+func (t *Origins) keep(v reflect.Value, o origin, isSame bool) {
+	if isScalar(v.Type()) {
+		return
+	}
+	if v.Kind() == reflect.Interface {
+		t.keepInterface(v, o, isSame)
+		return
+	}
+	id, isPart := identify(v)
+	if traced, ok := t.byCopy[id]; ok {
+		o = traced
+		isSame = true
+	}
+	if o.equals(v) {
+		v.Set(o.held)
+		return
+	}
+	if isPart && t.visited[id] {
+		return
+	}
+	t.visited[id] = true
+	if !isSame || !o.fits(v) {
+		o = origin{}
+	}
+	t.keepInside(v, o)
+}
+
+func (t *Origins) keepInterface(v reflect.Value, o origin, isSame bool) {
+	id, _ := identify(v.Elem())
+	if _, isTraced := t.byCopy[id]; !isTraced && o.equals(v) {
+		v.Set(o.held)
+		return
+	}
+	if v.IsNil() {
+		return
+	}
+	if !o.fits(v) {
+		o = origin{}
+	}
+	inner := variable(v.Elem())
+	t.keep(inner, o.child(reflect.Value.Elem), isSame)
+	v.Set(inner)
+}
+
+// keepInside examines the values inside the changed value v. o is the predecessor of v, or zero.
+func (t *Origins) keepInside(v reflect.Value, o origin) {
+	switch kind := v.Kind(); {
+	case kind == reflect.Pointer && !v.IsNil():
+		t.keep(v.Elem(), o.child(reflect.Value.Elem), true)
+	case kind == reflect.Struct && !hasIndex(v):
+		for _, f := range layoutOf(v.Type()).stored {
+			child := fieldOf(v, f.index)
+			isCollection := child.Kind() == reflect.Map || isList(child.Kind())
+			t.keep(child, o.field(f.index), isCollection || f.segment == "")
+		}
+	case isList(kind) && !isScalar(v.Type().Elem()):
+		for i := range v.Len() {
+			t.keep(v.Index(i), o.item(i), false)
+		}
+	case kind == reflect.Map && !isScalar(v.Type().Elem()):
+		for key, value := range v.Seq2() {
+			item := variable(value)
+			t.keep(item, o.entry(key), false)
+			v.SetMapIndex(key, item)
+		}
+	}
+}
+
+// hasIndex reports whether a decoder or the transaction has put a reference into an omitted field of v.
+// It may lead to the copy's parts, which must then stay in the state.
+func hasIndex(v reflect.Value) bool {
+	return v.Kind() == reflect.Struct && slices.ContainsFunc(layoutOf(v.Type()).omitted, func(i int) bool {
+		return isReference(v.Field(i).Kind()) && !v.Field(i).IsNil()
+	})
+}
+
+// keepOmitted copies the omitted fields of a struct that neither a decoder nor the transaction has set.
+func keepOmitted(v reflect.Value, o origin) {
+	l := layoutOf(v.Type())
+	for _, i := range l.omitted {
+		if v.Field(i).IsZero() && o.base.Field(i).IsZero() {
+			fieldOf(v, i).Set(fieldOf(o.held, i))
+		}
+	}
+	for _, f := range l.stored {
+		if f.segment == "" && v.Field(f.index).Kind() == reflect.Struct {
+			keepOmitted(fieldOf(v, f.index), o.field(f.index))
+		}
+	}
+}
