@@ -55,7 +55,7 @@ func TestConvert_HealthRoundTrips(t *testing.T) {
 		t.Errorf("findings: got %+v, want %+v", got, findings)
 	}
 	for of, want := range map[reflect.Type]int{
-		reflect.TypeFor[hawser.HealthReport](): 11, reflect.TypeFor[hawser.InstanceHealth](): 11, reflect.TypeFor[hawser.HealthTrend](): 4,
+		reflect.TypeFor[hawser.HealthReport](): 12, reflect.TypeFor[hawser.InstanceHealth](): 11, reflect.TypeFor[hawser.HealthTrend](): 4,
 		reflect.TypeFor[hawser.HealthResult](): 3, reflect.TypeFor[hawser.Finding](): 3,
 	} {
 		if n := of.NumField(); n != want {
