@@ -114,7 +114,7 @@ const (
 	// result.
 	CodeEffectResultGone
 	// CodeTxnUndone is a repeat of a transaction that has committed, and that a rollback has since
-	// undone. Check the participants, and use a new id to perform the transaction again.
+	// undone. Check the participants, and run "hawser txn permit" or use a new id to perform it again.
 	CodeTxnUndone
 
 	codeEnd = iota // keep last; untyped, so that exhaustive switches need not list it

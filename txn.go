@@ -165,6 +165,11 @@ type TxnInfo struct {
 	// Attempt distinguishes transactions that have the same id. It is 0 for a transaction that began
 	// below feature level 7.
 	Attempt uint64
+	// PartlyUndone is set if the commit is undone for some, but not all, of the participants that got a
+	// version. UndoAcknowledged is set if an operator has acknowledged the rollbacks that cause this.
+	PartlyUndone, UndoAcknowledged bool
+	// Permitted is set if an operator has permitted one more commit of the id after this commit.
+	Permitted bool
 }
 
 // TxnParticipant describes one agent in a transaction.
@@ -188,6 +193,11 @@ type TxnParticipant struct {
 	Waiting TxnID
 	// Undone is set if the agent was rolled back to a version that does not include Version.
 	Undone bool
+	// UndoneBy is the revision of that rollback, or 0.
+	UndoneBy Revision
+	// ExternalWork is set in an undone commit if the participant had work to do after the decision,
+	// such as a commit in a database. No rollback undoes that work.
+	ExternalWork bool
 }
 
 // PreparedID is the name under which a participant prepares its part of a transaction in an

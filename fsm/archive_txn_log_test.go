@@ -6,7 +6,6 @@ package fsm_test
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
@@ -65,10 +64,7 @@ func withoutImportAborts(t *testing.T, m *fsm.Machine, original, restored []snap
 // TestTxnLog_Model requires.
 func TestArchive_TxnLogModel(t *testing.T) {
 	testutil.SkipUnderRace(t)
-	l := &ledgers{
-		machine: newMachine(t), rng: rand.New(rand.NewPCG(testutil.Seed(t), 1)), now: time.Unix(1000, 0),
-		states: map[string][]string{}, payloads: map[uint64]string{}, guarded: map[string]hawser.TxnInfo{}, seen: map[string]int{},
-	}
+	l := newLedgers(t, 1)
 	l.must(&fsm.RaiseLevel{Level: fsm.MaxLevel})
 	l.must(&txnlog.Configure{Namespace: "default-2", MaxBytes: 5})
 	for _, name := range []string{"a", "b", "c"} {

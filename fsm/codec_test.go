@@ -147,6 +147,7 @@ var (
 			Emit: []inbox.Emission{{Agent: sampleSave.Agent, Payload: []byte("p")}, {Agent: sampleSave.Agent, Payload: []byte("q"), Create: true}},
 		},
 		&history.Save{Agent: sampleSave.Agent, Tags: &table.Tags{List: []string{"a", "b"}, Order: 7}, Content: sampleSave.Content},
+		&history.Save{Agent: sampleSave.Agent, IfMissing: []string{"a", "b/c"}, Content: sampleSave.Content},
 		&history.Save{Agent: sampleSave.Agent, IfUnowned: true, Content: sampleSave.Content},
 		&history.Save{Agent: sampleSave.Agent, Fence: 300, EndLease: sampleLease, Content: sampleSave.Content},
 		&alert.Set{
@@ -172,6 +173,8 @@ var (
 		&inbox.OpenSession{Namespace: "default", Session: hawser.SessionID{1}, Instance: "i", Deadline: 1e18, Generation: 300},
 		&inbox.CloseSession{Namespace: "default", Session: hawser.SessionID{1}, Generation: 300},
 		&inbox.EvictSessions{Namespace: "default", Owner: "ci", Sessions: []hawser.SessionID{{1}, {2}}},
+		&twophase.AcknowledgeUndo{CommitChange: twophase.CommitChange{ID: hawser.TxnID{Namespace: "default", ID: "t"}, Decided: 1e18, Revision: 300, Reason: "r"}},
+		&twophase.PermitCommit{CommitChange: twophase.CommitChange{ID: hawser.TxnID{Namespace: "default", ID: "t"}, Decided: 1e18, Revision: 300, Reason: "r"}},
 		&inbox.ExpireSessions{Sessions: []inbox.SessionRef{{Namespace: "default", Session: hawser.SessionID{1}}, {Namespace: "other", Session: hawser.SessionID{2}}}},
 		&cut.MakeCut{Name: sampleRef.Agent, Agents: []string{"a", "b/c"}, Label: "l", Generation: 301},
 		&cut.MakeCut{Name: sampleRef.Agent, ByPrefix: true, Prefix: "crew/"},

@@ -128,6 +128,8 @@ var commandTypes = [...]struct {
 	83: {table.Level7, newCommand[twophase.ReportFailure]},
 	84: {table.Level7, newCommand[history.RestoreJournal]},
 	85: {table.Level8, newCommand[inbox.EvictSessions]},
+	86: {table.Level8, newCommand[twophase.AcknowledgeUndo]},
+	87: {table.Level8, newCommand[twophase.PermitCommit]},
 }
 
 func newCommand[T any, P interface {

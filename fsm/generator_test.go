@@ -372,6 +372,9 @@ func (g *generator) save(id hawser.AgentID, a *modelAgent, q history.Request, ex
 	if g.model.level >= table.Level5 && g.rng.IntN(3) == 0 {
 		s.Tags = randomTags(g.rng)
 	}
+	if isVote := mark != ""; !isVote && g.model.level >= table.Level8 && g.rng.IntN(20) == 0 {
+		s.IfMissing = []string{"never-used", g.name().Name}
+	}
 	for g.rng.IntN(4) == 0 {
 		s.DerivedFrom = append(s.DerivedFrom, hawser.VersionRef{Agent: g.name(), Number: 1 + g.rng.Uint64N(20)})
 	}

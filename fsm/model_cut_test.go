@@ -228,7 +228,7 @@ func (m *model) saveAll(c *history.SaveAll, res table.Result, states map[hawser.
 	}
 	code, repeats := hawser.CodeOK, 0
 	for _, s := range c.Saves {
-		found, number, decided := m.answered(s.Agent, hawser.RequestSave, s.Request, m.fence(s.Agent, s.Fence, s.Force), s.Expect, &s.SHA256)
+		found, number, decided := m.answeredSave(s)
 		switch {
 		case decided && found == hawser.CodeOK && number != 0:
 			repeats++

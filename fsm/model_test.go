@@ -155,6 +155,17 @@ func (m *model) answered(id hawser.AgentID, kind hawser.RequestKind, q history.R
 	return hawser.CodeOK, 0, false
 }
 
+// answeredSave is like answered, and also checks the agents that must be missing.
+func (m *model) answeredSave(s *history.Save) (code hawser.Code, number uint64, decided bool) {
+	code, number, decided = m.answered(s.Agent, hawser.RequestSave, s.Request, m.fence(s.Agent, s.Fence, s.Force), s.Expect, &s.SHA256)
+	for _, name := range s.IfMissing {
+		if !decided && m.agent(hawser.AgentID{Namespace: s.Agent.Namespace, Name: name}).live != 0 {
+			return hawser.CodeConflict, 0, true
+		}
+	}
+	return code, number, decided
+}
+
 // step applies a command to the model and checks the machine's result.
 func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]byte) {
 	m.t.Helper()
@@ -167,7 +178,7 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 	case *fsm.RaiseLevel:
 		m.level = max(m.level, c.Level)
 	case *history.Save:
-		if code, number, repeated = m.answered(c.Agent, hawser.RequestSave, c.Request, m.fence(c.Agent, c.Fence, c.Force), c.Expect, &c.SHA256); !repeated {
+		if code, number, repeated = m.answeredSave(c); !repeated {
 			code, number = m.save(c, got, states)
 			m.force(c.Agent, c.Force && number != 0)
 		}

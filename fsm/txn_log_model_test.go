@@ -39,15 +39,20 @@ type ledgers struct {
 	seen     map[string]int
 }
 
+func newLedgers(t *testing.T, stream uint64) *ledgers {
+	t.Helper()
+	return &ledgers{
+		machine: newMachine(t), rng: rand.New(rand.NewPCG(testutil.Seed(t), stream)), now: time.Unix(1000, 0),
+		states: map[string][]string{}, payloads: map[uint64]string{}, guarded: map[string]hawser.TxnInfo{}, seen: map[string]int{},
+	}
+}
+
 // Claim: under repeats, rollbacks, expiry and a size limit, an id with Once commits at most once, a repeat
 // succeeds only while the states contain its commit, and the log has every decision that it claims to
 // have. Replicas agree regardless of batching.
 func TestTxnLog_Model(t *testing.T) {
 	testutil.SkipUnderRace(t)
-	l := &ledgers{
-		machine: newMachine(t), rng: rand.New(rand.NewPCG(testutil.Seed(t), 0)), now: time.Unix(1000, 0),
-		states: map[string][]string{}, payloads: map[uint64]string{}, guarded: map[string]hawser.TxnInfo{}, seen: map[string]int{},
-	}
+	l := newLedgers(t, 0)
 	l.must(&fsm.RaiseLevel{Level: fsm.MaxLevel})
 	for _, name := range []string{"a", "b", "c"} {
 		l.must(newSave(agentID(name), "new", name))
@@ -70,6 +75,11 @@ func TestTxnLog_Model(t *testing.T) {
 			t.Errorf("the test never produced %q: %v", outcome, l.seen)
 		}
 	}
+	l.checkBatching()
+}
+
+func (l *ledgers) checkBatching() {
+	t := l.t
 	single, batched := newReplica(t, l.rng, l.log, nil), newReplica(t, l.rng, l.log, nil)
 	for single.next < len(l.log) {
 		single.apply(1)
@@ -108,7 +118,7 @@ func ledgerLine(t hawser.TxnInfo) string { return fmt.Sprintf("<%d>", t.Attempt)
 
 func (l *ledgers) isUndone(t hawser.TxnInfo) bool {
 	return t.State == hawser.TxnCommitted && slices.ContainsFunc(t.Participants, func(p hawser.TxnParticipant) bool {
-		return !strings.Contains(l.head(p.Agent.Name), ledgerLine(t))
+		return p.Version != 0 && !strings.Contains(l.head(p.Agent.Name), ledgerLine(t))
 	})
 }
 

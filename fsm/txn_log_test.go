@@ -10,6 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/fsm/txnlog"
@@ -103,5 +104,38 @@ func TestTxnLog_Upgrade(t *testing.T) {
 		if _, err := m.view().Txns().Lookup(txnID("t")); !errors.Is(err, hawser.ErrNotFound) || !strings.Contains(err.Error(), "7 days") {
 			t.Errorf("upgrade after step %d, a week later: %v", upgradeAfter, err)
 		}
+	}
+}
+
+// Claim: after an aborted attempt under a permit, a participant with prepared work does not find the
+// undone commit, which would make it commit that work.
+func TestTxnUndo_AbortHidesThePastCommit(t *testing.T) {
+	m := newLogMachine(t, table.Level8)
+	first := undoCommit{TxnInfo: *m.at(1, onceOf("t", 2, "a"), newVote("t", "a", "next", 1))[1].Txn}
+	m.at(3, &twophase.AcknowledgeTxn{ID: first.ID, Agent: agentID("a"), Committed: true}, sweepOf("t"),
+		&history.Rollback{Agent: agentID("a"), Number: 1, Request: history.Request{Nonce: nonce("back"), Seen: 2}},
+		&twophase.PermitCommit{CommitChange: first.change()})
+	if _, err := m.view().Txns().Past(first.ID); err != nil {
+		t.Errorf("before the next attempt: %v", err)
+	}
+	m.at(4, onceOf("t", 5, "a"))
+	m.at(20, sweepOf("t"), sweepOf("t"))
+	if got, err := m.view().Txns().Past(first.ID); hawser.CodeOf(err) != hawser.CodeNotFound {
+		t.Errorf("after its abort: %+v, %v; want not found", got, err)
+	}
+	checkArchive(t, m.m)
+}
+
+// Claim: a commit that began before the log existed can be acknowledged, and archives keep that.
+func TestTxnUndo_BegunBelowLevel7(t *testing.T) {
+	m := newLogMachine(t, table.Level6)
+	m.at(1, newTxn("t", 9, "a", "b"), newVote("t", "a", "next", 1))
+	m.at(2, &fsm.RaiseLevel{Level: table.Level8})
+	commit := undoCommit{TxnInfo: *m.at(3, newVote("t", "b", "next", 1))[0].Txn}
+	m.at(4, &history.Rollback{Agent: agentID("a"), Number: 1, Request: history.Request{Nonce: nonce("back"), Seen: 2}},
+		&twophase.AcknowledgeUndo{CommitChange: commit.change()})
+	m.m = restore(t, m.m).m
+	if got := must(m.view().Txns().Lookup(commit.ID)); !got.UndoAcknowledged {
+		t.Errorf("the restored commit is not acknowledged: %+v", got)
 	}
 }

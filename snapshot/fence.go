@@ -3,13 +3,18 @@
 
 package snapshot
 
-// NeedsFences reports whether item needs archive format 6, which records whether each agent is fenced.
+// NeedsFences reports whether item needs archive format 6, which records whether each agent is fenced,
+// and the [TxnUndo] of transactions.
 func NeedsFences(item Item) bool {
 	switch item := item.(type) {
 	case *TxnLogMarker:
 		return item.Fences
 	case *Agent:
 		return item.Fenced
+	case *Transaction:
+		return item.Undo != TxnUndo{}
+	case *Decision:
+		return item.Undo != TxnUndo{}
 	}
 	return false
 }
@@ -22,6 +27,14 @@ func WithoutFences(item Item) Item {
 	case *Agent:
 		older := *item
 		older.Fenced = false
+		return &older
+	case *Transaction:
+		older := *item
+		older.Undo = TxnUndo{}
+		return &older
+	case *Decision:
+		older := *item
+		older.Undo = TxnUndo{}
 		return &older
 	}
 	return item

@@ -50,6 +50,18 @@ type TxnRepeat struct {
 	Joined int64
 }
 
+// TxnUndo holds the data that matters once a rollback has undone a commit.
+type TxnUndo struct {
+	// PreviousTime and PreviousRev locate the previous commit with the ID in the log. Both are 0 if there
+	// is none, or if the transaction began below feature level 8.
+	PreviousTime int64
+	PreviousRev  uint64
+	// Acknowledged is the revision at which an operator acknowledged that the commit is partly undone, or 0.
+	Acknowledged uint64
+	// Permitted is set if an operator has permitted one more commit of the ID after this commit.
+	Permitted bool
+}
+
 // NeedsTxnLog reports whether item needs archive format 5, which release 0.5.0 cannot read.
 func NeedsTxnLog(item Item) bool {
 	switch item := item.(type) {
@@ -81,6 +93,7 @@ func WithoutTxnLog(item Item) Item {
 	case *Transaction:
 		older := *item
 		older.Repeat = TxnRepeat{}
+		older.Undo = TxnUndo{}
 		return &older
 	}
 	return nil
@@ -130,4 +143,11 @@ func (r *TxnRepeat) fields(f *fields) {
 	f.counters(&r.EarlierCommits)
 	f.Int63(&r.Joined)
 	f.check(r.Content != hawser.Hash{}, "the hash of its content is zero")
+}
+
+func (u *TxnUndo) fields(f *fields) {
+	f.Int63(&u.PreviousTime)
+	f.counters(&u.PreviousRev, &u.Acknowledged)
+	f.flags(&u.Permitted)
+	f.check(*u != TxnUndo{}, "its undo is empty")
 }

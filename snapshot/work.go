@@ -97,6 +97,8 @@ type Transaction struct {
 	Participants       []Participant
 	// Repeat is zero below format 5, and if the transaction began before its cluster kept a log.
 	Repeat TxnRepeat
+	// Undo is zero below format 6.
+	Undo TxnUndo
 }
 
 // Participant is an agent of a [Transaction].

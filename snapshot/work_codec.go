@@ -97,7 +97,8 @@ const (
 func (t *Transaction) fields(f *fields) {
 	f.names(&t.ID.Namespace, &t.ID.ID)
 	hasRepeat := t.Repeat != TxnRepeat{}
-	f.flags(&t.Past, &t.Manual, &hasRepeat)
+	hasUndo := t.Undo != TxnUndo{}
+	f.flags(&t.Past, &t.Manual, &hasRepeat, &hasUndo)
 	f.Byte((*byte)(&t.State))
 	f.Raw(t.Digest[:])
 	f.Int63(&t.Begun, &t.Deadline, &t.Decided)
@@ -114,6 +115,9 @@ func (t *Transaction) fields(f *fields) {
 	}
 	if hasRepeat {
 		t.Repeat.fields(f)
+	}
+	if hasUndo {
+		t.Undo.fields(f)
 	}
 	f.check(t.BegunAt > 0 && t.State.Decided() == (t.DecidedAt > 0), "its revisions do not fit its state")
 }

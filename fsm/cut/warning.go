@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/fsm/txnlog"
 	"github.com/hawserdb/hawser/txn"
 )
@@ -26,12 +27,17 @@ type leftovers struct {
 	cut *cutRecord
 	// members contains the names of the agents that are rolled back.
 	members map[string]bool
+	// revision is the revision of the rollback, or 0 in a dry run.
+	revision uint64
 }
 
 // addWarnings adds the work that the rollback cannot undo to report r. It also works after the rollback,
 // so that a retry gets the warnings too.
 func (c Cuts) addWarnings(k *cutRecord, r *hawser.RollbackReport) (err error) {
 	l := leftovers{Cuts: c, cut: k, members: map[string]bool{}}
+	if !r.DryRun {
+		l.revision = uint64(r.Revision)
+	}
 	for _, a := range r.Agents {
 		if a.Problem == "" {
 			l.members[a.Agent.Name] = true
@@ -130,18 +136,24 @@ func (l leftovers) transactions(a *hawser.AgentRollback) error {
 	if err != nil {
 		return err
 	}
-	var external, shared []string
+	var external, shared, blocked []string
 	left := maxExaminedTxns / len(l.members)
 	q := txnlog.Query{After: txnlog.PositionAt(l.cut.created), Before: txnlog.PositionAt(math.MaxInt64), Agent: a.Agent.Name}
 	err = log.Scan(q, func(t *table.TxnRecord) (bool, error) {
+		if l.revision != 0 && t.DecidedRev > l.revision { // a retry follows the rollback
+			return false, nil
+		}
 		if left--; t.State != hawser.TxnCommitted || t.DecidedRev < l.cut.revision {
 			return left >= 0, nil
 		}
 		if slices.ContainsFunc(t.Participants, func(p txn.Participant) bool { return p.Agent == a.Agent && !p.Quiet }) {
 			external = append(external, t.ID.ID)
 		}
-		if slices.ContainsFunc(t.Participants, func(p txn.Participant) bool { return !l.members[p.Agent.Name] }) {
+		if l.hasOutsider(t) {
 			shared = append(shared, t.ID.ID)
+		}
+		if t.Repeat.Once && !t.Undo.Permitted && t.Versions[t.Participant(a.Agent)] > a.Number {
+			blocked = append(blocked, t.ID.ID)
 		}
 		return left >= 0, nil
 	})
@@ -150,9 +162,24 @@ func (l leftovers) transactions(a *hawser.AgentRollback) error {
 	}
 	warnIf(len(external) > 0, a, "its work outside Hawser, such as in a database, is not undone for "+nameTxns(external))
 	warnIf(len(shared) > 0, a, "participants that are not rolled back keep their part of "+nameTxns(shared))
+	if len(blocked) > 0 {
+		a.Warnings = append(a.Warnings, twophase.BlockedWarning(a.Agent.Namespace, blocked, l.revision))
+	}
 	isUnknown, err := l.mayHaveUnlogged(a, log)
 	warnIf(isUnknown || left < 0, a, "not all of its transactions could be checked; their work in a database or in agents outside the cut is not undone")
 	return err
+}
+
+// hasOutsider reports whether a participant that is not rolled back got a version in t, or had work
+// outside Hawser.
+func (l leftovers) hasOutsider(t *table.TxnRecord) bool {
+	for i, p := range t.Participants {
+		hasPart := t.Versions[i] != 0 || !p.Quiet
+		if hasPart && !l.members[p.Agent.Name] {
+			return true
+		}
+	}
+	return false
 }
 
 // mayHaveUnlogged reports whether the log may lack commits of an agent that followed the cut.

@@ -38,6 +38,8 @@ type Save struct {
 	// Expect is the required number of the head version, or 0 to require that there is none. If
 	// nil, the save is unconditional.
 	Expect *uint64
+	// IfMissing names agents in the same namespace that must have no version. It needs [table.Level8].
+	IfMissing []string
 	// Fence is the token of the writer's claim, or 0. Alternatively, Force ends any existing claim.
 	Fence uint64
 	Force bool
@@ -93,7 +95,7 @@ func (s *Save) Fields(f *table.Fields) {
 	f.Grow(len(s.Content.Data) + 512) // 512 bytes are usually enough for the other fields
 	f.Agent(&s.Agent)
 	s.Request.Fields(f)
-	f.Optional(&s.Expect)
+	s.conditionFields(f)
 	f.Uint(&s.Fence)
 	creates, endsLease, hasTags := s.creates(), !s.EndLease.IsZero(), s.Tags != nil
 	isRestored := s.Restored != nil
@@ -224,7 +226,11 @@ func (s *Save) begin(c Histories) (a *table.Agent, res table.Result, done bool, 
 	same := func(rec *table.VersionRecord) bool {
 		return rec.SHA == s.SHA256 && bytes.Equal(rec.Moved, s.Moved()) && ended
 	}
-	return c.begin(s.Agent, hawser.RequestSave, s.Request, claim.Authority{Fence: s.Fence, Force: s.Force, IfUnowned: s.IfUnowned}, s.Expect, same)
+	a, res, done, err = c.begin(s.Agent, hawser.RequestSave, s.Request, claim.Authority{Fence: s.Fence, Force: s.Force, IfUnowned: s.IfUnowned}, s.Expect, same)
+	if !done {
+		res, done, err = s.checkMissing(c)
+	}
+	return a, res, done, err
 }
 
 // store creates the version of a save that passed its checks, unless the delta or the quota does
@@ -272,6 +278,8 @@ func (s *Save) Check() error {
 		return err
 	}
 	switch {
+	case !s.hasValidMissing():
+		return table.Invalid("save", "invalid list of agents that must be missing")
 	case s.Tags != nil && !s.Tags.IsValid():
 		return table.Invalid("save", "invalid tags")
 	case s.IfUnowned && (s.Fence != 0 || s.Force):

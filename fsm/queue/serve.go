@@ -80,6 +80,12 @@ func (x Index) servedAbove(id hawser.AgentID) (s *served, err error) {
 	return s, err
 }
 
+// IsServed reports whether an agent is under a prefix that was registered with [Serve].
+func (x Index) IsServed(id hawser.AgentID) (bool, error) {
+	s, err := x.servedAbove(id)
+	return s != nil, err
+}
+
 // Serve registers an agent name prefix as a queue. The agents under the prefix are then in that
 // queue even without a queue label. Serve starts reindexing the existing agents, and does not
 // change the revision.

@@ -48,6 +48,28 @@ type TxnRecord struct {
 	Versions []uint64
 	// Repeat is zero if the transaction began below [Level7].
 	Repeat TxnRepeat
+	// Undo is zero below [Level8].
+	Undo TxnUndo
+}
+
+// TxnUndo holds the data that matters once a rollback has undone a commit.
+type TxnUndo struct {
+	// PreviousTime and PreviousRev locate the previous commit with the ID in the log. Both are 0 if there
+	// is none, or if the transaction began below feature level 8.
+	PreviousTime int64
+	PreviousRev  uint64
+	// Acknowledged is the revision at which an operator acknowledged that the commit is partly undone, or 0.
+	Acknowledged uint64
+	// Permitted is set if an operator has permitted one more commit of the ID after this commit.
+	Permitted bool
+}
+
+// Fields implements [Record].
+func (u *TxnUndo) Fields(f *Fields) {
+	f.Int63(&u.PreviousTime)
+	f.Uint(&u.PreviousRev, &u.Acknowledged)
+	f.Bool(&u.Permitted)
+	f.Check(*u != TxnUndo{})
 }
 
 // TxnRepeat holds the data that decides how a later request with a transaction's ID is answered.
@@ -71,7 +93,6 @@ func (r *TxnRepeat) Fields(f *Fields) {
 	f.Bool(&r.Once)
 	f.Uint(&r.EarlierCommits)
 	f.Int63(&r.Joined)
-	f.Check(!r.IsZero())
 }
 
 // Fields implements [Record].
@@ -99,8 +120,15 @@ func (t *TxnRecord) Fields(f *Fields) {
 			p.Agent.Namespace = t.ID.Namespace
 		}
 	}
-	if f.More(!t.Repeat.IsZero()) {
-		t.Repeat.Fields(f)
+	hasUndo := t.Undo != TxnUndo{}
+	if !f.More(hasUndo || !t.Repeat.IsZero()) {
+		return
+	}
+	t.Repeat.Fields(f)
+	if f.More(hasUndo) {
+		t.Undo.Fields(f)
+	} else {
+		f.Check(!t.Repeat.IsZero())
 	}
 }
 

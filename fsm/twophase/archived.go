@@ -14,21 +14,19 @@ import (
 )
 
 // Archived describes the transactions in an archive as [Txns] described them when the archive was made.
-// It keeps the unfinished and the resolved transactions in memory, and two numbers for each rollback.
+// It keeps the unfinished and the resolved transactions in memory, and four numbers for each rollback.
 type Archived struct {
 	// records holds the transactions whose records can differ from their log entries.
 	records map[hawser.TxnID]*table.Txn
 	// turns holds the oldest undecided transaction of each agent.
 	turns map[hawser.AgentID]*table.Txn
 	// rollbacks holds the rollbacks of each agent, oldest first.
-	rollbacks map[hawser.AgentID][]archivedRollback
+	rollbacks map[hawser.AgentID]txnlog.Steps
 }
-
-type archivedRollback struct{ made, to uint64 }
 
 // NewArchived returns an Archived without transactions.
 func NewArchived() *Archived {
-	return &Archived{map[hawser.TxnID]*table.Txn{}, map[hawser.AgentID]*table.Txn{}, map[hawser.AgentID][]archivedRollback{}}
+	return &Archived{map[hawser.TxnID]*table.Txn{}, map[hawser.AgentID]*table.Txn{}, map[hawser.AgentID]txnlog.Steps{}}
 }
 
 // AddTxn adds a current or remembered transaction.
@@ -51,15 +49,15 @@ func (a *Archived) AddTxn(item *snapshot.Transaction) {
 
 // AddRollback adds the next rollback of the archive.
 func (a *Archived) AddRollback(r *snapshot.TxnRollback) {
-	a.rollbacks[r.Agent] = append(a.rollbacks[r.Agent], archivedRollback{r.Made, r.To})
+	a.rollbacks[r.Agent] = append(a.rollbacks[r.Agent], txnlog.Step{Made: r.Made, To: r.To, Revision: r.Revision, Time: r.Time})
 }
 
 // Describe describes a transaction or a log entry. All transactions and rollbacks of its namespace must
 // have been added.
 func (a *Archived) Describe(item *snapshot.Transaction) (hawser.TxnInfo, error) {
 	t := txnlog.RecordOf(item)
-	info, err := describeWith(&t, a.records[t.ID], func(agent hawser.AgentID, version uint64) (bool, error) {
-		return a.isUndone(agent, version), nil
+	info, err := describeWith(&t, a.records[t.ID], func(agent hawser.AgentID, _ uint64) (txnlog.Steps, error) {
+		return a.rollbacks[agent], nil
 	})
 	for i := range info.Participants {
 		p := &info.Participants[i]
@@ -69,14 +67,4 @@ func (a *Archived) Describe(item *snapshot.Transaction) (hawser.TxnInfo, error) 
 		}
 	}
 	return info, err
-}
-
-func (a *Archived) isUndone(agent hawser.AgentID, version uint64) bool {
-	d := txnlog.NewDescent(version)
-	for _, r := range slices.Backward(a.rollbacks[agent]) {
-		if !d.Follow(r.made, r.to) {
-			break
-		}
-	}
-	return d.IsUndone()
 }

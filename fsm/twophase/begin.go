@@ -105,6 +105,9 @@ func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	rec := b.newRecord(c.State.Level, used.commit)
+	if res, isAnswered, err := b.answerUndone(c, &rec, &used); isAnswered || err != nil {
+		return res, err
+	}
 	if res, isAnswered, err := b.answerRepeat(c, &rec, used); isAnswered || err != nil {
 		return res, err
 	}
@@ -116,6 +119,10 @@ func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 		return c.RefuseOr(refusal, err)
 	}
 	rec.Txn = begun
+	if used.isPermitted {
+		rec.Repeat.Once = b.Once || used.commit.Repeat.Once // the permit covers one commit, whoever asks
+		c.Drop(pastKey(b.ID))                               // see [Txns.Past]
+	}
 	return c.begun(b, rec)
 }
 

@@ -40,6 +40,8 @@ type uses struct {
 	live *table.Txn
 	// commit and abort are the newest decisions of each kind. One of them may be the record of live.
 	commit, abort *table.TxnRecord
+	// isPermitted is set if a permit lets the current request commit the ID once more.
+	isPermitted bool
 }
 
 func (c Txns) usesOf(id hawser.TxnID) (u uses, err error) {
@@ -102,22 +104,18 @@ func (c Txns) describe(t *table.TxnRecord) (hawser.TxnInfo, error) {
 	if err != nil {
 		return hawser.TxnInfo{}, err
 	}
-	return describeWith(t, live, log.IsUndone)
+	return describeWith(t, live, log.StepsAfter)
 }
 
 // describeWith implements [Txns.describe]. live is the record that occupies the ID, or nil.
-func describeWith(t *table.TxnRecord, live *table.Txn, isUndone func(hawser.AgentID, uint64) (bool, error)) (info hawser.TxnInfo, err error) {
+func describeWith(t *table.TxnRecord, live *table.Txn, stepsAfter stepsFunc) (info hawser.TxnInfo, err error) {
 	if live != nil && live.BegunRev == t.BegunRev {
 		info = txnInfo(&live.TxnRecord)
 	} else {
 		info = txnInfo(t)
 		info.Kept = false
 	}
-	for i := 0; i < len(info.Participants) && err == nil; i++ {
-		p := &info.Participants[i]
-		p.Undone, err = isUndone(p.Agent, p.Version)
-		info.Undone = info.Undone || p.Undone
-	}
+	err = describeUndo(&info, t, stepsAfter)
 	return info, err
 }
 

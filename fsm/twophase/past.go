@@ -76,7 +76,8 @@ func isQuiet(t *table.TxnRecord) bool {
 }
 
 // Past is like [Txns.Info], but also finds removed commits whose participants had something to do after
-// the decision: the newest 10,000 of each namespace, and those in the log.
+// the decision: the newest 10,000 of each namespace, and those in the log. It omits a commit that an
+// attempt under a permit may have followed, or a participant would commit the work of an aborted attempt.
 func (c Txns) Past(id hawser.TxnID) (hawser.TxnInfo, error) {
 	info, unknown := c.Info(id)
 	if hawser.CodeOf(unknown) != hawser.CodeNotFound {
@@ -86,7 +87,9 @@ func (c Txns) Past(id hawser.TxnID) (hawser.TxnInfo, error) {
 	if err == nil && commit == nil {
 		var used uses
 		used, err = c.usesOf(id)
-		commit = used.commit
+		if used.commit != nil && !used.commit.Undo.Permitted {
+			commit = used.commit
+		}
 	}
 	if err != nil || commit == nil || isQuiet(commit) {
 		return info, cmp.Or(err, unknown)

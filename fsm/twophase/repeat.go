@@ -5,8 +5,8 @@ package twophase
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -32,11 +32,14 @@ func (b *BeginTxn) newRecord(level uint32, commit *table.TxnRecord) table.TxnRec
 	if commit != nil {
 		rec.Repeat.EarlierCommits = commit.Repeat.EarlierCommits + 1
 	}
+	if commit != nil && level >= table.Level8 {
+		rec.Undo = table.TxnUndo{PreviousTime: commit.Decided, PreviousRev: commit.DecidedRev}
+	}
 	return rec
 }
 
 // answerRepeat answers a request that must not begin a transaction, because of an earlier use of its ID.
-// asked identifies the request. The first matching row applies:
+// asked identifies the request. A permit disables the first row. The first matching row applies:
 //
 //	earlier transaction                       answer
 //	a commit, if it or the request has Once   that commit, or a mismatch for other content
@@ -51,16 +54,14 @@ func (b *BeginTxn) answerRepeat(c Txns, asked *table.TxnRecord, used uses) (res 
 		return b.Once && t.Repeat.Once && t.Repeat.Content == asked.Repeat.Content
 	}
 	switch same, live := used.withDigest(asked.Digest), used.live; {
-	case used.commit != nil && (b.Once || used.commit.Repeat.Once):
+	case used.commit != nil && !used.isPermitted && (b.Once || used.commit.Repeat.Once):
 		res, err = b.repeatCommit(c, asked, used)
 	case same != nil && (same.Repeat.Once || !b.Once):
 		res, err = c.repeated(same)
 	case used.abort != nil && isEqual(used.abort) && b.Deadline == used.abort.Repeat.Joined:
 		res, err = c.repeated(used.abort)
 	case b.Once && used.isHeldByAbort(b.Deadline):
-		res, err = c.Refuse(hawser.Errorf(hawser.CodeTxnLocked, opBegin, b.ID.String(),
-			"an aborted attempt occupies this id until %s, and until its participants have acknowledged the abort; retry then with a new deadline",
-			table.Unix(max(used.abort.Deadline, used.abort.Repeat.Joined)).Format(time.RFC3339)).WithReason(hawser.ReasonTxnIDInUse))
+		res, err = c.Refuse(b.inUse("an aborted attempt", used.abort))
 	case live == nil:
 		return res, false, nil
 	case isEqual(&live.TxnRecord):
@@ -81,6 +82,13 @@ func (u uses) isHeldByAbort(deadline int64) bool {
 	return u.abort != nil && deadline <= u.abort.Repeat.Joined
 }
 
+// inUse returns the refusal for an ID that the decided transaction t still occupies.
+func (b *BeginTxn) inUse(what string, t *table.TxnRecord) error {
+	return hawser.Errorf(hawser.CodeTxnLocked, opBegin, b.ID.String(),
+		"%s occupies this id until %s, and until its participants have acknowledged the decision; retry then with a new deadline",
+		what, table.Unix(max(t.Deadline, t.Repeat.Joined)).Format(time.RFC3339)).WithReason(hawser.ReasonTxnIDInUse)
+}
+
 func (b *BeginTxn) mismatch(why string) error {
 	return &hawser.Error{Code: hawser.CodeRequestMismatch, Op: opBegin, Key: b.ID.String(), Msg: why}
 }
@@ -98,11 +106,9 @@ func (b *BeginTxn) join(c Txns, t *table.Txn) (table.Result, error) {
 func (b *BeginTxn) repeatCommit(c Txns, asked *table.TxnRecord, used uses) (table.Result, error) {
 	commit := used.commit
 	switch {
-	case commit.Repeat.IsZero():
-		return c.Refuse(b.mismatch(`a transaction with this id has committed, but it began before the upgrade, so its payloads cannot be compared; check it with "hawser txn show"`))
 	case commit.Repeat.Content != asked.Repeat.Content:
-		return c.Refuse(b.mismatch(`a transaction with this id has committed, and differs in its participants, the bytes of its payloads or who decides it; check with "hawser txn show" whether it did the same work`))
-	case used.live != nil && !used.live.State.Decided():
+		return b.refuseDifferent(c, commit)
+	case used.live != nil && !used.live.State.Decided() && !followsCommit(&used.live.TxnRecord):
 		return c.Refuse(b.mismatch("this id has committed, and a program that does not limit it to one commit is using it again"))
 	case !commit.Repeat.Once: // the caller now relies on this entry, so protect it
 		c.Revise()
@@ -117,6 +123,22 @@ func (b *BeginTxn) repeatCommit(c Txns, asked *table.TxnRecord, used uses) (tabl
 	return c.repeated(commit)
 }
 
+// refuseDifferent refuses a request whose content is not known to equal that of the ID's commit.
+func (b *BeginTxn) refuseDifferent(c Txns, commit *table.TxnRecord) (table.Result, error) {
+	info, err := c.describe(commit)
+	why := "and differs in its participants, the bytes of its payloads or who decides it"
+	advice := `check with "hawser txn show" whether it did the same work. A repeated step starts from the state that its transaction saved, ` +
+		`so it may compute other payloads; see "Pay from a step" in the manual`
+	if commit.Repeat.IsZero() {
+		why = "but it began before the upgrade, so its payloads cannot be compared"
+		advice = `check it with "hawser txn show"`
+	}
+	if info.Undone {
+		advice = fmt.Sprintf(`a rollback has since undone it, and "%s" lets the id commit once more`, suggest("permit", b.ID))
+	}
+	return c.RefuseOr(b.mismatch("a transaction with this id has committed, "+why+"; "+advice), err)
+}
+
 // repeated returns the result for a request that the earlier transaction t answers.
 func (c Txns) repeated(t *table.TxnRecord) (table.Result, error) {
 	info, err := c.describe(t)
@@ -124,22 +146,11 @@ func (c Txns) repeated(t *table.TxnRecord) (table.Result, error) {
 		return table.Result{}, err
 	}
 	if info.Undone {
-		return c.Refuse(undoneError(info))
+		return c.Refuse(hawser.Errorf(hawser.CodeTxnUndone, opBegin, t.ID.String(),
+			"the transaction committed at %s, but %s", info.DecidedAt.Format(time.RFC3339), undoneAdvice(info)))
 	}
 	info.Repeated = t.State == hawser.TxnCommitted
 	res := c.Result()
 	res.Txn, res.Repeated = &info, true
 	return res, nil
-}
-
-func undoneError(t hawser.TxnInfo) error {
-	var names []string
-	for _, p := range t.Participants {
-		if p.Undone {
-			names = append(names, strconv.Quote(p.Agent.Name))
-		}
-	}
-	return hawser.Errorf(hawser.CodeTxnUndone, opBegin, t.ID.String(),
-		"the transaction committed at %s, but a rollback has since undone it for %s; check all participants, and use a new id to perform it again",
-		t.DecidedAt.Format(time.RFC3339), strings.Join(names, ", "))
 }

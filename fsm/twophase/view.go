@@ -18,7 +18,7 @@ func txnInfo(t *table.TxnRecord) hawser.TxnInfo {
 	info := hawser.TxnInfo{
 		ID: t.ID, State: t.State, Done: t.Done(), Manual: t.Manual, BegunAt: table.Unix(t.Begun), DeadlineAt: table.Unix(t.Deadline),
 		Reason: t.Reason, Revision: hawser.Revision(t.DecidedRev), Kept: t.Kept(), Participants: make([]hawser.TxnParticipant, len(t.Participants)),
-		Once: t.Repeat.Once, EarlierCommits: t.Repeat.EarlierCommits, Attempt: attemptOf(t),
+		Once: t.Repeat.Once, EarlierCommits: t.Repeat.EarlierCommits, Attempt: attemptOf(t), Permitted: t.Undo.Permitted,
 	}
 	if t.Decided != 0 {
 		info.DecidedAt = table.Unix(t.Decided)

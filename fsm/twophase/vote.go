@@ -121,6 +121,9 @@ func (v *VoteTxn) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal, err := c.checkVote(v, t, a); err != nil || refusal != nil {
 		return c.refuseTxn(t, refusal, err)
 	}
+	if err := c.abortIfRedone(t); err != nil {
+		return table.Result{}, err
+	}
 	// The deadline was checked above, so a rejected vote cannot abort the transaction, and there
 	// are no actions to perform for it.
 	next, actions, refusal, err := c.tryStep(t, ballot)

@@ -5,6 +5,8 @@ package txnlog
 
 import (
 	"math"
+	"slices"
+	"sort"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -67,40 +69,62 @@ func (l Log) removeRollback(r *Rollback) {
 	l.shrink(size, true)
 }
 
-// IsUndone reports whether an agent's newest version does not descend from the given version, which
-// a transaction in the log has created. It follows the rollbacks backwards from the newest version,
-// so a rollback that was itself rolled back does not count.
-func (l Log) IsUndone(agent hawser.AgentID, version uint64) (bool, error) {
-	if l.Rollbacks == 0 || version == 0 {
-		return false, nil
+// Step is the part of a [Rollback] that determines which versions it undoes.
+type Step struct {
+	Made, To, Revision uint64
+	Time               int64
+}
+
+// Steps holds rollbacks of one agent, oldest first.
+type Steps []Step
+
+// StepsAfter returns the rollbacks of an agent that followed the given version.
+func (l Log) StepsAfter(agent hawser.AgentID, version uint64) (steps Steps, err error) {
+	if l.Rollbacks == 0 {
+		return nil, nil
 	}
-	d := NewDescent(version)
-	err := l.tx.Scan(rollbackKey(agent, math.MaxUint64), rollbackKey(agent, version), func(_, value []byte) (bool, error) {
+	err = l.tx.Scan(rollbackKey(agent, math.MaxUint64), rollbackKey(agent, version), func(_, value []byte) (bool, error) {
 		r, err := table.Parse[Rollback](value)
 		if err != nil {
 			return false, l.damaged()
 		}
-		return d.Follow(r.Made, r.To), nil
+		steps = append(steps, Step{Made: r.Made, To: r.To, Revision: r.Revision, Time: r.Time})
+		return true, nil
 	})
-	return d.IsUndone(), err
+	slices.Reverse(steps)
+	return steps, err
 }
 
-// Descent determines whether an agent's newest version descends from a given version.
-type Descent struct{ version, ancestor uint64 }
-
-// NewDescent returns a Descent that starts at the newest version.
-func NewDescent(version uint64) Descent { return Descent{version, math.MaxUint64} }
-
-// Follow takes the agent's next rollback, newest first, and reports whether older rollbacks matter.
-func (d *Descent) Follow(made, to uint64) bool {
-	if made <= d.version {
-		return false
-	}
-	if made <= d.ancestor {
-		d.ancestor = to
-	}
-	return d.ancestor > d.version
+// Until returns the rollbacks up to a revision.
+func (s Steps) Until(revision uint64) Steps {
+	return s[:sort.Search(len(s), func(i int) bool { return s[i].Revision > revision })]
 }
 
-// IsUndone reports whether the rollbacks so far have undone the version.
-func (d *Descent) IsUndone() bool { return d.ancestor < d.version }
+// inEffect yields the rollbacks from which the agent's newest version descends, newest first. It omits a
+// rollback that was itself rolled back. Each one undoes the versions between its To and its Made.
+func (s Steps) inEffect(yield func(Step) bool) {
+	ancestor := uint64(math.MaxUint64)
+	for _, step := range slices.Backward(s) {
+		if step.Made > ancestor {
+			continue
+		}
+		if !yield(step) {
+			return
+		}
+		ancestor = step.To
+	}
+}
+
+// UndoneBy returns the revision of the rollback that has undone a version, or 0 if the agent's newest
+// version descends from that version.
+func (s Steps) UndoneBy(version uint64) uint64 {
+	for step := range s.inEffect {
+		if step.Made <= version {
+			break
+		}
+		if step.To < version {
+			return step.Revision
+		}
+	}
+	return 0
+}

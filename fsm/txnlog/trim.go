@@ -114,15 +114,20 @@ func (l Log) removeItem(item listedItem) error {
 }
 
 // Due lists the namespaces whose logs need a [Trim] at the cluster time now. tx must belong to a view.
-func Due(tx *table.Tx, now int64) (namespaces []string, err error) {
+func Due(tx *table.Tx, now int64) ([]string, error) {
 	state := tx.State
 	state.Time = now
+	return selectLogs(tx, func(h *Header) bool { return h.needsTrim(&state) })
+}
+
+// selectLogs lists the namespaces whose headers match.
+func selectLogs(tx *table.Tx, matches func(*Header) bool) (namespaces []string, err error) {
 	err = tx.Scan([]byte{table.PrefixTxnLogHeader}, []byte{table.PrefixTxnLogHeader + 1}, func(key, value []byte) (bool, error) {
 		h, err := table.Parse[Header](value)
 		if err != nil {
 			return false, table.Damaged("header of a transaction log", err)
 		}
-		if h.needsTrim(&state) {
+		if matches(h) {
 			namespaces = append(namespaces, string(key[1:]))
 		}
 		return true, nil

@@ -252,7 +252,11 @@ type SaveRequest struct {
 	// Present if the save restores a version from an archive. The journal and the transaction log then
 	// treat the save as a rollback. This requires feature level 7, and is not allowed with a vote or in
 	// SaveAll.
-	Restored      *RestoredFrom `protobuf:"bytes,34,opt,name=restored,proto3" json:"restored,omitempty"`
+	Restored *RestoredFrom `protobuf:"bytes,34,opt,name=restored,proto3" json:"restored,omitempty"`
+	// The names of up to 64 other agents in the namespace. The save fails with CONFLICT if one of them
+	// has a version. This is not allowed with a vote. It requires feature level 8; check the level
+	// first, because nodes of 0.6.0 and earlier ignore the field.
+	IfMissing     []string `protobuf:"bytes,35,rep,name=if_missing,json=ifMissing,proto3" json:"if_missing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -430,6 +434,13 @@ func (x *SaveRequest) GetTags() *Tags {
 func (x *SaveRequest) GetRestored() *RestoredFrom {
 	if x != nil {
 		return x.Restored
+	}
+	return nil
+}
+
+func (x *SaveRequest) GetIfMissing() []string {
+	if x != nil {
+		return x.IfMissing
 	}
 	return nil
 }
@@ -4326,7 +4337,7 @@ var File_hawser_v1_state_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\x83\a\n" +
+	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xa2\a\n" +
 	"\vSaveRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12.\n" +
 	"\arequest\x18\x02 \x01(\v2\x14.hawser.v1.RequestIDR\arequest\x12,\n" +
@@ -4351,7 +4362,9 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\n" +
 	"if_unowned\x18  \x01(\bR\tifUnowned\x12#\n" +
 	"\x04tags\x18! \x01(\v2\x0f.hawser.v1.TagsR\x04tags\x123\n" +
-	"\brestored\x18\" \x01(\v2\x17.hawser.v1.RestoredFromR\brestored\x1a9\n" +
+	"\brestored\x18\" \x01(\v2\x17.hawser.v1.RestoredFromR\brestored\x12\x1d\n" +
+	"\n" +
+	"if_missing\x18# \x03(\tR\tifMissing\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x11\n" +

@@ -213,7 +213,13 @@ type Transaction struct {
 	// The number of earlier commits with this id.
 	EarlierCommits uint64 `protobuf:"varint,15,opt,name=earlier_commits,json=earlierCommits,proto3" json:"earlier_commits,omitempty"`
 	// Distinguishes transactions with the same id; 0 if the transaction began below feature level 7.
-	Attempt       uint64 `protobuf:"varint,16,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	Attempt uint64 `protobuf:"varint,16,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// Set if the commit is undone for some, but not all, of the participants that got a version.
+	PartlyUndone bool `protobuf:"varint,17,opt,name=partly_undone,json=partlyUndone,proto3" json:"partly_undone,omitempty"`
+	// Set if an operator has acknowledged the rollbacks that leave the commit partly undone.
+	UndoAcknowledged bool `protobuf:"varint,18,opt,name=undo_acknowledged,json=undoAcknowledged,proto3" json:"undo_acknowledged,omitempty"`
+	// Set if an operator has permitted one more commit of the id after this commit.
+	Permitted     bool `protobuf:"varint,19,opt,name=permitted,proto3" json:"permitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -360,6 +366,27 @@ func (x *Transaction) GetAttempt() uint64 {
 	return 0
 }
 
+func (x *Transaction) GetPartlyUndone() bool {
+	if x != nil {
+		return x.PartlyUndone
+	}
+	return false
+}
+
+func (x *Transaction) GetUndoAcknowledged() bool {
+	if x != nil {
+		return x.UndoAcknowledged
+	}
+	return false
+}
+
+func (x *Transaction) GetPermitted() bool {
+	if x != nil {
+		return x.Permitted
+	}
+	return false
+}
+
 type TransactionParticipant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
@@ -375,7 +402,11 @@ type TransactionParticipant struct {
 	// The transaction that is ahead of this one in the agent's queue.
 	WaitingFor string `protobuf:"bytes,8,opt,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty"`
 	// Set if the agent was rolled back to a version that does not include the commit.
-	Undone        bool `protobuf:"varint,9,opt,name=undone,proto3" json:"undone,omitempty"`
+	Undone bool `protobuf:"varint,9,opt,name=undone,proto3" json:"undone,omitempty"`
+	// The revision of the rollback that has undone the commit for this agent, or 0.
+	UndoneBy uint64 `protobuf:"varint,10,opt,name=undone_by,json=undoneBy,proto3" json:"undone_by,omitempty"`
+	// Set in an undone commit if the agent's vote was not quiet, so it may have done work outside Hawser.
+	ExternalWork  bool `protobuf:"varint,11,opt,name=external_work,json=externalWork,proto3" json:"external_work,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -469,6 +500,20 @@ func (x *TransactionParticipant) GetWaitingFor() string {
 func (x *TransactionParticipant) GetUndone() bool {
 	if x != nil {
 		return x.Undone
+	}
+	return false
+}
+
+func (x *TransactionParticipant) GetUndoneBy() uint64 {
+	if x != nil {
+		return x.UndoneBy
+	}
+	return 0
+}
+
+func (x *TransactionParticipant) GetExternalWork() bool {
+	if x != nil {
+		return x.ExternalWork
 	}
 	return false
 }
@@ -2225,6 +2270,430 @@ func (x *SetTransactionLogResponse) GetHeader() *Header {
 	return nil
 }
 
+type ListUndoneRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Limit     uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	PageToken string                 `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Read      *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	// If set, only the commits that are partly undone and not acknowledged are listed.
+	NeedsAttention bool `protobuf:"varint,5,opt,name=needs_attention,json=needsAttention,proto3" json:"needs_attention,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ListUndoneRequest) Reset() {
+	*x = ListUndoneRequest{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUndoneRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUndoneRequest) ProtoMessage() {}
+
+func (x *ListUndoneRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUndoneRequest.ProtoReflect.Descriptor instead.
+func (*ListUndoneRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *ListUndoneRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ListUndoneRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListUndoneRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListUndoneRequest) GetRead() *ReadOptions {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+func (x *ListUndoneRequest) GetNeedsAttention() bool {
+	if x != nil {
+		return x.NeedsAttention
+	}
+	return false
+}
+
+type ListUndoneResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Transactions  []*Transaction         `protobuf:"bytes,2,rep,name=transactions,proto3" json:"transactions,omitempty"`
+	NextPageToken string                 `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUndoneResponse) Reset() {
+	*x = ListUndoneResponse{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUndoneResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUndoneResponse) ProtoMessage() {}
+
+func (x *ListUndoneResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUndoneResponse.ProtoReflect.Descriptor instead.
+func (*ListUndoneResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *ListUndoneResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListUndoneResponse) GetTransactions() []*Transaction {
+	if x != nil {
+		return x.Transactions
+	}
+	return nil
+}
+
+func (x *ListUndoneResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+// LoggedCommit names one commit of an id, with the values of its Transaction.
+type LoggedCommit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	DecidedAt     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=decided_at,json=decidedAt,proto3" json:"decided_at,omitempty"`
+	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoggedCommit) Reset() {
+	*x = LoggedCommit{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoggedCommit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoggedCommit) ProtoMessage() {}
+
+func (x *LoggedCommit) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoggedCommit.ProtoReflect.Descriptor instead.
+func (*LoggedCommit) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *LoggedCommit) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *LoggedCommit) GetDecidedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DecidedAt
+	}
+	return nil
+}
+
+func (x *LoggedCommit) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+type AcknowledgeUndoRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Commit    *LoggedCommit          `protobuf:"bytes,2,opt,name=commit,proto3" json:"commit,omitempty"`
+	// The text for the audit log, if any.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgeUndoRequest) Reset() {
+	*x = AcknowledgeUndoRequest{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeUndoRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeUndoRequest) ProtoMessage() {}
+
+func (x *AcknowledgeUndoRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeUndoRequest.ProtoReflect.Descriptor instead.
+func (*AcknowledgeUndoRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *AcknowledgeUndoRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *AcknowledgeUndoRequest) GetCommit() *LoggedCommit {
+	if x != nil {
+		return x.Commit
+	}
+	return nil
+}
+
+func (x *AcknowledgeUndoRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type AcknowledgeUndoResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Transaction   *Transaction           `protobuf:"bytes,2,opt,name=transaction,proto3" json:"transaction,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgeUndoResponse) Reset() {
+	*x = AcknowledgeUndoResponse{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeUndoResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeUndoResponse) ProtoMessage() {}
+
+func (x *AcknowledgeUndoResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeUndoResponse.ProtoReflect.Descriptor instead.
+func (*AcknowledgeUndoResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *AcknowledgeUndoResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *AcknowledgeUndoResponse) GetTransaction() *Transaction {
+	if x != nil {
+		return x.Transaction
+	}
+	return nil
+}
+
+type PermitCommitRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Commit    *LoggedCommit          `protobuf:"bytes,2,opt,name=commit,proto3" json:"commit,omitempty"`
+	// The text for the audit log, if any.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PermitCommitRequest) Reset() {
+	*x = PermitCommitRequest{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PermitCommitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PermitCommitRequest) ProtoMessage() {}
+
+func (x *PermitCommitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PermitCommitRequest.ProtoReflect.Descriptor instead.
+func (*PermitCommitRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *PermitCommitRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *PermitCommitRequest) GetCommit() *LoggedCommit {
+	if x != nil {
+		return x.Commit
+	}
+	return nil
+}
+
+func (x *PermitCommitRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type PermitCommitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Transaction   *Transaction           `protobuf:"bytes,2,opt,name=transaction,proto3" json:"transaction,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PermitCommitResponse) Reset() {
+	*x = PermitCommitResponse{}
+	mi := &file_hawser_v1_transaction_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PermitCommitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PermitCommitResponse) ProtoMessage() {}
+
+func (x *PermitCommitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_transaction_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PermitCommitResponse.ProtoReflect.Descriptor instead.
+func (*PermitCommitResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_transaction_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *PermitCommitResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *PermitCommitResponse) GetTransaction() *Transaction {
+	if x != nil {
+		return x.Transaction
+	}
+	return nil
+}
+
 var File_hawser_v1_transaction_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_transaction_proto_rawDesc = "" +
@@ -2232,7 +2701,7 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x1bhawser/v1/transaction.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"=\n" +
 	"\rTransactionID\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"\xdf\x04\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"\xcf\x05\n" +
 	"\vTransaction\x12(\n" +
 	"\x02id\x18\x01 \x01(\v2\x18.hawser.v1.TransactionIDR\x02id\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.hawser.v1.TransactionStateR\x05state\x12\x12\n" +
@@ -2252,7 +2721,10 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\brepeated\x18\r \x01(\bR\brepeated\x12\x16\n" +
 	"\x06undone\x18\x0e \x01(\bR\x06undone\x12'\n" +
 	"\x0fearlier_commits\x18\x0f \x01(\x04R\x0eearlierCommits\x12\x18\n" +
-	"\aattempt\x18\x10 \x01(\x04R\aattempt\"\xb1\x02\n" +
+	"\aattempt\x18\x10 \x01(\x04R\aattempt\x12#\n" +
+	"\rpartly_undone\x18\x11 \x01(\bR\fpartlyUndone\x12+\n" +
+	"\x11undo_acknowledged\x18\x12 \x01(\bR\x10undoAcknowledged\x12\x1c\n" +
+	"\tpermitted\x18\x13 \x01(\bR\tpermitted\"\xf3\x02\n" +
 	"\x16TransactionParticipant\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12.\n" +
 	"\x04vote\x18\x02 \x01(\x0e2\x1a.hawser.v1.TransactionVoteR\x04vote\x12\x16\n" +
@@ -2263,7 +2735,10 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\bresolved\x18\a \x01(\bR\bresolved\x12\x1f\n" +
 	"\vwaiting_for\x18\b \x01(\tR\n" +
 	"waitingFor\x12\x16\n" +
-	"\x06undone\x18\t \x01(\bR\x06undone\"\xac\x02\n" +
+	"\x06undone\x18\t \x01(\bR\x06undone\x12\x1b\n" +
+	"\tundone_by\x18\n" +
+	" \x01(\x04R\bundoneBy\x12#\n" +
+	"\rexternal_work\x18\v \x01(\bR\fexternalWork\"\xac\x02\n" +
 	"\x0fTransactRequest\x12(\n" +
 	"\x02id\x18\x01 \x01(\v2\x18.hawser.v1.TransactionIDR\x02id\x12>\n" +
 	"\fparticipants\x18\x02 \x03(\v2\x1a.hawser.v1.TransactionTaskR\fparticipants\x12\x16\n" +
@@ -2399,7 +2874,37 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x04keep\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04keep\x12\x1b\n" +
 	"\tmax_bytes\x18\x03 \x01(\x04R\bmaxBytes\"F\n" +
 	"\x19SetTransactionLogResponse\x12)\n" +
-	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header*\xb4\x01\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\xbb\x01\n" +
+	"\x11ListUndoneRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\x12*\n" +
+	"\x04read\x18\x04 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12'\n" +
+	"\x0fneeds_attention\x18\x05 \x01(\bR\x0eneedsAttention\"\xa3\x01\n" +
+	"\x12ListUndoneResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12:\n" +
+	"\ftransactions\x18\x02 \x03(\v2\x16.hawser.v1.TransactionR\ftransactions\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"u\n" +
+	"\fLoggedCommit\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x129\n" +
+	"\n" +
+	"decided_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tdecidedAt\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\x7f\n" +
+	"\x16AcknowledgeUndoRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12/\n" +
+	"\x06commit\x18\x02 \x01(\v2\x17.hawser.v1.LoggedCommitR\x06commit\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"~\n" +
+	"\x17AcknowledgeUndoResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x128\n" +
+	"\vtransaction\x18\x02 \x01(\v2\x16.hawser.v1.TransactionR\vtransaction\"|\n" +
+	"\x13PermitCommitRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12/\n" +
+	"\x06commit\x18\x02 \x01(\v2\x17.hawser.v1.LoggedCommitR\x06commit\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"{\n" +
+	"\x14PermitCommitResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x128\n" +
+	"\vtransaction\x18\x02 \x01(\v2\x16.hawser.v1.TransactionR\vtransaction*\xb4\x01\n" +
 	"\x10TransactionState\x12!\n" +
 	"\x1dTRANSACTION_STATE_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19TRANSACTION_STATE_PENDING\x10\x01\x12\x1e\n" +
@@ -2409,7 +2914,8 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x0fTransactionVote\x12\x19\n" +
 	"\x15TRANSACTION_VOTE_NONE\x10\x00\x12\x18\n" +
 	"\x14TRANSACTION_VOTE_YES\x10\x01\x12\x17\n" +
-	"\x13TRANSACTION_VOTE_NO\x10\x022\x8e\b\n" +
+	"\x13TRANSACTION_VOTE_NO\x10\x022\x84\n" +
+	"\n" +
 	"\fTransactions\x12E\n" +
 	"\bTransact\x12\x1a.hawser.v1.TransactRequest\x1a\x1b.hawser.v1.TransactResponse0\x01\x12=\n" +
 	"\x06Decide\x12\x18.hawser.v1.DecideRequest\x1a\x19.hawser.v1.DecideResponse\x12N\n" +
@@ -2423,7 +2929,11 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\rReportFailure\x12\x1f.hawser.v1.ReportFailureRequest\x1a .hawser.v1.ReportFailureResponse\x12R\n" +
 	"\rListDecisions\x12\x1f.hawser.v1.ListDecisionsRequest\x1a .hawser.v1.ListDecisionsResponse\x12a\n" +
 	"\x12ShowTransactionLog\x12$.hawser.v1.ShowTransactionLogRequest\x1a%.hawser.v1.ShowTransactionLogResponse\x12^\n" +
-	"\x11SetTransactionLog\x12#.hawser.v1.SetTransactionLogRequest\x1a$.hawser.v1.SetTransactionLogResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
+	"\x11SetTransactionLog\x12#.hawser.v1.SetTransactionLogRequest\x1a$.hawser.v1.SetTransactionLogResponse\x12I\n" +
+	"\n" +
+	"ListUndone\x12\x1c.hawser.v1.ListUndoneRequest\x1a\x1d.hawser.v1.ListUndoneResponse\x12X\n" +
+	"\x0fAcknowledgeUndo\x12!.hawser.v1.AcknowledgeUndoRequest\x1a\".hawser.v1.AcknowledgeUndoResponse\x12O\n" +
+	"\fPermitCommit\x12\x1e.hawser.v1.PermitCommitRequest\x1a\x1f.hawser.v1.PermitCommitResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
 
 var (
 	file_hawser_v1_transaction_proto_rawDescOnce sync.Once
@@ -2438,7 +2948,7 @@ func file_hawser_v1_transaction_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_transaction_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_hawser_v1_transaction_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_hawser_v1_transaction_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_hawser_v1_transaction_proto_goTypes = []any{
 	(TransactionState)(0),              // 0: hawser.v1.TransactionState
 	(TransactionVote)(0),               // 1: hawser.v1.TransactionVote
@@ -2472,102 +2982,125 @@ var file_hawser_v1_transaction_proto_goTypes = []any{
 	(*ShowTransactionLogResponse)(nil), // 29: hawser.v1.ShowTransactionLogResponse
 	(*SetTransactionLogRequest)(nil),   // 30: hawser.v1.SetTransactionLogRequest
 	(*SetTransactionLogResponse)(nil),  // 31: hawser.v1.SetTransactionLogResponse
-	(*timestamppb.Timestamp)(nil),      // 32: google.protobuf.Timestamp
-	(*Agent)(nil),                      // 33: hawser.v1.Agent
-	(*Header)(nil),                     // 34: hawser.v1.Header
-	(*Version)(nil),                    // 35: hawser.v1.Version
-	(*ReadOptions)(nil),                // 36: hawser.v1.ReadOptions
-	(*durationpb.Duration)(nil),        // 37: google.protobuf.Duration
+	(*ListUndoneRequest)(nil),          // 32: hawser.v1.ListUndoneRequest
+	(*ListUndoneResponse)(nil),         // 33: hawser.v1.ListUndoneResponse
+	(*LoggedCommit)(nil),               // 34: hawser.v1.LoggedCommit
+	(*AcknowledgeUndoRequest)(nil),     // 35: hawser.v1.AcknowledgeUndoRequest
+	(*AcknowledgeUndoResponse)(nil),    // 36: hawser.v1.AcknowledgeUndoResponse
+	(*PermitCommitRequest)(nil),        // 37: hawser.v1.PermitCommitRequest
+	(*PermitCommitResponse)(nil),       // 38: hawser.v1.PermitCommitResponse
+	(*timestamppb.Timestamp)(nil),      // 39: google.protobuf.Timestamp
+	(*Agent)(nil),                      // 40: hawser.v1.Agent
+	(*Header)(nil),                     // 41: hawser.v1.Header
+	(*Version)(nil),                    // 42: hawser.v1.Version
+	(*ReadOptions)(nil),                // 43: hawser.v1.ReadOptions
+	(*durationpb.Duration)(nil),        // 44: google.protobuf.Duration
 }
 var file_hawser_v1_transaction_proto_depIdxs = []int32{
 	2,  // 0: hawser.v1.Transaction.id:type_name -> hawser.v1.TransactionID
 	0,  // 1: hawser.v1.Transaction.state:type_name -> hawser.v1.TransactionState
-	32, // 2: hawser.v1.Transaction.begun_at:type_name -> google.protobuf.Timestamp
-	32, // 3: hawser.v1.Transaction.deadline_at:type_name -> google.protobuf.Timestamp
-	32, // 4: hawser.v1.Transaction.decided_at:type_name -> google.protobuf.Timestamp
+	39, // 2: hawser.v1.Transaction.begun_at:type_name -> google.protobuf.Timestamp
+	39, // 3: hawser.v1.Transaction.deadline_at:type_name -> google.protobuf.Timestamp
+	39, // 4: hawser.v1.Transaction.decided_at:type_name -> google.protobuf.Timestamp
 	4,  // 5: hawser.v1.Transaction.participants:type_name -> hawser.v1.TransactionParticipant
-	33, // 6: hawser.v1.TransactionParticipant.agent:type_name -> hawser.v1.Agent
+	40, // 6: hawser.v1.TransactionParticipant.agent:type_name -> hawser.v1.Agent
 	1,  // 7: hawser.v1.TransactionParticipant.vote:type_name -> hawser.v1.TransactionVote
 	2,  // 8: hawser.v1.TransactRequest.id:type_name -> hawser.v1.TransactionID
 	6,  // 9: hawser.v1.TransactRequest.participants:type_name -> hawser.v1.TransactionTask
-	32, // 10: hawser.v1.TransactRequest.deadline:type_name -> google.protobuf.Timestamp
-	32, // 11: hawser.v1.TransactRequest.once_deadline:type_name -> google.protobuf.Timestamp
-	33, // 12: hawser.v1.TransactionTask.agent:type_name -> hawser.v1.Agent
-	34, // 13: hawser.v1.TransactResponse.header:type_name -> hawser.v1.Header
+	39, // 10: hawser.v1.TransactRequest.deadline:type_name -> google.protobuf.Timestamp
+	39, // 11: hawser.v1.TransactRequest.once_deadline:type_name -> google.protobuf.Timestamp
+	40, // 12: hawser.v1.TransactionTask.agent:type_name -> hawser.v1.Agent
+	41, // 13: hawser.v1.TransactResponse.header:type_name -> hawser.v1.Header
 	3,  // 14: hawser.v1.TransactResponse.transaction:type_name -> hawser.v1.Transaction
 	2,  // 15: hawser.v1.DecideRequest.id:type_name -> hawser.v1.TransactionID
-	34, // 16: hawser.v1.DecideResponse.header:type_name -> hawser.v1.Header
+	41, // 16: hawser.v1.DecideResponse.header:type_name -> hawser.v1.Header
 	3,  // 17: hawser.v1.DecideResponse.transaction:type_name -> hawser.v1.Transaction
-	33, // 18: hawser.v1.ParticipateRequest.agent:type_name -> hawser.v1.Agent
-	34, // 19: hawser.v1.ParticipateResponse.header:type_name -> hawser.v1.Header
+	40, // 18: hawser.v1.ParticipateRequest.agent:type_name -> hawser.v1.Agent
+	41, // 19: hawser.v1.ParticipateResponse.header:type_name -> hawser.v1.Header
 	3,  // 20: hawser.v1.ParticipateResponse.open:type_name -> hawser.v1.Transaction
 	3,  // 21: hawser.v1.ParticipateResponse.turn:type_name -> hawser.v1.Transaction
-	35, // 22: hawser.v1.ParticipateResponse.head:type_name -> hawser.v1.Version
+	42, // 22: hawser.v1.ParticipateResponse.head:type_name -> hawser.v1.Version
 	2,  // 23: hawser.v1.VoteRequest.id:type_name -> hawser.v1.TransactionID
-	33, // 24: hawser.v1.VoteRequest.agent:type_name -> hawser.v1.Agent
-	34, // 25: hawser.v1.VoteResponse.header:type_name -> hawser.v1.Header
+	40, // 24: hawser.v1.VoteRequest.agent:type_name -> hawser.v1.Agent
+	41, // 25: hawser.v1.VoteResponse.header:type_name -> hawser.v1.Header
 	3,  // 26: hawser.v1.VoteResponse.transaction:type_name -> hawser.v1.Transaction
 	2,  // 27: hawser.v1.AcknowledgeRequest.id:type_name -> hawser.v1.TransactionID
-	33, // 28: hawser.v1.AcknowledgeRequest.agent:type_name -> hawser.v1.Agent
-	34, // 29: hawser.v1.AcknowledgeResponse.header:type_name -> hawser.v1.Header
+	40, // 28: hawser.v1.AcknowledgeRequest.agent:type_name -> hawser.v1.Agent
+	41, // 29: hawser.v1.AcknowledgeResponse.header:type_name -> hawser.v1.Header
 	2,  // 30: hawser.v1.ResolveRequest.id:type_name -> hawser.v1.TransactionID
-	33, // 31: hawser.v1.ResolveRequest.agent:type_name -> hawser.v1.Agent
-	34, // 32: hawser.v1.ResolveResponse.header:type_name -> hawser.v1.Header
+	40, // 31: hawser.v1.ResolveRequest.agent:type_name -> hawser.v1.Agent
+	41, // 32: hawser.v1.ResolveResponse.header:type_name -> hawser.v1.Header
 	3,  // 33: hawser.v1.ResolveResponse.transaction:type_name -> hawser.v1.Transaction
 	2,  // 34: hawser.v1.ForgetRequest.id:type_name -> hawser.v1.TransactionID
-	34, // 35: hawser.v1.ForgetResponse.header:type_name -> hawser.v1.Header
+	41, // 35: hawser.v1.ForgetResponse.header:type_name -> hawser.v1.Header
 	2,  // 36: hawser.v1.ShowTransactionRequest.id:type_name -> hawser.v1.TransactionID
-	36, // 37: hawser.v1.ShowTransactionRequest.read:type_name -> hawser.v1.ReadOptions
-	34, // 38: hawser.v1.ShowTransactionResponse.header:type_name -> hawser.v1.Header
+	43, // 37: hawser.v1.ShowTransactionRequest.read:type_name -> hawser.v1.ReadOptions
+	41, // 38: hawser.v1.ShowTransactionResponse.header:type_name -> hawser.v1.Header
 	3,  // 39: hawser.v1.ShowTransactionResponse.transaction:type_name -> hawser.v1.Transaction
-	36, // 40: hawser.v1.ListTransactionsRequest.read:type_name -> hawser.v1.ReadOptions
-	34, // 41: hawser.v1.ListTransactionsResponse.header:type_name -> hawser.v1.Header
+	43, // 40: hawser.v1.ListTransactionsRequest.read:type_name -> hawser.v1.ReadOptions
+	41, // 41: hawser.v1.ListTransactionsResponse.header:type_name -> hawser.v1.Header
 	3,  // 42: hawser.v1.ListTransactionsResponse.transactions:type_name -> hawser.v1.Transaction
 	2,  // 43: hawser.v1.ReportFailureRequest.id:type_name -> hawser.v1.TransactionID
-	33, // 44: hawser.v1.ReportFailureRequest.agent:type_name -> hawser.v1.Agent
-	34, // 45: hawser.v1.ReportFailureResponse.header:type_name -> hawser.v1.Header
-	36, // 46: hawser.v1.ListDecisionsRequest.read:type_name -> hawser.v1.ReadOptions
-	32, // 47: hawser.v1.ListDecisionsRequest.since:type_name -> google.protobuf.Timestamp
-	32, // 48: hawser.v1.ListDecisionsRequest.until:type_name -> google.protobuf.Timestamp
-	34, // 49: hawser.v1.ListDecisionsResponse.header:type_name -> hawser.v1.Header
+	40, // 44: hawser.v1.ReportFailureRequest.agent:type_name -> hawser.v1.Agent
+	41, // 45: hawser.v1.ReportFailureResponse.header:type_name -> hawser.v1.Header
+	43, // 46: hawser.v1.ListDecisionsRequest.read:type_name -> hawser.v1.ReadOptions
+	39, // 47: hawser.v1.ListDecisionsRequest.since:type_name -> google.protobuf.Timestamp
+	39, // 48: hawser.v1.ListDecisionsRequest.until:type_name -> google.protobuf.Timestamp
+	41, // 49: hawser.v1.ListDecisionsResponse.header:type_name -> hawser.v1.Header
 	3,  // 50: hawser.v1.ListDecisionsResponse.transactions:type_name -> hawser.v1.Transaction
-	36, // 51: hawser.v1.ShowTransactionLogRequest.read:type_name -> hawser.v1.ReadOptions
-	34, // 52: hawser.v1.ShowTransactionLogResponse.header:type_name -> hawser.v1.Header
-	37, // 53: hawser.v1.ShowTransactionLogResponse.keep:type_name -> google.protobuf.Duration
-	32, // 54: hawser.v1.ShowTransactionLogResponse.since:type_name -> google.protobuf.Timestamp
-	37, // 55: hawser.v1.SetTransactionLogRequest.keep:type_name -> google.protobuf.Duration
-	34, // 56: hawser.v1.SetTransactionLogResponse.header:type_name -> hawser.v1.Header
-	5,  // 57: hawser.v1.Transactions.Transact:input_type -> hawser.v1.TransactRequest
-	8,  // 58: hawser.v1.Transactions.Decide:input_type -> hawser.v1.DecideRequest
-	10, // 59: hawser.v1.Transactions.Participate:input_type -> hawser.v1.ParticipateRequest
-	12, // 60: hawser.v1.Transactions.Vote:input_type -> hawser.v1.VoteRequest
-	14, // 61: hawser.v1.Transactions.Acknowledge:input_type -> hawser.v1.AcknowledgeRequest
-	16, // 62: hawser.v1.Transactions.Resolve:input_type -> hawser.v1.ResolveRequest
-	18, // 63: hawser.v1.Transactions.Forget:input_type -> hawser.v1.ForgetRequest
-	20, // 64: hawser.v1.Transactions.ShowTransaction:input_type -> hawser.v1.ShowTransactionRequest
-	22, // 65: hawser.v1.Transactions.ListTransactions:input_type -> hawser.v1.ListTransactionsRequest
-	24, // 66: hawser.v1.Transactions.ReportFailure:input_type -> hawser.v1.ReportFailureRequest
-	26, // 67: hawser.v1.Transactions.ListDecisions:input_type -> hawser.v1.ListDecisionsRequest
-	28, // 68: hawser.v1.Transactions.ShowTransactionLog:input_type -> hawser.v1.ShowTransactionLogRequest
-	30, // 69: hawser.v1.Transactions.SetTransactionLog:input_type -> hawser.v1.SetTransactionLogRequest
-	7,  // 70: hawser.v1.Transactions.Transact:output_type -> hawser.v1.TransactResponse
-	9,  // 71: hawser.v1.Transactions.Decide:output_type -> hawser.v1.DecideResponse
-	11, // 72: hawser.v1.Transactions.Participate:output_type -> hawser.v1.ParticipateResponse
-	13, // 73: hawser.v1.Transactions.Vote:output_type -> hawser.v1.VoteResponse
-	15, // 74: hawser.v1.Transactions.Acknowledge:output_type -> hawser.v1.AcknowledgeResponse
-	17, // 75: hawser.v1.Transactions.Resolve:output_type -> hawser.v1.ResolveResponse
-	19, // 76: hawser.v1.Transactions.Forget:output_type -> hawser.v1.ForgetResponse
-	21, // 77: hawser.v1.Transactions.ShowTransaction:output_type -> hawser.v1.ShowTransactionResponse
-	23, // 78: hawser.v1.Transactions.ListTransactions:output_type -> hawser.v1.ListTransactionsResponse
-	25, // 79: hawser.v1.Transactions.ReportFailure:output_type -> hawser.v1.ReportFailureResponse
-	27, // 80: hawser.v1.Transactions.ListDecisions:output_type -> hawser.v1.ListDecisionsResponse
-	29, // 81: hawser.v1.Transactions.ShowTransactionLog:output_type -> hawser.v1.ShowTransactionLogResponse
-	31, // 82: hawser.v1.Transactions.SetTransactionLog:output_type -> hawser.v1.SetTransactionLogResponse
-	70, // [70:83] is the sub-list for method output_type
-	57, // [57:70] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	43, // 51: hawser.v1.ShowTransactionLogRequest.read:type_name -> hawser.v1.ReadOptions
+	41, // 52: hawser.v1.ShowTransactionLogResponse.header:type_name -> hawser.v1.Header
+	44, // 53: hawser.v1.ShowTransactionLogResponse.keep:type_name -> google.protobuf.Duration
+	39, // 54: hawser.v1.ShowTransactionLogResponse.since:type_name -> google.protobuf.Timestamp
+	44, // 55: hawser.v1.SetTransactionLogRequest.keep:type_name -> google.protobuf.Duration
+	41, // 56: hawser.v1.SetTransactionLogResponse.header:type_name -> hawser.v1.Header
+	43, // 57: hawser.v1.ListUndoneRequest.read:type_name -> hawser.v1.ReadOptions
+	41, // 58: hawser.v1.ListUndoneResponse.header:type_name -> hawser.v1.Header
+	3,  // 59: hawser.v1.ListUndoneResponse.transactions:type_name -> hawser.v1.Transaction
+	39, // 60: hawser.v1.LoggedCommit.decided_at:type_name -> google.protobuf.Timestamp
+	34, // 61: hawser.v1.AcknowledgeUndoRequest.commit:type_name -> hawser.v1.LoggedCommit
+	41, // 62: hawser.v1.AcknowledgeUndoResponse.header:type_name -> hawser.v1.Header
+	3,  // 63: hawser.v1.AcknowledgeUndoResponse.transaction:type_name -> hawser.v1.Transaction
+	34, // 64: hawser.v1.PermitCommitRequest.commit:type_name -> hawser.v1.LoggedCommit
+	41, // 65: hawser.v1.PermitCommitResponse.header:type_name -> hawser.v1.Header
+	3,  // 66: hawser.v1.PermitCommitResponse.transaction:type_name -> hawser.v1.Transaction
+	5,  // 67: hawser.v1.Transactions.Transact:input_type -> hawser.v1.TransactRequest
+	8,  // 68: hawser.v1.Transactions.Decide:input_type -> hawser.v1.DecideRequest
+	10, // 69: hawser.v1.Transactions.Participate:input_type -> hawser.v1.ParticipateRequest
+	12, // 70: hawser.v1.Transactions.Vote:input_type -> hawser.v1.VoteRequest
+	14, // 71: hawser.v1.Transactions.Acknowledge:input_type -> hawser.v1.AcknowledgeRequest
+	16, // 72: hawser.v1.Transactions.Resolve:input_type -> hawser.v1.ResolveRequest
+	18, // 73: hawser.v1.Transactions.Forget:input_type -> hawser.v1.ForgetRequest
+	20, // 74: hawser.v1.Transactions.ShowTransaction:input_type -> hawser.v1.ShowTransactionRequest
+	22, // 75: hawser.v1.Transactions.ListTransactions:input_type -> hawser.v1.ListTransactionsRequest
+	24, // 76: hawser.v1.Transactions.ReportFailure:input_type -> hawser.v1.ReportFailureRequest
+	26, // 77: hawser.v1.Transactions.ListDecisions:input_type -> hawser.v1.ListDecisionsRequest
+	28, // 78: hawser.v1.Transactions.ShowTransactionLog:input_type -> hawser.v1.ShowTransactionLogRequest
+	30, // 79: hawser.v1.Transactions.SetTransactionLog:input_type -> hawser.v1.SetTransactionLogRequest
+	32, // 80: hawser.v1.Transactions.ListUndone:input_type -> hawser.v1.ListUndoneRequest
+	35, // 81: hawser.v1.Transactions.AcknowledgeUndo:input_type -> hawser.v1.AcknowledgeUndoRequest
+	37, // 82: hawser.v1.Transactions.PermitCommit:input_type -> hawser.v1.PermitCommitRequest
+	7,  // 83: hawser.v1.Transactions.Transact:output_type -> hawser.v1.TransactResponse
+	9,  // 84: hawser.v1.Transactions.Decide:output_type -> hawser.v1.DecideResponse
+	11, // 85: hawser.v1.Transactions.Participate:output_type -> hawser.v1.ParticipateResponse
+	13, // 86: hawser.v1.Transactions.Vote:output_type -> hawser.v1.VoteResponse
+	15, // 87: hawser.v1.Transactions.Acknowledge:output_type -> hawser.v1.AcknowledgeResponse
+	17, // 88: hawser.v1.Transactions.Resolve:output_type -> hawser.v1.ResolveResponse
+	19, // 89: hawser.v1.Transactions.Forget:output_type -> hawser.v1.ForgetResponse
+	21, // 90: hawser.v1.Transactions.ShowTransaction:output_type -> hawser.v1.ShowTransactionResponse
+	23, // 91: hawser.v1.Transactions.ListTransactions:output_type -> hawser.v1.ListTransactionsResponse
+	25, // 92: hawser.v1.Transactions.ReportFailure:output_type -> hawser.v1.ReportFailureResponse
+	27, // 93: hawser.v1.Transactions.ListDecisions:output_type -> hawser.v1.ListDecisionsResponse
+	29, // 94: hawser.v1.Transactions.ShowTransactionLog:output_type -> hawser.v1.ShowTransactionLogResponse
+	31, // 95: hawser.v1.Transactions.SetTransactionLog:output_type -> hawser.v1.SetTransactionLogResponse
+	33, // 96: hawser.v1.Transactions.ListUndone:output_type -> hawser.v1.ListUndoneResponse
+	36, // 97: hawser.v1.Transactions.AcknowledgeUndo:output_type -> hawser.v1.AcknowledgeUndoResponse
+	38, // 98: hawser.v1.Transactions.PermitCommit:output_type -> hawser.v1.PermitCommitResponse
+	83, // [83:99] is the sub-list for method output_type
+	67, // [67:83] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_transaction_proto_init() }
@@ -2583,7 +3116,7 @@ func file_hawser_v1_transaction_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_transaction_proto_rawDesc), len(file_hawser_v1_transaction_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   30,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -35,6 +35,9 @@ const (
 	Transactions_ListDecisions_FullMethodName      = "/hawser.v1.Transactions/ListDecisions"
 	Transactions_ShowTransactionLog_FullMethodName = "/hawser.v1.Transactions/ShowTransactionLog"
 	Transactions_SetTransactionLog_FullMethodName  = "/hawser.v1.Transactions/SetTransactionLog"
+	Transactions_ListUndone_FullMethodName         = "/hawser.v1.Transactions/ListUndone"
+	Transactions_AcknowledgeUndo_FullMethodName    = "/hawser.v1.Transactions/AcknowledgeUndo"
+	Transactions_PermitCommit_FullMethodName       = "/hawser.v1.Transactions/PermitCommit"
 )
 
 // TransactionsClient is the client API for Transactions service.
@@ -77,6 +80,14 @@ type TransactionsClient interface {
 	ShowTransactionLog(ctx context.Context, in *ShowTransactionLogRequest, opts ...grpc.CallOption) (*ShowTransactionLogResponse, error)
 	// SetTransactionLog changes the settings of a namespace's transaction log.
 	SetTransactionLog(ctx context.Context, in *SetTransactionLogRequest, opts ...grpc.CallOption) (*SetTransactionLogResponse, error)
+	// ListUndone lists the logged commits that a rollback has undone for at least one participant,
+	// grouped by participant. A page may be empty although more pages follow.
+	ListUndone(ctx context.Context, in *ListUndoneRequest, opts ...grpc.CallOption) (*ListUndoneResponse, error)
+	// AcknowledgeUndo records that an operator has dealt with a commit that is undone for only some
+	// participants. This call and the following one need feature level 8.
+	AcknowledgeUndo(ctx context.Context, in *AcknowledgeUndoRequest, opts ...grpc.CallOption) (*AcknowledgeUndoResponse, error)
+	// PermitCommit permits one more commit of an id whose commits are all undone.
+	PermitCommit(ctx context.Context, in *PermitCommitRequest, opts ...grpc.CallOption) (*PermitCommitResponse, error)
 }
 
 type transactionsClient struct {
@@ -235,6 +246,36 @@ func (c *transactionsClient) SetTransactionLog(ctx context.Context, in *SetTrans
 	return out, nil
 }
 
+func (c *transactionsClient) ListUndone(ctx context.Context, in *ListUndoneRequest, opts ...grpc.CallOption) (*ListUndoneResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListUndoneResponse)
+	err := c.cc.Invoke(ctx, Transactions_ListUndone_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionsClient) AcknowledgeUndo(ctx context.Context, in *AcknowledgeUndoRequest, opts ...grpc.CallOption) (*AcknowledgeUndoResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AcknowledgeUndoResponse)
+	err := c.cc.Invoke(ctx, Transactions_AcknowledgeUndo_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionsClient) PermitCommit(ctx context.Context, in *PermitCommitRequest, opts ...grpc.CallOption) (*PermitCommitResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PermitCommitResponse)
+	err := c.cc.Invoke(ctx, Transactions_PermitCommit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TransactionsServer is the server API for Transactions service.
 // All implementations must embed UnimplementedTransactionsServer
 // for forward compatibility.
@@ -275,6 +316,14 @@ type TransactionsServer interface {
 	ShowTransactionLog(context.Context, *ShowTransactionLogRequest) (*ShowTransactionLogResponse, error)
 	// SetTransactionLog changes the settings of a namespace's transaction log.
 	SetTransactionLog(context.Context, *SetTransactionLogRequest) (*SetTransactionLogResponse, error)
+	// ListUndone lists the logged commits that a rollback has undone for at least one participant,
+	// grouped by participant. A page may be empty although more pages follow.
+	ListUndone(context.Context, *ListUndoneRequest) (*ListUndoneResponse, error)
+	// AcknowledgeUndo records that an operator has dealt with a commit that is undone for only some
+	// participants. This call and the following one need feature level 8.
+	AcknowledgeUndo(context.Context, *AcknowledgeUndoRequest) (*AcknowledgeUndoResponse, error)
+	// PermitCommit permits one more commit of an id whose commits are all undone.
+	PermitCommit(context.Context, *PermitCommitRequest) (*PermitCommitResponse, error)
 	mustEmbedUnimplementedTransactionsServer()
 }
 
@@ -323,6 +372,15 @@ func (UnimplementedTransactionsServer) ShowTransactionLog(context.Context, *Show
 }
 func (UnimplementedTransactionsServer) SetTransactionLog(context.Context, *SetTransactionLogRequest) (*SetTransactionLogResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetTransactionLog not implemented")
+}
+func (UnimplementedTransactionsServer) ListUndone(context.Context, *ListUndoneRequest) (*ListUndoneResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListUndone not implemented")
+}
+func (UnimplementedTransactionsServer) AcknowledgeUndo(context.Context, *AcknowledgeUndoRequest) (*AcknowledgeUndoResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AcknowledgeUndo not implemented")
+}
+func (UnimplementedTransactionsServer) PermitCommit(context.Context, *PermitCommitRequest) (*PermitCommitResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PermitCommit not implemented")
 }
 func (UnimplementedTransactionsServer) mustEmbedUnimplementedTransactionsServer() {}
 func (UnimplementedTransactionsServer) testEmbeddedByValue()                      {}
@@ -565,6 +623,60 @@ func _Transactions_SetTransactionLog_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Transactions_ListUndone_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListUndoneRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).ListUndone(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_ListUndone_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).ListUndone(ctx, req.(*ListUndoneRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Transactions_AcknowledgeUndo_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AcknowledgeUndoRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).AcknowledgeUndo(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_AcknowledgeUndo_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).AcknowledgeUndo(ctx, req.(*AcknowledgeUndoRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Transactions_PermitCommit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PermitCommitRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).PermitCommit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_PermitCommit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).PermitCommit(ctx, req.(*PermitCommitRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Transactions_ServiceDesc is the grpc.ServiceDesc for Transactions service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -615,6 +727,18 @@ var Transactions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetTransactionLog",
 			Handler:    _Transactions_SetTransactionLog_Handler,
+		},
+		{
+			MethodName: "ListUndone",
+			Handler:    _Transactions_ListUndone_Handler,
+		},
+		{
+			MethodName: "AcknowledgeUndo",
+			Handler:    _Transactions_AcknowledgeUndo_Handler,
+		},
+		{
+			MethodName: "PermitCommit",
+			Handler:    _Transactions_PermitCommit_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

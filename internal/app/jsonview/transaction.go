@@ -29,6 +29,10 @@ type Transaction struct {
 	Undone         bool   `json:"undone,omitempty" doc:"whether a rollback has undone the commit for at least one participant"`
 	EarlierCommits uint64 `json:"earlier_commits,omitempty" doc:"the number of earlier commits with this id; use once to prevent them"`
 	Attempt        uint64 `json:"attempt,omitempty" doc:"distinguishes transactions with the same id; pass it with votes and acknowledgements"`
+
+	PartlyUndone     bool `json:"partly_undone,omitempty" doc:"whether the commit is undone for some, but not all, of the participants that got a version"`
+	UndoAcknowledged bool `json:"undo_acknowledged,omitempty" doc:"whether an operator has acknowledged that the commit is partly undone"`
+	Permitted        bool `json:"permitted,omitempty" doc:"whether an operator has permitted one more commit of the id after this commit"`
 }
 
 // Participant is an agent in a transaction.
@@ -42,6 +46,8 @@ type Participant struct {
 	Epoch        uint64 `json:"epoch" doc:"the ownership epoch in which the participant voted"`
 	Resolved     bool   `json:"resolved" doc:"whether the decision was acknowledged on the participant's behalf"`
 	Undone       bool   `json:"undone,omitempty" doc:"whether the agent was rolled back to a version that does not include the commit"`
+	UndoneBy     uint64 `json:"undone_by,omitempty" doc:"the revision of that rollback"`
+	ExternalWork bool   `json:"external_work,omitempty" doc:"in an undone commit, whether the participant may have done work outside Hawser"`
 }
 
 // OfTransaction returns the JSON form of a transaction.
@@ -50,8 +56,12 @@ func OfTransaction(t hawser.TxnInfo) Transaction {
 		Namespace: t.ID.Namespace, Txn: t.ID.ID, State: t.State.String(), Done: t.Done, Kept: t.Kept, Manual: t.Manual,
 		BegunAt: t.BegunAt.UTC(), DeadlineAt: t.DeadlineAt.UTC(), DecidedAt: t.DecidedAt.UTC(), Reason: t.Reason, Revision: uint64(t.Revision),
 		Once: t.Once, Repeated: t.Repeated, Undone: t.Undone, EarlierCommits: t.EarlierCommits, Attempt: t.Attempt,
+		PartlyUndone: t.PartlyUndone, UndoAcknowledged: t.UndoAcknowledged, Permitted: t.Permitted,
 		Participants: All(t.Participants, func(p hawser.TxnParticipant) Participant {
-			return Participant{p.Agent.Name, p.Vote.String(), p.Reason, p.Version, p.Acknowledged, p.Waiting.ID, p.Epoch, p.Resolved, p.Undone}
+			return Participant{
+				Agent: p.Agent.Name, Vote: p.Vote.String(), Reason: p.Reason, Version: p.Version, Acknowledged: p.Acknowledged, WaitingFor: p.Waiting.ID,
+				Epoch: p.Epoch, Resolved: p.Resolved, Undone: p.Undone, UndoneBy: uint64(p.UndoneBy), ExternalWork: p.ExternalWork,
+			}
 		}),
 	}
 }

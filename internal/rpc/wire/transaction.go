@@ -38,6 +38,7 @@ func TxnToProto(t hawser.TxnInfo) *hawserv1.Transaction {
 		Id: TxnIDToProto(t.ID), State: hawserv1.TransactionState(t.State), Done: t.Done, Manual: t.Manual, BegunAt: timestamppb.New(t.BegunAt),
 		DeadlineAt: timestamppb.New(t.DeadlineAt), Reason: t.Reason, Revision: uint64(t.Revision), Kept: t.Kept,
 		Once: t.Once, Repeated: t.Repeated, Undone: t.Undone, EarlierCommits: t.EarlierCommits, Attempt: t.Attempt,
+		PartlyUndone: t.PartlyUndone, UndoAcknowledged: t.UndoAcknowledged, Permitted: t.Permitted,
 	}
 	if !t.DecidedAt.IsZero() {
 		m.DecidedAt = timestamppb.New(t.DecidedAt)
@@ -46,6 +47,7 @@ func TxnToProto(t hawser.TxnInfo) *hawserv1.Transaction {
 		m.Participants = append(m.Participants, &hawserv1.TransactionParticipant{
 			Agent: AgentToProto(p.Agent), Vote: hawserv1.TransactionVote(p.Vote), Reason: p.Reason, Epoch: p.Epoch, Version: p.Version,
 			Acknowledged: p.Acknowledged, Resolved: p.Resolved, WaitingFor: p.Waiting.ID, Undone: p.Undone,
+			UndoneBy: uint64(p.UndoneBy), ExternalWork: p.ExternalWork,
 		})
 	}
 	return m
@@ -57,6 +59,7 @@ func TxnFromProto(m *hawserv1.Transaction) hawser.TxnInfo {
 		ID: txnIDFromNode(m.GetId()), State: hawser.TxnState(m.GetState()), Done: m.GetDone(), Manual: m.GetManual(), BegunAt: timeFromProto(m.GetBegunAt()),
 		DeadlineAt: timeFromProto(m.GetDeadlineAt()), Reason: m.GetReason(), Revision: hawser.Revision(m.GetRevision()), Kept: m.GetKept(),
 		Once: m.GetOnce(), Repeated: m.GetRepeated(), Undone: m.GetUndone(), EarlierCommits: m.GetEarlierCommits(), Attempt: m.GetAttempt(),
+		PartlyUndone: m.GetPartlyUndone(), UndoAcknowledged: m.GetUndoAcknowledged(), Permitted: m.GetPermitted(),
 	}
 	if m.GetDecidedAt() != nil {
 		t.DecidedAt = timeFromProto(m.GetDecidedAt())
@@ -65,6 +68,7 @@ func TxnFromProto(m *hawserv1.Transaction) hawser.TxnInfo {
 		participant := hawser.TxnParticipant{
 			Agent: agentFromNode(p.GetAgent()), Vote: hawser.Vote(p.GetVote()), Reason: p.GetReason(), Epoch: p.GetEpoch(), Version: p.GetVersion(),
 			Acknowledged: p.GetAcknowledged(), Resolved: p.GetResolved(), Undone: p.GetUndone(),
+			UndoneBy: hawser.Revision(p.GetUndoneBy()), ExternalWork: p.GetExternalWork(),
 		}
 		if p.GetWaitingFor() != "" {
 			participant.Waiting = hawser.TxnID{Namespace: t.ID.Namespace, ID: p.GetWaitingFor()}
