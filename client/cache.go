@@ -6,6 +6,7 @@ package client
 import (
 	lru "container/list"
 	"sync"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/codec/record"
@@ -18,8 +19,9 @@ type versionMeta struct {
 	generation hawser.Generation
 	sha        hawser.Hash
 	chain      record.Chain
-	marks      *marks // intermediate hash states; may be nil
-	crc        uint32 // CRC-32C of the state when the client hashed it; 0 if unknown
+	marks      *marks    // intermediate hash states; may be nil
+	crc        uint32    // CRC-32C of the state when the client hashed it; 0 if unknown
+	savedAt    time.Time // when this client saved the version; zero if it has only read it
 }
 
 // before reports whether v is older than w, comparing generations first.
@@ -86,6 +88,21 @@ func (c *cache) newest(agent hawser.AgentID) uint64 {
 		return e.Value.(*cachedState).number
 	}
 	return 0
+}
+
+// savedWithin returns the agent's cached version if the client has saved it within maxAge, and otherwise nil.
+func (c *cache) savedWithin(agent hawser.AgentID, maxAge time.Duration) *versionNumber {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.entries[agent]
+	if e == nil {
+		return nil
+	}
+	h := e.Value.(*cachedState)
+	if time.Since(h.savedAt) >= maxAge {
+		return nil
+	}
+	return &versionNumber{h.generation, h.number}
 }
 
 func (c *cache) release(h *cachedState) {

@@ -81,6 +81,8 @@ type writeOptions struct {
 	purge     bool
 	// highest is the agent's highest version number, if the write has read it.
 	highest *versionNumber
+	// isReissued is set once the cluster has rejected a request id of the write.
+	isReissued bool
 }
 
 // versionNumber is the number of a version, and the cluster generation in which it is valid.
@@ -194,7 +196,7 @@ func ExpectVersion(number uint64) WriteOption {
 
 // Overwrite makes the write unconditional: it succeeds whatever the current head is. Unless it is
 // made under a claim, the write first reads the head's number, so that it can be retried through a
-// failover.
+// failover. A save skips that read if the client has saved the agent within the last second.
 func Overwrite() WriteOption {
 	return writeOption(func(o *writeOptions) { o.condition = conditionNone })
 }

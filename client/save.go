@@ -149,6 +149,7 @@ func (a *Agent) sendState(
 	out.choose(a.client.cache, id)
 	req.Request, req.ExpectVersion, req.Sha256 = wire.RequestToProto(id, 0), id.Expect, out.hash[:]
 	wire.SetClaimUse(ctx, req)
+	req.IfMissing = wire.IfMissing(ctx)
 	cl := a.client.request("save", id, repeat)
 	cl.risk.needs, cl.throttled = mayCreate(id), true
 	out.fill(cl, req)
@@ -195,6 +196,7 @@ func (a *Agent) saved(ctx context.Context, out *outgoingState, v hawser.Version,
 	a.adopt(ctx, v, generation)
 	a.client.cache.put(versionMeta{
 		agent: a.id, number: v.Number, generation: generation, sha: v.SHA256, chain: wire.ChainFromProto(chain), marks: out.marks, crc: out.crc,
+		savedAt: time.Now(),
 	}, out.state)
 }
 

@@ -52,6 +52,7 @@ func (c *Client) SaveAll(ctx context.Context, saves ...Saving) ([]hawser.Version
 	if err != nil {
 		return nil, err
 	}
+	j.parts[0].req.IfMissing = wire.IfMissing(ctx)
 	ctx, cancel := c.budget(ctx, j.size)
 	defer cancel()
 	if err := j.lock(ctx); err != nil {

@@ -35,7 +35,7 @@ type Txn struct {
 	// Once lets ID commit at most once, so that a job can be delivered again. A call with the same
 	// participants and payloads returns the first commit, with TxnInfo.Repeated set, or waits for an
 	// attempt that is in progress. Other participants or payloads get hawser.ErrRequestMismatch. If a
-	// rollback has undone the commit, the error is hawser.ErrTxnUndone.
+	// rollback has undone the commit, the error is hawser.ErrTxnUndone; see [Client.PermitTxn].
 	//
 	// After an abort, a call makes a new attempt. It first waits until the aborted attempt is past its
 	// deadline and acknowledged. With Deadline it does not wait, and returns hawser.ErrTxnLocked.
@@ -173,7 +173,7 @@ func (x *initiator) committed(t Txn) hawser.TxnInfo {
 	case t.Deadline.IsZero() || x.sawUndecided: // the node has only recognized this call's own retry
 		info.Repeated = false
 	}
-	if commits := info.EarlierCommits + 1; !info.Repeated && commits > 1 && bits.OnesCount64(commits) == 1 {
+	if commits := info.EarlierCommits + 1; !info.Repeated && !info.Once && commits > 1 && bits.OnesCount64(commits) == 1 {
 		x.client.cfg.Logger.Warn("a transaction id has committed again; set Txn.Once if it must commit at most once", "txn", x.id.String(), "commits", commits)
 	}
 	return info

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -15,6 +16,10 @@ import (
 
 // maxReissues bounds how often one write gets a new request id.
 const maxReissues = 3
+
+// maxHighestAge is the time for which the number of the client's own save replaces a read of the agent's
+// highest version number.
+const maxHighestAge = time.Second
 
 // writeFunc sends one request under id, with retries. repeat indicates that the id was sent before.
 type writeFunc func(ctx context.Context, id hawser.RequestID, repeat bool) (hawser.Version, error)
@@ -51,11 +56,21 @@ func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOpti
 // readHighest reads the agent's highest version number for a write whose condition does not imply
 // that number. The cluster recognizes a retry only within hawser.IdempotencyWindow versions of the
 // number in the request id.
+//
+// A save skips the read if the client has just saved the agent. If that number is too old, the cluster
+// rejects the save, and the reissued save reads.
 func (a *Agent) readHighest(ctx context.Context, kind hawser.RequestKind, o *writeOptions) error {
 	isOwner := o.fence != 0 && a.position().generation != 0 // no other process has written since the claim
 	isBlind := o.condition == conditionNone && !isOwner || kind == hawser.RequestFork
 	if !isBlind || o.id != nil || o.highest != nil {
 		return nil
+	}
+	if kind == hawser.RequestSave && !o.isReissued {
+		last := a.client.cache.savedWithin(a.id, maxHighestAge)
+		if last != nil && uint64(last.generation) == a.client.generation.Load() {
+			o.highest = last
+			return nil
+		}
 	}
 	found, generation, err := a.client.show(ctx, a.id)
 	switch {
@@ -78,6 +93,7 @@ func (a *Agent) shouldReissue(ctx context.Context, kind hawser.RequestKind, o *w
 		return a.shouldReissueGiven(ctx, o, err)
 	}
 	o.highest = nil
+	o.isReissued = true
 	if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok && o.condition == conditionHandle && a.position().pending != nil {
 		// The conflict may come from this handle's own earlier write, whose outcome was unknown and
 		// which may have been executed since the last check.

@@ -261,3 +261,48 @@ func TestSave_LateRepeatDoesNotMoveTheHandleBack(t *testing.T) {
 		wantNumber(t, v, err, aged.Version(3))
 	})
 }
+
+// Claim: an overwrite reads first only if the client's last save of the agent is old, or far behind the
+// head. A lost response leads to exactly one version, with or without that read.
+func TestSave_RepeatedOverwrite(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 3)
+		other, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer other.Close()
+		versions := uint64(0)
+		overwrite := func(by *client.Client, times int) {
+			t.Helper()
+			for range times {
+				versions++
+				v, err := by.Agent("a").Save(t.Context(), fmt.Append(nil, versions), client.Overwrite())
+				wantNumber(t, v, err, aged.Version(versions))
+			}
+		}
+		wantReads := func(saves int, want int32) {
+			t.Helper()
+			var reads atomic.Int32
+			cluster.SetFault(fakecluster.Always("Show", func(_ context.Context, call fakecluster.Call) (any, error) {
+				reads.Add(1)
+				return call.Execute()
+			}))
+			overwrite(c, saves)
+			if got := reads.Load(); got != want {
+				t.Errorf("%d saves made %d reads, want %d", saves, got, want)
+			}
+		}
+		wantReads(2*hawser.IdempotencyWindow, 1)
+		cluster.SetFault(fakecluster.Script("Save", fakecluster.Swallow))
+		overwrite(c, 1)
+
+		overwrite(other, hawser.IdempotencyWindow+1)
+		wantReads(3, 2) // the rejected save reads for its handle and for its new id
+
+		overwrite(other, hawser.IdempotencyWindow+1)
+		time.Sleep(time.Second) // virtual time
+		cluster.SetFault(fakecluster.Script("Save", fakecluster.Swallow))
+		overwrite(c, 1)
+	})
+}
