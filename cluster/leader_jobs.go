@@ -37,6 +37,7 @@ func (n *Node) startJobs() {
 		"members":  audit.RecordMembers(n.configuredMembers, func() uint32 { return n.machine.Info().Level }),
 		"quota":    ratelimit.Count,
 		"limits":   n.limitUse.Run,
+		"undone":   n.undone.Run,
 		"health":   n.health.Run,
 		"lease":    n.leases.Run,
 		"dispatch": n.dispatcher.Run,

@@ -57,6 +57,7 @@ func (n *Node) snapshot() *monitor.Snapshot {
 		s.Tokens, s.Now, s.WebhookFailure = n.guard.ExpiringTokens(), n.now(), n.webhook.Failure()
 		s.Cleanup = n.janitor.Unfinished()
 		s.Limits = n.limitUse.Uses()
+		s.PartlyUndone = n.undone.Found()
 		s.TimeAhead = s.Now.Sub(n.cfg.Tuning.Wall.Now())
 	}
 	return s

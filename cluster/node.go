@@ -153,6 +153,8 @@ type Node struct {
 	board *condition.Board
 	// limitUse measures the use of fixed limits while the node leads.
 	limitUse monitor.Limits
+	// undone finds partly undone commits while the node leads.
+	undone monitor.Undone
 	// hotAgents tracks the agents that write the most.
 	hotAgents *monitor.HotAgents
 	writes    *writeTimes

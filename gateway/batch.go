@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/config/strictjson"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // partsType is the media type of a body with several states. Each part is a line of JSON followed
@@ -29,6 +30,7 @@ type savePart struct {
 	Agent       string            `json:"agent" required:"true" exact:"true"`
 	Size        int               `json:"size" required:"true" doc:"size in bytes of the state that follows this line"`
 	Match       *uint64           `json:"if_match,omitempty" doc:"the expected newest version, or 0 for none; omit to save unconditionally"`
+	Missing     []string          `json:"if_missing,omitempty" exact:"true" doc:"other agents that must have no version, at most 64 in all parts; needs feature level 8"`
 	Seen        *seen             `json:"seen,omitzero" doc:"same as the Hawser-Seen header; an Idempotency-Key requires either seen or if_match"`
 	Fence       jsonview.Fence    `json:"fence,omitzero"`
 	Labels      map[string]string `json:"labels,omitempty"`
@@ -78,6 +80,7 @@ type saveAllAnswer struct {
 func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswer, error) {
 	var saves []client.Saving
 	var agents []*client.Agent
+	var missing []string
 	for rest := in.Parts; len(rest) > 0; {
 		var p savePart
 		state, after, err := nextPart(rest, &p, &p.Size)
@@ -85,13 +88,14 @@ func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswe
 			return nil, fmt.Errorf("part %d: %w", len(saves)+1, err)
 		}
 		rest = after
+		missing = append(missing, p.Missing...)
 		a := in.client.Agent(p.Agent)
 		options, err := p.options(s, in, a)
 		if err != nil {
 			return nil, fmt.Errorf("part %d: %w", len(saves)+1, err)
 		}
 		if agents = append(agents, a); len(agents) == 1 && len(rest) == 0 {
-			v, err := a.Save(in.applyTo(ctx), state, options...)
+			v, err := a.Save(wire.WithIfMissing(in.applyTo(ctx), missing), state, options...)
 			return &saveAllAnswer{[]savedPart{{jsonview.OfVersion(v), seenBy(a)}}}, err
 		}
 		saves = append(saves, client.SaveOf(a, state, options...))
@@ -99,7 +103,7 @@ func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswe
 	if in.claiming != (claiming{}) {
 		return nil, invalid("parts", "Hawser-End-Lease and Hawser-If-Unowned need a body with exactly one part")
 	}
-	versions, err := in.client.SaveAll(ctx, saves...)
+	versions, err := in.client.SaveAll(wire.WithIfMissing(ctx, missing), saves...)
 	out := &saveAllAnswer{Versions: make([]savedPart, len(versions))}
 	for i, v := range versions {
 		out.Versions[i] = savedPart{jsonview.OfVersion(v), seenBy(agents[i])}

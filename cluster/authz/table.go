@@ -133,7 +133,7 @@ func listRow[R prefixed](method string) Row {
 
 // Table lists every method that a node accepts from clients. Any other method is rejected.
 var Table = []Row{
-	on(hawserv1.State_Save_FullMethodName, auth.Write, "the agent and the recipients of its messages; read for the agents that it is derived from; "+ofClaim, checkSave),
+	on(hawserv1.State_Save_FullMethodName, auth.Write, "the agent and the recipients of its messages; read for the agents that it is derived from, or that must be missing; "+ofClaim, checkSave),
 	on(hawserv1.State_SaveParts_FullMethodName, auth.Write, "as for save", func(q *permissionCheck, r *hawserv1.SavePartsRequest) {
 		if r.GetSave() != nil {
 			checkSave(q, r.GetSave())
@@ -229,6 +229,9 @@ var Table = []Row{
 	}).forSome(ofNamespace),
 	namespaceRow[*hawserv1.ShowTransactionLogRequest](hawserv1.Transactions_ShowTransactionLog_FullMethodName, auth.Read),
 	namespaceRow[*hawserv1.SetTransactionLogRequest](hawserv1.Transactions_SetTransactionLog_FullMethodName, auth.Operate),
+	namespaceRow[*hawserv1.ListUndoneRequest](hawserv1.Transactions_ListUndone_FullMethodName, auth.Read),
+	namespaceRow[*hawserv1.AcknowledgeUndoRequest](hawserv1.Transactions_AcknowledgeUndo_FullMethodName, auth.Operate),
+	namespaceRow[*hawserv1.PermitCommitRequest](hawserv1.Transactions_PermitCommit_FullMethodName, auth.Operate),
 
 	on(hawserv1.Messages_OpenSession_FullMethodName, auth.Write, "any agent of the namespace", func(q *permissionCheck, r *hawserv1.OpenSessionRequest) {
 		q.somewhere(auth.Write, inNamespace(r.GetNamespace()))
@@ -358,6 +361,9 @@ func checkSave(q *permissionCheck, r *hawserv1.SaveRequest) {
 	q.agent(auth.Write, r.GetAgent())
 	for _, ref := range r.GetDerivedFrom() {
 		q.agent(auth.Read, ref.GetAgent())
+	}
+	for _, name := range r.GetIfMissing() {
+		q.agent(auth.Read, &hawserv1.Agent{Namespace: r.GetAgent().GetNamespace(), Name: name})
 	}
 	for _, e := range r.GetEmit() {
 		q.agent(auth.Write, e.GetAgent())

@@ -120,6 +120,13 @@ var conditions = []rule{
 		More:    "reference/limits.md#limits-that-fill-over-time",
 	}, true, limitNear},
 	{condition.Kind{
+		Name:    PartlyUndone,
+		Help:    "A rollback has undone a committed transaction for only some of its participants.",
+		Follows: "The participants' states disagree: for example, one agent keeps a payment that the other has got back.",
+		Do:      "hawser txn list --undone   # roll back the other participants too, or correct their states\nhawser txn acknowledge TXN --reason TEXT   # after a correction",
+		More:    "reference/transaction-log.md#undone-commits",
+	}, true, partlyUndone},
+	{condition.Kind{
 		Name:    "backup-old",
 		Help:    "The newest archive is too old, or there is none.",
 		Follows: "If a majority of the voters lose their disks, everything saved since the last backup is lost.",

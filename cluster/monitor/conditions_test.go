@@ -73,6 +73,9 @@ var triggers = map[string]struct {
 	"limit-near": {func(s *monitor.Snapshot) {
 		s.Limits = []monitor.LimitUse{{Fill: table.Fill{Limit: "tokens", Used: 1600, Max: 2000}, Near: 1}}
 	}, "", "tokens: 1600 of 2000 (80 %)"},
+	"txn-partly-undone": {func(s *monitor.Snapshot) {
+		s.PartlyUndone = []hawser.TxnID{{Namespace: "shop", ID: "order-17"}}
+	}, "", `"order-17" in namespace "shop"`},
 	"cluster-time-ahead": {func(s *monitor.Snapshot) {
 		s.Now, s.TimeAhead = time.Now().Add(time.Hour), time.Hour
 	}, "", "is 1h0m0s ahead of the clocks of most voters"},

@@ -6,6 +6,7 @@ package monitor
 import (
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
@@ -64,6 +65,8 @@ type Snapshot struct {
 	Cleanup map[string]time.Duration
 	// Limits is the result of [Limits.Uses].
 	Limits []LimitUse
+	// PartlyUndone is the result of [Undone.Found].
+	PartlyUndone []hawser.TxnID
 	// TimeAhead is how far Now is ahead of the leader's wall clock.
 	TimeAhead time.Duration
 	// UnencryptedBytes is the number of bytes that are not yet encrypted with the newest key.

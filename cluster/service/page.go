@@ -53,6 +53,7 @@ const (
 	pageDeleted
 	pageTagged
 	pageDecisions
+	pageUndone
 )
 
 const (

@@ -26,7 +26,7 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 	}
 	command, id, err := saveCommand(r)
 	if err == nil {
-		err = b.checkSaveLevel(command)
+		err = b.checkSaveLevel(ctx, command)
 	}
 	if err == nil {
 		err = s.acceptInline(ctx, b, command, r.GetPayload())
@@ -55,7 +55,10 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 // checkSaveLevel rejects a save with fields of feature level 4 or later in a cluster below their level. An older
 // leader would ignore those fields. A caller that can claim or release the agent with separate calls
 // gets an error that it does not retry.
-func (b *Backend) checkSaveLevel(command *history.Save) error {
+func (b *Backend) checkSaveLevel(ctx context.Context, command *history.Save) error {
+	if len(command.IfMissing) > 0 {
+		return b.requireLevel8(ctx, "save with if_missing", command.Agent)
+	}
 	if command.FieldLevel() < table.Level4 {
 		return nil
 	}
@@ -66,6 +69,22 @@ func (b *Backend) checkSaveLevel(command *history.Save) error {
 			"a save that ends a lease or requires an unowned agent needs feature level 4; use separate calls to claim and release the agent").WithReason(hawser.ReasonFeatureLevel)
 	}
 	return err
+}
+
+// requireLevel8 returns an error that clients do not retry, unless the cluster is at feature level 8. A
+// lagging node catches up first, because another node may have accepted an earlier attempt of the call.
+func (b *Backend) requireLevel8(ctx context.Context, op string, key fmt.Stringer) error {
+	if b.Machine.Info().Level >= table.Level8 {
+		return nil
+	}
+	if err := b.linearizable(ctx); err != nil {
+		return err
+	}
+	if b.Machine.Info().Level >= table.Level8 {
+		return nil
+	}
+	return hawser.Errorf(hawser.CodeUnimplemented, op, key.String(),
+		`this needs feature level 8; upgrade all nodes, and run "hawser cluster finish-upgrade" if the upgrade is on hold`).WithReason(hawser.ReasonFeatureLevel)
 }
 
 // labelRemoval marks a save that only removes data from a state. Full storage accepts such a save.
@@ -190,6 +209,11 @@ func (s *Service) saveAllCommand(ctx context.Context, b *Backend, r *hawserv1.Sa
 		}
 		if err != nil {
 			return nil, nil, err
+		}
+		if len(save.IfMissing) > 0 {
+			if err := b.checkSaveLevel(ctx, save); err != nil {
+				return nil, nil, err
+			}
 		}
 		if save.ReplacesClaimCall() {
 			return nil, nil, invalid("save", save.Agent, "a save that ends a lease or requires an unowned agent must be sent on its own")

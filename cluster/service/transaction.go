@@ -230,6 +230,9 @@ func (b *Backend) transaction(view *fsm.View, id hawser.TxnID, attempt uint64) (
 	if t.Attempt != attempt {
 		return nil, twophase.Unknown(id)
 	}
+	if err := view.Txns().ExplainServed(&t); err != nil {
+		return nil, err
+	}
 	return &hawserv1.TransactResponse{Header: b.headerOf(view), Transaction: wire.TxnToProto(t)}, nil
 }
 
@@ -352,9 +355,13 @@ func (s *Service) ShowTransaction(ctx context.Context, r *hawserv1.ShowTransacti
 			find = q.Txns().Past
 		}
 		t, err := find(id)
-		if err == nil && !r.GetPast() && !q.seesTxn(ctx)(t) {
+		if err != nil {
+			return nil, err
+		}
+		if !r.GetPast() && !q.seesTxn(ctx)(t) {
 			return nil, q.Txns().NotLogged(id) // a hidden transaction must look like a missing one
 		}
+		err = q.Txns().ExplainServed(&t)
 		return &hawserv1.ShowTransactionResponse{Header: q.header, Transaction: wire.TxnToProto(t)}, err
 	})
 }

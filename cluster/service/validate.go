@@ -64,6 +64,9 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 		}
 		command.Restored = new(restoredFrom(from))
 	}
+	if err := setSaveMissing(command, r); err != nil {
+		return nil, none, err
+	}
 	if err := setSaveTags(command, r.GetTags()); err != nil {
 		return nil, none, err
 	}
@@ -81,6 +84,24 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 		return nil, none, err
 	}
 	return command, id, setContentHeader(command, r)
+}
+
+// setSaveMissing validates the agents that must be missing, and copies them from r to command.
+func setSaveMissing(command *history.Save, r *hawserv1.SaveRequest) error {
+	switch n := len(r.GetIfMissing()); {
+	case n > history.MaxMissing:
+		return invalid("save", command.Agent, "if_missing has %d agents, the limit is %d", n, history.MaxMissing)
+	case n > 0 && r.GetVote() != nil:
+		return invalid("save", command.Agent, "a vote cannot have if_missing")
+	}
+	for _, name := range r.GetIfMissing() {
+		id, err := hawser.NewAgentID(command.Agent.Namespace, name)
+		if err != nil {
+			return fmt.Errorf("if_missing: %w", err)
+		}
+		command.IfMissing = append(command.IfMissing, id.Name)
+	}
+	return nil
 }
 
 // setContentHeader copies the payload's metadata from r to command: keyframe or delta, the base,
