@@ -37,13 +37,19 @@ type locatedJournal struct {
 	items snapshot.Range
 }
 
-// WorkOf indexes the work of the given agents. It reads the archive's work items once, and again
-// for each level of inheritance from other agents.
-func (v View) WorkOf(ctx context.Context, agents []hawser.AgentID) (*Work, error) {
+// NoWork returns a Work in which the agents have no messages and no effects.
+func (v View) NoWork(agents []hawser.AgentID) *Work {
 	w := &Work{view: v, agents: map[hawser.AgentID]*agentWork{}, journals: map[uint64]*locatedJournal{}}
 	for _, id := range agents {
 		w.agents[id] = &agentWork{}
 	}
+	return w
+}
+
+// WorkOf indexes the work of the given agents. It reads the archive's work items once, and again
+// for each level of inheritance from other agents.
+func (v View) WorkOf(ctx context.Context, agents []hawser.AgentID) (*Work, error) {
+	w := v.NoWork(agents)
 	for pass, isGrown := 0, v.Header().Work; isGrown && pass <= hawser.MaxForkDepth; pass++ {
 		var err error
 		if isGrown, err = w.scan(ctx, pass == 0); err != nil {

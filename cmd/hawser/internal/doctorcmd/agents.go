@@ -65,6 +65,7 @@ var agentChecks = []struct {
 	{"served agents without a worker", severityWarning, 1, (*agentScan).checkServed},
 	{"series that share a name", severityWarning, 1, (*agentScan).checkSeries},
 	{"transaction logs", severityWarning, 1, (*agentScan).checkTxnLog},
+	{"undone transactions", severityHint, 1, (*agentScan).checkUndone}, // if it times out, the leader's condition remains
 	{"work that waits for a person", severityWarning, 1, (*agentScan).checkWaiting},
 	{"agent anomalies", severityHint, 1, (*agentScan).checkAnomalies},
 	{"save rates", severityHint, 2 * queryConcurrency, (*agentScan).checkSaveRates},

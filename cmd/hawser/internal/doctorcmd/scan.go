@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -17,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
@@ -41,6 +43,8 @@ type agentScan struct {
 	// hasAllTokens is true if the tokens of all identities were checked. It is set before the
 	// concurrent checks begin.
 	hasAllTokens bool
+	// undoneChecks counts the namespaces whose undone transactions were checked.
+	undoneChecks atomic.Int64
 
 	mu      sync.Mutex
 	found   []Finding
@@ -79,6 +83,9 @@ func (e *report) scanAgents(c *cli.Context) {
 	}
 	if s.hasAllTokens {
 		e.drop("", "token-ends") // drop the leader's general warning, because the scan reports each expiring token
+	}
+	if n := int(s.undoneChecks.Load()); n > 0 && n == len(namespaces) && n < maxNamespaces {
+		e.drop("", monitor.PartlyUndone) // the scan's findings are newer than the leader's condition
 	}
 	slices.Sort(s.skipped)
 	e.Findings = append(e.Findings, s.findings()...)

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/app/archiveview"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/snapshot"
@@ -51,9 +52,8 @@ func restoreWork(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *cl
 	work, err := archiveview.Of(a).WorkOf(c.Context, ids)
 	if errors.Is(err, hawser.ErrCorrupt) && c.Bool(cmdutil.FlagForce) {
 		cmdutil.Notef(env.Stderr, "hawser: warning: restoring without journals, so effects may run again: %s\n", cmdutil.Escape(err.Error()))
-		return map[string]client.SaveOption{}, nil
-	}
-	if err != nil {
+		work = archiveview.Of(a).NoWork(ids) // the saves still count as rollbacks
+	} else if err != nil {
 		return nil, cmdutil.WithHint(err, "the archive's effects cannot be read; --%s restores the states without them", cmdutil.FlagForce)
 	}
 	r := workRestore{env: env, c: c, conn: conn, archive: a, work: work, agents: agents}
@@ -142,7 +142,7 @@ func (r workRestore) warnAboutMessages(ctx context.Context, one *restoredAgent) 
 }
 
 // warnAboutCommits reports, for each agent, the oldest commit that the restore undoes for this agent
-// and not for all other participants.
+// and not for all other participants, and the ids that then cannot commit again.
 func (r workRestore) warnAboutCommits() error {
 	returnsTo := map[hawser.AgentID]uint64{}
 	for _, one := range r.agents {
@@ -156,14 +156,26 @@ func (r workRestore) warnAboutCommits() error {
 		if one.own != 0 {
 			filter.Since = one.version.CreatedAt
 		}
+		var blocked []string
+		hasWarned := false
 		for txn, err := range r.conn.TxnLog(ctx, filter, client.Limit(0)) {
 			if err != nil {
 				return err
 			}
-			if undone, kept := sidesOf(txn, returnsTo); slices.Contains(undone, one.to.id.Name) && len(kept) > 0 {
-				r.warnf(one, "the restore undoes the committed transaction %s and later ones for this agent, but not for %s; restore all participants to the same time", txn.ID.ID, thread.List(kept))
-				break
+			undone, kept := sidesOf(txn, returnsTo)
+			if !slices.Contains(undone, one.to.id.Name) {
+				continue
 			}
+			if txn.Once && !txn.Permitted {
+				blocked = append(blocked, txn.ID.ID)
+			}
+			if len(kept) > 0 && !hasWarned {
+				r.warnf(one, "the restore undoes the committed transaction %s and later ones for this agent, but not for %s; restore all participants to the same time", txn.ID.ID, thread.List(kept))
+				hasWarned = true
+			}
+		}
+		if len(blocked) > 0 {
+			r.warnf(one, "%s", twophase.BlockedWarning(one.to.id.Namespace, blocked, 0))
 		}
 		return nil
 	})
@@ -177,7 +189,7 @@ func (r workRestore) warnAboutCommits() error {
 func sidesOf(txn hawser.TxnInfo, returnsTo map[hawser.AgentID]uint64) (undone, kept []string) {
 	for _, p := range txn.Participants {
 		switch number, isRestored := returnsTo[p.Agent]; {
-		case txn.State != hawser.TxnCommitted || p.Undone:
+		case p.Version == 0 || p.Undone:
 		case isRestored && number < p.Version:
 			undone = append(undone, p.Agent.Name)
 		default:

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
@@ -131,7 +132,7 @@ func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *clien
 		return err
 	}
 	warnAboutRestOfThread(ctx, env, conn, v.Agent.Name)
-	if err := warnAboutCommits(ctx, env, conn, agent, number); err != nil && !errors.Is(err, hawser.ErrUnimplemented) {
+	if err := warnAboutCommits(ctx, env, conn, agent, number, v.Revision); err != nil && !errors.Is(err, hawser.ErrUnimplemented) {
 		cmdutil.Notef(env.Stderr, "hawser: warning: the check for undone transactions has failed: %s\n", cmdutil.Escape(err.Error()))
 	}
 	return env.Result(c, cmdutil.NewVersionView(v), "version %d of %s is version %d again: %d bytes, sha256 %s\n",
@@ -147,28 +148,33 @@ func warnAboutRestOfThread(ctx context.Context, env *cmdutil.Env, conn *client.C
 	}
 }
 
-// warnAboutCommits reports the oldest commit after a version that is undone for the agent, and not for
-// all other participants.
-func warnAboutCommits(ctx context.Context, env *cmdutil.Env, conn *client.Client, agent *client.Agent, number uint64) error {
+// warnAboutCommits checks the commits that a rollback to version number has undone. It reports the oldest
+// commit that other participants keep, and the ids that cannot commit again.
+func warnAboutCommits(ctx context.Context, env *cmdutil.Env, conn *client.Client, agent *client.Agent, number uint64, rollback hawser.Revision) error {
 	v, err := agent.ShowVersion(ctx, number)
 	if err != nil {
 		return err
 	}
+	var blocked []string
+	hasWarned := false
 	for txn, err := range conn.TxnLog(ctx, client.TxnFilter{Agent: v.Agent.Name, Since: v.CreatedAt}, client.Limit(0)) {
 		if err != nil {
 			return err
 		}
-		var kept []string
-		for _, p := range txn.Participants {
-			if !p.Undone {
-				kept = append(kept, p.Agent.Name)
-			}
+		if !slices.ContainsFunc(txn.Participants, func(p hawser.TxnParticipant) bool { return p.Agent == v.Agent && p.Undone }) {
+			continue
 		}
-		if len(kept) > 0 && !slices.Contains(kept, v.Agent.Name) {
+		if txn.Once && !txn.Permitted {
+			blocked = append(blocked, txn.ID.ID)
+		}
+		if _, kept := cmdutil.SidesOf(txn); len(kept) > 0 && !hasWarned {
+			hasWarned = true
 			cmdutil.Notef(env.Stderr, "hawser: warning: the committed transaction %s and later ones are undone for this agent, but not for %s; roll back all participants to the same time\n",
 				cmdutil.Escape(txn.ID.ID), cmdutil.Escape(thread.List(kept)))
-			break
 		}
+	}
+	if len(blocked) > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: warning: %s\n", cmdutil.Escape(twophase.BlockedWarning(v.Agent.Namespace, blocked, uint64(rollback))))
 	}
 	return nil
 }

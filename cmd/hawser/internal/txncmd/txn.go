@@ -19,7 +19,8 @@ import (
 
 // Command returns the "hawser txn" command.
 func Command(env *cmdutil.Env) *cli.Command {
-	return cmdutil.Group("txn", "inspect, abort and resolve transactions", listCommand(env), showCommand(env), abortCommand(env), resolveCommand(env), forgetCommand(env), logCommand(env))
+	return cmdutil.Group("txn", "inspect, abort and resolve transactions",
+		listCommand(env), showCommand(env), abortCommand(env), resolveCommand(env), forgetCommand(env), acknowledgeCommand(env), permitCommand(env), logCommand(env))
 }
 
 func listCommand(env *cmdutil.Env) *cli.Command {
@@ -32,9 +33,13 @@ decisions in the transaction log instead, oldest first.
 Examples:
    hawser txn list
    hawser txn list --since 2h --agent alice
+   hawser txn list --undone
    hawser txn list --log --limit 0 -o json`,
-		Flags: append(LogFilterFlags(), cmdutil.LimitFlag()),
+		Flags: append(LogFilterFlags(), &cli.BoolFlag{Name: flagUndone, Usage: "list the commits that a rollback has undone"}, cmdutil.LimitFlag()),
 		Action: func(c *cli.Context) error {
+			if c.Bool(flagUndone) {
+				return listUndone(env, c)
+			}
 			if SelectsLog(c) {
 				return listLog(env, c)
 			}
@@ -113,6 +118,9 @@ func PrintTxn(env *cmdutil.Env, c *cli.Context, t hawser.TxnInfo) error {
 	}
 	if t.EarlierCommits > 0 {
 		pairs = append(pairs, "earlier commits", cmdutil.FormatUint(t.EarlierCommits))
+	}
+	if t.Undone {
+		pairs = append(pairs, "undone", undoneStatus(t))
 	}
 	pairs = append(pairs, "reason", t.Reason, "waits for", waitsFor(t))
 	if err := cmdutil.WriteFields(env.Stdout, pairs...); err != nil {
