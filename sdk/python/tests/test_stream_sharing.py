@@ -122,7 +122,7 @@ def test_appends_that_arrive_during_a_request_share_the_next_ones(client, wire):
     outputs = [output_of(agent) for agent in agents]
     send_together(client, wire, outputs)
     flush(outputs)
-    assert wire.shared[0] == stream_sender.MAX_PARTS
+    assert max(wire.shared) == stream_sender.MAX_PARTS  # the rest may overtake the full request
     assert agents[0].name not in wire.alone
     for agent in (agents[0], agents[-1]):
         assert trace(read(agent, "commit")) == ["a", "<commit>"]
