@@ -24,6 +24,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
+import aged
 import pytest
 from wait import until
 
@@ -112,7 +113,7 @@ class Reader:
     ) -> None:
         [program] = [block for block in blocks(page, language) if f'"{name}"' in block]
         self.name = name
-        namespace = f"{name}-{language}"
+        namespace = aged.namespace()
         self.db = Hawser(cluster.url, namespace=namespace, timeout=120)
         self.environment = environment(cluster, namespace)
         endpoints = self.environment["HAWSER_ENDPOINTS"].replace(",", '", "')

@@ -6,9 +6,9 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
 from collections.abc import Iterator
 
+import aged
 import pytest
 from relay import Relay
 
@@ -28,7 +28,7 @@ def relay(hawser: testing.Server) -> Iterator[Relay]:
 @pytest.fixture
 def client(relay: Relay, monkeypatch: pytest.MonkeyPatch) -> Iterator[Hawser]:
     monkeypatch.setattr(message, "CLOSE_TIMEOUT", TIMEOUT)
-    with Hawser(relay.url, namespace="n" + secrets.token_hex(4), timeout=TIMEOUT) as db:
+    with Hawser(relay.url, namespace=aged.namespace(), timeout=TIMEOUT) as db:
         db.agent("a").save({})
         yield db
 
