@@ -208,6 +208,9 @@ func (n *Node) leaderTime(ctx context.Context) (time.Time, error) {
 	if leader == n.id {
 		return n.now(), nil
 	}
+	if leader == "" {
+		return time.Time{}, errors.New("the cluster is electing a leader")
+	}
 	conn, err := n.port.Conn(leader)
 	if err != nil {
 		return time.Time{}, err

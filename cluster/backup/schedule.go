@@ -213,7 +213,8 @@ func (s *Schedule) Status() Status {
 }
 
 // Overdue describes the problem if the newest archive has been out of date for more than 1.5
-// intervals, or if increments are behind. Otherwise, and for a nil Schedule, it returns "".
+// intervals, if increments are behind, or if backups fail before the node has seen any archive.
+// Otherwise, and for a nil Schedule, it returns "".
 func (s *Schedule) Overdue() string {
 	if s == nil {
 		return ""
@@ -222,6 +223,9 @@ func (s *Schedule) Overdue() string {
 	status, age := s.status, time.Since(s.current)
 	s.mu.Unlock()
 	if age <= s.cfg.Every*3/2 {
+		if status.Newest.At.IsZero() && status.Err != nil && age > minOverdue {
+			return fmt.Sprintf("this node has found no archive of this cluster in %s, and failed last with: %v", s.cfg.To, status.Err)
+		}
 		return s.incrementsOverdue()
 	}
 	text := fmt.Sprintf("%s has no archive of this cluster", s.cfg.To)

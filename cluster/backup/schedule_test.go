@@ -359,3 +359,17 @@ func TestSchedule_PrunesAndReportsOverdue(t *testing.T) {
 		}
 	})
 }
+
+// A location that has never worked is reported within minutes, and not only after 1.5 intervals.
+func TestSchedule_ReportsAFailedFirstArchive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(&memLocation{files: map[string]*item{}}, 0, 0, func(cfg *backup.Config) {
+			cfg.To = backupstore.Directory(t.TempDir() + "/missing")
+		})
+		defer n.Close()
+		time.Sleep(5 * time.Minute)
+		if text := n.Overdue(); !strings.Contains(text, "no archive") || !strings.Contains(text, "missing") {
+			t.Errorf("Overdue() = %q, want the missing location", text)
+		}
+	})
+}
