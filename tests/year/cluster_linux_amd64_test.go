@@ -122,7 +122,8 @@ func (c *cluster) killLeaderAfter(t *testing.T, writes int, start func(*testing.
 	c.WaitReady(t)
 }
 
-// awaitRetention waits until the expired agents and the diary's expired versions are gone.
+// awaitRetention waits until the expired agents and the diary's expired versions are gone. Call it
+// between two rounds, so that each count of the keys includes the versions of exactly one more round.
 func (c *cluster) awaitRetention(t *testing.T) {
 	t.Helper()
 	cutoff := c.Now().Add(-keep)
@@ -139,9 +140,9 @@ func (c *cluster) awaitRetention(t *testing.T) {
 	cmdtest.Await(t, "retention has pruned the diary", func() bool {
 		a, err := c.db.Agent(diary).Show(t.Context())
 		cmdtest.NoError(t, err)
-		// At the start of the round, the default policy kept 1,000 versions and those of 30 days.
+		// The default policy keeps 1,000 versions and those of 30 days.
 		perRound := *customers * notesPerCustomer
-		return int(a.Versions) <= max(1000+perRound, roundsPerMonth*perRound)
+		return int(a.Versions) <= max(1000, roundsPerMonth*perRound)
 	})
 }
 
@@ -159,15 +160,21 @@ func (c *cluster) awaitBackups(t *testing.T) {
 	})
 }
 
+// awaitBackupOf creates an agent, and waits until the scheduled backups contain it.
+func (c *cluster) awaitBackupOf(t *testing.T, name string) {
+	t.Helper()
+	_, err := c.db.Agent(name).Save(t.Context(), []byte("{}"))
+	cmdtest.NoError(t, err)
+	cmdtest.Await(t, "a backup contains "+name, func() bool {
+		return c.Hawser(t, "", "snapshot", "agent", "show", c.backups, name).Code == 0
+	})
+}
+
 // loseAndRestore waits until the scheduled backups contain all work, and destroys the nodes. It then
 // restores a new cluster at the same addresses, as docs/backup.md describes.
 func (c *cluster) loseAndRestore(t *testing.T) {
 	t.Helper()
-	_, err := c.db.Agent("last-write").Save(t.Context(), []byte("{}"))
-	cmdtest.NoError(t, err)
-	cmdtest.Await(t, "a backup contains the last write", func() bool {
-		return c.Hawser(t, "", "snapshot", "agent", "show", c.backups, "last-write").Code == 0
-	})
+	c.awaitBackupOf(t, "last-write")
 	cmdtest.NoError(t, c.KillAll())
 	for _, n := range c.Nodes() {
 		cmdtest.NoError(t, os.RemoveAll(n.Dir))

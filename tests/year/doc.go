@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package year runs three real nodes through a year, in a few minutes. It needs Linux on amd64, and
+// Package year runs three real nodes through a year, in about ten minutes. It needs Linux on amd64, and
 // Python. "make suite NAME=year" runs the test, and "make year-costs" runs it with more load.
 //
 // The nodes' wall clocks start a year in the past. In each of 36 rounds, a shop in Go and the same

@@ -71,9 +71,9 @@ func TestYear(t *testing.T) {
 				b.startRound(t)
 			}
 			b.checkBooks(t, c.db)
-			c.awaitRetention(t)
 			c.awaitBackups(t)
 			keys = c.advance(t)
+			c.awaitRetention(t)
 		}
 		if month == levelMonth+1 {
 			// The audit log records expiries only from the second month on, and keeps them for 90 days.
@@ -100,6 +100,8 @@ func TestYear(t *testing.T) {
 	}
 	c.awaitRetention(t)
 	c.run(t, "state", "verify")
+	c.awaitBackupOf(t, "after-the-restore")
+	c.run(t, "snapshot", "verify", c.backups)
 }
 
 // shop does the work of one round, and returns its failures.
