@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -107,32 +109,44 @@ func TestLongHistory_ReportsProgress(t *testing.T) {
 	}
 }
 
-// BenchmarkLongHistory reports how many times as long ten times one agent's history takes.
+// cpuTime returns the CPU time that this process, including its nodes, uses during work.
+func cpuTime(b *testing.B, work func()) time.Duration {
+	b.Helper()
+	runtime.GC()
+	before, found := procfs.FindProcess(os.Getpid())
+	if !found {
+		b.Skip("this system has no /proc to read the CPU time from")
+	}
+	work()
+	after, _ := procfs.FindProcess(os.Getpid())
+	return after.CPUTime - before.CPUTime
+}
+
+// BenchmarkLongHistory reports the CPU time per version for one agent's history, and for ten times as much.
 func BenchmarkLongHistory(b *testing.B) {
-	short, long := longHistory(b, 100_000), longHistory(b, 1_000_000)
-	compare := func(name string, measure func(*testing.B, *snapshot.Archive) time.Duration) {
-		b.Run(name, func(b *testing.B) {
-			var shortTime, longTime time.Duration
-			for b.Loop() {
-				shortTime += measure(b, short)
-				longTime += measure(b, long)
-			}
-			b.ReportMetric(longTime.Seconds()/shortTime.Seconds(), "ratio")
+	for _, versions := range []uint64{100_000, 1_000_000} {
+		archive := longHistory(b, versions)
+		measure := func(name string, once func(*testing.B) time.Duration) {
+			b.Run(fmt.Sprintf("%s/%d", name, versions), func(b *testing.B) {
+				var total time.Duration
+				for b.Loop() {
+					total += once(b)
+				}
+				b.ReportMetric(float64(total)/float64(b.N)/float64(versions), "cpu-ns/version")
+			})
+		}
+		measure("verify", func(b *testing.B) time.Duration {
+			b.Helper()
+			return cpuTime(b, func() {
+				if err := must(Verify(b.Context(), archive, Options{})).Err(); err != nil {
+					b.Fatal(err)
+				}
+			})
+		})
+		measure("restore", func(b *testing.B) time.Duration {
+			b.Helper()
+			conn := hawsertest.Start(b)
+			return cpuTime(b, func() { must(Restore(b.Context(), conn, archive, RestoreOptions{})) })
 		})
 	}
-	compare("verify", func(b *testing.B, a *snapshot.Archive) time.Duration {
-		b.Helper()
-		start := time.Now()
-		if err := must(Verify(b.Context(), a, Options{})).Err(); err != nil {
-			b.Fatal(err)
-		}
-		return time.Since(start)
-	})
-	compare("restore", func(b *testing.B, a *snapshot.Archive) time.Duration {
-		b.Helper()
-		conn := hawsertest.Start(b)
-		start := time.Now()
-		must(Restore(b.Context(), conn, a, RestoreOptions{}))
-		return time.Since(start)
-	})
 }
