@@ -53,9 +53,10 @@ func (m scriptedModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	reply := m.reply(req.Messages[len(req.Messages)-1])
 	w.Header().Set("Content-Type", "text/event-stream")
+	ctx := r.Context()
 	for word := range strings.SplitAfterSeq(reply.text, " ") {
 		sendChunk(w, fmt.Sprintf(`"delta":{"role":"assistant","content":%s}`, quote(word)))
-		m.pause(r.Context(), word)
+		m.pause(ctx, word)
 	}
 	finish := "stop"
 	if reply.tool != "" {
@@ -74,6 +75,6 @@ func sendChunk(w http.ResponseWriter, choice string) {
 }
 
 func quote(text string) string {
-	data, _ := json.Marshal(text)
+	data, _ := json.Marshal(text) //nolint:errchkjson // a string always encodes
 	return string(data)
 }
