@@ -8,13 +8,13 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/lib/python.sh
 
-uv=$(install_environment "$1" "${pythons[-1]}" tests/langgraph-server/projects/requirements.txt)/bin/uv
+uv=$(install_environment "$1" "$newest_python" tests/langgraph-server/projects/requirements.txt)/bin/uv
 
 lock() { # OLDEST_PYTHON REQUIREMENTS...: takes the same files as the call of `environment`
 	local file
 	file=$(lock_of "${@:2}")
 	echo "$file"
-	"$uv" pip compile --quiet --universal --python "${pythons[-1]}" --python-version "$1" ${NEWEST:+--upgrade} \
+	"$uv" pip compile --quiet --universal --python "$newest_python" --python-version "$1" ${NEWEST:+--upgrade} \
 		--no-annotate --custom-compile-command 'make locks' --output-file "$file" scripts/requirements-build.txt "${@:2}"
 }
 

@@ -16,7 +16,7 @@ if [ -n "$(git status --porcelain)" ]; then
 fi
 "${GO:-go}" test -count=1 -run '^TestReleased_' ./internal/testutil/repotest ./cmd/hawser ./fsm ./gateway -args -released.write="$commit"
 
-python=$(environment "$1" "${pythons[-1]}" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt)
+python=$(environment "$1" "$newest_python" sdk/python/requirements-dev.txt sdk/python/tests/frameworks/requirements.txt)
 PYTHONPATH=sdk/python/src "$python/bin/python" -B sdk/python/tests/released.py "$commit"
 
 built=$(mktemp -d)

@@ -44,7 +44,7 @@ use_hawser() {
 
 use_python() { # REQUIREMENTS...: paths from sdk/python
 	source scripts/lib/python.sh
-	HAWSER_PYTHON=$(cd sdk/python && environment "$cache" "${pythons[-1]}" "$@")/bin/python
+	HAWSER_PYTHON=$(cd sdk/python && environment "$cache" "$newest_python" "$@")/bin/python
 	export HAWSER_PYTHON PYTHONPATH=$root/sdk/python/src
 	unset PYTHONDONTWRITEBYTECODE
 }

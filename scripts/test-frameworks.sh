@@ -32,10 +32,10 @@ use_python() { # installs the frameworks for Python, once
 	[ -z "$tools" ] || return 0
 	if [ -n "${NEWEST:-}" ]; then
 		sed 's/==.*//' python/tests/frameworks/requirements.txt >"$built/newest.txt"
-		tools=$(install_environment "$built" "${pythons[-1]}" python/requirements-dev.txt "$built/newest.txt")
+		tools=$(install_environment "$built" "$newest_python" python/requirements-dev.txt "$built/newest.txt")
 		"$tools/bin/python" -m pip freeze
 	else
-		tools=$(environment "$cache" "${pythons[-1]}" python/requirements-dev.txt python/tests/frameworks/requirements.txt)
+		tools=$(environment "$cache" "$newest_python" python/requirements-dev.txt python/tests/frameworks/requirements.txt)
 	fi
 	export HAWSER_PYTHON="$tools/bin/python"
 }
@@ -67,7 +67,7 @@ install_locked() { bash "$sdk/../scripts/install-npm-packages.sh"; }
 install_newest() { # installs into the current package alone, until the next install_locked
 	local packages
 	rm -rf node_modules "$sdk/../node_modules/.installed"
-	mapfile -t packages < <(node -p 'Object.keys(require("./package.json").devDependencies).filter((name) => /^@?(ai|langchain|openai|anthropic-ai|google|workflow|mastra)\b/.test(name)).join("@latest\n") + "@latest"')
+	read -ra packages < <(node -p 'Object.keys(require("./package.json").devDependencies).filter((name) => /^@?(ai|langchain|openai|anthropic-ai|google|workflow|mastra)\b/.test(name)).join("@latest ") + "@latest"')
 	npm install --prefix . --no-save --no-audit --no-fund "${packages[@]}"
 	npm ls --prefix . || true
 }

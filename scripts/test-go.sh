@@ -49,7 +49,10 @@ medium)
 			/^func Test/ { sub(/\(.*/, "", $2); folder = FILENAME; if (!sub(/\/[^\/]*$/, "", folder)) folder = "."; print folder, $2 }'
 	)
 	names=$(awk '{ sub(/\/.*/, "", $2); print $2 }' <<<"$tests" | sort -u | paste -sd'|' -)
-	mapfile -t folders < <(awk '{ print "./" $1 }' <<<"$tests" | sort -u)
+	folders=()
+	while read -r folder; do
+		folders+=("./$folder")
+	done < <(awk '{ print $1 }' <<<"$tests" | sort -u)
 	TEST_SKIPPED='' run -run "^($names)\$" "${folders[@]}"
 	;;
 long)

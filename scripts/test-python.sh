@@ -14,7 +14,7 @@ unset PYTHONDONTWRITEBYTECODE # the tests start hundreds of processes that impor
 
 source ../../scripts/lib/python.sh
 case ${RUNTIME:-} in
-'') python=${pythons[-1]} ;;
+'') python=$newest_python ;;
 oldest) python=$(python_release "$1" 10) ;;
 newest) python=$(python_release "$1" 14) ;;
 *) echo "RUNTIME must be oldest or newest" >&2 && exit 2 ;;

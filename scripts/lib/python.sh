@@ -2,13 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # For scripts that test Python packages. Sets "pythons" to all from 3.10 on that are installed (in
-# PATH or by pyenv), the oldest first.
+# PATH or by pyenv), the oldest first, and "newest_python" to the last of them.
 
 pythons=()
 for minor in {10..30}; do
 	for python in "python3.$minor" "${PYENV_ROOT:-$HOME/.pyenv}/versions/3.$minor".*/bin/python; do
 		if "$python" -c 'import venv, ensurepip' 2>/dev/null; then
 			pythons+=("$python")
+			newest_python=$python
 			break
 		fi
 	done
