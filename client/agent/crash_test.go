@@ -171,7 +171,8 @@ func TestRun_CrashToNextStep(t *testing.T) {
 		active = passive
 	}
 	slices.Sort(gaps)
-	median, longest := gaps[len(gaps)/2], gaps[len(gaps)-1]
+	median := (gaps[(len(gaps)-1)/2] + gaps[len(gaps)/2]) / 2
+	longest := gaps[len(gaps)-1]
 	t.Logf("%d trials, TTL %v: killed -> next step %v median, %v at most", len(gaps), crashTTL, median.Round(time.Millisecond), longest.Round(time.Millisecond))
 	if len(gaps) >= 10 && (median > crashTTL+300*time.Millisecond || longest > crashTTL+3*time.Second) {
 		t.Errorf("median %v and max %v, want at most 0.3 s and 3 s more than the TTL", median, longest)

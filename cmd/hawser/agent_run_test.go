@@ -113,7 +113,8 @@ func TestTakeover_Trials(t *testing.T) {
 		}
 	}
 	slices.Sort(took)
-	median, late := took[len(took)/2], took[(len(took)*99-1)/100]
+	median := (took[(len(took)-1)/2] + took[len(took)/2]) / 2
+	late := took[(len(took)*99-1)/100]
 	t.Logf("owner killed, %d trials: first save of the successor p50 %v, p99 %v; all: %v", len(took), median, late, took)
 	if late > cmdtest.CommandTimeout || len(took) >= 50 && (median > 1100*time.Millisecond || late > 1300*time.Millisecond) {
 		t.Errorf("p50 %v and p99 %v, wanted are 1.1 s and 1.3 s", median, late)

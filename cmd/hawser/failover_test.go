@@ -112,7 +112,8 @@ func checkFailover(t *testing.T, f *cmdtest.Cluster, median, longest time.Durati
 		gaps = append(gaps, measureFailover(t, f, inject, recovery))
 	}
 	slices.Sort(gaps)
-	p50, maxGap := gaps[len(gaps)/2], gaps[len(gaps)-1]
+	p50 := (gaps[(len(gaps)-1)/2] + gaps[len(gaps)/2]) / 2
+	maxGap := gaps[len(gaps)-1]
 	t.Logf("%d trials: longest gap p50 %v, max %v; all: %v", len(gaps), p50, maxGap, gaps)
 	if len(gaps) >= 30 && (p50 > median || maxGap > longest) {
 		t.Errorf("p50 %v and max %v, wanted are %v and %v", p50, maxGap, median, longest)

@@ -58,7 +58,10 @@ func TestClusterCosts(t *testing.T) {
 			txns = append(txns, rate("bench", "txn", "--agents", "64"))
 			bounds = append(bounds, plainTxnRate(t, three))
 		}
-		median := func(rates []float64) float64 { return slices.Sorted(slices.Values(rates))[len(rates)/2] }
+		median := func(rates []float64) float64 {
+			sorted := slices.Sorted(slices.Values(rates))
+			return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+		}
 		t.Logf("RESULT: 16 clients, transactions of 2 of 64 agents per second: %.0f; saves: %.0f; %.2f times", median(txns), median(saves), median(txns)/median(saves))
 		t.Logf("RESULT: the same commands as plain saves, per second: %.0f; %.2f times", median(bounds), median(bounds)/median(saves))
 	})

@@ -43,7 +43,7 @@ func TestIndependentClusters(t *testing.T) {
 				rates, limited = append(rates, rate), min(limited, throttled)
 			}
 			slices.Sort(rates)
-			median := rates[len(rates)/2]
+			median := (rates[(len(rates)-1)/2] + rates[len(rates)/2]) / 2
 			if count == 1 {
 				alone = median
 			}

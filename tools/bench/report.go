@@ -135,7 +135,7 @@ func (r *report) median(system, work string) (result, bool) {
 	if i := slices.IndexFunc(rounds, func(x result) bool { return x.Error != "" }); i >= 0 {
 		return rounds[i], true
 	}
-	return rounds[len(rounds)/2], true
+	return medianRound(rounds), true
 }
 
 // failures returns the errors of all failed measurements.
@@ -205,9 +205,9 @@ func (r *report) table() string {
 			fmt.Fprintf(&b, "%s was skipped: %s.\n", s.title, why)
 		}
 	}
-	if n := len(r.FloorMs); n > 0 {
+	if len(r.FloorMs) > 0 {
 		fmt.Fprintf(&b, "With %v added to each fsync and %v to each packet, one fsync and two round trips take %.2f ms.\n",
-			fsyncDelay, hopDelay, slices.Sorted(slices.Values(r.FloorMs))[n/2])
+			fsyncDelay, hopDelay, medianOf(r.FloorMs))
 	}
 	if why := r.Skipped["fsyncs"]; why != "" {
 		fmt.Fprintf(&b, "Fsyncs were skipped: %s.\n", why)
