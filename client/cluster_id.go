@@ -47,7 +47,7 @@ func (c *conn) discoverCluster(ctx context.Context, round int, noWait bool) erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout<<min(round, 6))
 	defer cancel()
-	b := pollClusterIDs(ctx, endpoints)
+	b := c.pollClusterIDs(ctx, endpoints)
 	first, votes, second := b.count()
 	switch {
 	case votes == 0 && b.answered: // the nodes have yet to bootstrap or join a cluster
@@ -104,7 +104,7 @@ func (a clusterReply) cluster() wire.ClusterID { return wire.ClusterFromProto(a.
 
 // pollClusterIDs queries all endpoints concurrently. It returns when a majority belongs to one cluster, all
 // queries have finished, or ctx ends.
-func pollClusterIDs(ctx context.Context, endpoints []*endpoint) *clusterPoll {
+func (c *conn) pollClusterIDs(ctx context.Context, endpoints []*endpoint) *clusterPoll {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -117,6 +117,7 @@ func pollClusterIDs(ctx context.Context, endpoints []*endpoint) *clusterPoll {
 	b := &clusterPoll{asked: len(endpoints)}
 	for _, e := range endpoints {
 		b.distinctNames = b.distinctNames || e.address != endpoints[0].address
+		c.expectResponse(e)
 		asking.Go(func() {
 			resp, err := nodeStatus(ctx, e)
 			replies <- reply{clusterReply{e, resp.GetHeader(), resp.GetMembers()}, err}
@@ -267,7 +268,15 @@ func (c *conn) verifyEndpoint(ctx context.Context, e *endpoint) error {
 // nodeStatus requests the status of the node at e. The node responds without contacting the leader
 // or any other node.
 func nodeStatus(ctx context.Context, e *endpoint) (*hawserv1.StatusResponse, error) {
-	return hawserv1.NewClusterClient(e.conn).Status(ctx, &hawserv1.StatusRequest{Alone: true})
+	if err := e.awaitConnection(ctx); err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	resp, err := hawserv1.NewClusterClient(e.conn).Status(ctx, &hawserv1.StatusRequest{Alone: true})
+	if err == nil {
+		e.roundTrip.Store(int64(time.Since(began)))
+	}
+	return resp, err
 }
 
 // checkCluster records the cluster that the node at e reported, and returns an error if that is not the

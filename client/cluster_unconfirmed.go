@@ -125,7 +125,7 @@ func (c *conn) confirmCluster() {
 		}
 		endpoints := c.router.configured()
 		ctx, cancel := context.WithTimeout(c.ctx, discoveryTimeout)
-		b := pollClusterIDs(ctx, endpoints)
+		b := c.pollClusterIDs(ctx, endpoints)
 		cancel()
 		c.updateConfirmation(b)
 	}

@@ -84,7 +84,11 @@
 // one node cannot start while that node is down. Every response names the leader. Once the client
 // is connected to the leader, it sends writes and linearizable reads there. After an endpoint
 // fails, the client tries it last for a while. If a name has several addresses, each address counts
-// as an endpoint.
+// as an endpoint. While the name server is slow or down, the client uses the last known addresses.
+//
+// If a connection is silent for about a second while a call waits, the client opens another one to
+// the same address. If the new connection responds first, calls, streams and lease renewals move to
+// it. Opening a connection may take 20 s, and calls try the other endpoints meanwhile.
 //
 // A client stays with one cluster: [Config.Cluster] if set, otherwise the cluster to which most
 // endpoints belong at the first call. If an endpoint later belongs to another cluster, the client
@@ -100,6 +104,6 @@
 // claims in the first cluster.
 //
 // All types are safe for concurrent use. [Client.Close] ends and joins the goroutines that the
-// client has started. These renew leases, probe the nodes that serve receive-only streams, and poll
+// client has started. These renew leases, look up names, probe silent connections, and poll
 // the endpoints while the cluster is unconfirmed.
 package client

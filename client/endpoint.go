@@ -5,29 +5,26 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net"
-	"net/http"
-	"net/netip"
-	"net/url"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/status"
 
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// endpoint is one address of a node, with its connection. All fields except conn, address, timeout
-// and traffic are guarded by the router's mutex.
+// endpoint is one address of a node, with its connection. All fields except conn, address, timeout,
+// traffic and monitor are guarded by the router's mutex.
 type endpoint struct {
 	address string
 	conn    *grpc.ClientConn
@@ -52,6 +49,7 @@ type endpoint struct {
 	// mux multiplexes short calls on one stream.
 	mux mux.Client
 	traffic
+	monitor
 	// verifiedAt is the number of the connection on which the client last verified the node's
 	// cluster ID. It equals the handshake count at that time plus 1, and is 0 before the first
 	// verification.
@@ -59,10 +57,10 @@ type endpoint struct {
 	// foreign is the ID of the node's cluster if that is not the client's cluster, and otherwise
 	// zero.
 	foreign wire.ClusterID
-	// listeners counts the receive-only streams to the node. probeCtx is canceled when the node
-	// stops responding; it is nil while the node is not being probed.
-	listeners int
-	probeCtx  context.Context //nolint:containedctx // one context notifies all streams that the node has stopped responding
+	// silentCtx is canceled by silence when the node stops responding. Both are nil until a
+	// receive-only stream needs them.
+	silentCtx context.Context //nolint:containedctx // one context notifies all streams that the node has stopped responding
+	silence   context.CancelFunc
 	// verifySem is a lock that is held while the node's cluster id is being checked.
 	verifySem chan struct{}
 }
@@ -72,9 +70,11 @@ type endpoint struct {
 func (r *router) newEndpoint(address string, index int) (*endpoint, error) {
 	e := &endpoint{address: address, index: index, verifySem: make(chan struct{}, 1)}
 	e.created = time.Now()
+	e.wake = make(chan struct{}, 1)
+	e.replaced, e.markReplaced = context.WithCancel(context.Background())
 	var own []grpc.DialOption
 	if isNamed(address) {
-		h := newHost(address, index, func(n int) bool { return r.addAddresses(address, n) })
+		h := newHost(address, index, r.names, func(n int) bool { return r.addAddresses(address, n) })
 		own = append(own, grpc.WithContextDialer(h.connect))
 	}
 	var err error
@@ -101,6 +101,33 @@ func (e *endpoint) connect() {
 	}
 }
 
+// awaitConnection waits while e connects. It fails once the node has sent nothing for connectWait,
+// so that an unreachable node does not delay every call. The connection attempt itself continues.
+func (e *endpoint) awaitConnection(ctx context.Context) error {
+	e.connect()
+	if !e.isConnecting() {
+		return nil
+	}
+	if e.connecting.Load() <= e.received.Load() {
+		e.connecting.Store(int64(time.Since(e.created)) + 1)
+	}
+	began := e.created.Add(time.Duration(e.connecting.Load() - 1))
+	waiting, cancel := context.WithDeadline(ctx, began.Add(connectWait))
+	defer cancel()
+	if e.conn.WaitForStateChange(waiting, connectivity.Idle) && e.conn.WaitForStateChange(waiting, connectivity.Connecting) {
+		return nil
+	}
+	if err := ctx.Err(); err != nil {
+		return status.Errorf(status.FromContextError(err).Code(), "%v while connecting to %s", err, e.address)
+	}
+	return status.Errorf(codes.Unavailable, "still connecting to %s: the node or the name server does not respond", e.address)
+}
+
+func (e *endpoint) isConnecting() bool {
+	state := e.conn.GetState()
+	return state == connectivity.Idle || state == connectivity.Connecting
+}
+
 const (
 	firstPenalty = 500 * time.Millisecond
 	maxPenalty   = 30 * time.Second
@@ -119,9 +146,12 @@ const (
 	// maxMessage is far larger than any message that a node sends, because states arrive in parts.
 	maxMessage = 16 << 20
 
-	reconnectBase  = 50 * time.Millisecond
-	reconnectMax   = time.Second
-	connectTimeout = 2 * time.Second
+	reconnectBase = 50 * time.Millisecond
+	reconnectMax  = time.Second
+	// connectTimeout limits a connection attempt, including its lookup. Calls wait only connectWait
+	// for the attempt.
+	connectTimeout = 20 * time.Second
+	connectWait    = 2 * time.Second
 	// unackedTimeout is the time after which a connection is closed if its peer acknowledges
 	// nothing. pingInterval is the shortest interval that gRPC allows.
 	unackedTimeout = 5 * time.Second
@@ -157,118 +187,6 @@ func dialer(cfg Config) dialFunc {
 	}
 }
 
-// maxAddresses is the maximum number of endpoints for one host name.
-const maxAddresses = 8
-
-// host connects an endpoint to one of the addresses of a host name. By itself, gRPC would stay with
-// the first address that accepts a connection, even if that node is frozen.
-type host struct {
-	name, port string
-	// index selects one of the addresses to which the host name resolves. Endpoints that share a
-	// host name have different indexes.
-	index int
-	// onResolve is called for each new connection, with the number of addresses to which the name
-	// resolved. It reports whether it added endpoints.
-	onResolve func(n int) bool
-	lookup    func(ctx context.Context, name string) ([]string, error)
-	dial      func(ctx context.Context, network, address string) (net.Conn, error)
-}
-
-// isNamed reports whether address has a host name that this process resolves itself, rather than
-// through a proxy.
-func isNamed(address string) bool {
-	name, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return false
-	}
-	if _, err := netip.ParseAddr(name); err == nil {
-		return false
-	}
-	proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: address}})
-	return err == nil && proxy == nil
-}
-
-// errMoreAddresses ends a connection attempt that has discovered more addresses for its host name.
-// The waiting call can then retry on any of the addresses, instead of waiting for this connection.
-var errMoreAddresses = errors.New("the name has several addresses, and each is an endpoint from now on")
-
-func newHost(address string, index int, found func(int) bool) *host {
-	name, port, _ := net.SplitHostPort(address) // isNamed has already validated the address
-	var dialer net.Dialer
-	return &host{name: name, port: port, index: index, onResolve: found, lookup: net.DefaultResolver.LookupHost, dial: dialer.DialContext}
-}
-
-// connect dials the endpoint's address. A node may have both an IPv4 and an IPv6 address, which
-// count as one endpoint. connect tries IPv6 if IPv4 does not connect within half of the timeout.
-func (h *host) connect(ctx context.Context, _ string) (net.Conn, error) {
-	all, err := h.lookup(ctx, h.name)
-	if err != nil {
-		return nil, err
-	}
-	slices.Sort(all)
-	four, six := families(slices.Compact(all))
-	n := max(len(four), len(six))
-	if h.onResolve(n) {
-		return nil, errMoreAddresses
-	}
-	if n < 2 {
-		return h.dial(ctx, "tcp", net.JoinHostPort(h.name, h.port))
-	}
-	at := func(family []string) string { return net.JoinHostPort(family[h.index%len(family)], h.port) }
-	switch {
-	case len(six) == 0:
-		return h.dial(ctx, "tcp", at(four))
-	case len(four) > 0:
-		first, cancel := halfDeadline(ctx)
-		defer cancel()
-		if conn, err := h.dial(first, "tcp", at(four)); err == nil {
-			return conn, nil
-		}
-	}
-	return h.dial(ctx, "tcp", at(six))
-}
-
-// halfDeadline returns a context that ends after half of ctx's remaining time.
-func halfDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
-	end, limited := ctx.Deadline()
-	if !limited {
-		return context.WithTimeout(ctx, connectTimeout/2)
-	}
-	return context.WithTimeout(ctx, time.Until(end)/2)
-}
-
-func families(addresses []string) (four, six []string) {
-	for _, a := range addresses {
-		if ip, err := netip.ParseAddr(a); err == nil && ip.Unmap().Is4() {
-			four = append(four, a)
-		} else {
-			six = append(six, a)
-		}
-	}
-	return four, six
-}
-
-// addAddresses adds endpoints for a name that resolves to n addresses, and reports whether it added any.
-func (r *router) addAddresses(address string, n int) (more bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	have := 0
-	for _, e := range r.endpoints {
-		if e.configured && e.address == address {
-			have++
-		}
-	}
-	for ; have > 0 && have < min(n, maxAddresses) && !r.closed; have++ {
-		e, err := r.newEndpoint(address, have)
-		if err != nil {
-			return more
-		}
-		e.configured, more = true, true
-		r.endpoints = append(r.endpoints, e)
-	}
-	return more
-}
-
 // traffic records when an endpoint has connected and when its node last sent bytes. It is safe for concurrent use.
 type traffic struct {
 	created time.Time
@@ -278,10 +196,35 @@ type traffic struct {
 	// received is the time at which bytes last arrived, as an offset from created. Any received
 	// bytes show that a slow connection is alive.
 	received atomic.Int64
+	// progressed is like received, but does not change while isProbing is set. A prompt response to
+	// a probe shows that the connection works, not that a transfer makes progress.
+	progressed atomic.Int64
+	isProbing  atomic.Bool
+	// reads counts the arrivals of bytes.
+	reads atomic.Uint64
+	// unanswered is set if no bytes have arrived since the latest attempt began.
+	unanswered atomic.Bool
+	// connecting is the time at which a call first waited for the latest connection, as an offset
+	// from created, plus 1 ns.
+	connecting atomic.Int64
 }
 
 // lastReceived returns when bytes last arrived from the node.
 func (t *traffic) lastReceived() time.Time { return t.created.Add(time.Duration(t.received.Load())) }
+
+// lastProgress returns when bytes last arrived that may belong to a transfer.
+func (t *traffic) lastProgress() time.Time { return t.created.Add(time.Duration(t.progressed.Load())) }
+
+// recordRead records that bytes have arrived.
+func (t *traffic) recordRead() {
+	now := int64(time.Since(t.created))
+	t.received.Store(now)
+	if !t.isProbing.Load() {
+		t.progressed.Store(now)
+	}
+	t.reads.Add(1)
+	t.unanswered.Store(false)
+}
 
 // recordingCredentials wraps transport credentials to record the traffic. gRPC passes every new
 // connection through them, also a connection without TLS or from the program's own dialer.
@@ -311,7 +254,7 @@ type recordingConn struct {
 func (c recordingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
-		c.seen.received.Store(int64(time.Since(c.seen.created)))
+		c.seen.recordRead()
 	}
 	return n, err //nolint:wrapcheck // gRPC needs the unwrapped error
 }

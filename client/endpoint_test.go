@@ -23,8 +23,8 @@ func TestHost_Connect(t *testing.T) {
 		found     int
 		want      []string
 	}{
-		"one":                  {[]string{"10.0.0.1"}, 0, "", 1, []string{"n:1"}},
-		"one of each family":   {[]string{"::1", "10.0.0.1"}, 0, "", 1, []string{"n:1"}},
+		"one":                  {[]string{"10.0.0.1"}, 0, "", 1, []string{"10.0.0.1:1"}},
+		"one of each family":   {[]string{"::1", "10.0.0.1"}, 0, "", 1, []string{"10.0.0.1:1"}},
 		"first of three":       {[]string{"10.0.0.3", "10.0.0.1", "10.0.0.2"}, 0, "", 3, []string{"10.0.0.1:1"}},
 		"last of three":        {[]string{"10.0.0.3", "10.0.0.1", "10.0.0.2"}, 2, "", 3, []string{"10.0.0.3:1"}},
 		"one has gone":         {[]string{"10.0.0.3", "10.0.0.1"}, 2, "", 2, []string{"10.0.0.1:1"}},
@@ -63,7 +63,7 @@ func TestHost_ConnectPastSilence(t *testing.T) {
 				return nil, ctx.Err()
 			},
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), connectTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), connectWait)
 		defer cancel()
 		if _, err := h.connect(ctx, ""); err != nil {
 			t.Error(err)

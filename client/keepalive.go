@@ -133,7 +133,7 @@ func (r *keepAlive) run() {
 		if !ok {
 			return
 		}
-		pause := interval
+		due := time.Now().Add(interval) // counted from the request, so that distance does not use up the TTL
 		for len(leases) > 0 {
 			n := min(maxRenewed, len(leases))
 			again, err := s.renew(r.client.ctx, leases[:n])
@@ -142,13 +142,13 @@ func (r *keepAlive) run() {
 				for _, l := range leases {
 					l.recordAuthError(err)
 				}
-				pause = pauseAfter(err, interval)
+				due = time.Now().Add(pauseAfter(err, interval))
 				break
 			}
 			leases = append(leases[n:], again...)
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(max(time.Until(due), renewPause)):
 		case <-r.wake:
 		case <-r.client.ctx.Done():
 			return
@@ -176,6 +176,8 @@ type keepAliveStream struct {
 	sequence uint64
 	// late counts the renewals that timed out since the last fast response.
 	late int
+	// reconnected is set if the last exchange ended because its connection was replaced.
+	reconnected bool
 	// spare is a second connection to the node, used for renewals during large transfers, or nil.
 	// See [keepAliveStream.connFor].
 	spare *endpoint
@@ -206,6 +208,7 @@ func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*
 	}
 	guard := time.AfterFunc(timeout, r.cancel)
 	defer guard.Stop()
+	defer r.monitor(r.endpoint)()
 	r.sequence++
 	req := &hawserv1.KeepAliveRequest{Sequence: r.sequence}
 	for _, l := range leases {
@@ -255,6 +258,17 @@ func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*
 	return again, nil
 }
 
+// monitor guards one exchange with the node at e against a dead connection, until stop is called.
+// It probes the client's connections if the response is late, and ends the stream if e is replaced.
+func (r *keepAliveStream) monitor(e *endpoint) (stop func()) {
+	probe := time.AfterFunc(e.probeWait(), r.client.probeAll)
+	unregister := context.AfterFunc(e.replaced, r.cancel)
+	return func() {
+		probe.Stop()
+		r.reconnected = !unregister()
+	}
+}
+
 // apply processes a renewal response. It ends the leases that have expired and the claims and locks
 // that were revoked, and records the other leases as renewed.
 func (r *keepAliveStream) apply(resp *hawserv1.KeepAliveResponse, asked []*lease, sent time.Duration) {
@@ -289,6 +303,8 @@ func (r *keepAliveStream) open(ctx context.Context, timeout time.Duration) error
 	ctx, r.cancel = context.WithCancel(ctx)
 	guard := time.AfterFunc(timeout, r.cancel)
 	defer guard.Stop()
+	defer r.monitor(e)()
+	r.client.expectResponse(e)
 	var stream grpc.BidiStreamingClient[hawserv1.KeepAliveRequest, hawserv1.KeepAliveResponse]
 	way := r.connFor(e)
 	if err = r.client.verifyEndpoint(ctx, way); err == nil {
@@ -312,7 +328,7 @@ func (r *keepAliveStream) open(ctx context.Context, timeout time.Duration) error
 // connection, a renewal can queue behind megabytes of a state. If a renewal has timed out while a
 // state is being transferred, renewals therefore get their own connection.
 func (r *keepAliveStream) connFor(e *endpoint) *endpoint {
-	isClogged := r.late > 0 && r.client.router.transfers.Load() > 0
+	isClogged := r.late > 0 && !r.reconnected && r.client.router.transfers.Load() > 0
 	if !isClogged || r.spare != nil && (r.spare.address != e.address || r.spare.index != e.index) {
 		r.closeSpare()
 	}

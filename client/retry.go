@@ -67,6 +67,8 @@ type progress struct {
 	responded bool
 	// stalled is set if an attempt to upload a state timed out.
 	stalled bool
+	// reconnected is set if an attempt failed on a connection that the client has replaced.
+	reconnected bool
 	// done is set if the call has succeeded.
 	done bool
 	// unconfirmed is set if the latest error reports that the client may be using the wrong
@@ -90,7 +92,7 @@ type attempt struct {
 	// limits the time for which the stream may make no progress.
 	countdown    *countdown
 	stallTimeout time.Duration
-	// unlisten cancels the monitoring of the node that [conn.listen] started, and reports whether
+	// unlisten cancels the monitoring of the node that [router.listen] started, and reports whether
 	// the node stopped responding. It is nil unless the attempt is a receive-only stream.
 	unlisten func() (silenced bool)
 }
@@ -209,6 +211,12 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 		cl.permit.late = true
 		cl.stalled = cl.stalled || cl.shape == transfers && cl.kind != readOnly && code == hawser.CodeDeadline
 	}
+	if e.replaced.Err() != nil && !cl.reconnected {
+		cl.reconnected = true
+		if cl.shape == transfers && cl.kind != readOnly { // the uplink may only be slow, so the retry needs as much time
+			budget.extend(min(max(took, 0), c.cfg.RequestTimeout/2))
+		}
+	}
 	switch {
 	case v.answered:
 		c.router.rejected(e, &cl.order, wire.HintOf(err), code == hawser.CodeUnavailable || code == hawser.CodeOutcomeUnknown)
@@ -238,10 +246,17 @@ func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met
 	c, e := cl.conn, cl.at.endpoint
 	ctx, cancel := cl.attemptContext(budget)
 	defer cancel()
-	if !cl.aboutNode {
-		if err := c.verifyEndpoint(ctx, e); err != nil {
-			return nil, false, err
-		}
+	request := cl.upload()
+	e.count(request, 1)
+	defer e.count(request, -1)
+	c.expectResponse(e)
+	if cl.aboutNode {
+		err = e.awaitConnection(ctx)
+	} else {
+		err = c.verifyEndpoint(ctx, e)
+	}
+	if err != nil {
+		return nil, false, err
 	}
 	if cl.kind != readOnly && (cl.kind != deduplicated || cl.id.Kind == hawser.RequestDelete || cl.id.Kind == hawser.RequestRollback) {
 		ctx = wire.WithInstance(ctx, c.cfg.Instance) // the audit log records the caller's instance name
@@ -249,6 +264,7 @@ func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met
 	h, err = f(wire.ForCluster(ctx, c.router.cluster()))
 	switch {
 	case err == nil:
+		e.unanswered.Store(false) // a call within the node's own process does not use the connection
 		err = c.checkCluster(e, h)
 	case !cl.aboutNode && wire.Detailed(err) && !c.router.isVerified(e):
 		// The connection to this endpoint is new, and its cluster has not been verified yet. If the

@@ -25,7 +25,8 @@ var errClosed error = &hawser.Error{Code: hawser.CodeCanceled, Op: "client", Msg
 // router chooses the endpoint of each attempt. It prefers the leader if that is known and
 // connected, and tries recently failed endpoints last.
 type router struct {
-	dial dialFunc
+	dial  dialFunc
+	names *resolver
 	// only is true if the router may use only the configured endpoints; see [Config.OnlyEndpoints].
 	only bool
 	// unconfirmed is non-nil while the client has chosen a cluster that too few endpoints have
@@ -67,7 +68,7 @@ func (t *attemptOrder) retryAt(e *endpoint) {
 }
 
 func newRouter(addresses []string, dial dialFunc) (*router, error) {
-	r := &router{dial: dial}
+	r := &router{dial: dial, names: newResolver(addresses)}
 	for _, address := range addresses {
 		if slices.ContainsFunc(r.endpoints, func(e *endpoint) bool { return e.address == address }) {
 			continue
@@ -189,7 +190,7 @@ func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced, viaLeader 
 		return
 	}
 	leader := e
-	if h.GetLeader() != h.GetNode() {
+	if h.GetLeader() != h.GetNode() || e.replaced.Err() != nil {
 		leader = r.lookupLocked(wire.Leader{ID: h.GetLeader(), Address: h.GetLeaderAddress()})
 	}
 	if leader == nil {
@@ -302,6 +303,31 @@ func (r *router) evictHintedLocked() bool {
 	return true
 }
 
+// replace puts fresh, a new connection to the address of e, in the place of e. It returns false if
+// the router no longer has e. Otherwise the caller must close e.
+func (r *router) replace(e, fresh *endpoint) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := slices.Index(r.endpoints, e)
+	if i < 0 || r.closed {
+		return false
+	}
+	fresh.configured, fresh.node = e.configured, e.node
+	r.endpoints[i] = fresh
+	if r.leader == e {
+		r.leader = fresh
+	}
+	e.markReplaced()
+	return true
+}
+
+// connected returns the endpoints that have an open connection.
+func (r *router) connected() []*endpoint {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(r.endpoints), func(e *endpoint) bool { return !e.ready() })
+}
+
 func (r *router) isClosed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -317,6 +343,7 @@ func (r *router) close() {
 	for _, e := range endpoints {
 		e.close()
 	}
+	r.names.close()
 }
 
 // succeededStream updates the known leader from the header of a stream message.

@@ -190,7 +190,10 @@ func (c bufferedConn) carry(ctx context.Context, line chan struct{}, bytesPerSec
 // Claim: a client with several endpoints can save over an uplink of 1 Mbit/s or less. A node
 // acknowledges only every 128 KiB, and the data of an abandoned attempt delays the next attempt.
 func TestSlowLink_UplinkWithSeveralEndpoints(t *testing.T) {
-	for _, tt := range []struct{ kbit, size int }{{1000, 100 << 10}, {1000, 300 << 10}, {1000, 1 << 20}, {1000, 4 << 20}, {600, 1 << 20}} {
+	for _, tt := range []struct{ endpoints, kbit, size int }{
+		{3, 1000, 100 << 10}, {3, 1000, 300 << 10}, {3, 1000, 1 << 20}, {3, 1000, 4 << 20}, {3, 600, 1 << 20},
+		{1, 600, 1 << 20}, {1, 300, 1 << 20}, {1, 300, 100 << 10}, // the silence is not mistaken for a dead connection
+	} {
 		bubble(t, func(t *testing.T) {
 			listener, line := bufconn.Listen(1<<20), make(chan struct{}, 1)
 			server := grpc.NewServer(grpc.StaticStreamWindowSize(512<<10), grpc.StaticConnWindowSize(16<<20))
@@ -198,7 +201,7 @@ func TestSlowLink_UplinkWithSeveralEndpoints(t *testing.T) {
 			go func() { _ = server.Serve(listener) }()
 			ctx, cancel := context.WithCancel(t.Context())
 			c, err := client.Dial(client.Config{
-				Endpoints: []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}, Cluster: strings.Repeat("1", 32),
+				Endpoints: []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}[:tt.endpoints], Cluster: strings.Repeat("1", 32),
 				DialOptions: []grpc.DialOption{grpc.WithContextDialer(func(dialing context.Context, _ string) (net.Conn, error) {
 					conn, err := listener.DialContext(dialing)
 					if err != nil {

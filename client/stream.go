@@ -10,11 +10,9 @@ import (
 	"iter"
 	"math/rand/v2"
 	"slices"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
 	"github.com/hawserdb/hawser"
@@ -109,55 +107,4 @@ func unavailableIfEOF(err error) error {
 		return status.Error(codes.Unavailable, "the node sent no response")
 	}
 	return err
-}
-
-const (
-	// probeInterval is the interval at which the client probes a node that has receive-only streams.
-	// A frozen node leaves its connections open, and gRPC takes 15 s to notice.
-	probeInterval = time.Second
-	// probeTimeout is the timeout of a probe.
-	probeTimeout = 2 * time.Second
-)
-
-// listen registers end to be called when the node at e stops responding. The returned function
-// unregisters end and reports whether it was called. One goroutine probes the node for all streams.
-func (c *conn) listen(e *endpoint, end func()) (unlisten func() (silenced bool)) {
-	c.router.mu.Lock()
-	defer c.router.mu.Unlock()
-	if e.listeners++; e.probeCtx == nil {
-		heeded, silence := context.WithCancel(context.Background())
-		e.probeCtx = heeded
-		c.spawn(func() { c.probeLoop(e, silence) })
-	}
-	stop := context.AfterFunc(e.probeCtx, end)
-	return func() bool {
-		silenced := !stop()
-		c.router.mu.Lock()
-		defer c.router.mu.Unlock()
-		e.listeners--
-		return silenced
-	}
-}
-
-// probeLoop probes the node at e until the node stops responding, or until the client has no more
-// receive-only streams to it.
-func (c *conn) probeLoop(e *endpoint, silence context.CancelFunc) {
-	for over := false; !over && async.Sleep(c.ctx, probeInterval); {
-		silent := !c.probe(e)
-		c.router.mu.Lock()
-		if over = silent || e.listeners == 0; over {
-			e.probeCtx = nil //nolint:fatcontext // this assignment clears the context; it does not nest contexts in a loop, as the linter assumes
-			silence()
-		}
-		c.router.mu.Unlock()
-	}
-}
-
-// probe reports whether the node at e responds at all, even with an error. On a slow connection
-// the response queues behind stream data, so any bytes from the node count too.
-func (c *conn) probe(e *endpoint) bool {
-	ctx, cancel := context.WithTimeout(c.ctx, probeTimeout)
-	defer cancel()
-	_, err := grpc_health_v1.NewHealthClient(e.conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
-	return status.Code(err) != codes.DeadlineExceeded || time.Since(e.lastReceived()) < probeTimeout
 }

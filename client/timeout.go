@@ -110,7 +110,7 @@ func (cl *call) listening() {
 	at := cl.at
 	at.countdown.extend(forever)
 	if !at.alone {
-		at.unlisten = cl.conn.listen(at.endpoint, at.countdown.stop)
+		at.unlisten = cl.conn.router.listen(at.endpoint, at.countdown.stop)
 	}
 }
 
@@ -254,5 +254,5 @@ func (c *countdown) progressTimeLocked() time.Duration {
 		return 0
 	}
 	stepped := c.lastStep - 1
-	return max(stepped, min(c.node.lastReceived().Sub(c.began), stepped+c.grace))
+	return max(stepped, min(c.node.lastProgress().Sub(c.began), stepped+c.grace))
 }

@@ -43,7 +43,7 @@ type Slow struct {
 // messages and an error, the messages are sent first.
 type Fault func(ctx context.Context, c Call) (any, error)
 
-// SetFault installs fault for all calls except Status on all nodes. Nil removes it.
+// SetFault installs fault for all calls except Status and health checks, on all nodes. Nil removes it.
 func (c *Cluster) SetFault(fault Fault) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -95,7 +95,7 @@ func (n *node) call(ctx context.Context, m method, in *requests) (any, error) {
 		call.Receive = in.receive
 	}
 	fault := n.cluster.currentFault()
-	if fault == nil || call.Method == "Status" { // clients call Status when they connect
+	if fault == nil || call.Method == "Status" || call.Method == "Check" { // clients send these to test a connection
 		fault = Pass
 	}
 	return fault(ctx, call)
