@@ -30,6 +30,8 @@ type address struct {
 	// pathStyle puts the bucket name in the request path instead of the host name.
 	pathStyle bool
 	keys      keySource
+	// usesChain selects the AWS SDK's chain of credentials instead of keys.
+	usesChain bool
 }
 
 // hostedDomains lists vendors that reject path style: Alibaba, Tencent and Huawei.
@@ -52,9 +54,9 @@ func usesPathStyle(endpoint *url.URL, chosen string) (bool, error) {
 }
 
 // parseAddress parses
-// s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL. Missing settings
-// come from the standard AWS environment variables. Errors do not quote the address, because it may
-// contain a key.
+// s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL, where auth=aws may
+// replace credentials. Missing settings come from the standard AWS environment variables. Errors do
+// not quote the address, because it may contain a key.
 func parseAddress(text string, getenv func(string) string) (address, error) {
 	variable := func(name string) string { return cleanKey(getenv(name)) }
 	u, err := url.Parse(strings.TrimSpace(text))
@@ -69,8 +71,8 @@ func parseAddress(text string, getenv func(string) string) (address, error) {
 		return address{}, errors.New("the bucket address has an invalid query string")
 	}
 	for name, values := range query {
-		if !slices.Contains([]string{"endpoint", "region", "credentials", "path-style"}, name) || len(values) != 1 {
-			return address{}, errors.New("the bucket address accepts only the parameters endpoint, region, credentials and path-style, each at most once")
+		if !slices.Contains([]string{"endpoint", "region", "credentials", "auth", "path-style"}, name) || len(values) != 1 {
+			return address{}, errors.New("the bucket address accepts only the parameters endpoint, region, credentials, auth and path-style, each at most once")
 		}
 	}
 	a := address{
@@ -87,6 +89,13 @@ func parseAddress(text string, getenv func(string) string) (address, error) {
 	}
 	if a.pathStyle, err = usesPathStyle(e, query.Get("path-style")); err != nil {
 		return address{}, err
+	}
+	if query.Has("auth") {
+		if query.Get("auth") != "aws" || query.Has("credentials") {
+			return address{}, errors.New("auth in the bucket address must be aws, and cannot be combined with credentials")
+		}
+		a.usesChain = true
+		return a, nil
 	}
 	a.keys = keySource{file: query.Get("credentials"), profile: cmp.Or(variable("AWS_PROFILE"), "default")}
 	if a.keys.file == "" {

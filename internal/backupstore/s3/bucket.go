@@ -44,13 +44,14 @@ var _ backupstore.Place = (*Bucket)(nil)
 
 // New returns the bucket at an address of the form
 // s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL. The query is
-// optional. New makes no network calls.
+// optional. With auth=aws instead of credentials, the AWS SDK finds the credentials in the process's
+// own environment. New makes no network calls.
 func New(text string, getenv func(string) string) (*Bucket, error) {
 	return NewWithTransport(text, getenv, defaultTransport())
 }
 
-// NewWithTransport is like [New], but sends all requests through transport. The transport must end a
-// request, and the reads of its response, when the request's context is done.
+// NewWithTransport is like [New], but sends all requests for the bucket through transport. The
+// transport must end a request, and the reads of its response, when the request's context is done.
 func NewWithTransport(text string, getenv func(string) string, transport http.RoundTripper) (*Bucket, error) {
 	a, err := parseAddress(text, getenv)
 	if err != nil {
@@ -63,12 +64,7 @@ func (a address) open(by http.RoundTripper) *Bucket {
 	options := s3.Options{
 		Region: a.region, HTTPClient: &http.Client{Transport: watchdog{by}}, UsePathStyle: a.pathStyle, Retryer: newRetryer(),
 		HTTPSignerV4: signer{v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })},
-		Credentials: aws.NewCredentialsCache(aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
-			k, err := a.keys.read()
-			return aws.Credentials{
-				AccessKeyID: k.id, SecretAccessKey: k.secret, SessionToken: k.session, CanExpire: true, Expires: time.Now().Add(credentialsTTL),
-			}, err
-		})),
+		Credentials:  aws.NewCredentialsCache(aws.CredentialsProviderFunc(a.credentials)),
 		// Not all services support the newer checksums, and archives have their own.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
@@ -77,6 +73,17 @@ func (a address) open(by http.RoundTripper) *Bucket {
 		options.BaseEndpoint = aws.String(a.endpoint)
 	}
 	return &Bucket{address: a, client: s3.New(options)}
+}
+
+// credentials returns the bucket's credentials. They expire when they should be fetched again.
+func (a address) credentials(ctx context.Context) (aws.Credentials, error) {
+	if a.usesChain {
+		return chainCredentials(ctx, a.region)
+	}
+	k, err := a.keys.read()
+	return aws.Credentials{
+		AccessKeyID: k.id, SecretAccessKey: k.secret, SessionToken: k.session, CanExpire: true, Expires: time.Now().Add(credentialsTTL),
+	}, err
 }
 
 // signer adapts requests to services other than Amazon S3. It leaves Accept-Encoding out of the

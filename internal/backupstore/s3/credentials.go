@@ -50,7 +50,7 @@ func (s keySource) read() (keys, error) {
 	}
 	f, err := os.Open(config.ExpandHome(s.file))
 	if err != nil {
-		return keys{}, fmt.Errorf("no credentials for the bucket: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or provide a credentials file: %w", err)
+		return keys{}, fmt.Errorf("no credentials for the bucket: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, provide a credentials file, or add auth=aws to the address for a cloud role: %w", err)
 	}
 	defer func() { _ = f.Close() }()
 	text, err := io.ReadAll(io.LimitReader(f, maxCredentialsFile+1))
