@@ -201,6 +201,9 @@ func checkServer(env *cmdutil.Env, c *cli.Context, cfg cluster.Config, errs []er
 	if c.String(cmdutil.FlagBackupTo) == "" && (c.IsSet(cmdutil.FlagBackupEvery) || c.IsSet(flagBackupKeep) || c.IsSet(cmdutil.FlagBackupIncrementalEvery)) {
 		cmdutil.Notef(env.Stderr, "hawser: scheduled backups are disabled, because --%s is not set\n", cmdutil.FlagBackupTo)
 	}
+	for _, warning := range cfg.Warnings(ctx) {
+		cmdutil.Notef(env.Stderr, "hawser: warning: %s\n", warning)
+	}
 	if len(errs) == 0 {
 		cmdutil.Notef(env.Stdout, "no errors found: node %s can start with this configuration\n", cfg.Name)
 		return nil
