@@ -67,7 +67,8 @@ func (n *Node) probeView(r *http.Request) probeView {
 		return probeRefused
 	}
 	view := n.cfg.probeView(n.dir.Node().State().ClusterID, r.TLS != nil && authorized)
-	if _, isKnown := auth.KnownHost(r.Host, append([]string{n.cfg.AdvertiseHost}, n.cfg.HTTPHosts...)); !isKnown && !authorized {
+	host, isKnown := auth.KnownHost(r.Host, append([]string{n.cfg.AdvertiseHost}, n.cfg.HTTPHosts...))
+	if !isKnown && !authorized && !auth.CertifiedHost(host, n.Certificate(), r.TLS != nil) {
 		return min(view, probeBrief) // an unknown host name may indicate a DNS rebinding attack from a web page
 	}
 	return view

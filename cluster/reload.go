@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"os"
@@ -79,6 +80,15 @@ func (n *Node) Reload() {
 	case n.secret.reloadNow <- struct{}{}:
 	default: // a reload is already pending
 	}
+}
+
+// Certificate returns the TLS certificate that new clients receive, or nil if the node has none. The
+// caller must not modify it.
+func (n *Node) Certificate() *x509.Certificate {
+	if n.certificate == nil {
+		return nil
+	}
+	return n.certificate.Leaf()
 }
 
 // certificate is the TLS certificate for clients. It reloads its files while the node runs.

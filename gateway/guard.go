@@ -103,8 +103,15 @@ func (s *Server) checkHost(r *http.Request) error {
 	if isKnown {
 		return nil
 	}
+	if s.cfg.Certificate != nil && auth.CertifiedHost(host, s.cfg.Certificate(), r.TLS != nil) {
+		return nil
+	}
+	instead := "the node's IP address"
+	if r.TLS != nil {
+		instead = "a name in the node's certificate"
+	}
 	return refuse(hawser.CodePermissionDenied, r,
-		fmt.Sprintf("%q is not a known host name of this node; use the node's IP address, or start the node with %s", host, hawser.Suggest("--http-host", nil, fmt.Sprintf("%.100s", host))))
+		fmt.Sprintf("%q is not a known host name of this node; use %s, or start the node with %s", host, instead, hawser.Suggest("--http-host", nil, fmt.Sprintf("%.100s", host))))
 }
 
 // ParseOrigins returns origins such as https://app.example.com in the form in which browsers send

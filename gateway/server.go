@@ -6,6 +6,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -47,6 +48,9 @@ type Config struct {
 	// Hosts lists the node's host names, in addition to IP addresses and localhost. A request for
 	// any other host is rejected, because a web page could have sent it through DNS rebinding.
 	Hosts []string
+	// Certificate returns the node's current TLS certificate, or nil. The names in the certificate
+	// are accepted like Hosts. The field is optional.
+	Certificate func() *x509.Certificate
 	// Origins lists the origins of the web pages that may call the API, in the form that
 	// [ParseOrigins] returns. By default, only the node's own pages may call the API.
 	Origins []string

@@ -4,6 +4,7 @@
 package auth
 
 import (
+	"crypto/x509"
 	"net"
 	"net/netip"
 	"slices"
@@ -27,4 +28,19 @@ func KnownHost(header string, names []string) (host string, isKnown bool) {
 	}
 	_, err := netip.ParseAddr(host)
 	return host, err == nil || isHost("localhost") || slices.ContainsFunc(names, isHost)
+}
+
+// CertifiedHost reports whether the node's certificate, which may be nil, is valid for host.
+//
+// A wildcard counts only if the request came over TLS. Another party may control a name below the
+// wildcard, and needs no certificate to serve a page there in plain HTTP.
+func CertifiedHost(host string, certificate *x509.Certificate, isTLS bool) bool {
+	if certificate == nil {
+		return false
+	}
+	if isTLS {
+		return certificate.VerifyHostname(host) == nil
+	}
+	_, isListed := KnownHost(host, certificate.DNSNames)
+	return isListed
 }
