@@ -368,7 +368,8 @@ def test_the_poll_for_transactions_ends_with_the_claim(
         has_ended.set()
 
     def redirect(db, method, path, **options):
-        return request(silent if path.startswith("votes/") else db, method, path, **options)
+        is_long_poll = path.startswith("votes/") and options["wait"]
+        return request(silent if is_long_poll else db, method, path, **options)
 
     def step(_):
         with contextlib.suppress(TimeoutError):  # the runner would retry the step

@@ -40,8 +40,16 @@ class ChangedFields:
         """Return the path of a recorded field that has another value in ``state``, or None."""
         for path, value in self._values.items():
             if _value_at(state, path) != value:
-                return "/" + "/".join(map(str, path))
+                return _text_of(path)
         return None
+
+    def paths(self) -> list[str]:
+        """Return the paths of the recorded fields."""
+        return [_text_of(path) for path in self._values]
+
+
+def _text_of(path: Path) -> str:
+    return "/" + "/".join(map(str, path))
 
 
 def _keys(value: Any) -> Any:

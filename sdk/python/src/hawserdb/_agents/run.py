@@ -45,6 +45,8 @@ from .._tasks.scheduler import blocking, spawn_background
 from .._tasks.waits import Flag, block, can_suspend, resolve
 from .._workers.health import HealthMonitor
 from .question import Questions
+from .step_commits import StepCommits
+from .step_warnings import StepWarnings
 from .transact import TIMEOUT, Committed, transact
 from .votes import Prepare, Voter
 
@@ -242,7 +244,8 @@ class Turn(Generic[S]):
         """Start a transaction in which this agent may take part.
 
         See :meth:`Hawser.transact` for parameters, result and errors. A committed transaction
-        remains if the step fails, so pass an ``id`` that a repeated step computes again.
+        remains if the step fails, and the repeated step starts from its result. "Pay from a step"
+        in the manual shows how to pay exactly once.
         """
         with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
             return block(transact(self.agent._db, payloads, timeout, id))
@@ -509,6 +512,9 @@ class Runner(Generic[S]):
         self._pause = MIN_BACKOFF
         self._hold: Hold | None = None
         self._voter: Voter | None = None
+        self._warnings = StepWarnings(self._agent.name)
+        self._commits = StepCommits(self._warnings)
+        self._last_owned: Owned | None = None
         self._stopped = Flag()
         self._generation = 0  # the cluster's generation, or 0 while it is unknown
 
@@ -558,6 +564,7 @@ class Runner(Generic[S]):
             "steps": self._steps,
             "waiting": bool(waits_for),
             "waits_for": waits_for,
+            **self._warnings.report(),
             **self._health.report(),
         }
 
@@ -571,6 +578,9 @@ class Runner(Generic[S]):
         """Run steps for as long as this process owns the agent."""
         self._check_cluster(own)
         log_takeover(own.hold)
+        if self._last_owned and self._last_owned.head != own.head:
+            self._commits = StepCommits(self._warnings)  # another owner may have completed the step
+        self._last_owned = own
         newest = Version.of(own.hold._grant["version"]) if own.head else None
         self._unknown = None
         self._saved = self._restore(own, newest) if newest else self._initial
@@ -580,7 +590,9 @@ class Runner(Generic[S]):
         detector.own(*own.hold._epochs())
         if self._prepare:
             await self._ensure_version(own)
-            self._voter = Voter(own, self._saved, self._state_schema, self._prepare, self._unknown)
+            self._voter = Voter(
+                own, self._saved, self._state_schema, self._prepare, self._warnings, self._unknown
+            )
             spawn_background(self._voter.run(), "hawserdb votes", is_scheduled=await can_suspend())
         while True:
             await self._between_steps(own, None)
@@ -594,7 +606,7 @@ class Runner(Generic[S]):
             )
             turn._voter = self._voter
             try:
-                with detector.stepping(is_retry=bool(self._last_error)):
+                with detector.stepping(is_retry=bool(self._last_error)), self._commits.attempt():
                     done = await self._run_step(turn)
             except Exception as error:
                 self._check(own)  # the loss of the claim may have caused the error
@@ -611,11 +623,13 @@ class Runner(Generic[S]):
                 elif self._transient(error):
                     await self._between_steps(own, functools.partial(self._back_off, error, own))
                 else:
+                    self._commits.warn_of_skipped()
                     raise
                 self._check(own)
                 continue
             finally:
                 own.hold.progress(None)
+            self._commits.warn_of_skipped()
             await self._save(own, turn, {FINISHED: "true"} if done else {})
             detector.saved()
             if done:
@@ -789,8 +803,9 @@ class Runner(Generic[S]):
             data = self._unknown.add(data, turn.state)
         await self._write(own, data, content_type, labels | turn._stream.labels(), turn._messages())
         self._saved, self._pause = data, MIN_BACKOFF
+        self._commits.saved()
         if self._voter:
-            self._voter.record_save(data)
+            self._voter.record_save(turn._state, data)
         self._steps, self._last_error = self._steps + 1, ""
         turn._forget()
 

@@ -19,6 +19,7 @@ from .._codec import state as _state
 from .._store.message import part_of
 from .._tasks.waits import Wait
 from .._transport.connection import Connection
+from .step_commits import recording
 
 TIMEOUT, MAX_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
 MOST_TIMEOUT = MAX_TIMEOUT  # deprecated alias
@@ -92,6 +93,11 @@ def show_transaction(db: Connection, txn: str) -> TxnInfo:
     )
 
 
+def cluster_time(db: Connection) -> datetime.datetime:
+    """Read the clock by which transactions begin and expire."""
+    return moment(db._transport.call("GET", "cluster").json()["machine_time"])
+
+
 def _checked_id(txn: object) -> str:
     """Reject an id that a URL cannot carry. The node checks the other rules."""
     if not isinstance(txn, str) or txn in ("", ".", "..") or "/" in txn:
@@ -121,7 +127,8 @@ async def transact(
     ]
     while True:
         try:
-            return await _attempt(db, parts, timeout, once_id)
+            with recording(once_id):
+                return await _attempt(db, parts, timeout, once_id)
         except HawserError as error:
             if not once_id or error.reason_code != "txn_id_in_use":
                 raise
@@ -136,8 +143,7 @@ async def _await_id(db: Connection, txn: str, timeout: float) -> bool:
     Return False if the abort is still unacknowledged ``timeout`` seconds after its deadline.
     """
     before = db.call("GET", "transactions/" + txn).json()
-    now = moment(db._transport.call("GET", "cluster").json()["machine_time"])
-    left = (moment(before["deadline_at"]) - now).total_seconds()
+    left = (moment(before["deadline_at"]) - cluster_time(db)).total_seconds()
     if not before["done"] and -left > timeout:
         return False
     await Wait(min(max(left, MIN_PAUSE), MAX_PAUSE))

@@ -27,20 +27,22 @@ from .._base.errors import (
 )
 from .._base.scrub import scrub
 from .._base.transient import is_transient
-from .._base.version import LAST_SAVE, Version, header_of
+from .._base.version import LAST_SAVE, Version, header_of, moment
 from .._codec import state as _state
 from .._codec.schema import StateSchema
 from .._codec.unknown import UnknownFields
 from .._leases.hold import LONG_POLL
 from .._store.agent import Owned
-from .._store.hazards import CHANGED_AGAIN, warn_once
 from .._store.message import payload_of
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import blocking
 from .._tasks.waits import Notifier, Wait
 from .._transport.http import Interrupt
 from .attempt import Attempt, FailureReporter
-from .changed_fields import ChangedFields
+from .overlap import Overlap
+from .parts import parts_of, patch
+from .step_warnings import StepWarnings
+from .transact import cluster_time
 
 log = logging.getLogger("hawserdb")
 
@@ -60,6 +62,8 @@ class TxnRequest:
     id: str
     """The id of the transaction."""
     payload: bytes
+    attempt: int = dataclasses.field(default=0, compare=False)
+    """Distinguishes the transactions with one id. It is 0 below feature level 7."""
 
     def json(self, as_: Any = None) -> Any:
         """Decode the payload as JSON.
@@ -91,6 +95,7 @@ class Voter:
         saved: bytes,
         state_schema: StateSchema,
         prepare: Prepare,
+        warnings: StepWarnings,
         unknown: UnknownFields | None = None,
     ) -> None:
         self._own, self._state_schema, self._prepare, self._unknown = (
@@ -110,14 +115,18 @@ class Voter:
         self._unread: tuple[bytes, bytes] | None = None
         self.is_exposed = False
         """Whether the step has accessed its state, so that it may keep a value across a wait."""
-        self._fields = ChangedFields()
+        self._start: int | None = own.head  # the first head, until the first wait or step ends
+        self._warnings = warnings
+        self._overlap = Overlap(warnings, self._plain)
         self._reporter = FailureReporter(own)
         self._changed = Notifier()
         self._interrupt = Interrupt(time.monotonic)
         own.hold._on_end += [self._changed.notify, self._interrupt.abort]
         self._lock = threading.Lock()  # guards the fields below
         self._is_open = False
-        self._is_wanted = False  # a transaction holds the states, or is waiting for them
+        # A round of votes holds the states, or waits for them. One precedes the first step.
+        self._is_wanted = True
+        self._is_closing = False  # a step waits for the end of that round
         self._failure: Exception | None = None
 
     def open(self, state: Any, *, is_operand: bool) -> None:
@@ -135,13 +144,15 @@ class Voter:
     def _open(self) -> None:
         with self._lock:
             self._is_open = True
+            self._is_closing = False
         self._changed.notify()
 
     async def close(self) -> None:
-        """Wait for the pending transaction, if any, and block further transactions."""
+        """Wait for the queued transactions, and block further ones."""
 
         def try_to_close() -> bool:
             self._is_open = self._is_open and self._is_wanted
+            self._is_closing = True
             return not self._is_open
 
         await self._await(try_to_close)
@@ -156,25 +167,20 @@ class Voter:
                     "the step and a transaction both changed the state while the step was waiting",
                     retry="backoff",
                 )
+            held = parts_of(state)
+            state = patch(state, self._state_schema.decode(self._unsaved), held)
             if self.is_exposed:
-                self._warn_of_changes(self._before)
-                self._fields.add(self._plain(self._before), self._plain(self._unsaved))
-            state = _patch(state, self._state_schema.decode(self._unsaved))
+                self._overlap.resume(self._before, self._unsaved, held, state)
             if self._unknown is not None:
                 self._unknown.find(self._unsaved, state)
             self._unread = (self._before, self._unsaved) if self._is_operand else None
-        self._before = None
+        self._before = self._start = None
         return state
 
-    def record_save(self, data: bytes) -> None:
-        """Record the state that the step has saved."""
+    def record_save(self, state: Any, data: bytes) -> None:
+        """Record that the step has saved a state as ``data``."""
         self.saved = data
-        self._warn_of_changes(data)
-
-    def _warn_of_changes(self, data: bytes) -> None:
-        """Warn if the step's state differs in a field that a transaction has changed."""
-        if self._fields and (path := self._fields.changed_in(self._plain(data))):
-            warn_once(self._own, CHANGED_AGAIN, f"field {path!r}")
+        self._overlap.check(state, data)
 
     def _plain(self, data: bytes) -> Any:
         return _state.decode(data, self._state_schema.content_type)
@@ -202,16 +208,24 @@ class Voter:
         """Allow transactions while ``pause`` runs between two steps, and return the saved state."""
         await self.close()
         self._before, self._unread, self._unsaved = None, None, self.saved
-        self.is_exposed, self._fields = False, ChangedFields()
+        self.is_exposed = False
+        self._overlap = Overlap(self._warnings, self._plain)
         self._open()
         if pause:
             await pause()
-        await self.close()
+        self._own.hold.waits_for = "a transaction" if self._is_wanted else ""
+        try:
+            await self.close()
+        finally:
+            self._own.hold.waits_for = ""
         return self.saved
 
     async def await_change(self, head: int) -> None:
-        """Wait until a transaction has created a version after ``head``."""
-        await self._await(lambda: self._own.head != head)
+        """Wait until a transaction has created a version after ``head``.
+
+        For the first wait of a claim, the votes before the first step count too.
+        """
+        await self._await(lambda: self._own.head != (self._start or head))
 
     async def _await(self, condition: Callable[[], bool]) -> None:
         """Wait until a condition holds, which is checked under the lock.
@@ -234,8 +248,9 @@ class Voter:
         own = self._own
         while True:
             try:
-                if (await self._poll_requests(min(own._poll, LONG_POLL))).get("turn"):
-                    await self._take_turn()
+                wait = min(own._poll, LONG_POLL)
+                if self._is_wanted or (await self._poll_requests(wait)).get("turn"):
+                    await self._vote_round()
             except (OwnershipLost, Fenced) as lost:
                 own.hold._lose(lost.detail)
                 return
@@ -248,6 +263,7 @@ class Voter:
             finally:
                 with self._lock:
                     self._is_wanted = False
+                    self._is_open = self._is_open and not self._is_closing
                 self._changed.notify()
 
     async def _poll_requests(self, wait: float) -> Any:
@@ -278,19 +294,36 @@ class Voter:
                 own._db.call("DELETE", "votes/" + own.name, query=query, headers=own._fence())
         return duties
 
-    async def _take_turn(self) -> None:
-        """Wait for access to the states, and hold it from the vote until the decision."""
+    async def _vote_round(self) -> None:
+        """Wait for access to the states, and hold it until the queued transactions are decided.
+
+        Once a step waits for the state, transactions that begin after the next decision are left
+        for the next round, so neither side starves.
+        """
         with self._lock:
             self._is_wanted = True
         await self._await(lambda: self._is_open)
-        duties = await self._poll_requests(0)  # the step may have outlasted the transaction
-        if duties["head"] > self._own.head:
-            raise OwnershipLost(
-                f"version {duties['head']}, which a previous owner voted for, must be loaded first"
-            )
-        if turn := duties.get("turn"):
+        cutoff = None
+        has_voted = False
+        while True:
+            duties = await self._poll_requests(0)  # the step may have outlasted the transaction
+            if duties["head"] > self._own.head:
+                raise OwnershipLost(
+                    f"version {duties['head']}, which a previous owner voted for, "
+                    "must be loaded first"
+                )
+            turn = duties.get("turn")
+            if not turn:
+                return
+            if has_voted and self._is_closing:
+                cutoff = cutoff or cluster_time(self._own._db)
+                if moment(turn["begun_at"]) > cutoff:
+                    return
+            attempt = Attempt.of(turn)
+            request = TxnRequest(attempt.txn, payload_of(duties, "payload"), attempt.number)
             with blocking():  # prepare and the decision may depend on other agents of this process
-                self._vote(Attempt.of(turn), TxnRequest(turn["txn"], payload_of(duties, "payload")))
+                self._vote(attempt, request)
+            has_voted = True
 
     def _change(self, data: bytes, request: TxnRequest) -> bytes:
         """Apply prepare to a state, and return the validated result."""
@@ -330,6 +363,8 @@ class Voter:
             return
         self._vote_yes(attempt, saved)
         if self._settle(attempt):
+            if self.is_exposed:
+                self._overlap.commit(attempt.txn, self._unsaved, unsaved)
             self.saved, self._unsaved = saved, unsaved
 
     def _vote_yes(self, attempt: Attempt, state: bytes) -> None:
@@ -427,28 +462,3 @@ def _overwrites(before: Any, after: Any, now: Any) -> bool:
             for key in before.keys() & after.keys() & now.keys()
         )
     return not isinstance(after, (dict, list)) and before != after != now
-
-
-def _patch(old: Any, new: Any) -> Any:
-    """Return ``new``, reusing the containers of ``old``.
-
-    An expression such as ``turn.state["log"].append(turn.receive())`` still refers to one of them.
-    """
-    if type(old) is not type(new):
-        return new
-    if isinstance(old, list):
-        old[:] = [old[i] if old[i : i + 1] == [item] else item for i, item in enumerate(new)]
-    elif isinstance(old, dict):
-        items = {key: _patch(old.get(key), item) for key, item in new.items()}
-        old.clear()
-        old.update(items)
-    elif _state.kind_of(old):
-        for name in (
-            [field.name for field in dataclasses.fields(old)]
-            if dataclasses.is_dataclass(old)
-            else vars(new)
-        ):
-            object.__setattr__(old, name, _patch(getattr(old, name, None), getattr(new, name)))
-    else:
-        return new
-    return old

@@ -9,7 +9,7 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from .._base.errors import HawserError
+from .._base.errors import HawserError, Invalid
 from .._base.monotonic import now
 from .._transport.http import Transport
 
@@ -62,6 +62,12 @@ def renew(
     limit = max(limit, 0.01)
     try:
         answer = transport.call("POST", "renew", body=body, timeout=limit, attempt=limit / 2)
+    except Invalid:
+        if not any("warnings" in report for report in reports):
+            return None
+        # A node before 0.7.0 rejects that field.
+        older = [{key: report[key] for key in report if key != "warnings"} for report in reports]
+        return renew(transport, leases, older, limit)
     except HawserError:
         return None
     return {loss["lease"]: loss["reason"] for loss in answer.json()["lost"]}

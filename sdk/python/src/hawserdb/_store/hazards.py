@@ -45,11 +45,11 @@ class KnownVersion:
         self.number, self.schema = number, schema
 
 
-def warn_once(agent: Handle, hazard: str, detail: str = "") -> None:
+def warn_once(agent: Handle, hazard: str) -> None:
     """Log a hazard, unless the agent's client has already logged it for this agent."""
     with _lock:
         names = _warned.setdefault(agent._db, {}).setdefault(hazard, set())
         if agent.name in names or len(names) == MAX_AGENTS:
             return
         names.add(agent.name)
-    log.warning("agent %r: %s%s", agent.name, hazard, detail and f" ({detail})")
+    log.warning("agent %r: %s", agent.name, hazard)

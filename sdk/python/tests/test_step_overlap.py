@@ -1,0 +1,217 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""A transaction and a running step never lose each other's work silently."""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import dataclasses
+import json
+import pathlib
+import secrets
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+from wait import until
+
+from hawserdb import AsyncHawser, Done, Hawser, TxnRequest
+from hawserdb._agents.parts import parts_of, patch
+from hawserdb._leases.lease import renew
+
+LONG = 120  # seconds; a timeout that must not expire on a busy machine
+ROOT = pathlib.Path(__file__).parents[3]
+TABLE = json.loads((ROOT / "client/agent/testdata/held_references.json").read_text())
+
+
+@pytest.fixture
+def txn(hawser: Hawser) -> str:
+    """An unused transaction id."""
+    until(lambda: hawser._transport.call("GET", "cluster").json()["feature_level"] >= 7)
+    return secrets.token_hex(4)
+
+
+def change_desk(desk: Any, request: TxnRequest) -> None:
+    job = {"id": "next", "amount": 0, "done": False, "tags": {}}
+    changes = {
+        "pay": lambda: desk.update(credits=desk["credits"] - 30),
+        "add invoice": lambda: desk["invoices"].update(next=job),
+        "raise rent": lambda: desk["invoices"]["rent"].update(amount=2),
+        "remove rent": lambda: desk["invoices"].pop("rent"),
+        "append job": lambda: desk["jobs"].append(job),
+        "raise first job": lambda: desk["jobs"][0].update(amount=2),
+        "remove first job": lambda: desk["jobs"].pop(0),
+        "rotate jobs": desk["jobs"].reverse,
+        "replace current": lambda: desk.update(current=job),
+    }
+    changes[request.json()]()
+
+
+def hold(desk: Any, part: str) -> Callable[[], object]:
+    """Take a part of the state, and return a function that marks it."""
+    old = dict(desk)
+    rent = desk["invoices"]["rent"]
+    first = desk["jobs"][0]
+    return {
+        "nothing": lambda: None,
+        "credits": lambda: desk.update(credits=old["credits"] - 1),
+        "rent": lambda: rent.update(done=True),
+        "invoices": lambda: old["invoices"].update(new={"id": "new", "done": True}),
+        "first job": lambda: first.update(done=True),
+        "tags of first job": lambda: first["tags"].update(done=True),
+        "current": lambda: old["current"].update(done=True),
+        "tags of current": lambda: old["current"]["tags"].update(done=True),
+        "first job as invoice": lambda: (
+            first.update(done=True) or desk["invoices"].update(job=first)
+        ),
+    }[part]
+
+
+OPTIONS = {"start": TABLE["start"], "prepare": change_desk, "ttl": 30}
+
+
+def owner_of(hawser: Hawser, name: str) -> dict[str, Any]:
+    instances = hawser.call("GET", "health", query={"prefix": name}).json()["instances"]
+    return next(iter(instances), {})
+
+
+@pytest.mark.parametrize("case", TABLE["cases"], ids=lambda case: case["name"])
+def test_a_held_reference_is_saved_or_reported(hawser, agent, txn, caplog, case):
+    def commit():
+        for number, change in enumerate(case["commits"], 1):
+            hawser.transact({agent.name: change}, id=f"{txn}-{number}", timeout=LONG)
+
+    def step(turn):
+        mark = hold(turn.state, case["holds"])
+        turn.wait(commit)
+        assert turn.state  # without this access, run would repeat a step that overwrites a number
+        mark()
+        raise Done
+
+    desk = hawser.run(agent.name, step, **OPTIONS)
+    want = case["want"]
+    jobs = [*desk["invoices"].values(), *desk["jobs"], desk["current"]]
+    assert [job["id"] for job in jobs if job["done"] or job["tags"]] == want["marked"]
+    warnings = [line for line in caplog.messages if "(transaction " in line]
+    assert len(warnings) == ("warning" in want)
+    for line in warnings:
+        assert want["warning"] in line
+        assert f"(transaction {txn}-{want['commit']}, field {want['field']!r})" in line
+
+
+@dataclasses.dataclass
+class Job:
+    name: str
+
+
+def test_a_patch_keeps_unchanged_parts_of_any_type():
+    old = {"n": 1, "set": {1}, "counter": collections.Counter("a"), "jobs": [Job("a")]}
+    held = [old["set"], old["counter"], old["jobs"][0]]
+    patch(old, {"n": 2, "set": {1}, "counter": {"a": 1}, "jobs": [{"name": "a"}]}, parts_of(old))
+    assert old["n"] == 2
+    assert set(map(id, held)) <= parts_of(old).keys()
+
+
+def test_a_patch_changes_one_place_of_a_shared_part():
+    job = {"id": "a"}
+    old = {"jobs": [job], "current": job}
+    new = {"jobs": [{"id": "a"}], "current": {"id": "b"}}
+    assert patch(old, new, parts_of(old)) == new
+
+
+@pytest.mark.parametrize(
+    ("script", "warns"),
+    [
+        ("pay fail done", True),
+        ("pay fail fail save done", True),
+        ("pay fail pay fail done", True),
+        ("pay fail save pay done", False),
+        ("pay save fail done", False),
+        ("pay next fail done", False),
+        ("unnamed fail done", False),
+    ],
+)
+def test_a_repeat_that_skips_its_commit_warns(hawser, agent, txn, caplog, script, warns):
+    actions = iter(script.split())
+
+    async def step(turn):
+        for action in actions:
+            if action == "fail":
+                raise ConnectionError
+            if action in ("next", "done"):
+                return Done if action == "done" else None
+            if action == "save":
+                await turn.save()
+            else:
+                name = txn if action == "pay" else None
+                await turn.transact({agent.name: "pay"}, id=name, timeout=LONG)
+        return Done
+
+    async def main():
+        async with AsyncHawser(hawser.url) as db:
+            await db.run(agent.name, step, **OPTIONS)
+
+    asyncio.run(main())
+    assert [txn in line for line in caplog.messages if "did not reach" in line] == [True] * warns
+
+
+def test_health_shows_a_warning_without_a_problem(hawser, agent, txn):
+    attempts = []
+
+    def prepare(desk, request):
+        attempts.append(request.attempt)
+        change_desk(desk, request)
+
+    def step(turn):
+        if turn.state["credits"] == 100:
+            turn.wait(lambda: hawser.transact({agent.name: "pay"}, id=txn, timeout=LONG))
+            raise ConnectionError
+        if turn.state.pop("current", None):
+            return None
+        until(lambda: "warnings" in owner_of(hawser, agent.name))
+        owner = owner_of(hawser, agent.name)
+        assert [txn in warning for warning in owner["warnings"]] == [True]
+        assert "problem" not in owner
+        return Done
+
+    hawser.run(agent.name, step, **{**OPTIONS, "prepare": prepare})
+    assert attempts == [hawser.call("GET", "transactions/" + txn).json()["attempt"]]
+
+
+def test_a_node_that_rejects_warnings_still_renews(hawser, agent):
+    with agent.claim(ttl=LONG) as own:
+        lease = own.hold.lease
+        report = {"lease": lease, "agent": agent.name, "warnings": "not a list"}
+        assert renew(hawser._transport, [lease], [report], LONG) == {}
+
+
+def test_queued_transactions_precede_each_step_and_later_ones_wait(hawser, agent, txn):
+    calls = []
+    seen = []
+
+    def enqueue(count):
+        for _ in range(count):
+            name = f"{txn}-{len(calls)}"
+            calls.append(pool.submit(hawser.transact, {agent.name: 1}, id=name, timeout=LONG))
+            until(lambda name=name: name in str(hawser.call("GET", "transactions").json()))
+
+    def prepare(count, _):
+        if count == 5:  # the last vote of the second round
+            enqueue(1)
+        return count + 1
+
+    def step(turn):
+        seen.append(turn.state)
+        if len(seen) == 1:
+            turn.wait()  # returns, because transactions have changed the restored state
+            enqueue(3)
+        return Done if turn.state == 7 else None
+
+    agent.save(0)
+    with ThreadPoolExecutor(7) as pool:
+        enqueue(3)
+        hawser.run(agent.name, step, start=0, prepare=prepare, ttl=30)
+    assert set(seen) == {3, 6, 7}
