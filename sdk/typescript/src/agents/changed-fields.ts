@@ -36,6 +36,11 @@ export class ChangedFields {
     for (const { path, value } of this.#fields.values()) if (valueAt(state, path) !== value) return `/${path.join("/")}`;
     return undefined;
   }
+
+  /** Returns the paths of the recorded fields. */
+  paths(): string[] {
+    return Array.from(this.#fields.values(), ({ path }) => `/${path.join("/")}`);
+  }
 }
 
 const hasFields = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;

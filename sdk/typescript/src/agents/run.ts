@@ -21,6 +21,8 @@ import { TurnStream } from "../store/turn-stream.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { answerTo, Questions } from "./question.js";
+import { StepCommits } from "./step-commits.js";
+import { StepWarnings } from "./step-warnings.js";
 import { type TransactOnceOptions, type TransactOptions, type TransactResult, transact } from "./transact.js";
 import { overtaken, type TxnRequest, Voter } from "./votes.js";
 
@@ -94,7 +96,7 @@ export interface RunOptions<S> extends HealthOptions {
   waitForResolution?: boolean;
   /**
    * Called with a message when `run` waits or retries. Without it, only takeovers, waits for a
-   * resolution, retries of the output stream, errors of `prepare` and steps that may have overwritten
+   * resolution, retries of the output stream, errors of `prepare` and steps that conflict with
    * a transaction are logged, with `console.warn`.
    */
   log?: (message: string) => void;
@@ -297,7 +299,8 @@ export class Turn<S> {
 
   /**
    * Starts a transaction in which this agent may take part: see `Hawser.transact`. A committed
-   * transaction is not undone if the step fails, so pass an `id` that a repeated step computes again.
+   * transaction is not undone if the step fails, and the repeated step starts from its result. "Pay from a
+   * step" in the manual shows how to pay exactly once.
    */
   transact<Id extends string | undefined>(
     payloads: Record<string, unknown>,
@@ -413,6 +416,9 @@ export class Runner<S> {
   #steps = 0;
   #lastFailure = "";
   #voter: Voter | undefined;
+  readonly #warnings = new StepWarnings((message) => this.warn(message));
+  #commits = new StepCommits(this.#warnings);
+  #lastOwned: Owned | undefined;
   /** The AbortError of the last failed step. */
   #aborted: unknown;
   /** The generation of the cluster, once it is known. */
@@ -444,7 +450,7 @@ export class Runner<S> {
     this.monitor.monitor(held);
     held.report = () => {
       const waitsFor = held.waitsFor || this.#lastFailure;
-      const steps = { steps: this.#steps, waiting: waitsFor !== "", waits_for: waitsFor };
+      const steps = { steps: this.#steps, waiting: waitsFor !== "", waits_for: waitsFor, ...this.#warnings.report() };
       return { namespace: this.#agent.db.namespace, agent: this.#agent.name, ...steps, ...this.monitor.report() };
     };
   };
@@ -500,6 +506,8 @@ export class Runner<S> {
     if (this.options.signal) own.stop = AbortSignal.any([own.signal, this.options.signal]);
     logLoss(own, this.warn);
     await logTakeover(own, this.warn);
+    if (this.#lastOwned?.head !== own.head) this.#commits = new StepCommits(this.#warnings); // another owner may have completed the step
+    this.#lastOwned = own;
     const newest = own.hold.version;
     this.#unknown = undefined;
     this.saved = newest ? await this.restore(own, newest) : encode(this.options.start);
@@ -517,7 +525,8 @@ export class Runner<S> {
       turn.voter = this.#voter;
       let isLast: boolean;
       try {
-        isLast = (await detector.stepping(this.#lastFailure !== "", () => this.#step(turn))) === done;
+        isLast =
+          (await detector.stepping(this.#lastFailure !== "", () => this.#commits.attempt(() => this.#step(turn)))) === done;
         await turn.resume(); // the step may have left a wait pending
         own.hold.progress(); // stepLimit does not apply to the wait for the cluster
         await turn.output.close();
@@ -529,7 +538,10 @@ export class Runner<S> {
         own.hold.progress(); // clear the progress deadline, because stepLimit does not apply to the pause before the retry
         await turn.output.reset();
         const unknown = this.options.waitForResolution ? unknownEffect(error) : undefined;
-        if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) throw error;
+        if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) {
+          if (!this.options.signal?.aborted) this.#commits.warnOfSkipped();
+          throw error;
+        }
         await this.#betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.backOff(error, own)));
         continue;
       } finally {
@@ -537,6 +549,7 @@ export class Runner<S> {
         own.hold.progress();
         own.rewindInbox(); // redeliver the messages that no save has consumed
       }
+      this.#commits.warnOfSkipped();
       await this.save(own, turn, isLast ? { [finished]: "true" } : {});
       detector.saved();
       if (isLast) return this.state();
@@ -569,6 +582,7 @@ export class Runner<S> {
       unknown: this.#unknown,
       log: (text) => this.#log(text),
       warn: this.warn,
+      warnings: this.#warnings,
       schema,
     });
   }
@@ -707,7 +721,8 @@ export class Runner<S> {
       ),
     );
     this.saved = state;
-    this.#voter?.recordSave(state);
+    this.#commits.saved();
+    this.#voter?.recordSave(turn.checkedState, state);
     this.#pause = minBackoff;
     this.#steps++;
     this.#lastFailure = "";

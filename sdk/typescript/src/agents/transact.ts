@@ -9,6 +9,7 @@ import { encode } from "../codec/state.js";
 import { partOf } from "../store/message.js";
 import { sleep } from "../tasks/waits.js";
 import type { Connection } from "../transport/connection.js";
+import { recording } from "./step-commits.js";
 
 const maxTimeout = 600_000;
 const slack = 5000;
@@ -96,7 +97,7 @@ export async function transact(
   }));
   for (;;) {
     try {
-      return await attempt(db, participants, timeout, onceId);
+      return await recording(onceId, () => attempt(db, participants, timeout, onceId));
     } catch (error) {
       if (!onceId || !hasCode(error, "txn_locked") || error.reasonCode !== "txn_id_in_use") throw error;
       if (await awaitId(db, onceId, timeout, signal)) continue;
@@ -118,7 +119,8 @@ async function awaitId(db: Connection, id: string, timeout: number, signal?: Abo
   return true;
 }
 
-async function clusterStatus(db: Connection) {
+/** Returns the cluster's time and feature level. */
+export async function clusterStatus(db: Connection): Promise<{ machine_time: string; feature_level?: number }> {
   const answer = await db.call("GET", "cluster", { query: { namespace: undefined } });
   return answer.json() as { machine_time: string; feature_level?: number };
 }

@@ -3,19 +3,20 @@
 
 // Votes in transactions for an agent that this process owns.
 
-import { type Bytes, base64, fromBase64, random } from "../base/bytes.js";
+import { type Bytes, fromBase64, random } from "../base/bytes.js";
 import { HawserError, hasCode } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
 import { isTransient } from "../base/transient.js";
 import { type AgentInfo, labelHeader, lastSave } from "../base/version.js";
-import { decode, decodeJson, type Encoded, encode, isJson, isSame } from "../codec/state.js";
+import { decode, decodeJson, type Encoded, encode, isSame } from "../codec/state.js";
 import type { UnknownFields } from "../codec/unknown.js";
 import { longPoll } from "../leases/lease.js";
 import type { Owned } from "../store/agent.js";
-import { changedAgain, warnOnce } from "../store/hazards.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
-import { ChangedFields } from "./changed-fields.js";
-import { findTransaction, type TxnInfo } from "./transact.js";
+import { Overlap } from "./overlap.js";
+import { isRecord, partsOf, patch } from "./parts.js";
+import type { StepWarnings } from "./step-warnings.js";
+import { clusterStatus, findTransaction, type TxnInfo } from "./transact.js";
 
 const reportInterval = 1000; // min ms between two reports of a failed `prepare`
 const maxReason = 256; // max bytes of the reason for a no vote
@@ -26,6 +27,8 @@ const maxPollInterval = 250;
 export interface TxnRequest {
   /** The id of the transaction. */
   id: string;
+  /** Distinguishes the transactions with one id. `run` always sets it, to 0 below feature level 7. */
+  attempt?: number;
   /** The payload that the initiator sent to this agent. */
   payload: Uint8Array;
   /** Parses the payload as JSON. */
@@ -50,6 +53,7 @@ export interface Voting {
   log(message: string): void;
   /** Logs a message even without the option `log`. */
   warn(message: string): void;
+  warnings: StepWarnings;
   schema: string | undefined;
 }
 
@@ -66,7 +70,7 @@ export class Voter {
   saved: Encoded;
   /** Whether the step has accessed its state, so that it may keep a value across a wait. */
   isExposed = false;
-  #fields = new ChangedFields();
+  #overlap: Overlap;
   readonly #own: Owned;
   readonly #run: Voting;
   /** The waiting step's state, with the changes of transactions applied. */
@@ -84,9 +88,13 @@ export class Voter {
    * when the step reads the state.
    */
   #unread: [Encoded, Encoded] | undefined;
+  /** The agent's first head, until the first wait or step ends. */
+  #start: number | undefined;
   #isOpen = false;
-  /** Whether a transaction is using the agent's state, or is waiting for the step to allow that. */
-  #isWanted = false;
+  /** Whether a round of votes is using the agent's state, or is waiting for it. One precedes the first step. */
+  #isWanted = true;
+  /** Whether a step waits for the end of that round. */
+  #isClosing = false;
   /** The last error of `prepare` that was sent to a node. */
   #reported: { key: string; reason: string; at: number } | undefined;
   #failure: unknown;
@@ -95,6 +103,8 @@ export class Voter {
   constructor(own: Owned, saved: Encoded, run: Voting) {
     this.#own = own;
     this.#run = run;
+    this.#start = own.head;
+    this.#overlap = new Overlap(run.warnings);
     this.saved = this.#unsaved = saved;
     void this.#voteLoop();
   }
@@ -107,6 +117,7 @@ export class Voter {
     if (!this.#before) this.#before = this.#unsaved = this.#encode(state);
     this.#isOperand = isOperand;
     this.#isOpen = true;
+    this.#isClosing = false;
     this.#notify();
   }
 
@@ -115,10 +126,11 @@ export class Voter {
     return this.#run.unknown?.add(encode(state), state) ?? encode(state);
   }
 
-  /** Waits for the pending transaction, and then blocks further ones. */
+  /** Waits for the queued transactions, and then blocks further ones. */
   async #close(): Promise<void> {
     await this.#await(() => {
       if (!this.#isWanted) this.#isOpen = false;
+      this.#isClosing = true;
       return !this.#isOpen;
     });
   }
@@ -136,27 +148,19 @@ export class Voter {
       // A step cannot ignore this conflict. If the step catches the error, the check throws again
       // before the next save.
       if (!isSame(this.#encode(state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
-      if (this.isExposed) {
-        this.#warnOfChanges(this.#before);
-        this.#fields.add(comparable(this.#before), comparable(this.#unsaved));
-      }
-      step.checkedState = patch(state, this.#run.decode(this.#unsaved));
+      const held = partsOf(state);
+      step.checkedState = patch(state, this.#run.decode(this.#unsaved), held);
+      if (this.isExposed) this.#overlap.resume(this.#before, this.#unsaved, held, step.checkedState);
       this.#run.unknown?.find(this.#unsaved, step.checkedState);
       if (this.#isOperand) this.#unread = [this.#before, this.#unsaved];
     }
-    this.#before = undefined;
+    this.#before = this.#start = undefined;
   }
 
-  /** Records the state that the step has saved. */
-  recordSave(state: Encoded): void {
-    this.saved = state;
-    this.#warnOfChanges(state);
-  }
-
-  /** Warns if the step's state differs in a field that a transaction has changed. */
-  #warnOfChanges(state: Encoded): void {
-    const path = this.#fields.isEmpty ? undefined : this.#fields.changedIn(comparable(state));
-    if (path) warnOnce(this.#own, changedAgain, (text) => this.#run.warn(`${text} (field ${JSON.stringify(path)})`));
+  /** Records the state that the step has saved, and its encoding. */
+  recordSave(state: unknown, saved: Encoded): void {
+    this.saved = saved;
+    this.#overlap.check(state, saved);
   }
 
   /**
@@ -183,19 +187,25 @@ export class Voter {
     await this.#close();
     this.#unread = undefined;
     this.isExposed = false;
-    this.#fields = new ChangedFields();
+    this.#overlap = new Overlap(this.#run.warnings);
     this.#before = this.#unsaved = this.saved;
     this.open(undefined);
     await rest();
-    await this.#close();
+    const { hold } = this.#own;
+    hold.waitsFor = "a transaction";
+    try {
+      await this.#close();
+    } finally {
+      hold.waitsFor = "";
+    }
     this.#before = undefined;
     return this.saved;
   }
 
-  /** Waits until a transaction has made the next version. */
+  /** Waits until a transaction has made the next version. For a claim's first wait, the votes before the first step count too. */
   async change(): Promise<void> {
     const { head, stop } = this.#own;
-    await this.#await(() => this.#own.head !== head, stop);
+    await this.#await(() => this.#own.head !== (this.#start ?? head), stop);
   }
 
   async #await(condition: () => boolean, signal = this.#own.signal): Promise<void> {
@@ -216,7 +226,7 @@ export class Voter {
     const own = this.#own;
     while (!own.signal.aborted && !this.#failure) {
       try {
-        if ((await this.#pollRequests(longPoll)).turn) await this.#takeTurn();
+        if (this.#isWanted || (await this.#pollRequests(longPoll)).turn) await this.#voteRound();
       } catch (error) {
         if (hasCode(error, "ownership_lost", "lease_expired", "fenced")) own.hold.lose(error.detail);
         else if (!isTransient(error)) this.#failure = error;
@@ -245,17 +255,25 @@ export class Voter {
   }
 
   /**
-   * Waits until the step allows transactions, and then votes. The step cannot use the state again
-   * until the transaction is decided.
+   * Waits until the step allows transactions, and keeps the state until the queued ones are decided. Once a step waits
+   * for the state, transactions that begin after the next decision are left for the next round, so neither side starves.
    */
-  async #takeTurn(): Promise<void> {
+  async #voteRound(): Promise<void> {
+    const own = this.#own;
     this.#isWanted = true;
     await this.#await(() => this.#isOpen);
-    const { turn, head, payload: text, payload_base64 = "" } = await this.#pollRequests(0); // ask again, because the transaction may have ended while the step was running
-    if (head > this.#own.head) return this.#own.hold.lose(overtaken(head));
-    if (!turn) return;
-    const payload = text === undefined ? fromBase64(payload_base64) : new TextEncoder().encode(text);
-    await this.#vote(turn, { id: turn.txn, payload, json: <T>() => decodeJson(payload) as T });
+    let cutoff: number | undefined;
+    for (let hasVoted = false; ; hasVoted = true) {
+      const { turn, head, payload: text, payload_base64 = "" } = await this.#pollRequests(0); // ask again, because the transaction may have ended while the step was running
+      if (head > own.head) return own.hold.lose(overtaken(head));
+      if (!turn) return;
+      if (hasVoted && this.#isClosing) {
+        cutoff ??= Date.parse((await clusterStatus(own.db)).machine_time);
+        if (Date.parse(turn.begun_at) > cutoff || own.stop?.aborted) return;
+      }
+      const payload = text === undefined ? fromBase64(payload_base64) : new TextEncoder().encode(text);
+      await this.#vote(turn, { id: turn.txn, attempt: turn.attempt ?? 0, payload, json: <T>() => decodeJson(payload) as T });
+    }
   }
 
   async #vote(turn: TxnInfo, request: TxnRequest): Promise<void> {
@@ -275,7 +293,10 @@ export class Voter {
       return this.#cast("POST", turn, {}, JSON.stringify({ reason: reasonOf(reason) }));
     }
     await this.#voteYes(turn, saved);
-    if (await this.#settle(turn)) [this.saved, this.#unsaved] = [saved, unsaved];
+    if (!(await this.#settle(turn))) return;
+    if (this.isExposed) this.#overlap.commit(turn.txn, this.#unsaved, unsaved);
+    this.saved = saved;
+    this.#unsaved = unsaved;
   }
 
   /** Logs an error of `prepare`, and reports it to a node, which names it if the transaction times out. */
@@ -382,25 +403,6 @@ function reasonOf(text: string): string {
 }
 
 /**
- * Returns a value equal to `next` that reuses the arrays and objects of `old`. A waiting step may
- * hold a reference to them, as in `turn.state.log.push(await turn.receive())`.
- */
-function patch(old: unknown, next: unknown): unknown {
-  if (Array.isArray(old) && Array.isArray(next)) {
-    for (const [i, item] of next.entries()) if (i >= old.length || !isSame(encode(old[i]), encode(item))) old[i] = item;
-    old.length = next.length;
-    return old;
-  }
-  if (!isRecord(old) || !isRecord(next) || Object.isFrozen(old)) return next;
-  for (const key of Object.keys(old)) if (!Object.hasOwn(next, key)) delete old[key];
-  for (const [key, item] of Object.entries(next)) {
-    const value = Object.hasOwn(old, key) ? patch(old[key], item) : item;
-    Object.defineProperty(old, key, { value, enumerable: true, writable: true, configurable: true }); // unlike an assignment, this works for "__proto__" too
-  }
-  return old;
-}
-
-/**
  * Reports whether the step has overwritten a number or string that a transaction changed. Arrays
  * are changed in place.
  */
@@ -410,13 +412,7 @@ function overwrites(before: unknown, after: unknown, now: unknown): boolean {
   return Object.keys(before).some((key) => key in after && key in now && overwrites(before[key], after[key], now[key]));
 }
 
-/** Decodes a state for `ChangedFields`. A binary state is a single field. */
-const comparable = ({ data, type }: Encoded) => (isJson(type) ? decodeJson(data) : base64(data));
-
 function overwritten(): HawserError {
   const detail = "the step overwrote the change of a transaction; wait first, and read turn.state in the next statement";
   return new HawserError({ code: "conflict", retry: "backoff", detail });
 }
-
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  Object.prototype.toString.call(value) === "[object Object]";

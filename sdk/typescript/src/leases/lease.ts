@@ -411,20 +411,20 @@ export class LeaseKeeper {
   async #reportStepLimit({ lease, report, times, ttl }: Hold): Promise<void> {
     const last: { silence?: Silence } = report?.() ?? {};
     if (!last.silence || since(times.get("confirmed")) >= safeFraction * ttl) return;
-    const final = { lease, ...wireReport(last), problem: hang([last.silence[0], 0]), yield: true };
+    const final = { lease, ...wireReport(last), problem: hang([last.silence[0], 0]), yield: true, warnings: undefined };
     const body = JSON.stringify({ leases: [lease], reports: Array(unhealthyAfter).fill(final) });
     const call = { body, headers: { "Content-Type": json }, timeout: ttl / 3 };
     await this.#transport.call("POST", "renew", call).catch(() => {}); // on failure, the lease ends without a recorded reason
   }
 
   /** Renews leases in one request, whose timeout is short enough to notice an expiry in time. */
-  async #renew(holds: Hold[]): Promise<void> {
+  async #renew(holds: Hold[], omitted: { warnings?: undefined } = {}): Promise<void> {
     const limit = Math.max(Math.min(...holds.map((held) => Math.min(held.left, held.ttl / 3))), 10);
     const sent = now();
     for (const held of holds) held.lastSent = sent;
     const reports = holds.flatMap((held) => {
       const report = this.report(held);
-      return report ? [{ lease: held.lease, ...wireReport(report) }] : [];
+      return report ? [{ lease: held.lease, ...wireReport(report), ...omitted }] : [];
     });
     const body = JSON.stringify({ leases: holds.map((held) => held.lease), reports: reports.slice(0, maxReports) });
     const signal = AbortSignal.timeout(Math.ceil(1.5 * limit)); // a hard deadline: unlike other calls, a renewal gets no extra time after the event loop was blocked
@@ -439,6 +439,10 @@ export class LeaseKeeper {
         if (reason === undefined) held.renewed(sent);
         else held.lose(reason);
       }
-    } catch {} // the next renewal may succeed
+    } catch (error) {
+      // A node before 0.7.0 rejects warnings. After any other error, the next renewal may succeed.
+      const hasWarnings = reports.some((report) => report.warnings);
+      if (hasWarnings && hasCode(error, "invalid")) await this.#renew(holds, { warnings: undefined });
+    }
   }
 }

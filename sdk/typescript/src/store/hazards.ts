@@ -30,13 +30,12 @@ export class KnownVersion {
 }
 
 /** Logs a hazard, unless the agent's client has already logged it for this agent. */
-export function warnOnce({ db, name }: Handle, hazard: string, warn?: (message: string) => void): void {
+export function warnOnce({ db, name }: Handle, hazard: string): void {
   const hazards = warned.get(db) ?? new Map<string, Set<string>>();
   const names = hazards.get(hazard) ?? new Set();
   if (names.has(name) || names.size === maxAgents) return;
   names.add(name);
   hazards.set(hazard, names);
   warned.set(db, hazards);
-  if (warn) warn(hazard);
-  else console.warn(`hawserdb: agent ${name}: ${hazard}`);
+  console.warn(`hawserdb: agent ${name}: ${hazard}`);
 }

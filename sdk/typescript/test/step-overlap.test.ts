@@ -1,0 +1,175 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Tests that a transaction and a running step never lose each other's work silently.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, before, test } from "node:test";
+import { partsOf, patch } from "../src/agents/parts.js";
+import { done, type Step, type TxnRequest } from "../src/index.js";
+import { type Server, startServer } from "../src/testing.js";
+import { until } from "./relay.js";
+
+type Job = { id: string; amount: number; done: boolean; tags: { done?: boolean } };
+type Desk = { credits: number; invoices: Record<string, Job>; jobs: Job[]; current: Job };
+type Result = { marked: string[]; warning?: string; field?: string; commit?: number };
+type Table = { start: Desk; cases: { name: string; holds: string; commits: string[]; want: Result }[] };
+
+const tableFile = new URL("../../../../client/agent/testdata/held_references.json", import.meta.url);
+const { start, cases }: Table = JSON.parse(readFileSync(tableFile, "utf8"));
+const timeout = 120_000; // no transaction may expire on a busy machine
+
+let hawser: Server;
+before(async () => {
+  hawser = await startServer();
+  const status = () => hawser.call("GET", "cluster", { query: { namespace: undefined } });
+  await until(async () => ((await status()).json() as { feature_level: number }).feature_level >= 7);
+});
+after(() => hawser.stop());
+
+const set = (part: object | undefined, fields: object) => () => Object.assign(part ?? assert.fail("no such part"), fields);
+
+function prepare(desk: Desk, request: TxnRequest): void {
+  assert.ok(request.attempt);
+  const next = { id: "next", amount: 0, done: false, tags: {} };
+  const changes: Record<string, () => unknown> = {
+    pay: set(desk, { credits: desk.credits - 30 }),
+    "add invoice": set(desk.invoices, { next }),
+    "raise rent": set(desk.invoices.rent, { amount: 2 }),
+    "remove rent": () => delete desk.invoices.rent,
+    "append job": () => desk.jobs.push(next),
+    "raise first job": set(desk.jobs[0], { amount: 2 }),
+    "remove first job": () => desk.jobs.shift(),
+    "rotate jobs": () => desk.jobs.reverse(),
+    "replace current": set(desk, { current: next }),
+  };
+  (changes[request.json<string>()] ?? assert.fail("unknown change"))();
+}
+
+/** Takes a part of the state, and returns a function that marks it. */
+function hold(desk: Desk, part: string): () => unknown {
+  const markFirst = set(desk.jobs[0], { done: true });
+  const marks: Record<string, () => unknown> = {
+    nothing: () => {},
+    credits: set(desk, { credits: desk.credits - 1 }),
+    rent: set(desk.invoices.rent, { done: true }),
+    invoices: set(desk.invoices, { new: { id: "new", done: true } }),
+    "first job": markFirst,
+    "tags of first job": set(desk.jobs[0]?.tags, { done: true }),
+    current: set(desk.current, { done: true }),
+    "tags of current": set(desk.current.tags, { done: true }),
+    "first job as invoice": () => Object.assign(desk.invoices, { job: markFirst() }),
+  };
+  return marks[part] ?? assert.fail("unknown part");
+}
+
+async function run(name: string, step: Step<Desk>): Promise<{ desk: Desk; warnings: string[] }> {
+  const lines: string[] = [];
+  const desk = await hawser.run(name, step, { start, prepare, ttl: 30_000, log: (line) => lines.push(line) });
+  return { desk, warnings: lines.filter((line) => line.includes("(transaction ")) };
+}
+
+async function ownerOf(prefix: string): Promise<{ steps?: number; warnings?: string[]; problem?: string }> {
+  const answer = await hawser.call("GET", "health", { query: { prefix } });
+  return (answer.json() as { instances: object[] }).instances[0] ?? {};
+}
+
+for (const [number, { name, holds, commits, want }] of cases.entries()) {
+  test(`a step holds ${name}`, async () => {
+    const agent = `desk${number}`;
+    const { desk, warnings } = await run(agent, async (turn) => {
+      const mark = hold(turn.state, holds);
+      await turn.wait(async () => {
+        for (const [i, change] of commits.entries())
+          await hawser.transact({ [agent]: change }, { id: `${agent}-${i + 1}`, timeout });
+      });
+      assert.ok(turn.state); // without this access, run would repeat a step that overwrites a number
+      mark();
+      return done;
+    });
+    const jobs = [...Object.values(desk.invoices), ...desk.jobs, desk.current];
+    const marked = jobs.filter((job) => job.done || job.tags.done).map((job) => job.id);
+    assert.deepEqual(marked, want.marked);
+    const warning = `${want.warning}.*transaction ${agent}-${want.commit}, field "${want.field}"`;
+    assert.match(warnings.join(), want.warning ? new RegExp(warning) : /^$/);
+  });
+}
+
+test("a patch changes one place of a shared part", () => {
+  const job = { id: "a" };
+  const old = { jobs: [job], current: job };
+  const next = { jobs: [{ id: "a" }], current: { id: "b" } };
+  assert.deepEqual(patch(old, next, partsOf(old)), next);
+});
+
+for (const [script, warns] of Object.entries({
+  "pay-fail-done": true,
+  "pay-fail-fail-save-done": true,
+  "pay-fail-pay-fail-done": true,
+  "pay-fail-save-pay-done": false,
+  "pay-save-fail-done": false,
+  "pay-next-fail-done": false,
+  "unnamed-fail-done": false,
+})) {
+  test(`a repeat that skips its commit warns: ${script}`, async () => {
+    const actions = script.split("-");
+    const { warnings } = await run(script, async (turn) => {
+      for (;;) {
+        const action = actions.shift();
+        if (action === "fail") throw Object.assign(new Error("the model is down"), { transient: true });
+        if (action === "save") await turn.save();
+        else if (action === "pay") await turn.transact({ [script]: "pay" }, { id: script, timeout });
+        else if (action === "unnamed") await turn.transact({ [script]: "pay" }, { timeout });
+        else return action === "next" ? undefined : done;
+      }
+    });
+    assert.match(warnings.join(), warns ? new RegExp(`did not reach.*transaction ${script}`) : /^$/);
+  });
+}
+
+test("health shows a warning, and a node that rejects warnings still renews", async () => {
+  await run("warned", async (turn) => {
+    const mark = hold(turn.state, "rent");
+    await turn.transact({ warned: "remove rent" }, { timeout });
+    mark();
+    await turn.save();
+    await until(async () => (await ownerOf("warned")).warnings);
+    const { warnings, problem } = await ownerOf("warned");
+    assert.match(String(warnings), /invoices\/rent/);
+    assert.equal(problem, undefined);
+
+    const { report } = turn.agent.hold;
+    turn.agent.hold.report = () => ({ ...report?.(), steps: 99, warnings: "not a list" });
+    await until(async () => (await ownerOf("warned")).steps === 99);
+    return done;
+  });
+});
+
+test("queued transactions precede each step, and later ones wait", async () => {
+  const calls: Promise<unknown>[] = [];
+  const seen: number[] = [];
+  async function enqueue(count: number): Promise<void> {
+    for (let i = 0; i < count; i++) {
+      const id = `queued-${calls.length}`;
+      calls.push(hawser.transact({ rounds: 1 }, { id, timeout }));
+      await until(() => hawser.showTransaction(id).catch(() => undefined));
+    }
+  }
+  async function count(votes: number): Promise<number> {
+    if (votes === 5) await enqueue(1); // the last vote of the second round
+    return votes + 1;
+  }
+  const step: Step<number> = async (turn) => {
+    if (seen.push(turn.state) === 1) {
+      await turn.wait(); // returns, because transactions have changed the restored state
+      await enqueue(3);
+    }
+    return turn.state === 7 ? done : undefined;
+  };
+  await hawser.agent("rounds").save(0);
+  await enqueue(3);
+  await hawser.run("rounds", step, { start: 0, prepare: count, ttl: 30_000 });
+  await Promise.all(calls);
+  assert.deepEqual([...new Set(seen)], [3, 6, 7]);
+});
