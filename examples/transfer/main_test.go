@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: the example moves money once per id, and refuses a transfer that exceeds the balance.
+// Claim: the example moves money once per id or order, and refuses a transfer that exceeds the balance.
 func TestTransfer_Moves(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
 	t.Setenv("HAWSER_ENDPOINTS", cluster.Endpoint(0))
@@ -36,11 +36,36 @@ func TestTransfer_Moves(t *testing.T) {
 	if err := run(t.Context(), []string{"move", "alice", "bob", "100"}); !errors.Is(err, hawser.ErrTxnAborted) {
 		t.Error(err)
 	}
-	if got, err := client.RestoreJSON[int](t.Context(), cluster.Client().Agent("bob")); err != nil || got != 130 {
-		t.Errorf("bob has %d, %v", got, err)
+	if got, err := client.RestoreJSON[account](t.Context(), cluster.Client().Agent("bob")); err != nil || got.Credits != 130 {
+		t.Errorf("bob has %d, %v", got.Credits, err)
 	}
+	checkOrders(t, cluster.Client())
 	cancel()
-	if err := <-served; !errors.Is(err, context.Canceled) {
+	if err := <-served; err != nil {
 		t.Error(err)
+	}
+}
+
+// checkOrders lets bob, who has 130 credits, pay from his steps.
+func checkOrders(t *testing.T, c *client.Client) {
+	t.Helper()
+	for _, amount := range []string{"100", "100", "5"} {
+		if err := run(t.Context(), []string{"order", "bob", "alice", amount}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := account{Credits: 25, LastPaid: 3, Orders: 3, Spent: 105}
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		got, err := client.RestoreJSON[account](t.Context(), c.Agent("bob"))
+		if got == want {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("got %+v and %v, want %+v", got, err, want)
+		}
+	}
+	late := map[string]change{"bob": {Amount: -5, Order: order{Number: 3, To: "alice", Amount: 5}}}
+	if _, err := client.TransactJSON(t.Context(), c, client.Txn{}, late); !errors.Is(err, hawser.ErrTxnAborted) {
+		t.Errorf("a late copy of a transfer: got %v, want an abort", err)
 	}
 }
