@@ -5,7 +5,9 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import threading
+from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any, cast
 
@@ -25,8 +27,9 @@ from hawserdb import (
     Unavailable,
     testing,
 )
+from hawserdb._base.errors import from_problem
 from hawserdb._codec import delta as _delta
-from hawserdb._store.several import LazyStates, load_all
+from hawserdb._store.several import LazyStates, Saving, load_all, save_all
 
 
 def test_changes_several_agents_or_none(hawser: testing.Server, agent: Agent) -> None:
@@ -55,6 +58,67 @@ def test_changes_several_agents_or_none(hawser: testing.Server, agent: Agent) ->
         aged.version(2),
     ]
     assert one.load(version=aged.version(1)) == b"\xff\n"
+
+
+def test_block_saves_an_assigned_none(hawser: testing.Server, agent: Agent) -> None:
+    running, new = agent.name + "/running", agent.name + "/new"
+    agent.save({"job": 7})
+    with hawser.transaction() as t:
+        t[running], t[agent.name] = t[agent.name], None
+        t[new] = None
+    assert agent.load() is None
+    assert hawser.agent(new).load() is None
+    with pytest.raises(Conflict), hawser.transaction() as t:  # a stored None is checked too
+        t[running] = t[agent.name]
+        agent.save({"job": 8})
+    assert hawser.agent(running).load() == {"job": 7}
+
+
+@pytest.mark.parametrize(
+    ("saves", "size", "reads"), [(0, 1, 1), (1, 1, 1), (2, 1, 1), (1, 2 << 20, 1), (1, 1, 65)]
+)
+def test_block_checks_missing_agents(
+    hawser: testing.Server, agent: Agent, saves: int, size: int, reads: int
+) -> None:
+    missing = [f"{agent.name}/missing/{n}" for n in range(reads)]
+    saved = [f"{agent.name}/saved/{n}" for n in range(saves)]
+    last = hawser.agent(missing[-1])
+
+    def block(meanwhile: Callable[[], object]) -> None:
+        with hawser.transaction() as t:
+            assert all(t[name] is None for name in missing)
+            for name in saved:
+                t[name] = os.urandom(size)
+            meanwhile()
+
+    block(lambda: None)
+    with pytest.raises(NotFound):
+        last.show()
+    with pytest.raises(Conflict, match=last.name):
+        block(lambda: last.save("created"))
+    last.delete()
+    block(lambda: None)
+    for name in saved:
+        assert hawser.agent(name).show().head == aged.version(2)
+
+
+@pytest.mark.parametrize("refusal", ["invalid", "unimplemented"])
+def test_block_reads_again_below_level_8(
+    hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch, refusal: str
+) -> None:
+    def older_save(db: Hawser, savings: list[Saving]) -> object:
+        if savings[0].if_missing:
+            raise from_problem({"code": refusal, "detail": "if_missing"})
+        return save_all(db, savings)
+
+    monkeypatch.setattr("hawserdb._store.transaction.save_all", older_save)
+    other = hawser.agent(agent.name + "/other")
+    with hawser.transaction() as t:
+        t[agent.name] = [1, t[other.name]]
+    with pytest.raises(Conflict), hawser.transaction() as t:
+        t[agent.name] = [2, t[other.name]]
+        other.save("created")
+    assert agent.load() == [1, None]
 
 
 def test_transfers_keep_the_sum(hawser: testing.Server, agent: Agent) -> None:

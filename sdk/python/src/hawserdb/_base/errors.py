@@ -208,7 +208,7 @@ class Aborted(HawserError):
 class Undone(HawserError):
     """A transaction with this id has committed, but a rollback has undone the commit.
 
-    Nothing was changed. To make the change again, use a new id.
+    Nothing was changed. To make the change again, run ``hawser txn permit`` or use a new id.
     """
 
     code = "txn_undone"

@@ -370,6 +370,7 @@ class Hawser:
 
         If the block raises an exception, nothing is changed. Each agent keeps its schema, labels
         and wake time. An agent that the block only reads gets a version with the same bytes.
+        A missing agent reads as None, and is created only by an assignment, even of None.
 
         >>> with hawser.transaction() as t:
         ...     t["alice"], t["bob"] = {"balance": 100}, {"balance": 0}
@@ -383,8 +384,8 @@ class Hawser:
             The states of the agents, by name. They are saved at the end of the block.
 
         Raises:
-            Conflict: Another writer has saved one of the agents in the meantime. Nothing is
-                changed.
+            Conflict: Another writer has saved or created one of the agents in the meantime.
+                Nothing is changed.
         """
         transaction = Transaction(self)
         yield transaction

@@ -40,6 +40,7 @@ class Saving:
     schema: str = ""
     messages: Messages = NO_MESSAGES
     tagging: Tagging | None = None
+    if_missing: Sequence[str] = ()
 
     def head(self) -> dict[str, Any]:
         """Return the JSON header that precedes the state in the request."""
@@ -52,6 +53,8 @@ class Saving:
         }
         if self.tagging:
             head |= self.tagging.fields()
+        if self.if_missing:
+            head["if_missing"] = self.if_missing
         if self.schema:
             head["schema"] = self.schema
         if self.messages:

@@ -6,10 +6,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, MutableMapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
-from .._base.errors import Conflict, Invalid, NotFound
+from .._base.errors import Conflict, HawserError, Invalid, NotFound
 from .._base.version import FINISHED, Version, is_finished
 from .._base.wake import QUEUE
 from .._codec import state as _state
@@ -18,6 +18,7 @@ from .several import Saving, save_all
 
 ARCHIVE = "hawser.archive"  # a save with this label counts as a restore from an archive
 LEASE = "hawser.lease"
+MAX_MISSING = 64  # missing agents that one save can check
 
 
 @dataclass(frozen=True)
@@ -42,7 +43,7 @@ class Transaction(MutableMapping[str, Any]):
     """The states of agents by name, for a :meth:`Hawser.transaction` block.
 
     They are saved atomically at the end of the block. Each agent is loaded on first access. The
-    state of an agent that does not exist is None.
+    state of an agent that does not exist is None. Only an assignment creates that agent.
     """
 
     def __init__(self, db: Client) -> None:
@@ -50,6 +51,7 @@ class Transaction(MutableMapping[str, Any]):
         self._agents: dict[str, Agent] = {}
         self._states: dict[str, Any] = {}
         self._stored: dict[str, _Stored] = {}
+        self._assigned: set[str] = set()
 
     def __getitem__(self, name: str) -> Any:
         if name not in self._agents:
@@ -65,6 +67,7 @@ class Transaction(MutableMapping[str, Any]):
     def __setitem__(self, name: str, state: Any) -> None:
         _ = self[name]  # load first, because the save is conditional on the current version
         self._states[name] = state
+        self._assigned.add(name)
 
     def load(self, name: str) -> Any:
         """Load the state of an agent. This is the same as ``t[name]``.
@@ -98,9 +101,26 @@ class Transaction(MutableMapping[str, Any]):
 
     def _commit(self) -> None:
         """Save all accessed states atomically, unless one has changed since it was loaded."""
-        savings = [self._saving(name) for name in self._agents if self._states[name] is not None]
+        saved = self._stored.keys() | self._assigned
+        savings = [self._saving(name) for name in self._agents if name in saved]
+        missing = [agent for name, agent in self._agents.items() if name not in saved]
+        if savings and missing and self._save_if_missing(savings, missing):
+            return
+        _check_missing(missing)
         if savings:
             save_all(self._db, savings)
+
+    def _save_if_missing(self, savings: list[Saving], missing: list[Agent]) -> bool:
+        """Save unless a missing agent exists. Return False if the cluster lacks that condition."""
+        _check_missing(missing[MAX_MISSING:])
+        first = replace(savings[0], if_missing=[agent.name for agent in missing[:MAX_MISSING]])
+        try:
+            save_all(self._db, [first, *savings[1:]])
+        except HawserError as error:
+            if error.code in ("invalid", "unimplemented"):  # an older node, or a level below 8
+                return False
+            raise
+        return True
 
     def _saving(self, name: str) -> Saving:
         """Return a save that differs from the loaded version only by the block's changes.
@@ -120,17 +140,33 @@ class Transaction(MutableMapping[str, Any]):
         return Saving(agent, data, content_type, _kept_labels(version), version.schema)
 
 
+def _newest(agent: Agent) -> Version | None:
+    try:
+        return agent.show().version
+    except NotFound:
+        return None
+
+
+def _conflict(detail: str, newest: Version | None) -> Conflict:
+    error = Conflict(detail)
+    error.head, error.version = newest.number if newest else 0, newest
+    return error
+
+
+def _check_missing(agents: list[Agent]) -> None:
+    """Read the agents again, and raise Conflict if one exists."""
+    for agent in agents:
+        if newest := _newest(agent):
+            raise _conflict(f"agent {agent.name!r} was created after the block read it", newest)
+
+
 def _loaded_version(agent: Agent) -> Version:
     """Describe the version that a handle has loaded. Raise Conflict unless it is the newest."""
-    try:
-        newest = agent.show().version
-    except NotFound:
-        newest = None
+    newest = _newest(agent)
     if newest and newest.number == agent.head:
         return newest
-    error = Conflict(f"agent {agent.name!r} has changed since version {agent.head} was loaded")
-    error.head, error.version = newest.number if newest else 0, newest
-    raise error
+    detail = f"agent {agent.name!r} has changed since version {agent.head} was loaded"
+    raise _conflict(detail, newest)
 
 
 def _kept_labels(version: Version) -> dict[str, str]:
