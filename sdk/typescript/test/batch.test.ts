@@ -46,6 +46,23 @@ test("a transaction changes several agents or none", async () => {
   );
 });
 
+test("a transaction checks that a missing agent is still missing", async () => {
+  const veto = hawser.agent("veto");
+  const approve = (order: number, meanwhile?: () => Promise<unknown>) =>
+    hawser.transaction(async (t) => {
+      await assert.rejects(t.load("veto"), { code: "not_found" });
+      await t.save("approved", order);
+      await meanwhile?.();
+    });
+  await approve(1);
+  await assert.rejects(veto.show(), { code: "not_found" });
+  await assert.rejects(
+    approve(2, () => veto.save("no")),
+    { code: "conflict" },
+  );
+  assert.equal(await hawser.agent("approved").load(), 1);
+});
+
 test("many states come with one request", async () => {
   const bytes = new Uint8Array([1, 10, 2]);
   await hawser.saveAll([

@@ -26,9 +26,9 @@ export interface Saving extends Encoded, TagOptions {
   send?: Sending[];
 }
 
-/** Saves all agents atomically. */
-export async function saveAll(db: Connection, savings: [Handle, Saving][]): Promise<Version[]> {
-  const parts = savings.flatMap(([agent, { data, type, labels, tags, order, schema, consume, send }]) => {
+/** Saves all agents atomically, unless one of the agents in `missing` exists. */
+export async function saveAll(db: Connection, savings: [Handle, Saving][], missing?: string[]): Promise<Version[]> {
+  const parts = savings.flatMap(([agent, { data, type, labels, tags, order, schema, consume, send }], i) => {
     const head = {
       agent: agent.name,
       size: data.length,
@@ -45,6 +45,7 @@ export async function saveAll(db: Connection, savings: [Handle, Saving][]): Prom
         ...partOf(payload),
       })),
       ...agent.condition(),
+      if_missing: i === 0 ? missing : undefined,
     };
     return [new TextEncoder().encode(`${JSON.stringify(head)}\n`), data];
   });

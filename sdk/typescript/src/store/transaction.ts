@@ -11,6 +11,8 @@ import type { StoreConnection } from "./handle.js";
 
 const archiveLabel = "hawser.archive"; // a save with this label counts as a restore from an archive
 const leaseLabel = "hawser.lease";
+const wasCreated = "was created after the transaction read it";
+const maxMissing = 64; // missing agents that one save can check
 
 /** The states of agents, which are saved together at the end of `Hawser.transaction`. */
 export class Transaction {
@@ -31,7 +33,11 @@ export class Transaction {
   async load<T = unknown>(name: string, options: Pick<LoadOptions<T>, "default"> = {}): Promise<T> {
     await this.#open(name);
     if (!this.#states.has(name)) {
-      if (options.default === undefined) await new Agent(this.#db, name).load(); // the agent does not exist, so this call throws not_found
+      if (options.default === undefined) {
+        const agent = new Agent(this.#db, name);
+        await agent.load(); // this call throws not_found, unless another writer has just created the agent
+        throw conflict(agent, wasCreated, await agent.newest());
+      }
       this.#states.set(name, options.default);
     }
     return this.#states.get(name) as T;
@@ -66,17 +72,54 @@ export class Transaction {
   }
 
   /**
-   * @internal Saves all states, unless another writer has saved one of the agents since it was
-   *   loaded.
+   * @internal Saves all states, unless another writer has saved or created one of the agents since
+   *   it was loaded.
    */
   async commit(): Promise<void> {
     const changes: [Agent, Encoded, Encoded | undefined][] = [];
+    const missing: Agent[] = [];
     for (const [name, agent] of this.#agents) {
       const opened = await agent;
       if (this.#states.has(name)) changes.push([opened, encode(this.#states.get(name)), this.#stored.get(name)]);
+      else missing.push(opened);
     }
-    if (changes.length > 0) await saveAll(this.#db, await Promise.all(changes.map((change) => savingOf(...change))));
+    const savings = await Promise.all(changes.map((change) => savingOf(...change)));
+    if (savings.length > 0 && missing.length > 0 && (await this.#saveIfMissing(savings, missing))) return;
+    await checkMissing(missing);
+    if (savings.length > 0) await saveAll(this.#db, savings);
   }
+
+  /** Saves unless a missing agent exists. Returns false if the cluster lacks that condition. */
+  async #saveIfMissing(savings: [Agent, Saving][], missing: Agent[]): Promise<boolean> {
+    await checkMissing(missing.slice(maxMissing));
+    const names = missing.slice(0, maxMissing).map((agent) => agent.name);
+    try {
+      await saveAll(this.#db, savings, names);
+      return true;
+    } catch (error) {
+      if (hasCode(error, "invalid") || hasCode(error, "unimplemented")) return false; // an older node, or a level below 8
+      throw error;
+    }
+  }
+}
+
+/** Reads the agents again, and throws `conflict` if one exists. */
+async function checkMissing(agents: Agent[]): Promise<void> {
+  for (const agent of agents) {
+    const version = await agent.newest();
+    if (version) throw conflict(agent, wasCreated, version);
+  }
+}
+
+function conflict(agent: Agent, what: string, version: Version | undefined): HawserError {
+  const newest = version ? { head: version.version, version } : { head: 0 };
+  return new HawserError({
+    code: "conflict",
+    retry: "never",
+    detail: `agent ${agent.name} ${what}`,
+    agent: agent.name,
+    ...newest,
+  });
 }
 
 /**
@@ -105,9 +148,7 @@ function hasValue(stored: Encoded, next: Encoded): boolean {
 async function loadedVersion(agent: Agent): Promise<Version> {
   const version = await agent.newest();
   if (version?.version === agent.head) return version;
-  const detail = `agent ${agent.name} has changed since version ${agent.head} was loaded`;
-  const newest = version ? { head: version.version, version } : { head: 0 };
-  throw new HawserError({ code: "conflict", retry: "never", detail, agent: agent.name, ...newest });
+  throw conflict(agent, `has changed since version ${agent.head} was loaded`, version);
 }
 
 /** Returns the labels of a version, except those that would gain an effect in a new save. */
