@@ -6,10 +6,12 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"sync"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
 )
 
 var _ twoPhaseBank = (*hawserStore)(nil)
@@ -29,7 +31,7 @@ func (s *hawserStore) loadAccount(ctx context.Context, n int, name string) (acco
 	return parseAccount(name, int64(found.Version.Number), found.State)
 }
 
-// hawserParticipants are the owners of two claimed agents.
+// hawserParticipants are two agents under [agent.Run], whose steps wait for a message.
 type hawserParticipants struct {
 	client *client.Client
 	cancel context.CancelFunc
@@ -41,36 +43,53 @@ func (s *hawserStore) startParticipants(ctx context.Context, n int, accounts acc
 	voting, cancel := context.WithCancel(ctx)
 	p := &hawserParticipants{client: s.client(n), cancel: cancel}
 	for side, a := range accounts {
-		claim, err := s.agent(n, a.name).Claim(ctx)
-		if err != nil {
-			return nil, errors.Join(err, p.stop())
-		}
+		cfg := agent.Config[[]byte]{Name: a.name, Codec: rawCodec{}}
+		cfg.Participant.Prepare = prepareTransfer
+		starting, started := context.WithCancel(voting)
 		p.owners.Go(func() {
-			err := claim.Participate(voting, ownerOf(a))
-			if voting.Err() != nil {
-				err = claim.Release(ctx)
+			defer started()
+			err := agent.Run(voting, p.client, cfg, func(ctx context.Context, t *agent.Turn[[]byte]) error {
+				started()
+				_, err := t.Message(ctx)
+				return err
+			})
+			if voting.Err() == nil {
+				p.errs[side] = err
+				cancel()
 			}
-			p.errs[side] = err
 		})
+		<-starting.Done()
+	}
+	if err := voting.Err(); err != nil {
+		return nil, errors.Join(err, p.stop())
 	}
 	return p, nil
 }
 
-// ownerOf returns a participant that keeps its account in memory, and adds each payload to the balance.
-func ownerOf(current account) client.Participant {
-	staged := current
-	return client.Participant{Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) {
-		if int64(req.Head) == staged.version { // the previous transaction has committed
-			current = staged
-		}
-		change, err := strconv.ParseInt(string(req.Payload), 10, 64)
-		if err != nil {
-			return nil, err
-		}
-		staged = current.after(change)
-		return staged.state(), nil
-	}}
+// prepareTransfer adds the payload to the balance.
+func prepareTransfer(_ context.Context, state *[]byte, req client.TxnRequest) (*[]byte, error) {
+	current, err := parseAccount("of the participant", int64(req.Head), *state)
+	if err != nil {
+		return nil, err
+	}
+	change, err := strconv.ParseInt(string(req.Payload), 10, 64)
+	if err != nil {
+		return nil, err
+	}
+	return new(current.after(change).state()), nil
 }
+
+// rawCodec stores the same bytes as the other systems.
+type rawCodec struct{}
+
+func (rawCodec) Encode(state any) ([]byte, error) { return slices.Clone(*state.(*[]byte)), nil }
+
+func (rawCodec) Decode(data []byte, state any) error {
+	*state.(*[]byte) = slices.Clone(data)
+	return nil
+}
+
+func (rawCodec) ContentType() string { return "" }
 
 func (p *hawserParticipants) transfer(ctx context.Context, before accountPair, amount int64) error {
 	_, err := p.client.Transact(ctx, client.Txn{Participants: []client.TxnTask{
