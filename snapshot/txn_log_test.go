@@ -110,3 +110,24 @@ func TestTxnLog_NeedsMarker(t *testing.T) {
 		}
 	}
 }
+
+// Claim: a transaction's undo needs format 6, and the items for earlier formats omit it.
+func TestTxnUndo_Formats(t *testing.T) {
+	plain := Transaction{
+		ID: hawser.TxnID{Namespace: "default", ID: "t"}, State: hawser.TxnCommitted, BegunAt: 1, DecidedAt: 2,
+		Participants: []Participant{{Name: "a", Vote: hawser.VoteYes}},
+	}
+	marked := plain
+	marked.Undo = TxnUndo{PreviousTime: 3, PreviousRev: 4, Acknowledged: 5, Permitted: true}
+	for item, older := range map[Item]Item{&marked: &plain, &Decision{marked}: &Decision{plain}} {
+		if got := WithoutFences(item); !reflect.DeepEqual(got, older) {
+			t.Errorf("format 5 contains %+v, want %+v", got, older)
+		}
+		if !NeedsFences(item) {
+			t.Errorf("%+v does not need format 6", item)
+		}
+		if got, err := ParseItem(AppendItem(nil, item)); !reflect.DeepEqual(got, item) {
+			t.Errorf("got %+v, %v; want %+v", got, err, item)
+		}
+	}
+}

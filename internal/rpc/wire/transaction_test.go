@@ -20,15 +20,16 @@ func TestConvert_TransactionRoundTrips(t *testing.T) {
 	info := hawser.TxnInfo{
 		ID: hawser.TxnID{Namespace: "team", ID: "t-1"}, State: hawser.TxnCommitted, Done: true, Manual: true, BegunAt: at(1), DeadlineAt: at(2),
 		DecidedAt: at(3), Reason: "why", Revision: 9, Kept: true, Once: true, Repeated: true, Undone: true, EarlierCommits: 2, Attempt: 7,
+		PartlyUndone: true, UndoAcknowledged: true, Permitted: true,
 		Participants: []hawser.TxnParticipant{{
 			Agent: hawser.AgentID{Namespace: "team", Name: "a"}, Vote: hawser.VoteYes, Reason: "r", Epoch: 4, Version: 5, Acknowledged: true, Resolved: true,
-			Waiting: hawser.TxnID{Namespace: "team", ID: "t-0"}, Undone: true,
+			Waiting: hawser.TxnID{Namespace: "team", ID: "t-0"}, Undone: true, UndoneBy: 11, ExternalWork: true,
 		}},
 	}
 	if got := TxnFromProto(TxnToProto(info)); !reflect.DeepEqual(got, info) {
 		t.Errorf("got %+v, want %+v", got, info)
 	}
-	if n, m := reflect.TypeFor[hawser.TxnInfo]().NumField(), reflect.TypeFor[hawser.TxnParticipant]().NumField(); n != 16 || m != 9 {
+	if n, m := reflect.TypeFor[hawser.TxnInfo]().NumField(), reflect.TypeFor[hawser.TxnParticipant]().NumField(); n != 19 || m != 11 {
 		t.Errorf("TxnInfo has %d fields, TxnParticipant %d: add the new one to the conversion and to this test", n, m)
 	}
 }
