@@ -30,6 +30,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,6 +81,9 @@ func WithConfig(change func(*cluster.Config)) Option { return change }
 func StartCluster(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
 	c := PrepareCluster(t, n, options...)
+	if slices.ContainsFunc(c.configs, hasData) {
+		aged.Exempt(t, "a node starts from an existing data directory")
+	}
 	for i := range n {
 		c.StartNode(i)
 	}
@@ -88,6 +92,12 @@ func StartCluster(t testing.TB, n int, options ...Option) *Cluster {
 	}
 	aged.Begin(t, c.client) // affects only Hawser's own tests
 	return c
+}
+
+// hasData reports whether a node's data directory contains files.
+func hasData(cfg cluster.Config) bool {
+	entries, err := os.ReadDir(cfg.DataDir)
+	return err == nil && len(entries) > 0
 }
 
 // PrepareCluster configures a cluster of n nodes and starts none of them.

@@ -5,13 +5,15 @@
 // floors of version numbers, epochs and message numbers, and one agent has a pruned history.
 //
 // With TEST_AGED=1, the clusters of hawsertest, simtest, fakecluster and cmdtest begin aged. A test
-// states its numbers with [Version], [Epoch] and [Message], or calls [Exempt].
+// states its numbers with [Version], [Epoch], [Message] and [Expand], or calls [Exempt].
 // tests/aged/README.md describes the other languages.
 package aged
 
 import (
 	"os"
+	"regexp"
 	"runtime/debug"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -37,6 +39,25 @@ func Epoch(n uint64) uint64 { return above(EpochFloor, n) }
 
 // Message returns the number of a new inbox's nth message under the current TEST_AGED.
 func Message(n uint64) uint64 { return above(MessageFloor, n) }
+
+// TotalAgents returns the number of agents in all namespaces, if the test has created n agents.
+func TotalAgents(n uint64) uint64 { return above(1, n) }
+
+// TotalVersions returns the number of versions in all namespaces, if the test has saved n versions.
+func TotalVersions(n uint64) uint64 { return above(uint64(len(retained)), n) }
+
+var placeholder = regexp.MustCompile(`<[vm]\d{1,9}>`)
+
+// Expand replaces the placeholders in text with numbers: <v2> with Version(2), and <m1> with Message(1).
+func Expand(text string) string {
+	return placeholder.ReplaceAllStringFunc(text, func(match string) string {
+		n, _ := strconv.ParseUint(match[2:len(match)-1], 10, 64) // the pattern admits only valid numbers
+		if strings.HasPrefix(match, "<m") {
+			return strconv.FormatUint(Message(n), 10)
+		}
+		return strconv.FormatUint(Version(n), 10)
+	})
+}
 
 func above(floor, n uint64) uint64 {
 	if isOn {
