@@ -7,14 +7,12 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: an answer to a message is marked as a person's. A string arrives as text, and any other value
 // as JSON.
 func TestAnswers_Payload(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		a := serve(t, cluster, 0)
@@ -23,7 +21,7 @@ func TestAnswers_Payload(t *testing.T) {
 			a.call("PUT", "/v1/state/"+asker, "{}").want(t, 201, "")
 			a.call("PUT", "/v1/state/"+person, "{}").want(t, 201, "")
 			a.call("POST", "/v1/messages/"+person, "Well?", "Hawser-Label: hawser.answer-to="+asker).want(t, 201, "")
-			a.call("POST", "/v1/answers/"+person, `{"message":1,"answer":`+answer+`}`).want(t, 204, "")
+			a.call("POST", "/v1/answers/"+person, `{"message":<m1>,"answer":`+answer+`}`).want(t, 204, "")
 			cp, err := cluster.Client().Agent(asker).Restore(t.Context())
 			if err != nil || len(cp.Messages) != 1 {
 				t.Fatalf("%s: got %v and %v, want one message", answer, cp.Messages, err)

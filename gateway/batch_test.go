@@ -25,7 +25,6 @@ func part(line, state string) string {
 // consume and send and the effects that they finish. A retry of the request saves nothing again.
 // One response returns many states, byte for byte.
 func TestParts(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const key = "Idempotency-Key: 000102030405060708090a0b0c0d0e0f"
@@ -33,16 +32,16 @@ func TestParts(t *testing.T) {
 		for attempt := 1; attempt <= 2; attempt++ {
 			var saved struct{ Versions []version }
 			a.call("POST", "/v1/save-all", both, key, fmt.Sprint("Hawser-Attempt: ", attempt)).want(t, 201, "").decode(t, &saved)
-			if len(saved.Versions) != 2 || saved.Versions[0].Version != 1 || saved.Versions[1].Agent != "y" || saved.Versions[0].Labels["n"] != "1" {
+			if len(saved.Versions) != 2 || saved.Versions[0].Version != aged.Version(1) || saved.Versions[1].Agent != "y" || saved.Versions[0].Labels["n"] != "1" {
 				t.Errorf("attempt %d saved %+v", attempt, saved)
 			}
 		}
-		a.call("POST", "/v1/save-all", part(`"agent":"x"`, "2")+part(`"agent":"y","if_match":7`, "2")).want(t, 412, "conflict")
+		a.call("POST", "/v1/save-all", part(`"agent":"x"`, "2")+part(`"agent":"y","if_match":<v7>`, "2")).want(t, 412, "conflict")
 		a.call("POST", "/v1/messages/x", "work").want(t, 201, "")
 		a.call("POST", "/v1/effects/x?id=pay", "").want(t, 200, "")
-		step := part(`"agent":"x","if_match":1,"consume":[1],"send":[{"agent":"y","payload":"done"}],"effects":[{"id":"pay","result":"receipt"}]`, "two")
+		step := part(`"agent":"x","if_match":<v1>,"consume":[<m1>],"send":[{"agent":"y","payload":"done"}],"effects":[{"id":"pay","result":"receipt"}]`, "two")
 		a.call("POST", "/v1/save-all", step).want(t, 201, "")
-		a.call("POST", "/v1/save-all", strings.Replace(step, `"if_match":1`, `"if_match":2`, 1)).want(t, 409, "message_gone")
+		a.call("POST", "/v1/save-all", strings.Replace(step, `"if_match":<v1>`, `"if_match":<v2>`, 1)).want(t, 409, "message_gone")
 		for path, want := range map[string]string{"/v1/messages/x": `"messages":[]`, "/v1/messages/y": `"payload":"done"`} {
 			if got := a.call("GET", path, "").want(t, 200, ""); !strings.Contains(got.body, want) {
 				t.Errorf("%s: %s", path, got.body)
@@ -55,12 +54,12 @@ func TestParts(t *testing.T) {
 			a.call("POST", "/v1/save-all", bad).want(t, 400, "invalid")
 		}
 
-		got := a.call("POST", "/v1/states", `{"get":[{"agent":"x","version":1},{"agent":"nobody"},{"agent":"y"},{"agent":"x"}]}`).want(t, 200, "")
+		got := a.call("POST", "/v1/states", `{"get":[{"agent":"x","version":<v1>},{"agent":"nobody"},{"agent":"y"},{"agent":"x"}]}`).want(t, 200, "")
 		all := ""
 		for _, r := range restored(t, got.body) {
 			all += fmt.Sprintf("%s@%d %q %s, ", r.Agent, r.Version, r.body, r.Problem.Code)
 		}
-		if want := `x@1 "one\n{}\xff" , nobody@0 "" not_found, y@1 "" , x@2 "two" , `; all != want {
+		if want := aged.Expand(`x@<v1> "one\n{}\xff" , nobody@0 "" not_found, y@<v1> "" , x@<v2> "two" , `); all != want {
 			t.Errorf("restored %s\nwant     %s", all, want)
 		}
 	})
@@ -93,7 +92,6 @@ func restored(t *testing.T, answer string) (all []restoredState) {
 // each later version as one delta from the previously sent version. A version older than the
 // previous one, or a state that differs too much, is sent whole.
 func TestStates_Deltas(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		first := ""
@@ -106,7 +104,7 @@ func TestStates_Deltas(t *testing.T) {
 				a.call("PUT", "/v1/state/"+agent, state).want(t, 201, "")
 			}
 		}
-		ask := `{"deltas":true,"get":[{"agent":"x","version":1},{"agent":"x","version":3},{"agent":"x","version":2},{"agent":"y","version":2},{"agent":"y","version":9},{"agent":"y","version":3},{"agent":"y"}]}`
+		ask := `{"deltas":true,"get":[{"agent":"x","version":<v1>},{"agent":"x","version":<v3>},{"agent":"x","version":<v2>},{"agent":"y","version":<v2>},{"agent":"y","version":<v9>},{"agent":"y","version":<v3>},{"agent":"y"}]}`
 		last, whole := "", ""
 		for _, r := range restored(t, a.call("POST", "/v1/states", ask).want(t, 200, "").body) {
 			if r.Problem.Code != "" {
@@ -122,12 +120,12 @@ func TestStates_Deltas(t *testing.T) {
 				}
 				state = string(made)
 			}
-			if state != states[r.Version-1] {
+			if state != states[uint64(r.Version)-aged.Version(1)] {
 				t.Errorf("version %d of %s is %q", r.Version, r.Agent, state)
 			}
 			last = state
 		}
-		if whole != "x@1 x@2 y@2 y@4 " {
+		if whole != aged.Expand("x@<v1> x@<v2> y@<v2> y@<v4> ") {
 			t.Errorf("sent whole: %s", whole)
 		}
 	})

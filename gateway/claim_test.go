@@ -157,7 +157,6 @@ func TestEffects(t *testing.T) {
 
 // Claim: a message that is sent twice with one id is delivered once, and wakes a waiting receiver.
 func TestMessages(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		a.call("PUT", "/v1/state/x", "1").want(t, 201, "")
@@ -191,7 +190,7 @@ func TestMessages(t *testing.T) {
 		}
 		a.call("POST", session+"3", "too late").want(t, 409, "refused")
 		a.call("POST", "/v1/messages/x", "from curl").want(t, 201, "")
-		if a.call("GET", "/v1/messages/x?after=1", "").want(t, 200, "").decode(t, &got); len(got.Messages) != 2 || got.Messages[1].Payload != "from curl" {
+		if a.call("GET", "/v1/messages/x?after=<m1>", "").want(t, 200, "").decode(t, &got); len(got.Messages) != 2 || got.Messages[1].Payload != "from curl" {
 			t.Errorf("after the first: %+v", got)
 		}
 		a.call("POST", "/v1/messages/nobody", "x").want(t, 404, "not_found")

@@ -101,7 +101,6 @@ func TestGroups(t *testing.T) {
 // Claim: a client can read a byte range of a state, list versions starting from a given number, and
 // list the effects within a time range.
 func TestParts_OfStatesAndHistories(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		for _, state := range []string{"", "0123456789", "abc"} {
@@ -112,14 +111,14 @@ func TestParts_OfStatesAndHistories(t *testing.T) {
 			status         int
 			body, says     string
 		}{
-			{"2", "bytes=0-3", http.StatusPartialContent, "0123", "bytes 0-3/10"},
-			{"2", "bytes=8-", http.StatusPartialContent, "89", "bytes 8-9/10"},
-			{"2", "bytes=8-99", http.StatusPartialContent, "89", "bytes 8-9/10"},
-			{"2", "bytes=10-", http.StatusRequestedRangeNotSatisfiable, "", "bytes */10"},
-			{"2", "bytes=-3", http.StatusOK, "0123456789", ""},
-			{"2", "bytes=3-1", http.StatusOK, "0123456789", ""},
-			{"2", "lines=1-2", http.StatusOK, "0123456789", ""},
-			{"1", "bytes=0-3", http.StatusOK, "", ""},
+			{"<v2>", "bytes=0-3", http.StatusPartialContent, "0123", "bytes 0-3/10"},
+			{"<v2>", "bytes=8-", http.StatusPartialContent, "89", "bytes 8-9/10"},
+			{"<v2>", "bytes=8-99", http.StatusPartialContent, "89", "bytes 8-9/10"},
+			{"<v2>", "bytes=10-", http.StatusRequestedRangeNotSatisfiable, "", "bytes */10"},
+			{"<v2>", "bytes=-3", http.StatusOK, "0123456789", ""},
+			{"<v2>", "bytes=3-1", http.StatusOK, "0123456789", ""},
+			{"<v2>", "lines=1-2", http.StatusOK, "0123456789", ""},
+			{"<v1>", "bytes=0-3", http.StatusOK, "", ""},
 		} {
 			got := a.call("GET", "/v1/state/x?version="+tt.version, "", "Range: "+tt.asked)
 			if got.StatusCode != tt.status || got.body != tt.body || got.Header.Get("Content-Range") != tt.says {
@@ -130,12 +129,12 @@ func TestParts_OfStatesAndHistories(t *testing.T) {
 			Versions []struct{ Version int }
 			Next     string
 		}
-		a.call("GET", "/v1/versions/x?before=3&limit=1", "").want(t, 200, "").decode(t, &list)
-		if fmt.Sprint(list.Versions) != "[{2}]" || list.Next == "" {
+		a.call("GET", "/v1/versions/x?before=<v3>&limit=1", "").want(t, 200, "").decode(t, &list)
+		if fmt.Sprint(list.Versions) != aged.Expand("[{<v2>}]") || list.Next == "" {
 			t.Errorf("before 3 are %v", list)
 		}
-		a.call("GET", "/v1/versions/x?before=3&page="+list.Next, "").want(t, 200, "").decode(t, &list)
-		if fmt.Sprint(list) != "{[{1}] }" {
+		a.call("GET", "/v1/versions/x?before=<v3>&page="+list.Next, "").want(t, 200, "").decode(t, &list)
+		if fmt.Sprint(list) != aged.Expand("{[{<v1>}] }") {
 			t.Errorf("the next page is %v", list)
 		}
 

@@ -14,9 +14,11 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // api calls the HTTP API of one node. It fails the test if a response has a status that
@@ -49,7 +51,8 @@ type answer struct {
 	body string
 }
 
-// call sends a request with headers given as "Name: value".
+// call sends a request with headers given as "Name: value". It applies [aged.Expand] to the path,
+// the headers and a text body, so <v2> means the second version of a new agent.
 func (a *api) call(method, path, body string, headers ...string) answer {
 	a.t.Helper()
 	got, err := a.try(a.t.Context(), method, path, body, headers...)
@@ -61,12 +64,15 @@ func (a *api) call(method, path, body string, headers ...string) answer {
 
 func (a *api) try(ctx context.Context, method, path, body string, headers ...string) (answer, error) {
 	a.t.Helper()
-	r, err := http.NewRequestWithContext(ctx, method, a.base+path, strings.NewReader(body))
+	if utf8.ValidString(body) { // random bytes can resemble a placeholder
+		body = aged.Expand(body)
+	}
+	r, err := http.NewRequestWithContext(ctx, method, a.base+aged.Expand(path), strings.NewReader(body))
 	if err != nil {
 		a.t.Fatal(err)
 	}
 	for _, header := range headers {
-		name, value, _ := strings.Cut(header, ": ")
+		name, value, _ := strings.Cut(aged.Expand(header), ": ")
 		if r.Header.Add(name, value); name == "Host" {
 			r.Host = value
 		}

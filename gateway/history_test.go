@@ -19,7 +19,6 @@ import (
 // Claim: a client can compare, pin, roll back to and fork versions over HTTP. A write takes effect
 // only once if it is retried with the same idempotency key.
 func TestHistory(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		for _, state := range []string{`{"step":1,"x":"a"}`, `{"step":2,"x":"a"}`} {
@@ -29,19 +28,19 @@ func TestHistory(t *testing.T) {
 			Kind    string
 			Changes []struct{ Change, Path, Old, New string }
 		}
-		a.call("GET", "/v1/diff/x?from=1&to=0", "").want(t, 200, "").decode(t, &d)
+		a.call("GET", "/v1/diff/x?from=<v1>&to=0", "").want(t, 200, "").decode(t, &d)
 		if got := fmt.Sprint(d); got != "{json [{changed /step 1 2}]}" {
 			t.Errorf("the difference is %s", got)
 		}
-		a.call("GET", "/v1/diff/x?from=1", "").want(t, 400, "invalid")
+		a.call("GET", "/v1/diff/x?from=<v1>", "").want(t, 400, "invalid")
 		const key = "Idempotency-Key: 000102030405060708090a0b0c0d0e0f"
 		for range 2 {
-			back := a.call("POST", "/v1/rollback/x", `{"version":1}`, "If-Match: 2", key).want(t, 201, "")
-			if back.Header.Get("ETag") != `"3"` || !strings.Contains(back.body, `"origin":{"namespace":"default","agent":"x","version":1}`) {
+			back := a.call("POST", "/v1/rollback/x", `{"version":<v1>}`, "If-Match: <v2>", key).want(t, 201, "")
+			if back.Header.Get("ETag") != aged.Expand(`"<v3>"`) || !strings.Contains(back.body, aged.Expand(`"origin":{"namespace":"default","agent":"x","version":<v1>}`)) {
 				t.Errorf("rolled back: %s %s", back.Header.Get("ETag"), back.body)
 			}
-			fork := a.call("POST", "/v1/fork/what/if", `{"from":{"agent":"x","version":2}}`, key).want(t, 201, "")
-			if fork.Header.Get("ETag") != `"1"` {
+			fork := a.call("POST", "/v1/fork/what/if", `{"from":{"agent":"x","version":<v2>}}`, key).want(t, 201, "")
+			if fork.Header.Get("ETag") != aged.Expand(`"<v1>"`) {
 				t.Errorf("forked: %s", fork.body)
 			}
 		}
@@ -51,13 +50,13 @@ func TestHistory(t *testing.T) {
 		if got := a.call("GET", "/v1/state/what/if", ""); got.body != `{"step":2,"x":"a"}` {
 			t.Errorf("the fork is %s", got.body)
 		}
-		if pinned := a.call("POST", "/v1/pin/x", `{"version":2,"pinned":true}`).want(t, 200, ""); !strings.Contains(pinned.body, `"pinned":true`) {
+		if pinned := a.call("POST", "/v1/pin/x", `{"version":<v2>,"pinned":true}`).want(t, 200, ""); !strings.Contains(pinned.body, `"pinned":true`) {
 			t.Errorf("pinned: %s", pinned.body)
 		}
-		a.call("POST", "/v1/remove/x", `{"versions":[1,2]}`).want(t, 409, "refused")
+		a.call("POST", "/v1/remove/x", `{"versions":[<v1>,<v2>]}`).want(t, 409, "refused")
 		a.call("POST", "/v1/remove/x", `{"versions":[]}`).want(t, 400, "invalid")
-		a.call("POST", "/v1/remove/x", `{"versions":[1]}`).want(t, 204, "")
-		a.call("GET", "/v1/state/x?version=1", "").want(t, 410, "version_gone")
+		a.call("POST", "/v1/remove/x", `{"versions":[<v1>]}`).want(t, 204, "")
+		a.call("GET", "/v1/state/x?version=<v1>", "").want(t, 410, "version_gone")
 		a.call("PUT", "/v1/retention?prefix=x", `{"expire_after":"long"}`).want(t, 400, "invalid")
 		a.call("PUT", "/v1/retention?prefix=x", `{"keep_last":1,"expire_after":"720h"}`).want(t, 200, "")
 		if kept := a.call("GET", "/v1/retention?prefix=x", "").want(t, 200, ""); !strings.Contains(kept.body, `"expire_after":"720h0m0s"`) {
@@ -96,10 +95,9 @@ func TestManage(t *testing.T) {
 
 // Claim: events arrive as they happen, and a client that reconnects with the last id resumes there.
 func TestEvents(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	a := serve(t, hawsertest.StartCluster(t, 1, simtest.Alone), 0)
 	a.call("GET", "/v1/events?kinds=SAVED", "").want(t, 400, "invalid")
-	last, saved := "", 0
+	last, saved := "", aged.Version(0)
 	for range 2 {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, a.base+"/v1/events?kinds=VERSION_SAVED,AGENT_DELETED&prefix=x", nil)
 		if err != nil {

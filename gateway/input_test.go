@@ -9,25 +9,23 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a request that omits a setting or contains a garbled name changes nothing. A byte order
 // mark is accepted.
 func TestInput_AbsentSettingsAndGarbledNames(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		a.call("POST", "/v1/save-all", "\ufeff{\"agent\":\"a\",\"size\":1}\r\nx").want(t, http.StatusCreated, "")
-		a.call("POST", "/v1/pin/a", "\ufeff"+`{"version":1,"pinned":true}`).want(t, http.StatusOK, "")
+		a.call("POST", "/v1/pin/a", "\ufeff"+`{"version":<v1>,"pinned":true}`).want(t, http.StatusOK, "")
 		for _, r := range [][4]string{
 			{"PUT", "/v1/access/enforced", `{"enforced":null}`, "is missing"},
 			{"PUT", "/v1/limits", "", "no field is set"},
 			{"PUT", "/v1/limits?identity=", `{"streams":1}`, "is empty"},
 			{"DELETE", "/v1/limits?identity=", "", "is empty"},
 			{"PUT", "/v1/retention", "{}", "no field is set"},
-			{"POST", "/v1/pin/a", `{"version":1}`, "is missing"},
+			{"POST", "/v1/pin/a", `{"version":<v1>}`, "is missing"},
 			{"POST", "/v1/save-all", "{\"agent\":\"a\"}\n", "is missing"},
 			{"POST", "/v1/save-all", "{\"agent\":\"a\",\"size\":1}}\nx", "data after the value"},
 			{"POST", "/v1/save-all", "{\"agent\":\"J\xf6rg\",\"size\":1}\nx", "not UTF-8"},

@@ -17,7 +17,6 @@ import (
 // Claim: every route that filters by label finds exactly the version with that label, whatever
 // characters the key and the value contain. The parameter label keeps its literal meaning.
 func TestLabelFilter_AcceptsEveryCharacter(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	pairs := [][2]string{
 		{"a=b", "c"},
 		{"a", "b=c"},
@@ -60,17 +59,18 @@ func TestLabelFilter_AcceptsEveryCharacter(t *testing.T) {
 		}
 		a.call("PUT", "/v1/state/a", "newest").want(t, 201, "")
 		for i := range pairs {
+			number := aged.Version(uint64(i + 1))
 			for _, query := range queries[i] {
 				query += "&label=all=yes"
 				if got := a.call("GET", "/v1/state/a?"+query, "").want(t, 200, "").body; got != fmt.Sprint(i) {
 					t.Errorf("%s loads %q, want %d", query, got, i)
 				}
-				if got := a.call("HEAD", "/v1/state/a?"+query, "").want(t, 200, "").Header.Get("ETag"); got != fmt.Sprintf(`"%d"`, i+1) {
-					t.Errorf("%s has the ETag %s, want %d", query, got, i+1)
+				if got := a.call("HEAD", "/v1/state/a?"+query, "").want(t, 200, "").Header.Get("ETag"); got != fmt.Sprintf(`"%d"`, number) {
+					t.Errorf("%s has the ETag %s, want %d", query, got, number)
 				}
 				list := a.call("GET", "/v1/versions/a?"+query, "").want(t, 200, "").body
-				if strings.Count(list, `"version":`) != 1 || !strings.Contains(list, fmt.Sprintf(`"version":%d,`, i+1)) {
-					t.Errorf("%s lists %s, want only version %d", query, list, i+1)
+				if strings.Count(list, `"version":`) != 1 || !strings.Contains(list, fmt.Sprintf(`"version":%d,`, number)) {
+					t.Errorf("%s lists %s, want only version %d", query, list, number)
 				}
 			}
 		}
@@ -82,6 +82,6 @@ func TestLabelFilter_AcceptsEveryCharacter(t *testing.T) {
 				a.call("GET", "/v1/"+route+"/a?"+query, "").want(t, 400, "invalid")
 			}
 		}
-		a.call("GET", "/v1/state/a?version=1&encoded_label=a=1", "").want(t, 400, "invalid")
+		a.call("GET", "/v1/state/a?version=<v1>&encoded_label=a=1", "").want(t, 400, "invalid")
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -16,7 +15,6 @@ import (
 // is preserved. Unsupported cases are rejected with advice. The adapters' own tests resume graphs
 // with such answers.
 func TestAnswers_Thread(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const head = `{"format":1,"thread":"a<b","ns":"","id":"7","parent":"6","labels":{"step":"1"},"newest":"7","last":"7","parts":[["checkpoint","json",2],["history","x"]%s]}`
@@ -28,7 +26,7 @@ func TestAnswers_Thread(t *testing.T) {
 		const (
 			asks     = `,["write","a",-3,"__interrupt__","","json",9]`
 			question = `[{"v":0}]`
-			answer   = `{"version":1,"answer":"y"}`
+			answer   = `{"version":<v1>,"answer":"y"}`
 		)
 		save("one", asks, question)
 		save("python", `,["write","a",-3,"__interrupt__","","msgpack",2]`, "\x91\xc0")
@@ -47,8 +45,8 @@ func TestAnswers_Thread(t *testing.T) {
 				t.Errorf("%s: %s", name, got.body)
 			}
 		}
-		a.call("POST", "/v1/answers/one", `{"version":2,"answer":"y"}`).want(t, 404, "not_found")
-		a.call("POST", "/v1/answers/one", `{"version":1,"answer":null}`).want(t, 400, "invalid")
+		a.call("POST", "/v1/answers/one", `{"version":<v2>,"answer":"y"}`).want(t, 404, "not_found")
+		a.call("POST", "/v1/answers/one", `{"version":<v1>,"answer":null}`).want(t, 400, "invalid")
 		for name, values := range map[string]string{"one": `"y"` + question, "python": "\"y\"\x91\xc0", "answered": `"y"` + question, "half%20done": `"y"` + question + question + "1"} {
 			a.call("POST", "/v1/answers/"+name, answer).want(t, 204, "")
 			a.call("POST", "/v1/answers/"+name, answer).want(t, 404, "not_found")

@@ -19,7 +19,6 @@ import (
 // the buffers used to rebuild the state. This also applies to a state that is restored only as the
 // base of a delta.
 func TestServer_RestoresReserveMemory(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		const size = 2 << 20
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -43,8 +42,8 @@ func TestServer_RestoresReserveMemory(t *testing.T) {
 			}
 		}
 		node.call("GET", "/v1/state/a", "").want(t, http.StatusTooManyRequests, "overloaded")
-		node.call("GET", "/v1/diff/a?from=1&to=1", "").want(t, http.StatusTooManyRequests, "overloaded")
-		node.call("GET", "/v1/state/a?version=1", "").want(t, http.StatusOK, "") // the memory was released
+		node.call("GET", "/v1/diff/a?from=<v1>&to=<v1>", "").want(t, http.StatusTooManyRequests, "overloaded")
+		node.call("GET", "/v1/state/a?version=<v1>", "").want(t, http.StatusOK, "") // the memory was released
 
 		// If there is not enough memory to restore the previous version, the gateway saves the
 		// whole state instead of a delta.
@@ -53,7 +52,7 @@ func TestServer_RestoresReserveMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		node.call("PUT", "/v1/state/b", string(state[1:])).want(t, http.StatusCreated, "")
-		found, err := c.Client().Agent("b").Restore(t.Context(), client.AtVersion(2), client.DeltaFrom(first))
+		found, err := c.Client().Agent("b").Restore(t.Context(), client.AtVersion(aged.Version(2)), client.DeltaFrom(first))
 		if err != nil || found.Delta != nil {
 			t.Errorf("the base was read: a delta of %d bytes, %v", len(found.Delta), err)
 		}

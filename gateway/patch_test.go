@@ -12,14 +12,12 @@ import (
 
 	"github.com/hawserdb/hawser/internal/codec/delta"
 	"github.com/hawserdb/hawser/internal/codec/record"
-	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // A node stores a shortened form of the caller's delta, and a keyframe when the chain is
 // full. A delta that does not produce the announced state saves nothing.
 func TestSave_KeepsTheCallersDelta(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
 		a := serve(t, c, 0)
@@ -35,7 +33,7 @@ func TestSave_KeepsTheCallersDelta(t *testing.T) {
 			masked := slices.Clone(state)
 			clear(masked[number*repeated:][:repeated])
 			wasteful, _ := delta.EncodePlain(masked, next, len(next))
-			headers := []string{"Content-Type: application/vnd.hawser.delta", fmt.Sprint("If-Match: ", number)}
+			headers := []string{"Content-Type: application/vnd.hawser.delta", fmt.Sprintf("If-Match: <v%d>", number)}
 			a.call("PUT", "/v1/state/x", string(wasteful), append(headers, "Repr-Digest: "+digestOf(string(state)))...).want(t, 409, "keyframe_needed")
 			a.call("PUT", "/v1/state/x", string(wasteful), append(headers, "Repr-Digest: "+digestOf(string(next)))...).want(t, 201, "")
 			cp, err := c.Client().Agent("x").Restore(t.Context())

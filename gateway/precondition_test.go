@@ -18,7 +18,6 @@ import (
 // never comes from a different version than the caller named. Method: a short state, and one large
 // enough to be cached.
 func TestRestore_Preconditions(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const piece = "Range: bytes=5-"
@@ -28,14 +27,14 @@ func TestRestore_Preconditions(t *testing.T) {
 			a.call("PUT", path, strings.Repeat("a", size)).want(t, 201, "")
 			a.call("PUT", path, state).want(t, 201, "")
 			for headers, status := range map[string]int{
-				`If-Match: "2"`: 200, `If-Match: *`: 200, `If-Match: "a,b" ,, "2"`: 200, `If-Match: "1"|If-Match: "2"`: 200,
-				`If-Match: "1"`: 412, `If-Match: W/"2"`: 412, `If-Match: "x"`: 412, `If-Match: "1"|` + piece: 412,
-				`If-None-Match: W/"2"`: 304, `If-None-Match: "1", "2"`: 304, `If-None-Match: *`: 304, `If-None-Match: "1", "x"`: 200,
-				`If-Match: "1"|If-None-Match: "2"`: 412, `If-Match: "2"|If-None-Match: "2"|` + piece: 304,
-				`If-Range: "2"|` + piece: 206, `If-Range: "1"|` + piece: 200, `If-Range: W/"2"|` + piece: 200, `If-Range: "1"`: 200,
-				`If-Range: Sat, 26 Dec 2026 01:00:00 GMT|` + piece: 200, `If-Range: "1"|Range: bytes=999999-`: 200,
-				`If-None-Match: ""2""`: 304, `If-None-Match: "2`: 304, `If-Range: ""2""|` + piece: 206,
-				`If-Match: "1", "2`: 400, `If-Match: "1" "2"`: 400, `If-None-Match: *, "2"`: 400,
+				`If-Match: "<v2>"`: 200, `If-Match: *`: 200, `If-Match: "a,b" ,, "<v2>"`: 200, `If-Match: "<v1>"|If-Match: "<v2>"`: 200,
+				`If-Match: "<v1>"`: 412, `If-Match: W/"<v2>"`: 412, `If-Match: "x"`: 412, `If-Match: "<v1>"|` + piece: 412,
+				`If-None-Match: W/"<v2>"`: 304, `If-None-Match: "<v1>", "<v2>"`: 304, `If-None-Match: *`: 304, `If-None-Match: "<v1>", "x"`: 200,
+				`If-Match: "<v1>"|If-None-Match: "<v2>"`: 412, `If-Match: "<v2>"|If-None-Match: "<v2>"|` + piece: 304,
+				`If-Range: "<v2>"|` + piece: 206, `If-Range: "<v1>"|` + piece: 200, `If-Range: W/"<v2>"|` + piece: 200, `If-Range: "<v1>"`: 200,
+				`If-Range: Sat, 26 Dec 2026 01:00:00 GMT|` + piece: 200, `If-Range: "<v1>"|Range: bytes=999999-`: 200,
+				`If-None-Match: ""<v2>""`: 304, `If-None-Match: "<v2>`: 304, `If-Range: ""<v2>""|` + piece: 206,
+				`If-Match: "<v1>", "<v2>`: 400, `If-Match: "<v1>" "<v2>"`: 400, `If-None-Match: *, "<v2>"`: 400,
 			} {
 				got := a.call("GET", path, "", strings.Split(headers, "|")...)
 				if got.StatusCode != status || status == 200 && got.body != state || status == 206 && got.body != state[5:] {
@@ -51,7 +50,6 @@ func TestRestore_Preconditions(t *testing.T) {
 
 // Claim: the preconditions of a write may contain lists of tags, the wildcard * and weak tags.
 func TestWrite_Preconditions(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const state, back = "PUT /v1/state/x", "POST /v1/rollback/x"
@@ -61,22 +59,22 @@ func TestWrite_Preconditions(t *testing.T) {
 		}{
 			{state, `If-Match: *`, 412},
 			{"DELETE /v1/state/x", `If-Match: *`, 404},
-			{state, `If-None-Match: "1"`, 201},
-			{state, `If-None-Match: W/"1"`, 412},
+			{state, `If-None-Match: "<v1>"`, 201},
+			{state, `If-None-Match: W/"<v1>"`, 412},
 			{state, `If-None-Match: "*"`, 400},
-			{state, `If-Match: ""7""`, 412},
-			{state, `If-Match: W/"1"`, 412},
-			{state, `If-Match: "1"|If-None-Match: *`, 412},
-			{state, `If-Match: "7", "8"`, 412},
-			{state, `If-Match: "7", "1"`, 201},
-			{state, `If-Match: *|If-None-Match: "1"`, 201},
-			{back, `If-Match: "1", "2"`, 412},
+			{state, `If-Match: ""<v7>""`, 412},
+			{state, `If-Match: W/"<v1>"`, 412},
+			{state, `If-Match: "<v1>"|If-None-Match: *`, 412},
+			{state, `If-Match: "<v7>", "<v8>"`, 412},
+			{state, `If-Match: "<v7>", "<v1>"`, 201},
+			{state, `If-Match: *|If-None-Match: "<v1>"`, 201},
+			{back, `If-Match: "<v1>", "<v2>"`, 412},
 			{back, `If-Match: *`, 201},
-			{"DELETE /v1/agents/x", `If-None-Match: "4"`, 412},
-			{"DELETE /v1/agents/x", `If-Match: "3", "4"`, 204},
+			{"DELETE /v1/agents/x", `If-None-Match: "<v4>"`, 412},
+			{"DELETE /v1/agents/x", `If-Match: "<v3>", "<v4>"`, 204},
 		} {
 			method, path, _ := strings.Cut(tt.request, " ")
-			body := map[string]string{state: "x", back: `{"version":1}`}[tt.request]
+			body := map[string]string{state: "x", back: `{"version":<v1>}`}[tt.request]
 			if got := a.call(method, path, body, strings.Split(tt.headers, "|")...); got.StatusCode != tt.status {
 				t.Fatalf("%s with %s: %s %s, want %d", tt.request, tt.headers, got.Status, got.body, tt.status)
 			}
@@ -99,14 +97,13 @@ func TestWrite_Preconditions(t *testing.T) {
 // the key is formatted. This holds whether or not the new version satisfies the write's
 // precondition.
 func TestWrite_RepeatsWithAnyPrecondition(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
-		for i, condition := range []string{`If-Match: *`, `If-Match: "1", "2", "3"`, `If-Match: "1", "9"`, `If-None-Match: "2"`} {
+		for i, condition := range []string{`If-Match: *`, `If-Match: "<v1>", "<v2>", "<v3>"`, `If-Match: "<v1>", "<v9>"`, `If-None-Match: "<v2>"`} {
 			path := fmt.Sprint("/v1/state/", i)
 			a.call("PUT", path, "first").want(t, 201, "")
 			for _, key := range []string{`"8e03978e-40d5-43e8-bc93-6894a57f9324"`, "8E03978E-40D5-43E8-BC93-6894A57F9324", "8e03978e40d543e8bc936894a57f9324"} {
-				if got := a.call("PUT", path, "once", condition, "Idempotency-Key: "+key).want(t, 201, ""); got.Header.Get("ETag") != `"2"` {
+				if got := a.call("PUT", path, "once", condition, "Idempotency-Key: "+key).want(t, 201, ""); got.Header.Get("ETag") != aged.Expand(`"<v2>"`) {
 					t.Errorf("%s with the key %s made version %s", condition, key, got.Header.Get("ETag"))
 				}
 				a.call("PUT", path, "of somebody else").want(t, 201, "")

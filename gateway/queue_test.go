@@ -13,7 +13,6 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
-	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 type dueClaims struct {
@@ -66,7 +65,6 @@ func awaitQueue(c *hawsertest.Cluster, a *api, want jsonview.Queue) {
 // A message creates an agent and wakes a call that waits at a follower. The claim is an ordinary
 // claim, and a retry returns it again.
 func TestQueues_MessageWakesAWaitingCall(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	c := hawsertest.StartCluster(t, 3)
 	a := serve(t, c, (c.Leader()+1)%3)
 	body, answered := dueBody(2, `, "serve": true, "wait_ms": 60000`), make(chan answer, 1)
@@ -94,7 +92,7 @@ func TestQueues_MessageWakesAWaitingCall(t *testing.T) {
 	}
 	awaitQueue(c, a, jsonview.Queue{Served: true, Running: 1})
 
-	part := fmt.Sprintf(`{"agent": "chat/ann", "size": 2, "fence": %q, "if_match": 1, "consume": [1], "labels": {"hawser.wake": "%d"}, "send": [{"agent": "chat/bob", "payload": "hi", "create": true}]}`,
+	part := fmt.Sprintf(`{"agent": "chat/ann", "size": 2, "fence": %q, "if_match": <v1>, "consume": [<m1>], "labels": {"hawser.wake": "%d"}, "send": [{"agent": "chat/bob", "payload": "hi", "create": true}]}`,
 		due.Fence, first.Time+time.Hour.Milliseconds())
 	a.call("POST", "/v1/save-all", part+"\n{}").want(t, 201, "")
 	a.call("DELETE", "/v1/leases/"+due.Lease, "").want(t, 204, "")
@@ -134,12 +132,11 @@ func TestQueues_ServeAndPostpone(t *testing.T) {
 // A claim from a queue with its own wake label does not fence the agent, because programs that
 // predate the cluster's index of due agents write without claims.
 func TestQueues_WakeLabelDoesNotFence(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	c := hawsertest.StartCluster(t, 1)
 	a := serve(t, c, 0)
 	a.call("PUT", "/v1/state/chat/job", "state", "Hawser-Label: due=0").want(t, 201, "")
 	a.claimDue(dueBody(1, `, "serve": true, "wake_label": "due"`), 1)
-	a.call("PUT", "/v1/state/chat/job", "taken", `If-Match: "1"`).want(t, 201, "")
+	a.call("PUT", "/v1/state/chat/job", "taken", `If-Match: "<v1>"`).want(t, 201, "")
 }
 
 // A caller that hangs up stops waiting, and gets no agent.

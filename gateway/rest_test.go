@@ -21,7 +21,6 @@ import (
 // does not produce the announced state, the node rejects it with an error code that asks for the
 // whole state.
 func TestSave_Delta(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
 		nodes := []*api{serve(t, c, 0), serve(t, c, 1), serve(t, c, 2)}
@@ -31,7 +30,7 @@ func TestSave_Delta(t *testing.T) {
 			next := state + fmt.Sprint("step ", i)
 			body := string(delta.Encode([]byte(state), []byte(next)))
 			headers := []string{
-				"Content-Type: application/vnd.hawser.delta", "Hawser-Content-Type: text/plain", fmt.Sprint("If-Match: ", i), "Repr-Digest: " + digestOf(next),
+				"Content-Type: application/vnd.hawser.delta", "Hawser-Content-Type: text/plain", fmt.Sprintf("If-Match: <v%d>", i), "Repr-Digest: " + digestOf(next),
 			}
 			if len(body) > 100 {
 				t.Fatalf("the delta has %d bytes", len(body))
@@ -46,13 +45,12 @@ func TestSave_Delta(t *testing.T) {
 			state = next
 		}
 		nodes[0].call("PUT", "/v1/state/x", string(delta.Encode([]byte(state), []byte("x"))),
-			"Content-Type: application/vnd.hawser.delta", "If-Match: 99", "Repr-Digest: "+digestOf("x")).want(t, 409, "keyframe_needed")
+			"Content-Type: application/vnd.hawser.delta", "If-Match: <v99>", "Repr-Digest: "+digestOf("x")).want(t, 409, "keyframe_needed")
 	})
 }
 
 // Claim: several agents are recorded in a cut and rolled back to it together.
 func TestCuts(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		for _, name := range []string{"crew/a", "crew/b"} {
@@ -60,7 +58,7 @@ func TestCuts(t *testing.T) {
 		}
 		a.call("PUT", "/v1/cuts/monday", `{"prefix":"crew","label":"before the change"}`).want(t, 201, "")
 		a.call("PUT", "/v1/state/crew/a", "after").want(t, 201, "")
-		if got := a.call("GET", "/v1/cuts/monday", "").want(t, 200, ""); !strings.Contains(got.body, `"agents":[{"agent":"crew/a","version":1},{"agent":"crew/b","version":1}]`) {
+		if got := a.call("GET", "/v1/cuts/monday", "").want(t, 200, ""); !strings.Contains(got.body, aged.Expand(`"agents":[{"agent":"crew/a","version":<v1>},{"agent":"crew/b","version":<v1>}]`)) {
 			t.Errorf("the cut: %s", got.body)
 		}
 		if got := a.call("POST", "/v1/rollback-to/monday", `{"dry_run":true}`).want(t, 200, ""); !strings.Contains(got.body, `"dry_run":true`) {
@@ -253,7 +251,6 @@ func TestWaiting_ReportsScanPosition(t *testing.T) {
 // person can also answer a question to an agent that no process runs. The rest of each state is
 // preserved exactly.
 func TestAnswers(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const run = `{"input":[9007199254740993],"questions":{"Ship?":{"choices":["yes",2.50],"kind":"program"},"Why?":{}},"steps":{"pay":{"result":1.0}},"workflow":"order"}`
@@ -276,7 +273,7 @@ func TestAnswers(t *testing.T) {
 		if got := a.call("GET", "/v1/state/runs/17", "").want(t, 200, ""); got.body != want {
 			t.Errorf("the run is %s", got.body)
 		}
-		if got := a.call("GET", "/v1/versions/runs/17?label=run=open&label=workflow=order", "").want(t, 200, ""); !strings.Contains(got.body, `"version":2`) {
+		if got := a.call("GET", "/v1/versions/runs/17?label=run=open&label=workflow=order", "").want(t, 200, ""); !strings.Contains(got.body, aged.Expand(`"version":<v2>`)) {
 			t.Errorf("no worker finds it: %s", got.body)
 		}
 
@@ -287,8 +284,8 @@ func TestAnswers(t *testing.T) {
 			a.call("PUT", "/v1/state/"+name, name).want(t, 201, "")
 		}
 		a.call("POST", "/v1/messages/poet", "A title?", "Hawser-Label: hawser.answer-to=asker").want(t, 201, "")
-		a.call("POST", "/v1/answers/poet", `{"message":7,"answer":"x"}`).want(t, 404, "not_found")
-		a.call("POST", "/v1/answers/poet", `{"message":1,"answer":"Rope"}`).want(t, 204, "")
+		a.call("POST", "/v1/answers/poet", `{"message":<m7>,"answer":"x"}`).want(t, 404, "not_found")
+		a.call("POST", "/v1/answers/poet", `{"message":<m1>,"answer":"Rope"}`).want(t, 204, "")
 		if got := a.call("GET", "/v1/messages/asker", "").want(t, 200, ""); !strings.Contains(got.body, `"payload":"Rope"`) {
 			t.Errorf("the asker has %s", got.body)
 		}

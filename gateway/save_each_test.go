@@ -14,12 +14,11 @@ import (
 
 // Claim: each save of a request succeeds or fails on its own, and a retry saves nothing again.
 func TestSaveEach(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const key = `"Idempotency-Key":"000102030405060708090a0b0c0d0e0f"`
 		body := part(`"agent":"x","headers":{"If-None-Match":"*","Hawser-Label":"n=1",`+key+`}`, "one\n\xff") +
-			part(`"agent":"y","headers":{"If-Match":"7"}`, "two") +
+			part(aged.Expand(`"agent":"y","headers":{"If-Match":"<v7>"}`), "two") +
 			part(`"agent":"z","headers":{"Hawser-Fance":"1"}`, "three") +
 			part(`"agent":"//"`, "four")
 		for attempt := 1; attempt <= 2; attempt++ {
@@ -34,7 +33,7 @@ func TestSaveEach(t *testing.T) {
 			for _, r := range out.Results {
 				got += fmt.Sprintf("%d%s%s,", r.Version.Version, r.Version.Labels["n"], r.Problem.Code)
 			}
-			if want := "11,0conflict,0invalid,0invalid,"; got != want {
+			if want := aged.Expand("<v1>1,0conflict,0invalid,0invalid,"); got != want {
 				t.Errorf("attempt %d: got %s, want %s", attempt, got, want)
 			}
 		}

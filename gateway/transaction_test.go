@@ -28,7 +28,6 @@ type duties struct {
 // cause a second decision. A single no vote aborts the transaction for all agents. A participant
 // that must acknowledge the decision is reminded until it does.
 func TestVotes(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
 		asks, a := serve(t, c, 0), serve(t, c, 1)
@@ -59,14 +58,14 @@ func TestVotes(t *testing.T) {
 		}
 
 		decided := begin("move")
-		if d := wait("alice"); d.Turn.Txn != "move" || d.Payload != "-30" || d.Head != 1 {
+		if d := wait("alice"); d.Turn.Txn != "move" || d.Payload != "-30" || d.Head != aged.Version(1) {
 			t.Fatalf("alice hears %+v", d)
 		}
-		a.call("PUT", "/v1/votes/alice?txn=move", "70", `If-Match: "1"`).want(t, 409, "fenced")
+		a.call("PUT", "/v1/votes/alice?txn=move", "70", `If-Match: "<v1>"`).want(t, 409, "fenced")
 		a.call("PUT", "/v1/votes/alice?txn=move", "70", fence["alice"]).want(t, 400, "invalid")
-		a.call("PUT", "/v1/votes/alice?txn=move", "70", fence["alice"], `If-Match: "7"`).want(t, 412, "conflict")
+		a.call("PUT", "/v1/votes/alice?txn=move", "70", fence["alice"], `If-Match: "<v7>"`).want(t, 412, "conflict")
 		for range 2 { // the first answer may have been lost
-			a.call("PUT", "/v1/votes/alice?txn=move&acknowledges=true", "70", fence["alice"], `If-Match: "1"`, "Idempotency-Key: "+strings.Repeat("5", 32)).want(t, 204, "")
+			a.call("PUT", "/v1/votes/alice?txn=move&acknowledges=true", "70", fence["alice"], `If-Match: "<v1>"`, "Idempotency-Key: "+strings.Repeat("5", 32)).want(t, 204, "")
 		}
 		var d duties
 		if a.call("GET", "/v1/votes/alice", "").want(t, 200, "").decode(t, &d); d.Turn.Txn != "" || len(d.Decided) != 0 {
@@ -74,7 +73,7 @@ func TestVotes(t *testing.T) {
 		}
 		a.call("PUT", "/v1/state/alice", "0", fence["alice"]).want(t, 409, "txn_locked")
 		wait("bob")
-		a.call("PUT", "/v1/votes/bob?txn=move", "130", fence["bob"], `If-Match: "1"`, "Hawser-Label: for=alice").want(t, 204, "")
+		a.call("PUT", "/v1/votes/bob?txn=move", "130", fence["bob"], `If-Match: "<v1>"`, "Hawser-Label: for=alice").want(t, 204, "")
 		if got := (<-decided).want(t, 200, ""); !strings.Contains(got.body, `"state":"COMMITTED"`) {
 			t.Errorf("decided: %s", got.body)
 		}
@@ -91,7 +90,7 @@ func TestVotes(t *testing.T) {
 		a.call("DELETE", "/v1/votes/alice?txn=move&committed=true", "", fence["alice"]).want(t, 204, "")
 
 		decided = begin("again")
-		if d := wait("bob"); d.Turn.Txn != "again" || d.Head != 2 || len(d.Decided) != 0 {
+		if d := wait("bob"); d.Turn.Txn != "again" || d.Head != aged.Version(2) || len(d.Decided) != 0 {
 			t.Errorf("bob hears %+v", d)
 		}
 		a.call("POST", "/v1/votes/bob?txn=again", `{"yes":true}`, fence["bob"]).want(t, 204, "")

@@ -24,7 +24,6 @@ func claimChat(a *api) (lease, fence string) {
 
 // Claim: a save ends its claim's lease only if the save succeeds, and never ends another lease.
 func TestSave_EndsLease(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		lease, fence := claimChat(a)
@@ -33,20 +32,20 @@ func TestSave_EndsLease(t *testing.T) {
 		a.call("PUT", "/v1/leases/"+other, "").want(t, 204, "")
 		a.call("PUT", path, "two", fence, "Hawser-End-Lease: "+other).want(t, 400, "invalid")
 		a.call("PUT", path, "two", end).want(t, 400, "invalid")
-		a.call("PUT", path, "two", fence, end, "If-Match: 7").want(t, 412, "conflict")
+		a.call("PUT", path, "two", fence, end, "If-Match: <v7>").want(t, 412, "conflict")
 		a.call("POST", "/v1/save-all", part(`"agent":"x"`, "")+part(`"agent":"y"`, ""), end).want(t, 400, "invalid")
 		a.call("POST", "/v1/locks/l?lease="+lease, "").want(t, 200, "")
 		a.call("PUT", path, "two", fence, end).want(t, 400, "invalid")
 		a.call("DELETE", "/v1/locks/l?lease="+lease, "").want(t, 204, "")
 
-		a.call("PUT", path, "two", fence, end, key, "If-Match: 1").want(t, 201, "")
-		a.call("PUT", path, "two", fence, end, key, "If-Match: 1", "Hawser-Attempt: 2").want(t, 201, "")
+		a.call("PUT", path, "two", fence, end, key, "If-Match: <v1>").want(t, 201, "")
+		a.call("PUT", path, "two", fence, end, key, "If-Match: <v1>", "Hawser-Attempt: 2").want(t, 201, "")
 		a.call("PUT", path, "three", fence).want(t, 409, "fenced")
 		got := a.call("POST", "/v1/renew", `{"leases":["`+lease+`","`+other+`"]}`).want(t, 200, "").body
 		if !strings.Contains(got, lease) || strings.Contains(got, other) {
 			t.Errorf("only lease %s should be lost: %s", lease, got)
 		}
-		if got := a.call("POST", "/v1/claims/chat/a?lease="+other, "").want(t, 200, "").body; !strings.Contains(got, `"head":2`) {
+		if got := a.call("POST", "/v1/claims/chat/a?lease="+other, "").want(t, 200, "").body; !strings.Contains(got, aged.Expand(`"head":<v2>`)) {
 			t.Errorf("the next claim: %s", got)
 		}
 	})
@@ -54,7 +53,6 @@ func TestSave_EndsLease(t *testing.T) {
 
 // Claim: a save with Hawser-If-Unowned needs no fence between two claims, and never disturbs an owner.
 func TestSave_IfUnowned(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		lease, fence := claimChat(a)
@@ -62,8 +60,8 @@ func TestSave_IfUnowned(t *testing.T) {
 		a.call("PUT", path, "two", unowned).want(t, 409, "busy")
 		a.call("PUT", path, "two", unowned, fence).want(t, 400, "invalid")
 		a.call("PUT", path, "two", fence, "Hawser-End-Lease: "+lease).want(t, 201, "")
-		a.call("PUT", path, "three", unowned, "If-Match: 1").want(t, 412, "conflict")
-		a.call("PUT", path, "three", unowned, "If-Match: 2").want(t, 201, "")
+		a.call("PUT", path, "three", unowned, "If-Match: <v1>").want(t, 412, "conflict")
+		a.call("PUT", path, "three", unowned, "If-Match: <v2>").want(t, 201, "")
 		a.call("PUT", path, "four").want(t, 409, "fenced")
 	})
 }
@@ -71,14 +69,13 @@ func TestSave_IfUnowned(t *testing.T) {
 // Claim: a wait ends when the owner releases a changed agent, when another writer changes or deletes the
 // agent, or after its timeout.
 func TestWait(t *testing.T) {
-	aged.Exempt(t, "the requests and responses contain literal numbers")
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
 		const path, timeout = "/v1/state/chat/a", 5 * time.Second
 		a.call("GET", "/v1/wait/chat/a?wait_ms=1000", "").want(t, 404, "not_found")
 		lease, fence := claimChat(a)
 		for _, millis := range []string{"0", "1", "30", "100"} {
-			a.call("GET", "/v1/wait/chat/a?version=1&wait_ms="+millis, "").want(t, 200, "")
+			a.call("GET", "/v1/wait/chat/a?version=<v1>&wait_ms="+millis, "").want(t, 200, "")
 		}
 		during := func(query, want string, timesOut bool, change func()) {
 			t.Helper()
@@ -94,13 +91,13 @@ func TestWait(t *testing.T) {
 			}
 		}
 		during("label=run=open", `"step":"1"`, true, func() { a.call("PUT", path, "two", fence, "Hawser-Label: step=1").want(t, 201, "") })
-		during("version=2", `"state_base64":"ZW5k"`, false, func() {
+		during("version=<v2>", `"state_base64":"ZW5k"`, false, func() {
 			a.call("PUT", path, "end", fence, "Hawser-Label: hawser.finished=true", "Hawser-End-Lease: "+lease).want(t, 201, "")
 		})
 		during("label=hawser.finished=true", `"step":"2"`, false, func() {
 			a.call("PUT", path, "again", "Hawser-If-Unowned: true", "Hawser-Label: step=2").want(t, 201, "")
 		})
 		a.call("POST", "/v1/open/chat/a", `{"reason":"test"}`)
-		during("version=4", `"versions":0`, false, func() { a.call("DELETE", path, "").want(t, 204, "") })
+		during("version=<v4>", `"versions":0`, false, func() { a.call("DELETE", path, "").want(t, 204, "") })
 	})
 }
