@@ -23,27 +23,30 @@ import (
 // exactly if no transaction has committed since its last load or save.
 //
 // Method: a random sequence of loads, saves, commits, aborts and pauses runs in virtual time, for
-// each safe form of the program. Prepare restores through the owner's handle.
+// each safe form of the program, in a new and in an aged cluster. Prepare restores through the
+// owner's handle.
 func TestParticipate_Model(t *testing.T) {
 	commit := func(context.Context, hawser.TxnID, uint64) error { return nil }
-	for name, o := range map[string]*owner{
+	for name, form := range map[string]owner{
 		"without Commit": {},
 		"KeepPosition":   {participant: client.Participant{Commit: commit, KeepPosition: true}},
 		"ExpectVersion":  {participant: client.Participant{Commit: commit}, expectsVersion: true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			seed := testutil.Seed(t)
-			aged.Choose(t, seed%2 == 1)
-			rng := rand.New(rand.NewPCG(seed, 0))
-			simtest.Run(t, func(t *testing.T) {
-				o.start(t)
-				actions := []func(){o.load, o.save, o.commit, o.abort, func() { time.Sleep(50 * time.Millisecond) }}
-				for range 150 {
-					actions[rng.IntN(len(actions))]()
-				}
-				o.load()
+		for kind, isAged := range map[string]bool{"new": false, "aged": true} {
+			t.Run(name+", "+kind, func(t *testing.T) {
+				aged.Choose(t, isAged)
+				o := form // each run changes its own copy
+				rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
+				simtest.Run(t, func(t *testing.T) {
+					o.start(t)
+					actions := []func(){o.load, o.save, o.commit, o.abort, func() { time.Sleep(50 * time.Millisecond) }}
+					for range 150 {
+						actions[rng.IntN(len(actions))]()
+					}
+					o.load()
+				})
 			})
-		})
+		}
 	}
 }
 
