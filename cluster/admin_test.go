@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/auth"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -82,6 +83,7 @@ func TestAccess_EnabledAtBootstrap(t *testing.T) {
 // leader continues with that token. On a cluster that is already in use the token file has no
 // effect, so no caller is locked out.
 func TestAccess_BootstrapResumes(t *testing.T) {
+	aged.Exempt(t, "only an unused cluster enables access control by itself")
 	simtest.Run(t, func(t *testing.T) {
 		for _, isUsed := range []bool{false, true} {
 			c := simtest.StartCluster(t, 1)

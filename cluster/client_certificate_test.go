@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -115,6 +116,7 @@ func (a testAuthority) trust(t *testing.T, shown ...tls.Certificate) *tls.Config
 // CA, expired, not yet valid or for another purpose. They accept clients without a certificate
 // unless one is required. On the HTTP port the first byte selects TLS.
 func TestNode_ClientCertificates(t *testing.T) {
+	aged.Exempt(t, "the client that ages a cluster does not use TLS")
 	own, other := newAuthority(t, t.TempDir(), "own"), newAuthority(t, t.TempDir(), "other")
 	same := func(*x509.Certificate) {}
 	good := own.pair(t, same)
@@ -186,6 +188,7 @@ func greet(address string, cfg *tls.Config) error {
 // Claim: the client CA can change while the node runs. Clients with a certificate from the new CA
 // lose no call, and the connections of other clients are closed.
 func TestNode_ClientAuthorityChanges(t *testing.T) {
+	aged.Exempt(t, "the client that ages a cluster does not use TLS")
 	dir := t.TempDir()
 	first, next := newAuthority(t, dir, "first"), newAuthority(t, dir, "next")
 	c := hawsertest.StartCluster(t, 1, simtest.Alone, first.secured(t, true))

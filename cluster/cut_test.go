@@ -285,7 +285,7 @@ func TestCuts_KeepTheirVersions(t *testing.T) {
 				return nil
 			})
 		}
-		await(6, 5, 4, 1)
+		await(aged.Version(6), aged.Version(5), aged.Version(4), aged.Version(1))
 		if cp, err := c.Agent("a").Restore(t.Context(), client.AtVersion(aged.Version(1))); err != nil || string(cp.State) != "state 1" {
 			t.Errorf("%q, %v", cp.State, err)
 		}
@@ -296,7 +296,7 @@ func TestCuts_KeepTheirVersions(t *testing.T) {
 		if _, err := c.SetRetention(t.Context(), "", hawser.Retention{KeepLast: 2}); err != nil {
 			t.Fatal(err)
 		}
-		await(6, 5)
+		await(aged.Version(6), aged.Version(5))
 	})
 }
 

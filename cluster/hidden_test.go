@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -110,6 +111,7 @@ func TestAccess_TransactionsOfOthersAreLikeNone(t *testing.T) {
 // Claim: limit errors and the list of namespaces reveal a namespace's usage only to a caller that
 // may read the whole namespace.
 func TestAccess_LimitsRevealNothingOfOthers(t *testing.T) {
+	aged.Exempt(t, "the test lists all namespaces")
 	c := hawsertest.StartCluster(t, 1)
 	admin := as(t, c, 0, guarded(t, c))
 	part := as(t, c, 0, identity(t, admin, client.AccessRule{Identity: "part", Role: "write", Namespace: "default", Prefix: "crew"}))

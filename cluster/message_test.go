@@ -130,7 +130,7 @@ func TestMessages_BadInput(t *testing.T) {
 		huge := make([]byte, hawser.MaxMessage+1)
 		many := make([]uint64, hawser.MaxConsumed+1)
 		for i := range many {
-			many[i] = uint64(i + 1)
+			many[i] = m.Number + uint64(i)
 		}
 		save := func(opts ...client.SaveOption) error {
 			_, err := a.Save(t.Context(), []byte("two"), opts...)
@@ -163,11 +163,11 @@ func TestMessages_BadInput(t *testing.T) {
 			{"another message", send("a", []byte("x"), client.WithMessageID(m.ID)), hawser.ErrRequestMismatch},
 			{"the same again", send("a", nil, client.WithMessageID(m.ID)), nil},
 			{"consume none", save(client.Consume(0)), hawser.ErrInvalid},
-			{"consume twice", save(client.Consume(1, 1)), hawser.ErrInvalid},
-			{"consume absurd", save(client.Consume(1, 1<<63)), hawser.ErrInvalid},
-			{"consume the next", save(client.Consume(2)), hawser.ErrInvalid},
+			{"consume twice", save(client.Consume(m.Number, m.Number)), hawser.ErrInvalid},
+			{"consume absurd", save(client.Consume(m.Number, 1<<63)), hawser.ErrInvalid},
+			{"consume the next", save(client.Consume(m.Number + 1)), hawser.ErrInvalid},
 			{"consume many", save(client.Consume(many...)), hawser.ErrInvalid},
-			{"emit to nobody", save(client.Consume(1), client.Emit("nobody", nil)), hawser.ErrNotFound},
+			{"emit to nobody", save(client.Consume(m.Number), client.Emit("nobody", nil)), hawser.ErrNotFound},
 			{"emit to a bad name", save(client.Emit("../x", nil)), hawser.ErrInvalid},
 			{"emit many", save(emits(hawser.MaxEmitted+1, 0)...), hawser.ErrInvalid},
 			{"emit large", save(emits(1, hawser.MaxMessage+1)...), hawser.ErrTooLarge},

@@ -21,6 +21,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -146,19 +147,19 @@ func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
 			id, want string
 			reason   string // the reason for the abort, or empty for a commit
 		}{
-			{id: "errors", want: "prepare on 1, prepare on 1, prepare on 1, prepare on 1, commit 2"},
-			{id: "moved", want: "prepare on 2, prepare on 3, commit 4"},
-			{id: "no", want: "prepare on 4, prepare on 5, rollback", reason: "it has changed"},
-			{id: "full", want: "prepare on 5, prepare on 5, commit 6"},
-			{id: "commits", want: "prepare on 6, commit 7" + strings.Repeat(", commit 7", 5)},
+			{id: "errors", want: "prepare on <v1>, prepare on <v1>, prepare on <v1>, prepare on <v1>, commit <v2>"},
+			{id: "moved", want: "prepare on <v2>, prepare on <v3>, commit <v4>"},
+			{id: "no", want: "prepare on <v4>, prepare on <v5>, rollback", reason: "it has changed"},
+			{id: "full", want: "prepare on <v5>, prepare on <v5>, commit <v6>"},
+			{id: "commits", want: "prepare on <v6>, commit <v7>" + strings.Repeat(", commit <v7>", 5)},
 		} {
 			info, err := c.Transact(t.Context(), client.Txn{ID: s.id, Participants: tasks("a")})
 			if s.reason == "" && err != nil || s.reason != "" && (!errors.Is(err, hawser.ErrTxnAborted) || info.Participants[0].Reason != s.reason) {
 				t.Fatalf("%s: %+v, %v", s.id, info, err)
 			}
 			awaitDone(t, c, s.id)
-			if got := calls.of(s.id); got != s.want {
-				t.Errorf("%s: %s, want %s", s.id, got, s.want)
+			if got, want := calls.of(s.id), aged.Expand(s.want); got != want {
+				t.Errorf("%s: %s, want %s", s.id, got, want)
 			}
 			if _, err := other.Restore(t.Context()); err != nil { // so that its next save is based on the current head
 				t.Fatal(err)
@@ -168,7 +169,7 @@ func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		waitFor(t, "what may have been prepared is undone", func() bool { return strings.HasSuffix(calls.of("never"), "rollback") })
-		if got := calls.of("never"); !strings.HasPrefix(got, "prepare on 7, prepare on 7, prepare on 7") || strings.Contains(got, "commit") {
+		if got := calls.of("never"); !strings.HasPrefix(got, aged.Expand("prepare on <v7>, prepare on <v7>, prepare on <v7>")) || strings.Contains(got, "commit") {
 			t.Errorf("never: %s", got)
 		}
 		for text, want := range map[string]int{"no connection for errors": 2, "the ledger is closed": 3} { // 3 failures log 2 warnings, and 5 failures log 3

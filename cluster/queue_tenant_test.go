@@ -46,6 +46,7 @@ func claimAll(t *testing.T, worker *client.Client) map[string]string {
 // A token for chat/acme cannot take the slot or the next start of a limit of chat/globex, by any route.
 // Each route gets the name of a limit, and uses the agent chat/acme/NAME.
 func TestQueues_TenantCannotUseAnotherLimit(t *testing.T) {
+	aged.Exempt(t, "the restore that ages a cluster counts as the one start per hour")
 	simtest.Run(t, func(t *testing.T) {
 		c := startWithQueues(t)
 		admin := as(t, c, c.Leader(), guarded(t, c))
@@ -67,7 +68,7 @@ func TestQueues_TenantCannotUseAnotherLimit(t *testing.T) {
 			"rollback": func(name string) error {
 				saveDue(t, acme, "chat/acme/"+name, nil, limited(name))
 				saveDue(t, acme, "chat/acme/"+name, nil, client.Overwrite())
-				return second(own(name).Rollback(t.Context(), aged.Version(1), client.Overwrite()))
+				return second(own(name).Rollback(t.Context(), 1, client.Overwrite()))
 			},
 			"claim": func(name string) error {
 				saveDue(t, admin, "chat/acme/"+name, nil, limited(name))
@@ -95,7 +96,7 @@ func TestQueues_TenantCannotUseAnotherLimit(t *testing.T) {
 					decided <- second(acme.Transact(t.Context(), client.Txn{ID: name, Participants: []client.TxnTask{{Agent: "chat/acme/" + name}}, Timeout: time.Minute}))
 				}()
 				c.Eventually("the transaction has begun", func() error { return second(acme.Txn(t.Context(), name)) })
-				return errors.Join(own(name).VoteYes(t.Context(), name, nil, true, limited(name), client.ExpectVersion(aged.Version(1))), <-decided)
+				return errors.Join(own(name).VoteYes(t.Context(), name, nil, true, limited(name), client.ExpectVersion(1)), <-decided)
 			},
 		}
 		for name, route := range routes {

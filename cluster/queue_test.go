@@ -14,7 +14,9 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -25,6 +27,9 @@ func startWithQueues(t *testing.T) *hawsertest.Cluster {
 	t.Helper()
 	c := simtest.StartCluster(t, 3)
 	simtest.AwaitLevel(t, c.Client())
+	if aged.Applies(t) {
+		time.Sleep(queue.RestoreGrace) // the restore that ages a cluster delays agents with a limit
+	}
 	return c
 }
 

@@ -40,8 +40,8 @@ func TestSaveAll_AllOrNone(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i, v := range versions {
-				if v.Number != uint64(n+1) || v.Revision != versions[0].Revision {
-					t.Errorf("save %d: version %d at %d, want %d at %d", i, v.Number, v.Revision, n+1, versions[0].Revision)
+				if want := aged.Version(uint64(n + 1)); v.Number != want || v.Revision != versions[0].Revision {
+					t.Errorf("save %d: version %d at %d, want %d at %d", i, v.Number, v.Revision, want, versions[0].Revision)
 				}
 			}
 			if versions[2].Epoch != aged.Epoch(1) || versions[0].Labels["n"] != fmt.Sprint(n) || n > 0 && versions[0].StoredSize > 1000 {
@@ -67,7 +67,7 @@ func TestSaveAll_AllOrNone(t *testing.T) {
 		if fenced, ok := errors.AsType[*hawser.FencedError](err); !ok || fenced.Agent != own.Agent().ID() {
 			t.Errorf("fenced: %v", err)
 		}
-		for name, left := range map[*client.Agent]uint64{a: 3, fresh: 0} {
+		for name, left := range map[*client.Agent]uint64{a: aged.Version(3), fresh: 0} {
 			if v, err := head(t, name); v.Number != left || left == 0 && !errors.Is(err, hawser.ErrNotFound) {
 				t.Errorf("%s: version %d, %v", name.ID(), v.Number, err)
 			}

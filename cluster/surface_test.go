@@ -32,6 +32,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/proc/fdlimit"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -146,6 +147,7 @@ func TestNode_StorageFull(t *testing.T) {
 // With a certificate the client port accepts only TLS. The node applies a renewed certificate, and
 // ignores an invalid one.
 func TestNode_ClientTLS(t *testing.T) {
+	aged.Exempt(t, "the client that ages a cluster does not use TLS")
 	dir := t.TempDir()
 	certificate, key, pool := selfSigned(t, dir)
 	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) {

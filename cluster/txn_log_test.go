@@ -69,7 +69,7 @@ func TestTransact_Once(t *testing.T) {
 		var firsts atomic.Int32
 		call := func(order client.Txn) {
 			info, err := c.Transact(ctx, order)
-			if err != nil || info.Participants[0].Version != 2 {
+			if err != nil || info.Participants[0].Version != aged.Version(2) {
 				t.Errorf("%+v, %v", info, err)
 			}
 			if !info.Repeated {

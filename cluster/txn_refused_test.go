@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -78,7 +79,7 @@ func (v *voter) vote(id, name string, yes bool, fence uint64) error {
 
 // stage votes yes with a new state that is based on version 1.
 func (v *voter) stage(id, name, state string, fence uint64) error {
-	nonce, sum, head := hawser.NewNonce(), sha256.Sum256([]byte(state)), uint64(1)
+	nonce, sum, head := hawser.NewNonce(), sha256.Sum256([]byte(state)), aged.Version(1)
 	_, err := hawserv1.NewStateClient(v.conn).Save(v.t.Context(), &hawserv1.SaveRequest{
 		Agent: agentOf(name), Request: &hawserv1.RequestID{Nonce: nonce[:], Seen: head}, Sha256: sum[:], StateSize: uint64(len(state)),
 		Payload: wire.ContentToProto(record.EncodeKeyframe([]byte(state))), ExpectVersion: &head, Fence: fence, Vote: &hawserv1.StagedVote{Txn: id},

@@ -130,7 +130,8 @@ func TestTransact_CommitsOrAborts(t *testing.T) {
 		waitFor(t, "all are told", func() bool {
 			mu.Lock()
 			defer mu.Unlock()
-			return told["yes-2 a"] == "committed 5;" && told["yes-2 b"] == "committed 4;" && told["no-1 b"] == "" && (told["no-1 a"] == "rolled back;")
+			return told["yes-2 a"] == aged.Expand("committed <v5>;") && told["yes-2 b"] == aged.Expand("committed <v4>;") &&
+				told["no-1 b"] == "" && (told["no-1 a"] == "rolled back;")
 		})
 		if _, err := owns["a"].Save(t.Context(), []byte("free again")); err != nil {
 			t.Error(err)
@@ -347,7 +348,7 @@ func TestTransact_JoinedByIDAndDeadline(t *testing.T) {
 	}
 	txn := client.Txn{ID: "order-4711", Participants: tasks("a"), Deadline: now.Add(3 * time.Second)}
 	for _, from := range []*client.Client{c, other, c} {
-		if info, err := from.Transact(t.Context(), txn); err != nil || info.Participants[0].Version != 1 {
+		if info, err := from.Transact(t.Context(), txn); err != nil || info.Participants[0].Version != aged.Version(1) {
 			t.Fatalf("%+v, %v", info, err)
 		}
 	}

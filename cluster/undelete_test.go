@@ -44,7 +44,7 @@ func TestUndelete(t *testing.T) {
 		}
 	}
 	for number, want := range map[uint64]string{1: "state 0", 3: "state 2", 70: "state 69"} {
-		if got, err := c.Agent("a").Restore(ctx, client.AtVersion(number)); err != nil || string(got.State) != want || got.Version.Pinned != (number == 3) {
+		if got, err := c.Agent("a").Restore(ctx, client.AtVersion(aged.Version(number))); err != nil || string(got.State) != want || got.Version.Pinned != (number == 3) {
 			t.Errorf("version %d: %q %v", number, got.State, err)
 		}
 	}

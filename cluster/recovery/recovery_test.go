@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/recovery"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // If a node's log is damaged in the middle, Open recovers the entries before the damage and reports
@@ -30,7 +31,7 @@ func TestOpen_DamagedLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if agents := node.Machine.Info().Agents; agents != 1 || node.Damage == nil || node.Last >= node.Committed {
+	if agents := node.Machine.Info().Agents; agents != aged.TotalAgents(1) || node.Damage == nil || node.Last >= node.Committed {
 		t.Errorf("%d agents, up to entry %d of %d, damage %v", agents, node.Last, node.Committed, node.Damage)
 	}
 	if err := node.Close(); err != nil {

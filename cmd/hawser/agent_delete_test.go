@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
@@ -213,7 +214,7 @@ func TestMessage_DropSuggestsTheSameLabels(t *testing.T) {
 	const label = "subject=Rück\u00adfrage '$(echo ran)' "
 	o.types(cmdutil.ExitOK, "{}", "state save books")
 	o.run(strings.NewReader("hello"), "message", "send", "books", "--label", label)
-	got := o.types(cmdutil.ExitOK, "", "message drop books 1 -f "+filepath.Join(t.TempDir(), "kept"))
+	got := o.types(cmdutil.ExitOK, "", aged.Expand("message drop books <m1> -f ")+filepath.Join(t.TempDir(), "kept"))
 	_, command, _ := strings.Cut(got.Stderr, "sends it again:\n")
 	out, err := exec.CommandContext(t.Context(), "sh", "-c", `hawser() { printf '<%s>' "$@"; }; `+command).Output()
 	if err != nil || !strings.HasSuffix(string(out), "<--label><"+label+">") {

@@ -37,7 +37,7 @@ func TestRestore_ReportsWhatItLeavesOut(t *testing.T) {
 	last := filepath.Base(c.files[3])
 	c.prints([]string{"snapshot", "restore", c.files[0], "--agent", "crew/a"}, "without 3 later backups", last)
 	c.prints([]string{"snapshot", "verify", c.dir, "--until", c.times[1].Format(time.RFC3339Nano)}, "without 2 later backups", "as of ")
-	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
+	c.useNewCluster()
 	c.prints([]string{"snapshot", "restore", c.files[1], "--dry-run"}, "without 2 later backups", "would restore", "not included: output streams, claims")
 	view := cmdtest.Decode[struct {
 		StateTime    time.Time `json:"state_time"`
@@ -56,7 +56,7 @@ func TestRestore_AnnouncesRetention(t *testing.T) {
 	c := newManualChain(t)
 	c.run("retention", "set", "crew", "--keep-all", "--expire-after", "1h")
 	c.run("backup", "now", "--incremental")
-	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
+	c.useNewCluster()
 	for _, args := range [][]string{{"--dry-run"}, nil} {
 		c.prints(append([]string{"snapshot", "restore", c.dir}, args...), "retention is paused until", "then removes 1 agent and 4 versions")
 	}
@@ -69,7 +69,7 @@ func TestRestore_ForkedHistory(t *testing.T) {
 	c := newManualChain(t)
 	f, _ := backupstore.NewFile(filepath.Base(c.files[0]), 0)
 	production := c.env["HAWSER_ENDPOINTS"]
-	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
+	c.useNewCluster()
 	restore := []string{"snapshot", "restore", c.dir, "--continues", "archive"}
 	c.prints(restore, "checked: the cluster's data equals "+c.files[3])
 	c.run("backup", "now")
@@ -167,7 +167,7 @@ func TestBackup_OneScope(t *testing.T) {
 	own := filepath.Join(t.TempDir(), "own.hawser")
 	c.run("snapshot", "save", own, "--all-namespaces")
 	delete(c.env, "HAWSER_TOKEN_FILE")
-	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
+	c.useNewCluster()
 	c.prints([]string{"snapshot", "restore", own}, "open to everyone", "not included: tokens and access rules")
 }
 

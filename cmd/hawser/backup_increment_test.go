@@ -4,6 +4,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
@@ -56,6 +58,13 @@ func newManualChain(t *testing.T) *manualChain {
 	return c
 }
 
+// useNewCluster directs the following commands to a new, empty cluster.
+func (c *manualChain) useNewCluster() {
+	c.t.Helper()
+	aged.Exempt(c.t, "a full restore needs a new cluster")
+	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(c.t).Endpoint(0)
+}
+
 // run runs a command that must succeed, and returns its output.
 func (c *manualChain) run(args ...string) string {
 	c.t.Helper()
@@ -91,14 +100,15 @@ func TestIncrements_Commands(t *testing.T) {
 	}
 	full := filepath.Join(t.TempDir(), "full.hawser")
 	c.run("snapshot", "save", full, "--all-namespaces")
+	verified := fmt.Sprintf("verified %d agents (and 1 deleted) with %d versions and 1 rule", aged.TotalAgents(4), aged.TotalVersions(7))
 	for want, args := range map[string][]string{
-		"verified 4 agents (and 1 deleted) with 7 versions and 1 rule": {"snapshot", "verify", c.dir},
-		"0 added, 0 removed, 0 changed":                                {"snapshot", "diff", full, c.dir},
-		"1 added, 1 removed, 1 changed":                                {"snapshot", "diff", c.files[1], c.files[2]},
-		"default/other-v3":                                             {"snapshot", "inspect", c.files[3]},
-		`"format": 6`:                                                  {"snapshot", "inspect", full, "-o", "json"},
-		filepath.Base(c.files[2]):                                      {"backup", "list"},
-		"nothing has changed since":                                    {"backup", "now", "--incremental"},
+		verified:                        {"snapshot", "verify", c.dir},
+		"0 added, 0 removed, 0 changed": {"snapshot", "diff", full, c.dir},
+		"1 added, 1 removed, 1 changed": {"snapshot", "diff", c.files[1], c.files[2]},
+		"default/other-v3":              {"snapshot", "inspect", c.files[3]},
+		`"format": 6`:                   {"snapshot", "inspect", full, "-o", "json"},
+		filepath.Base(c.files[2]):       {"backup", "list"},
+		"nothing has changed since":     {"backup", "now", "--incremental"},
 	} {
 		if got := c.run(args...); !strings.Contains(got, want) {
 			t.Errorf("%q lacks %q: %s", args, want, got)
@@ -108,7 +118,7 @@ func TestIncrements_Commands(t *testing.T) {
 	if got := c.run("state", "restore", "crew/a", "-f", "-"); got != "v1" {
 		t.Errorf("the agent has %q", got)
 	}
-	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
+	c.useNewCluster()
 	for range 2 { // the repeated restore must recognize the same archive
 		c.run("snapshot", "restore", c.files[2])
 	}
@@ -207,7 +217,7 @@ func TestRestore_SuggestsContinues(t *testing.T) {
 	namespace := filepath.Join(t.TempDir(), "namespace.hawser")
 	c.run("snapshot", "save", namespace)
 	for file, want := range map[string]bool{c.files[1]: true, namespace: false} {
-		c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
+		c.useNewCluster()
 		if got := command(t, c.env, "snapshot", "restore", file); got.Code != cmdutil.ExitOK || strings.Contains(got.Stderr, "--continues") != want {
 			t.Errorf("%s: %+v", file, got)
 		}
@@ -222,7 +232,7 @@ func TestIncrements_PurgeCommand(t *testing.T) {
 	if got := c.run("snapshot", "purge", c.dir, "crew/a"); !strings.Contains(got, "from 4 files") {
 		t.Error(got)
 	}
-	if got := c.run("snapshot", "verify", c.dir); !strings.Contains(got, "verified 3 agents") {
+	if got := c.run("snapshot", "verify", c.dir); !strings.Contains(got, fmt.Sprintf("verified %d agents", aged.TotalAgents(3))) {
 		t.Error(got)
 	}
 	c.fails([]string{"snapshot", "purge", c.dir, "crew/a"}, "no backup in")
@@ -244,6 +254,7 @@ func TestIncrements_AmbiguousChoice(t *testing.T) {
 	t.Parallel()
 	c := newManualChain(t)
 	c.fails([]string{"snapshot", "restore", c.dir, "--agent", "crew/a", "--until", ""}, "must not be empty")
+	aged.Exempt(t, "the second cluster's first archive must be empty")
 	second := startAtMaxLevel(t)
 	c.env["HAWSER_ENDPOINTS"] = second.Endpoint(0)
 	c.run("backup", "now")

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -25,6 +26,7 @@ import (
 // Claim: a manual backup is listed with the scheduled backups, and is a valid archive.
 func TestBackup_NowAndList(t *testing.T) {
 	t.Parallel()
+	aged.Exempt(t, "the test counts the agents of all namespaces")
 	c := hawsertest.StartCluster(t, 1)
 	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
@@ -35,5 +36,5 @@ func TestLabels_AcceptEveryCharacter(t *testing.T) {
 	o.types(cmdutil.ExitUsage, "", "state versions a --encoded-label a=100%", "write % as %25")
 	o.types(cmdutil.ExitUsage, "", "state versions a --label a=1 --encoded-label %61=2", `the key "a" is given twice`)
 	o.types(cmdutil.ExitOK, "hello", "message send a --encoded-label id%3D%3D=7")
-	o.types(cmdutil.ExitOK, "", "message drop a 1 -f "+filepath.Join(t.TempDir(), "kept"), "--encoded-label", "id%3D%3D=7")
+	o.types(cmdutil.ExitOK, "", aged.Expand("message drop a <m1> -f ")+filepath.Join(t.TempDir(), "kept"), "--encoded-label", "id%3D%3D=7")
 }

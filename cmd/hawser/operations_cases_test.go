@@ -15,13 +15,14 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 )
 
 // Claim: no command takes an older pinned version for a time whose version retention has removed.
 func TestOperations_TimeInAGap(t *testing.T) {
 	withScene(t, func(s *scene) {
-		sure(s.agent().Pin(s.t.Context(), 1))
+		sure(s.agent().Pin(s.t.Context(), aged.Version(1)))
 		at := s.save(subjectName).CreatedAt.Format(time.RFC3339Nano)
 		s.save(subjectName)
 		s.retain(hawser.Retention{KeepLast: 1})
@@ -32,7 +33,7 @@ func TestOperations_TimeInAGap(t *testing.T) {
 			"snapshot restore FILE --prefix crew":  cmdutil.ExitOK,
 		} {
 			got := s.try(append(strings.Fields(strings.Replace(line, "FILE", s.archive, 1)), "--at", at)...)
-			if got.Code != code || !strings.Contains(got.Stderr, "the nearest versions are 1, ") || s.head().Number != 3 {
+			if got.Code != code || !strings.Contains(got.Stderr, aged.Expand("the nearest versions are <v1>, ")) || s.head().Number != aged.Version(3) {
 				s.t.Errorf("%s: %+v", line, got)
 			}
 		}
@@ -62,7 +63,7 @@ func TestOperations_RestoredJournal(t *testing.T) {
 		s.save(s.name)
 		pending := s.send("unrelated")
 		restore := []string{"snapshot", "restore", s.archive, "--agent", "fork", "--as", s.name}
-		if got := s.try(restore...); got.Code == cmdutil.ExitOK || !strings.Contains(got.Stderr, "pending message 1") {
+		if got := s.try(restore...); got.Code == cmdutil.ExitOK || !strings.Contains(got.Stderr, aged.Expand("pending message <m1>")) {
 			s.t.Errorf("with a pending message: %+v", got)
 		}
 		s.save(s.name, client.Consume(pending))
@@ -162,7 +163,7 @@ func TestOperations_DeleteStaysUndoable(t *testing.T) {
 		if n := sure(s.agent().Show(s.t.Context())).Versions; n != 2 {
 			s.t.Errorf("%d versions remain, want the undeleted one and the newest", n)
 		}
-		s.hawser("state", "rollback", subjectName, "1")
+		s.hawser("state", "rollback", subjectName, aged.Expand("<v1>"))
 	})
 }
 

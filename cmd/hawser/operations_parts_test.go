@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // partProbes has a probe for each column of the tables.
@@ -66,7 +67,7 @@ func probeNumbers(s *scene) string {
 	s.mark()
 	s.save(subjectName, client.Consume(s.send("second")))
 	s.operate()
-	return inWords([]string{fmt.Sprint(s.send("next"))}, map[string]string{"2": "continue from then", "3": "continue"})
+	return inWords([]string{fmt.Sprint(s.send("next"))}, map[string]string{aged.Expand("<m2>"): "continue from then", aged.Expand("<m3>"): "continue"})
 }
 
 // probeQuestion lets an asker stop while its question is open, and ask again after the operation.

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -125,6 +126,7 @@ var agentOperations = map[string]func(*scene){
 		s.hawser("snapshot", "restore", cmp.Or(s.movedArchive, s.archive), "--prefix", "crew")
 	},
 	"full restore": func(s *scene) {
+		aged.Exempt(s.t, "a full restore needs a new cluster")
 		s.newCluster()
 		s.hawser("snapshot", "restore", cmp.Or(s.movedArchive, s.archive))
 	},

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
@@ -43,6 +44,7 @@ var releasedTxns = []releasedTxn{
 // completed, and a crew with pending messages can be rolled back to the release's cut.
 func TestReleased_TransactionsAndCut(t *testing.T) {
 	t.Parallel()
+	aged.Exempt(t, "the clusters start from recorded data")
 	if compat.Writing() {
 		recordTransactionsAndCut(t)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/archiveview"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
@@ -48,14 +49,14 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 			_, _ = conn.Transact(ctx, client.Txn{ID: "pay-" + name, Once: true, Participants: []client.TxnTask{{Agent: name}}, Timeout: time.Minute})
 		})
 		cmdtest.Eventually(t, func() bool {
-			return conn.Agent(name).VoteYes(ctx, "pay-"+name, []byte("paid"), false, client.ExpectVersion(1)) == nil
+			return conn.Agent(name).VoteYes(ctx, "pay-"+name, []byte("paid"), false, client.ExpectVersion(aged.Version(1))) == nil
 		})
 	}
-	run("state rollback b 1")
+	run(aged.Expand("state rollback b <v1>"))
 	first, err := conn.Txn(ctx, "pay-a")
 	cmdtest.NoError(t, err)
 	for _, line := range []string{
-		"state pin a 1", "message send a --label kind=task", "effect run a mail -- echo sent", "agent fork a crew/fork", "effect run a later -- echo done",
+		aged.Expand("state pin a <v1>"), "message send a --label kind=task", "effect run a mail -- echo sent", "agent fork a crew/fork", "effect run a later -- echo done",
 		"state save gone", "cut create before a gone", "retention set crew --keep-last 50",
 	} {
 		run(line)
@@ -66,10 +67,10 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 
 	decided, after := first.DecidedAt.Format(time.RFC3339Nano), first.DecidedAt.Add(1).Format(time.RFC3339Nano)
 	for line, text := range map[string]string{
-		"txn list": "pay-a", "txn list --log": "b@2", "txn list --agent b": "undone", "txn list --log --limit 1": "pay-a",
+		"txn list": "pay-a", "txn list --log": aged.Expand("b@<v2>"), "txn list --agent b": "undone", "txn list --log --limit 1": "pay-a",
 		"txn list --until " + decided: "pay-a", "txn list --since " + decided: "pay-a", "txn list --since " + after: "pay-b",
 		"txn show pay-a": "at most once", "txn show pay-b": "(undone)",
-		"agent list": "crew/fork", "agent show a": "head sha256", "state versions a": "pinned", "state show a@2": "default/a",
+		"agent list": "crew/fork", "agent show a": "head sha256", "state versions a": "pinned", aged.Expand("state show a@<v2>"): "default/a",
 		"message list a": "text", "effect list a": "later", "effect list crew/fork": "inherited", "effect show crew/fork mail -f -": "sent",
 		"cut list": "before", "cut show before": "deleted after", "retention show": "the default", "retention show crew/fork": "policy of crew",
 	} {
@@ -84,7 +85,7 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 		}
 	}
 	want(t, cmdutil.ExitOK, "gone", "snapshot", "agent", "list", file, "--deleted")
-	want(t, cmdutil.ExitOK, "step=1", "snapshot", "state", "show", backups, "default/a@1")
+	want(t, cmdutil.ExitOK, "step=1", "snapshot", "state", "show", backups, aged.Expand("default/a@<v1>"))
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "state", "show", backups, "default/none@1")
 	checkDump(t, file)
 	crew := filepath.Join(t.TempDir(), "crew.hawser")

@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -370,7 +371,7 @@ func TestAt_RestoresPointInTime(t *testing.T) {
 	}
 	run(cmdutil.ExitOK, "state", "rollback", "own", "--at", versions[1].CreatedAt.Format(time.RFC3339Nano))
 	holds("own", "state 1")
-	if got := run(cmdutil.ExitNotFound, "state", "rollback", "own", "--at", cmdutil.FormatTime(first)); !strings.Contains(got.Stderr, "the oldest retained version is 1") {
+	if got := run(cmdutil.ExitNotFound, "state", "rollback", "own", "--at", cmdutil.FormatTime(first)); !strings.Contains(got.Stderr, aged.Expand("the oldest retained version is <v1>")) {
 		t.Error(got.Stderr)
 	}
 	run(cmdutil.ExitUsage, "state", "rollback", "own")

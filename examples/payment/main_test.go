@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 )
 
 // processVariable makes the test binary run the example instead of the tests.
@@ -62,7 +63,7 @@ func TestPayment_DiesAfterTheCall(t *testing.T) {
 	if _, err := cluster.Client().Agent("buyer").ResolveEffect(t.Context(), "pay order-1", found); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := buy("order-1", "--ask"); err != nil || !strings.Contains(out, "order-1: receipt 1, saved as version 1") {
+	if out, err := buy("order-1", "--ask"); err != nil || !strings.Contains(out, aged.Expand("order-1: receipt 1, saved as version <v1>")) {
 		t.Errorf("%v: %s", err, out)
 	}
 	expect("resolved", 1, 1)
@@ -70,7 +71,7 @@ func TestPayment_DiesAfterTheCall(t *testing.T) {
 	if out, err := buy("order-2", "--die"); err == nil {
 		t.Fatalf("it lives: %s", out)
 	}
-	if out, err := buy("order-2"); err != nil || !strings.Contains(out, "order-2: receipt 2, saved as version 2") {
+	if out, err := buy("order-2"); err != nil || !strings.Contains(out, aged.Expand("order-2: receipt 2, saved as version <v2>")) {
 		t.Errorf("%v: %s", err, out)
 	}
 	expect("retried", 3, 2)

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -40,6 +41,7 @@ func noError(t *testing.T, err error) {
 // "claimed" and "worker" are fenced, and only "worker" has saved under its claim.
 func archiveWithFloor(t *testing.T) *snapshot.Archive {
 	t.Helper()
+	aged.Exempt(t, "a full restore needs a new cluster")
 	var file bytes.Buffer
 	w := must(snapshot.NewWriter(&file, snapshot.Header{Generation: 1, Revision: 1, CreatedAt: time.Now(), Work: true}))
 	noError(t, errors.Join(w.Append(&snapshot.Floor{Namespace: "default", Number: 10, Epoch: 10}), w.Close()))

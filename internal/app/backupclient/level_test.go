@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -61,6 +62,7 @@ func TestRestore_NeedsNewNodes(t *testing.T) {
 // that a peer supports the level other.
 func startWithLevels(t *testing.T, self, other uint32) *client.Client {
 	t.Helper()
+	aged.Exempt(t, "a full restore needs a new cluster")
 	rewrite := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		err := invoke(ctx, method, req, reply, cc, opts...)
 		if status, ok := reply.(*hawserv1.StatusResponse); ok && err == nil {

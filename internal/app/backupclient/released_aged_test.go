@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -17,6 +18,7 @@ import (
 // Claim: after a restore of a release's aged cluster, no agent is fenced that was never claimed. An agent
 // that has saved under a claim stays fenced, and the restore reports every other fence that it loses.
 func TestRestore_FencesOfAgedReleases(t *testing.T) {
+	aged.Exempt(t, "a full restore needs a new cluster")
 	for _, path := range compat.Files(t, "aged.hawser") {
 		var recorded struct {
 			Agents []struct {

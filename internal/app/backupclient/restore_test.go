@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/snapshot"
@@ -35,6 +36,7 @@ func atArchiveTime(a *snapshot.Archive) { time.Sleep(time.Until(a.Header().Creat
 // Claim: the archives of all releases pass the comparison, and a repeated restore reports that it has
 // compared nothing.
 func TestRestore_ReleasedArchives(t *testing.T) {
+	aged.Exempt(t, "a full restore needs a new cluster")
 	for _, path := range append(compat.Files(t, "archive.hawser"), "../../../snapshot/testdata/golden.hawser") {
 		file, err := os.ReadFile(path)
 		if err != nil {
@@ -115,6 +117,7 @@ func dropEachItem(t *testing.T, conn *client.Client, a *snapshot.Archive, access
 // Claim: a restore fails if the cluster lacks any one item of the archive, and the cluster then serves no
 // client. A later restore resumes, and inherits no token from the failed restores.
 func TestRestore_DetectsEveryMissingItem(t *testing.T) {
+	aged.Exempt(t, "a full restore needs a new cluster")
 	files := compat.Files(t, "archive.hawser")
 	file := compat.Read(t, files[0])
 	simtest.Run(t, func(t *testing.T) {
@@ -154,6 +157,7 @@ func (u unfinished) Import(ctx context.Context, start client.ImportStart, items 
 // Claim: the comparison accepts an agent that has a message but was never saved, in a namespace whose
 // new agents start above 0. The import marks such an agent as deleted.
 func TestRestore_AgentWithOnlyAMessage(t *testing.T) {
+	aged.Exempt(t, "a full restore needs a new cluster")
 	simtest.Run(t, func(t *testing.T) {
 		var file bytes.Buffer
 		id := hawser.AgentID{Namespace: "default", Name: "unsaved"}

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -62,7 +63,7 @@ func fillLog(t *testing.T, conn *client.Client) {
 		var voteErr error
 		voter.Go(func() {
 			time.Sleep(time.Second)
-			voteErr = conn.Agent(name).VoteYes(t.Context(), name, []byte("new"), true, client.ExpectVersion(1))
+			voteErr = conn.Agent(name).VoteYes(t.Context(), name, []byte("new"), true, client.ExpectVersion(aged.Version(1)))
 		})
 		_, err := conn.Transact(t.Context(), onceWith(name))
 		voter.Wait()
@@ -70,7 +71,7 @@ func fillLog(t *testing.T, conn *client.Client) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := conn.Agent("undone").Rollback(t.Context(), 1, client.ExpectVersion(2)); err != nil {
+	if _, err := conn.Agent("undone").Rollback(t.Context(), aged.Version(1), client.ExpectVersion(aged.Version(2))); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -90,6 +91,7 @@ func TestRestore_TxnLog(t *testing.T) {
 		source := simtest.Start(t)
 		fillLog(t, source)
 		time.Sleep(15 * time.Second)
+		aged.Exempt(t, "a full restore needs a new cluster")
 		a, conn := saveArchive(t, source), simtest.Start(t)
 		if s := a.Summary(); s.Transactions != 0 || s.Decisions != 2 || s.TxnRollbacks != 1 {
 			t.Fatalf("only the log must contain the commits: %+v", s)
@@ -98,7 +100,7 @@ func TestRestore_TxnLog(t *testing.T) {
 		if got, err := Restore(t.Context(), conn, a, RestoreOptions{}); err != nil || !got.IsCompared {
 			t.Fatalf("%+v, %v", got, err)
 		}
-		if got, err := conn.Transact(t.Context(), onceWith("paid")); err != nil || !got.Repeated || got.Participants[0].Version != 2 {
+		if got, err := conn.Transact(t.Context(), onceWith("paid")); err != nil || !got.Repeated || got.Participants[0].Version != aged.Version(2) {
 			t.Errorf("a repeat: %+v, %v", got, err)
 		}
 		if _, err := conn.Transact(t.Context(), onceWith("undone")); hawser.CodeOf(err) != hawser.CodeTxnUndone {
@@ -118,6 +120,7 @@ func TestSave_EarlierClient(t *testing.T) {
 		if h := a.Header(); since.Offset == 0 || h.Format() != 2 || h.Position.Offset != 0 || a.Summary().Transactions != 2 {
 			t.Errorf("after %+v: %+v, %+v", since, h, a.Summary())
 		}
+		aged.Exempt(t, "a full restore needs a new cluster")
 		if _, err := Restore(t.Context(), simtest.Start(t), a, RestoreOptions{}); err != nil {
 			t.Error(err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -83,7 +84,7 @@ func fillWithPolicies(t *testing.T, c *client.Client) {
 	for _, name := range []string{"idle", "pinned", "cut", "asked", "acting", "deleted"} {
 		save(t, c, "chats/"+name, 3)
 	}
-	must(c.Agent("chats/pinned").Pin(ctx, 1))
+	must(c.Agent("chats/pinned").Pin(ctx, aged.Version(1)))
 	must(c.Send(ctx, "chats/asked", []byte("hello")))
 	_, _, err := c.Agent("chats/acting").BeginEffect(ctx, "pay", hawser.OnUnknownAsk)
 	if err := errors.Join(err, c.Agent("chats/deleted").Delete(ctx)); err != nil {
@@ -102,7 +103,7 @@ func fillWithPolicies(t *testing.T, c *client.Client) {
 	save(t, c, "logs/a", 4)
 	must(c.Cut(ctx, "before", client.CutAgents("chats/cut", "logs/a")))
 	save(t, c, "logs/a", 10)
-	must(c.Agent("logs/a").Pin(ctx, 1))
+	must(c.Agent("logs/a").Pin(ctx, aged.Version(1)))
 	must(c.Agent("logs/a").Fork(ctx, "copy"))
 }
 
@@ -112,7 +113,7 @@ func stored(t *testing.T, c *client.Client) (r Removal) {
 	for a, err := range c.Agents(t.Context(), "") {
 		r.Agents, r.Versions = r.Agents+1, r.Versions+must(a, err).Versions
 	}
-	return r
+	return Removal{Agents: aged.TotalAgents(r.Agents), Versions: aged.TotalVersions(r.Versions)}
 }
 
 // Claim: a restored cluster removes nothing until retention is resumed, even if the import starts as
@@ -148,6 +149,7 @@ func TestCount_EqualsWhatARestoredClusterRemoves(t *testing.T) {
 
 func checkRestore(t *testing.T, a *snapshot.Archive, want Removal) {
 	t.Helper()
+	aged.Exempt(t, "a full restore needs a new cluster")
 	cluster := simtest.StartCluster(t, 3, simtest.InMemory)
 	ctx, c, h, s := t.Context(), cluster.Client(), a.Header(), a.Summary()
 	t.Logf("the import starts at feature level %d", must(c.Cluster().Status(ctx)).FeatureLevel)

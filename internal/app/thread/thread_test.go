@@ -71,12 +71,14 @@ func TestOperations_ConcurrentDuplicate(t *testing.T) {
 				t.Error("both callers succeeded")
 			}
 		}
-		race(func(last func() error) error { return thread.Fork(ctx, t.c, "t", 1, "copy", last) }, func() error {
+		race(func(last func() error) error { return thread.Fork(ctx, t.c, "t", aged.Version(1), "copy", last) }, func() error {
 			_, err := t.c.Agent("t").Fork(ctx, "copy", client.AtVersion(aged.Version(1)))
 			return err
 		})
 		t.want("copy/sub", "first")
-		race(func(last func() error) error { return thread.Rollback(ctx, t.c, "t", 1, thread.Condition{}, last) }, func() error {
+		race(func(last func() error) error {
+			return thread.Rollback(ctx, t.c, "t", aged.Version(1), thread.Condition{}, last)
+		}, func() error {
 			_, err := t.c.Agent("t").Rollback(ctx, aged.Version(1), client.ExpectVersion(aged.Version(2)))
 			return err
 		})
@@ -91,7 +93,7 @@ func TestOperations_ConcurrentDuplicate(t *testing.T) {
 // A rollback that conflicts with an ordinary save restores the subgraphs.
 func TestRollback_Conflict(t *testing.T) {
 	runChat(t, func(t chat) {
-		err := thread.Rollback(t.Context(), t.c, "t", 1, thread.Condition{}, func() error {
+		err := thread.Rollback(t.Context(), t.c, "t", aged.Version(1), thread.Condition{}, func() error {
 			_, err := t.c.Agent("t").Save(t.Context(), []byte("third"), client.Overwrite(), client.ContentType(thread.ContentType))
 			t.must(err)
 			_, err = t.c.Agent("t").Rollback(t.Context(), aged.Version(1), client.ExpectVersion(aged.Version(2)))
@@ -109,9 +111,9 @@ func TestRollback_Conflict(t *testing.T) {
 func TestRollback_Retry(t *testing.T) {
 	runChat(t, func(t chat) {
 		a := t.c.Agent("t")
-		id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestRollback, Agent: a.ID(), Seen: 2, Generation: t.c.Generation()}
+		id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestRollback, Agent: a.ID(), Seen: aged.Version(2), Generation: t.c.Generation()}
 		rollback := func() {
-			t.must(thread.Rollback(t.Context(), t.c, "t", 1, thread.Condition{Request: &id}, func() error {
+			t.must(thread.Rollback(t.Context(), t.c, "t", aged.Version(1), thread.Condition{Request: &id}, func() error {
 				_, err := a.Rollback(t.Context(), aged.Version(1), client.WithRequestID(id))
 				return err
 			}))

@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/layout"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -18,6 +19,7 @@ import (
 // Claim: an undelete reports a thread's checkpoints as lost only if a run has saved some. A record with
 // only the numbers of the namespace's floor, as a claim leaves below feature level 8, does not count.
 func TestUndelete_LostCheckpoints(t *testing.T) {
+	aged.Exempt(t, "a full restore needs a new cluster")
 	simtest.Run(t, func(t *testing.T) {
 		ch := chat{t, simtest.Start(t)}
 		simtest.AwaitLevel(t, ch.c)

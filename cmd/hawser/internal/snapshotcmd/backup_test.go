@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/app/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/snapshot"
@@ -26,6 +27,7 @@ import (
 // A cluster that waits for a restore writes no archive, on schedule or on request. Another empty
 // cluster does.
 func TestBackup_AwaitingRestore(t *testing.T) {
+	aged.Exempt(t, "the cluster must still await its first restore")
 	for _, awaits := range []bool{true, false} {
 		simtest.Run(t, func(t *testing.T) {
 			store := backupstore.Directory(t.TempDir())
