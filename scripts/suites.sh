@@ -44,8 +44,9 @@ job_long-history() { # restore, back up and verify ten million versions of one a
 	HAWSER_TEST_ARCHIVE_VERSIONS=10000000 "${GO:-go}" test -count=1 -v -timeout 2h -run '^TestLongHistory$' ./internal/app/backupclient
 }
 
-job_aged() { # the quick Go tests of the client and the gateway, in aged clusters
-	TEST_AGED=1 "$GO" test -short -vet=off -timeout "$TEST_TIMEOUT" ./client ./client/agent ./client/call ./gateway ./internal/testutil/aged
+job_aged() { # the quick Go tests that use a cluster, in aged clusters
+	TEST_AGED=1 "$GO" test -short -vet=off -timeout "$TEST_TIMEOUT" ./client/... ./cluster ./cluster/recovery ./cmd/... \
+		./examples/... ./gateway ./hawsertest ./internal/app/... ./internal/testutil/aged
 }
 
 job_race-modules() { # the nested modules that start goroutines, under the race detector
