@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
+from leases import end_lease
 from wait import until
 
 from hawserdb import AsyncHawser, Done, Hawser, TxnRequest
@@ -215,3 +216,21 @@ def test_queued_transactions_precede_each_step_and_later_ones_wait(hawser, agent
         enqueue(3)
         hawser.run(agent.name, step, start=0, prepare=prepare, ttl=30)
     assert set(seen) == {3, 6, 7}
+
+
+def test_a_step_stops_waiting_for_its_transaction_when_the_claim_ends(hawser, agent, txn):
+    leases = []
+
+    def prepare(count, _):
+        if len(leases) == 1:
+            end_lease(hawser, leases[0])
+            leases.append(None)
+        return count + 1
+
+    def step(turn):
+        if not leases:
+            leases.append(turn.agent.hold.lease)
+            turn.transact({agent.name: 1}, id=txn, timeout=LONG)
+        raise Done
+
+    assert hawser.run(agent.name, step, start=0, prepare=prepare, ttl=30) == 1

@@ -173,3 +173,20 @@ test("queued transactions precede each step, and later ones wait", async () => {
   await Promise.all(calls);
   assert.deepEqual([...new Set(seen)], [3, 6, 7]);
 });
+
+test("a step stops waiting for its transaction when the claim ends", async () => {
+  const leases: string[] = [];
+  let steps = 0;
+  async function count(votes: number): Promise<number> {
+    for (const lease of leases.splice(0)) await hawser.call("DELETE", `leases/${lease}`, { query: { namespace: undefined } });
+    return votes + 1;
+  }
+  const step: Step<number> = async (turn) => {
+    if (steps++ === 0) {
+      leases.push(turn.agent.hold.lease);
+      await turn.transact({ fenced: 1 }, { timeout });
+    }
+    return done;
+  };
+  assert.equal(await hawser.run("fenced", step, { start: 0, prepare: count, ttl: 30_000, log: () => {} }), 1);
+});

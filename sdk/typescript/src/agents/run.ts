@@ -309,10 +309,12 @@ export class Turn<S> {
   /** Starts a transaction without an id, which commits again if the step is repeated. */
   transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>>;
   async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<unknown> {
-    return this.#allowTransactions(
-      () => this.#wait("a transaction", () => transact(this.agent.db, payloads, options ?? {}, this.signal)),
-      false,
-    );
+    const decision = () => {
+      const call = transact(this.agent.db, payloads, options ?? {}, this.signal);
+      // After the loss of its claim, this process can vote only once the step has ended.
+      return this.voter ? unlessAborted(call, this.signal) : call;
+    };
+    return this.#allowTransactions(() => this.#wait("a transaction", decision), false);
   }
 
   /**

@@ -43,6 +43,7 @@ from .._store.resolution import ResolutionWait, unknown_effect
 from .._store.turn_stream import TurnStream
 from .._tasks.scheduler import blocking, spawn_background
 from .._tasks.waits import Flag, block, can_suspend, resolve
+from .._transport.http import Interrupt
 from .._workers.health import HealthMonitor
 from .question import Questions
 from .step_commits import StepCommits
@@ -247,8 +248,15 @@ class Turn(Generic[S]):
         remains if the step fails, and the repeated step starts from its result. "Pay from a step"
         in the manual shows how to pay exactly once.
         """
-        with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
-            return block(transact(self.agent._db, payloads, timeout, id))
+        with self._allow_transactions(is_operand=False), self._transacting() as interrupt:
+            return block(transact(self.agent._db, payloads, timeout, id, interrupt))
+
+    @contextlib.contextmanager
+    def _transacting(self) -> Iterator[Interrupt | None]:
+        """Report a wait for the step's own transaction, and return the interrupt for that call."""
+        until_lost = self._voter.until_lost() if self._voter else contextlib.nullcontext()
+        with self._waiting("a transaction"), until_lost as interrupt:
+            yield interrupt
 
     def _voting(self) -> Voter:
         if not self._voter:

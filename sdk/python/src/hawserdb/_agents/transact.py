@@ -19,6 +19,7 @@ from .._codec import state as _state
 from .._store.message import part_of
 from .._tasks.waits import Wait
 from .._transport.connection import Connection
+from .._transport.http import Interrupt
 from .step_commits import recording
 
 TIMEOUT, MAX_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
@@ -113,7 +114,11 @@ def _new_deadline(now: datetime.datetime, timeout: float) -> str:
 
 
 async def transact(
-    db: Connection, payloads: Mapping[str, Any], timeout: float, once_id: str | None = None
+    db: Connection,
+    payloads: Mapping[str, Any],
+    timeout: float,
+    once_id: str | None = None,
+    interrupt: Interrupt | None = None,
 ) -> dict[str, int]:
     """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
     if not 0 < timeout <= MAX_TIMEOUT:
@@ -128,7 +133,7 @@ async def transact(
     while True:
         try:
             with recording(once_id):
-                return await _attempt(db, parts, timeout, once_id)
+                return await _attempt(db, parts, timeout, once_id, interrupt)
         except HawserError as error:
             if not once_id or error.reason_code != "txn_id_in_use":
                 raise
@@ -151,7 +156,11 @@ async def _await_id(db: Connection, txn: str, timeout: float) -> bool:
 
 
 async def _attempt(
-    db: Connection, parts: list[dict[str, Any]], timeout: float, once_id: str | None
+    db: Connection,
+    parts: list[dict[str, Any]],
+    timeout: float,
+    once_id: str | None,
+    interrupt: Interrupt | None,
 ) -> dict[str, int]:
     """Send a transaction with a new deadline, and wait for its decision."""
     txn = secrets.token_hex(16) if once_id is None else _checked_id(once_id)
@@ -163,7 +172,12 @@ async def _attempt(
     try:
         decided = (
             await db._request(
-                "POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout
+                "POST",
+                "transactions",
+                body=body,
+                timeout=timeout + SLACK,
+                attempt=0.4 * timeout,
+                interrupt=interrupt,
             )
         ).json()
     except NotFound as error:

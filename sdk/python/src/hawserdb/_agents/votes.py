@@ -12,7 +12,7 @@ import logging
 import secrets
 import threading
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any
 
 from .._base.errors import (
@@ -121,13 +121,33 @@ class Voter:
         self._reporter = FailureReporter(own)
         self._changed = Notifier()
         self._interrupt = Interrupt(time.monotonic)
-        own.hold._on_end += [self._changed.notify, self._interrupt.abort]
+        self._interrupts = {self._interrupt}
+        own.hold._on_end += [self._changed.notify, self._abort_calls]
         self._lock = threading.Lock()  # guards the fields below
         self._is_open = False
         # A round of votes holds the states, or waits for them. One precedes the first step.
         self._is_wanted = True
         self._is_closing = False  # a step waits for the end of that round
         self._failure: Exception | None = None
+
+    @contextlib.contextmanager
+    def until_lost(self) -> Iterator[Interrupt]:
+        """Return an interrupt that ends a call with the claim.
+
+        A step's transaction would otherwise wait until its deadline for a vote that this process
+        can cast only after the step has ended.
+        """
+        interrupt = Interrupt(time.monotonic)
+        self._interrupts.add(interrupt)
+        try:
+            self._own.check()
+            yield interrupt
+        finally:
+            self._interrupts.remove(interrupt)
+
+    def _abort_calls(self) -> None:
+        for interrupt in self._interrupts.copy():
+            interrupt.abort()
 
     def open(self, state: Any, *, is_operand: bool) -> None:
         """Allow transactions while a step with this state waits."""

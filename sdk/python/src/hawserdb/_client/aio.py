@@ -52,6 +52,7 @@ from .._tasks.scheduler import MAX_WORKERS as MAX_WORKERS
 from .._tasks.scheduler import Task, blocking, scheduler
 from .._tasks.waits import Pending, block, resolve
 from .._transport.connection import Connection
+from .._transport.http import Interrupt
 from .._workers.health import Checks, HealthMonitor
 from .aio_effect import LoopCall
 from .client import ASKER_TTL, Hawser
@@ -148,10 +149,14 @@ async def _poll(coroutine: Coroutine[Any, Any, T], *, leave: bool = True) -> T:
 
 
 async def _transact(
-    db: Connection, payloads: Mapping[str, Any], timeout: float, once_id: str | None
+    db: Connection,
+    payloads: Mapping[str, Any],
+    timeout: float,
+    once_id: str | None,
+    interrupt: Interrupt | None = None,
 ) -> dict[str, int]:
     """Await a transaction. A call that is cancelled while it waits for its id begins nothing."""
-    call = transact(db, payloads, timeout, once_id)
+    call = transact(db, payloads, timeout, once_id, interrupt)
     return await (_poll(call) if once_id else _run(call, leave=True))
 
 
@@ -504,8 +509,8 @@ class AsyncTurn(Generic[S]):
     ) -> dict[str, int]:
         """Start a transaction in which this agent may take part. See :meth:`Turn.transact`."""
         async with self._allow_transactions(is_operand=False):
-            with self.sync._waiting("a transaction"):
-                return await _transact(self.sync.agent._db, payloads, timeout, id)
+            with self.sync._transacting() as interrupt:
+                return await _transact(self.sync.agent._db, payloads, timeout, id, interrupt)
 
     @overload
     async def effect(
