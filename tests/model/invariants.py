@@ -26,6 +26,7 @@ class Invariant(enum.Enum):
     VERDICTS = 13
     TURNS = 14
     ERASURE = 15
+    BOOKS = 16
 
 
 class Violation(Exception):

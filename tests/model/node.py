@@ -19,6 +19,7 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import aged
 
@@ -136,6 +137,10 @@ class Node:
         """
         return _cli(self.endpoint, *args)
 
+    def findings(self) -> list[dict[str, Any]]:
+        """Return the findings of ``hawser doctor``, whatever their severity."""
+        return json.loads(_cli(self.endpoint, "doctor", "-o", "json", may_fail=True))["findings"]
+
     def close(self) -> None:
         """Kill the node, and release its ports. The folder stays."""
         self.kill()
@@ -199,7 +204,7 @@ def age(endpoint: str) -> None:
     _cli(endpoint, "retention", "resume")
 
 
-def _cli(endpoint: str, *args: str | os.PathLike[str]) -> str:
+def _cli(endpoint: str, *args: str | os.PathLike[str], may_fail: bool = False) -> str:
     environment = _environment() | {
         "HAWSER_ENDPOINTS": endpoint,
         "HAWSER_TIMEOUT": f"{TIMEOUT // 2}s",
@@ -213,7 +218,7 @@ def _cli(endpoint: str, *args: str | os.PathLike[str]) -> str:
         timeout=TIMEOUT,
         check=False,
     )
-    if done.returncode:
+    if done.returncode and not (may_fail and done.stdout):
         raise RuntimeError(
             f"hawser {' '.join(map(str, args))} exited with {done.returncode}: "
             f"{done.stderr.strip()}"

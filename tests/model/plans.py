@@ -23,6 +23,7 @@ SUBJECTS = {
     "limits": 4,
     "served": 2,
     "crews": 2,
+    "payments": 2,
     "graphs": 4,
     "server": 1,
     "series": 2,

@@ -1,0 +1,134 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Responds to the reports of a crew, and interrupts its payments."""
+
+from __future__ import annotations
+
+import itertools
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from model.invariants import Invariant, Violation
+from model.payments.audit import State
+from model.payments.crew import Crew, Report
+from model.stage import Stage
+
+MAX_IDLE = 1.0  # seconds; a step must return before its process can replace a lost claim
+TTL = 60  # seconds, as in the workers; a killed process may get a claim that no event ends
+
+
+@dataclass
+class Order:
+    """A payment that a member has not booked yet."""
+
+    name: str
+    by: str
+    to: str
+    amount: int
+    stops: list[dict[str, str]]
+    kind: str
+
+
+class Director:
+    """Lets the steps run while a plan waits for a condition."""
+
+    def __init__(self, stage: Stage, crew: Crew) -> None:
+        self._stage = stage
+        self._crew = crew
+        self._orders: list[Order] = []
+        self._numbers = itertools.count(1)
+        self._cuts: list[str] = []
+        self._mark = 0  # which each member saves to show that it runs
+        self.held: str | None = None
+        """The member whose steps stay at their beginning, where they do not vote."""
+        self.spoiler: str | None = None
+        """The member whose steps save a state that its check rejects."""
+        self.rolled_back: set[str] = set()
+
+    def add_order(self, order: dict[str, Any], kind: str = "pay") -> None:
+        name = f"order-{next(self._numbers)}"
+        stops = list(order.get("stops", []))
+        self._orders.append(Order(name, order["by"], order["to"], order["amount"], stops, kind))
+
+    def until(self, goal: str, is_reached: Callable[[], object]) -> None:
+        """Respond to reports until a condition holds."""
+
+        def pending() -> Violation | None:
+            for report in self._crew.waiting():
+                self._respond(report)
+            if is_reached():
+                return None
+            return Violation(Invariant.PROGRESS, "stuck", f"this does not happen: {goal}")
+
+        self._stage.until(pending, extra=TTL)
+
+    def settle(self) -> dict[str, State]:
+        """Wait until every order is booked and every member runs, and return the stored states."""
+        self.until("the orders are booked", lambda: not self._orders)
+        self._mark += 1
+        marked: set[str] = set()
+
+        def is_marked() -> bool:
+            idle = [report for report in self._crew.waiting() if report.kind == "idle"]
+            marked.update(each.agent for each in idle if each.value["mark"] == self._mark)
+            return marked == self._crew.members.keys()
+
+        self.until("every member saves a step", is_marked)
+        return {name: self._stage.hawser.agent(name).load() for name in self._crew.members}
+
+    def cut(self) -> None:
+        self._cuts.append(f"cut-{len(self._cuts)}")
+        self._stage.node.cli("cut", "create", self._cuts[-1], *self._crew.members)
+
+    def rollback(self, back: int = 0) -> None:
+        self._stage.node.cli("cut", "rollback", self._cuts[-1 - back % len(self._cuts)])
+        self.rolled_back.update(self._crew.members)
+
+    def _respond(self, report: Report) -> None:
+        if report.kind == "idle":
+            self._assign(report)
+        elif report.kind != "begin":
+            self._crew.respond(report, self._interrupt(report))
+        elif report.agent != self.held:
+            self._crew.respond(report, "continue")
+
+    def _assign(self, report: Report) -> None:
+        """Give an idle step its next job, if there is one."""
+        booked = {entry["name"] for entry in report.value["ledger"]}
+        self._orders = [order for order in self._orders if order.name not in booked]
+        order = next((order for order in self._orders if order.by == report.agent), None)
+        is_due = report.agent == self.held or time.monotonic() > report.since + MAX_IDLE
+        if order:
+            job = {"name": order.name, "to": order.to, "amount": order.amount}
+            self._crew.respond(report, order.kind, order=job)
+        elif is_due or report.value["mark"] != self._mark:
+            kind = "spoil" if report.agent == self.spoiler else "rest"
+            self._crew.respond(report, kind, mark=self._mark)
+
+    def _interrupt(self, report: Report) -> str:
+        """Play the stop that an order has at this report, and return the response."""
+        for order in self._orders:
+            for stop in order.stops:
+                if order.name == report.value and stop["at"] == report.kind:
+                    order.stops.remove(stop)
+                    return self._play(order, stop["at"], stop["then"])
+        return "continue"
+
+    def _play(self, order: Order, point: str, fault: str) -> str:
+        self._stage.note(f"  {order.name} of {order.by} is {point}: {fault}")
+        self._stage.count(f"{fault} when {point}")
+        match fault:
+            case "fail":
+                return "fail"
+            case "kill":
+                self._crew.restart(order.by)
+            case "kill_payee":
+                self._crew.restart(order.to)
+            case "cut":
+                self.cut()
+            case "rollback":
+                self.rollback()
+        return "continue"
