@@ -47,6 +47,7 @@ if [ "${1:-}" = full ]; then
 	want systemd-analyze systemd
 	want systemd-nspawn systemd-container
 	want haproxy haproxy
+	want sudo sudo
 	# The chart is tested in a Kubernetes of conda-forge's programs, which micromamba installs.
 	want ctr containerd
 	want runc runc

@@ -2,7 +2,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# Installs the package $2 on three hosts, as docs/deploy.md says, with the example agents, the
+# Runs the commands of docs/deploy.md on three hosts, with the package $2 and the example agents, the
 # program $3. While clients save, a node is killed, a host moves to another address, and one loses
 # its disk. Each host has the files of this Debian machine and a systemd of its own, in a container
 # of systemd-nspawn. What it writes stays in memory, below the folder $1. Run this as root, so that
@@ -10,7 +10,8 @@
 #   unshare --mount --net --pid --fork --kill-child --mount-proc deploy/test/hosts.sh FOLDER PACKAGE PROGRAM
 set -euo pipefail
 source "$(dirname "$0")/poll.sh"
-folder=$1 package=$2 support=$3
+folder=$1 package=$2 support=$3 checkout=$PWD
+unset "${!HAWSER_@}" {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
 declare -A container=() address=([n1]=10.0.0.1 [n2]=10.0.0.2 [n3]=10.0.0.3)
 hosts=(n1 n2 n3) savers=()
 
@@ -55,6 +56,34 @@ on() { # HOST COMMAND...: runs a command there, as root
 	nsenter --all --target "$(pgrep -P "${container[$1]}")" -- "${@:2}"
 }
 
+block() { # TEXT: prints the only block of commands in docs/deploy.md that contains a text
+	awk -v text="$1" '
+		/^```/ { if (is_shell && index(lines, text)) { printf "%s", lines; found++ }; is_shell = $0 == "```sh"; lines = ""; next }
+		{ lines = lines $0 "\n" }
+		END { if (found != 1) { print "docs/deploy.md has " found + 0 " blocks with: " text >"/dev/stderr"; exit 1 } }
+	' "$checkout/docs/deploy.md"
+}
+
+type_here() { # TEXT: runs a block in the operator's shell
+	local commands
+	commands=$(block "$1")
+	eval "$commands"
+}
+
+type_on() { # HOST TEXT: runs a block on a host
+	local commands
+	commands=$(block "$2")
+	on "$1" env --chdir=/root bash -ec "$commands"
+}
+
+write_names() { # FILE: writes the current addresses of all hosts in the format of /etc/hosts
+	local host
+	{
+		echo "127.0.0.1 localhost"
+		for host in "${hosts[@]}"; do echo "${address[$host]} $host.example.com $host"; done
+	} >"$1"
+}
+
 connect() { # HOST: gives it its address
 	cat >"$folder/$1/etc/systemd/network/10-host0.network" <<-END
 		[Match]
@@ -73,33 +102,34 @@ new_disk() { # HOST: makes its disk, on which is what this machine has, but star
 	tr -d - </proc/sys/kernel/random/uuid >"$disk/etc/machine-id"
 	systemctl --quiet --root "$disk" enable systemd-networkd
 	connect "$1"
+	echo "$1" >"$disk/etc/hostname"
+	rm -f "$disk/etc/resolv.conf"
+	write_names "$disk/etc/hosts"
 }
 
-install_hawser() { # HOST: as docs/deploy.md says
-	local config=/etc/hawser/hawser.yaml
-	cp "$package" "$folder/$1/root/hawser.deb"
-	cp -r "$folder/keys" "$folder/$1/root/"
-	on "$1" dpkg --install /root/hawser.deb
-	on "$1" install -o hawser -m 0600 /root/keys/{secret,node.pem,node-key.pem,admin-token} /etc/hawser/
-	on "$1" sed -i "s/^name: .*/name: $1/
-		/^[a-z]*-addr:/s/10\.0\.0\.1/${address[$1]}/
-		s/^client-addr: .*/client-addr: ${address[$1]}:7420/
-		s|^#tls-cert: .*|tls-cert: /etc/hawser/node.pem|
-		s|^#tls-key: .*|tls-key: /etc/hawser/node-key.pem|
-		s/^#admin-token-file:/admin-token-file:/" $config
+install_hawser() { # HOST
+	local home=$folder/$1/root
+	cp -r "$package" keys "$home/"
+	rm "$home/keys/ca-key.pem"
+	if [ "$1" = n1 ]; then sed -i "s/${address[n1]}/127.0.1.1/" "$folder/n1/etc/hosts"; fi # as Debian's installer does
+	type_on "$1" "apt install" 2>&1 | tee "$home/installed"
+	if [ "$1" = n1 ]; then
+		grep "hawser: warning: .*127.0.1.1" "$home/installed"
+		write_names "$folder/n1/etc/hosts"
+	elif grep "hawser: warning" "$home/installed"; then
+		return 1
+	fi
 	on "$1" systemd-analyze verify /usr/lib/systemd/system/hawser.service
-	on "$1" runuser -u hawser -- hawser server --config $config --check
-	on "$1" systemctl enable --now hawser
+	type_on "$1" "enable --now hawser"
 }
-ready() { on "$1" curl -fsS --max-time 2 http://127.0.0.1:7480/readyz; }
 
-install_support() { # HOST: the example agents, as docs/deploy.md says
-	cp "$support" "$folder/keys/token" "$folder/keys/ca.pem" deploy/systemd/*.service "$folder/$1/root/"
-	on "$1" install /root/support /usr/local/bin/
-	on "$1" install -D -m 0600 /root/token /etc/support/token
-	on "$1" install -D -m 0644 /root/ca.pem /etc/support/ca.pem
-	on "$1" install -m 0644 /root/support-web.service /root/support-desk.service /etc/systemd/system/
-	on "$1" systemctl enable --now support-web support-desk
+ready() { # HOST
+	curl -fsS --max-time 2 --cacert keys/ca.pem --oauth2-bearer "$(cat keys/admin-token)" "https://$1.example.com:7480/readyz"
+}
+
+install_support() { # HOST
+	cp "$support" support.token deploy/systemd/*.service "$folder/$1/root/"
+	type_on "$1" "install support"
 }
 
 at_once() { # COMMAND: runs it for each host
@@ -134,6 +164,10 @@ ip link set lo up
 ip link add hosts type bridge
 ip address add 10.0.0.9/24 dev hosts
 ip link set hosts up
+cd "$folder"
+ln -s "$checkout/deploy" deploy
+write_names names
+mount --bind names /etc/hosts
 
 say "starting three hosts"
 for host in "${hosts[@]}"; do
@@ -141,19 +175,20 @@ for host in "${hosts[@]}"; do
 	start "$host"
 done
 dpkg --fsys-tarfile "$package" | tar -x -C "$folder" ./usr/bin/hawser
-export PATH="$folder/usr/bin:$PATH"
-hawser cluster prepare "$folder/keys" --host 10.0.0.1,10.0.0.2,10.0.0.3,10.0.0.4 >/dev/null
+export PATH="$folder/usr/bin:$PATH" PYTHONPATH=$checkout/sdk/python/src
+type_here "cluster prepare"
 say "installing the .deb on each"
 at_once install_hawser
-export HAWSER_ENDPOINTS=10.0.0.1:7420,10.0.0.2:7420,10.0.0.3:7420 HAWSER_TLS_CA=$folder/keys/ca.pem HAWSER_TOKEN_FILE=$folder/keys/admin-token
-hawser cluster status --wait 1m >/dev/null
+type_here "create ci-runner"
+type_here "import hawserdb"
+[ "$(hawser state restore crew/a)" = "step 1" ]
 
 say "installing the example agents on each"
-hawser token create support >"$folder/keys/token"
-hawser access grant support write support >/dev/null
+type_here "create support"
 at_once install_support
-haproxy -f deploy/systemd/haproxy.cfg >"$folder/haproxy.log" 2>&1 &
-until_true curl -fsS http://127.0.0.1:8080/ready
+for host in "${hosts[@]}"; do until_true curl -fsS "http://$host.example.com:8080/ready"; done
+type_here haproxy >answer
+grep "Where is my parcel" answer
 ask 8080
 
 for agent in a b c; do save $agent & savers+=($!); done
@@ -169,14 +204,14 @@ ask 8080
 say "moving n2 to another address"
 cut_power n2
 ask 8080
-sed -i "/-addr: /s/${address[n2]}/10.0.0.4/" "$folder/n2/etc/hawser/hawser.yaml"
 address[n2]=10.0.0.4
+for file in names n?/etc/hosts; do write_names "$file"; done
 connect n2
 start n2
 begin=$EPOCHREALTIME
 until_true ready n2
 say "it serves $(((${EPOCHREALTIME/./} - ${begin/./}) / 1000)) ms after the machine has started"
-HAWSER_ENDPOINTS=10.0.0.4:7420 hawser state restore a >/dev/null
+HAWSER_ENDPOINTS=n2.example.com:7420 hawser state restore a >/dev/null
 ask 8080
 
 say "taking the disk of n3"
@@ -203,7 +238,7 @@ done
 
 say "upgrading and removing the package on n1"
 before=$(on n1 systemctl show --property MainPID hawser)
-on n1 dpkg --install /root/hawser.deb >/dev/null
+on n1 dpkg --install "/root/${package##*/}" >/dev/null
 [ "$before" = "$(on n1 systemctl show --property MainPID hawser)" ]
 on n1 dpkg --remove hawser >/dev/null
 [ ! -e "$folder/n1/usr/bin/hawser" ]
