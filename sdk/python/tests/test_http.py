@@ -181,7 +181,7 @@ def test_explains_that_endpoints_are_ignored(monkeypatch):
     def refuse(*_):
         raise ConnectionRefusedError
 
-    monkeypatch.setattr(socket, "create_connection", refuse)
+    monkeypatch.setattr(socket.socket, "connect", refuse)
     monkeypatch.delenv("HAWSER_URL", raising=False)
     monkeypatch.setenv("HAWSER_ENDPOINTS", "n1.test:7420")
     with (

@@ -11,12 +11,14 @@ import os
 import socket
 import ssl
 import time
-from collections.abc import Callable
+from collections.abc import Sequence
 from urllib.parse import urlsplit
 
 from .._base.errors import Invalid
 from .._tasks.waits import Wait, can_suspend
 from .credentials import Credentials
+from .dial import Dial, Guard
+from .host import Host, host_of
 
 DEFAULT_URL = "http://127.0.0.1:7480"
 # Seconds that an idle connection is kept; nodes close idle connections after 60.
@@ -25,9 +27,8 @@ IDLE_TIMEOUT = 30.0
 # at its open-file limit.
 MAX_IDLE = 128
 RECEIVE_SIZE = 64 << 10  # bytes per read from a socket
-
-Guard = Callable[[socket.socket], contextlib.AbstractContextManager[object]]
-"""Lets another thread shut a socket down during a block."""
+REDIAL_INTERVAL = 2.0  # seconds after which a connection that hangs gets a competitor
+MAX_UNFINISHED = 16  # the max number of dials to one node that wait for a later attempt
 
 
 class Endpoint:
@@ -55,6 +56,9 @@ class Endpoint:
             name if self._port == (443 if self._tls else 80) else f"{name}:{self._port}"
         )
         """The value of the Host header."""
+        self.host = host_of(self._host, self._port)
+        self.alternatives: Sequence[Host] = ()
+        """The hosts of the client's other endpoints."""
         self.generation = 0
         """Increases with each call of :meth:`close`."""
         self._is_retired = False
@@ -63,6 +67,7 @@ class Endpoint:
     def _reset(self) -> None:
         self._pid = os.getpid()
         self._idle: collections.deque[tuple[float, socket.socket]] = collections.deque()
+        self._unfinished: collections.deque[Dial] = collections.deque()
 
     def acquire(self, timeout: float, guard: Guard | None = None) -> socket.socket:
         """Return a connection for exclusive use, or open one within ``timeout``.
@@ -70,7 +75,8 @@ class Endpoint:
         A forked process opens its own connections.
         """
         if self._pid != os.getpid():
-            self._close_idle()
+            self.close_idle()
+            self._close_unfinished()
             self._reset()
         while self._idle:
             try:
@@ -83,43 +89,51 @@ class Endpoint:
         return self._connect(timeout, guard)
 
     def _connect(self, timeout: float, guard: Guard | None) -> socket.socket:
+        """Open a connection. After a timeout, the next call continues the same dial."""
         context = self._tls.tls() if self._tls else None
-        sock = (
-            self._dial(timeout, guard)
-            if guard
-            else socket.create_connection((self._host, self._port), timeout)
-        )
-        try:
-            with contextlib.suppress(OSError):
-                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            if context:
-                sock = context.wrap_socket(
-                    sock, server_hostname=self._host, do_handshake_on_connect=False
-                )
-                with (guard or contextlib.nullcontext)(sock):
-                    sock.do_handshake()
-        except BaseException:
-            sock.close()
-            raise
-        return sock
-
-    def _dial(self, timeout: float, guard: Guard) -> socket.socket:
-        """Do what ``socket.create_connection`` does, under a guard."""
-        error = OSError(f"{self._host} has no address")
-        for family, kind, protocol, _, address in socket.getaddrinfo(
-            self._host, self._port, type=socket.SOCK_STREAM
-        ):
-            try:
-                with contextlib.ExitStack() as on_error:
-                    sock = on_error.enter_context(socket.socket(family, kind, protocol))
-                    sock.settimeout(timeout)
-                    with guard(sock):
-                        sock.connect(address)
-                    on_error.pop_all()
+        addresses = self.host.resolve(timeout, self.alternatives)
+        end = time.monotonic() + timeout
+        dial = self._take_unfinished()
+        with contextlib.ExitStack() as cleanup:
+            cleanup.callback(dial.close)
+            while True:
+                sock = dial.run(addresses, context, min(timeout, REDIAL_INTERVAL), guard)
+                if sock:
                     return sock
-            except OSError as cause:
-                error = cause
-        raise error
+                timeout = end - time.monotonic()
+                if timeout <= 0:
+                    break
+                addresses = self.host.resolve(timeout, self.alternatives)
+            cleanup.pop_all()
+        self._keep_unfinished(dial)
+        raise TimeoutError("timed out while connecting")
+
+    def has_late_connection(self) -> bool:
+        """Report whether the node has responded to a dial after its attempt timed out."""
+        try:
+            dial = self._unfinished.pop()
+        except IndexError:
+            return False
+        try:
+            return not self._idle and dial.has_progress()
+        finally:
+            self._keep_unfinished(dial)
+
+    def _take_unfinished(self) -> Dial:
+        try:
+            return self._unfinished.pop()
+        except IndexError:
+            return Dial(self._host)
+
+    def _keep_unfinished(self, dial: Dial) -> None:
+        if self._is_retired or len(self._unfinished) >= MAX_UNFINISHED:
+            dial.close()
+        else:
+            self._unfinished.append(dial)
+
+    def _close_unfinished(self) -> None:
+        while self._unfinished:
+            self._take_unfinished().close()
 
     def release(self, sock: socket.socket, generation: int) -> None:
         """Put a connection into the pool, or close it if it is from an earlier ``generation``.
@@ -138,14 +152,16 @@ class Endpoint:
             pass
         if self._is_retired or generation != self.generation:
             # Another thread may have called close since the check above.
-            self._close_idle()
+            self.close_idle()
 
     def close(self) -> None:
         """Close the idle connections. The connections in use are closed when they are released."""
         self.generation += 1
-        self._close_idle()
+        self.close_idle()
+        self._close_unfinished()
 
-    def _close_idle(self) -> None:
+    def close_idle(self) -> None:
+        """Close the idle connections."""
         with contextlib.suppress(IndexError):
             while True:
                 self._idle.pop()[1].close()

@@ -39,7 +39,8 @@ from .http1 import Response, message_of, request_head
 from .stream import Stream
 from .transfer import CHUNK_SIZE, Transfer
 
-FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds, if there are other endpoints to try
+FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds
+MIN_SOLE_ATTEMPT = 1.0  # its lower bound for a client with one endpoint
 # Throughput of a slow node; determines how long the transfer of a large state may stall.
 BYTES_PER_SECOND = 10e6
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
@@ -154,6 +155,8 @@ class Transport:
             raise Invalid(
                 f"the URL contains no address; use for example {DEFAULT_URL} or file:agents.hawser"
             )
+        for endpoint in self._endpoints:
+            endpoint.alternatives = [one.host for one in self._endpoints if one is not endpoint]
         self._folder = folder
         self._node_key = ""
         self._pin = _pin.Pin(cluster)  # unused for a folder, whose token is valid for only one node
@@ -206,13 +209,16 @@ class Transport:
     def from_settings(cls, settings: Mapping[str, Any]) -> Transport:
         """Recreate the transport of another process. Each of its calls needs a ``timeout``."""
         folder = Folder(**settings["folder"]) if "folder" in settings else None
-        return cls(
+        transport = cls(
             settings["urls"],
             timeout=0,
             credentials=Credentials(**settings["proof"]),
             folder=folder,
             cluster=settings.get("cluster", ""),
         )
+        for endpoint in transport._endpoints:
+            endpoint.host.prefetch()  # the first call may come much later
+        return transport
 
     def settings(self) -> dict[str, Any]:
         """Return the settings with which another process calls these nodes as this client does."""
@@ -248,7 +254,7 @@ class Transport:
 
         ``wait`` is the time for which the node may hold the request. ``write`` means that the
         request has an Idempotency-Key: its retries are counted in a header, and a lost response is
-        an unknown outcome. ``attempt`` is the time after which another endpoint is tried. A nonzero
+        an unknown outcome. ``attempt`` is the time after which the request is retried. A nonzero
         ``stream`` leaves the body unread, and is the timeout of each read by the caller. An
         interrupted call without a response raises the error of its last attempt.
 
@@ -260,21 +266,23 @@ class Transport:
             body = body.encode("latin-1")
         all_headers = {**self._credentials.headers(), **(headers or {})}
         size = len(body or b"") / BYTES_PER_SECOND
-        end = time.monotonic() + (self._timeout if timeout is None else timeout) + wait + 2 * size
+        budget = self._timeout if timeout is None else timeout
+        end = time.monotonic() + budget + wait + 2 * size
         restores = path == "states" or (method == "GET" and path.startswith(("state/", "diff/")))
         is_transfer = not stream and (restores or len(body or b"") > CHUNK_SIZE)
-        seeks_leader = (
-            write
-            and len(self._endpoints) > 1
-            and path.startswith(_SAVES)
-            and body is not None
-            and not (is_transfer or wait)
+        is_small_save = write and path.startswith(_SAVES) and body is not None and not is_transfer
+        is_load = (
+            method == "GET"
+            and path.startswith("state/")
+            and "Hawser-Consistency" not in all_headers
         )
+        seeks_leader = len(self._endpoints) > 1 and (is_small_save or is_load) and not wait
         # The leader gets one short attempt before the usual endpoint.
         leader = self._leader.index if seeks_leader else None
         # The seconds of that attempt, which shorten the next attempt so that failover takes no
         # longer.
         spent = 0.0
+        silences = 0  # the attempts that timed out on an open connection
         attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
@@ -309,6 +317,8 @@ class Transport:
                     limit,
                     attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size - spent,
                 )
+            elif not silences and not self._folder:
+                limit = min(limit, _sole_attempt(attempt, budget) + wait + 2 * size)
             is_shortcut = False
             if leader is not None and leader != index and limit > 2 * _leader.ATTEMPT:
                 index, limit, is_shortcut = leader, _leader.ATTEMPT, True
@@ -322,6 +332,7 @@ class Transport:
                 _Exchange(self._endpoints[index], limit, stream, latest, interrupt),
                 now(),
             )
+            exchange.asks_progress = not is_shortcut
             error = await exchange.run(
                 method, target, body, all_headers, max(limit - wait, min(limit, attempt))
             )
@@ -348,6 +359,12 @@ class Transport:
             attempts += not is_shortcut
             spent = min(now() - sent_at, limit) if is_shortcut else 0
             self._leader.drop(index)
+            if exchange.sent and error.__cause__:
+                # Connections usually die together, as when a NAT forgets them. But one silent node
+                # is no reason to give up the connections to the others.
+                silences += isinstance(error.__cause__, TimeoutError) and not is_shortcut
+                for endpoint in self._endpoints if silences > 1 else [self._endpoints[index]]:
+                    endpoint.close_idle()
             if error.code == "wrong_cluster":
                 foreign.add(index)
             is_untrusted = isinstance(error.__cause__, ssl.SSLCertVerificationError)
@@ -356,7 +373,7 @@ class Transport:
             if exchange.delay:
                 not_before[index] = time.monotonic() + exchange.delay
             if self._preferred == index:
-                self._preferred = (index + 1) % len(self._endpoints)
+                self._preferred = self._successor(index)
             has_tried_all = attempts % len(self._endpoints) == 0 and not is_shortcut
             if has_tried_all or (error.retry == "backoff" and exchange.sent):
                 sleep = with_jitter(pause)
@@ -431,6 +448,14 @@ class Transport:
             _retire(old)
         return node
 
+    def _successor(self, index: int) -> int:
+        """Return the endpoint to use after a failure at ``index``."""
+        count = len(self._endpoints)
+        for step in range(1, count):
+            if self._endpoints[(index + step) % count].has_late_connection():
+                return (index + step) % count
+        return (index + 1) % count
+
     def _next_endpoint(self, not_before: Mapping[int, float]) -> tuple[int, float]:
         """Return the first endpoint to be available, and the seconds left of its Retry-After."""
         moment, best, count = time.monotonic(), self._preferred, len(self._endpoints)
@@ -492,6 +517,14 @@ class Transport:
         return final
 
 
+def _sole_attempt(attempt: float, timeout: float) -> float:
+    """Return the seconds after which a client with one endpoint tries a new connection.
+
+    The node may only be slow, so the retry keeps most of the call's timeout.
+    """
+    return max(min(attempt, timeout / 3), timeout / 10, MIN_SOLE_ATTEMPT)
+
+
 def _retire(endpoints: list[Endpoint]) -> None:
     for endpoint in endpoints:
         endpoint.retire()
@@ -550,6 +583,7 @@ class _Exchange:
         self._generation = endpoint.generation
         self._transfer: Transfer | None = None
         self.sent = False
+        self.asks_progress = True  # false if the attempt is too short for a second request
         self.cluster: str | None = None  # the cluster that the response names
         self.role = ""  # the role that a successful response reports
         self.delay = 0.0  # seconds that an error response asks the caller to wait
@@ -653,6 +687,8 @@ class _Exchange:
 
         Return None if the node does not report it.
         """
+        if not self.asks_progress:
+            return None
         credentials = {name: value for name, value in headers.items() if name == "Authorization"}
         answer = block(
             _Exchange(self._endpoint, limit).run(

@@ -13,7 +13,7 @@ import re
 from .._base.monotonic import now
 
 HEADER = "raft-role"
-# Seconds after which a save returns to the usual node; replacing a frozen leader takes longer.
+# Seconds after which a call returns to the usual node; replacing a frozen leader takes longer.
 ATTEMPT = 0.5
 PROBE_TIMEOUT = 1.0  # seconds for a node to report its role
 MIN_PAUSE, MAX_PAUSE = 5.0, 300.0  # seconds between two searches in one term
@@ -33,7 +33,7 @@ class Leader:
         self._pause, self._search_at = MIN_PAUSE, 0.0
 
     def observe(self, index: int, role: str) -> bool:
-        """Handle the role in an endpoint's response to a save.
+        """Handle the role in an endpoint's response to a save or a load.
 
         Report whether the caller should search for the leader.
         """

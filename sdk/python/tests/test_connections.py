@@ -1,0 +1,104 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Dead connections, slow connections and name servers. tests/network has the real timeouts."""
+
+import socket
+import threading
+import uuid
+from urllib.parse import urlsplit
+
+import aged
+import pytest
+from nat import Nat
+from wait import until
+
+from hawserdb import Hawser
+from hawserdb._transport import host, http
+
+
+def test_a_call_tries_only_one_dead_connection(hawser, agent, monkeypatch):
+    monkeypatch.setattr(http, "_sole_attempt", lambda *_: 0.1)
+    with (
+        Nat(("127.0.0.1", urlsplit(hawser.url).port)) as nat,
+        Hawser(f"127.0.0.1:{nat.server_address[1]}", timeout=120) as client,
+    ):
+        [endpoint] = client._transport._endpoints
+        for sock in [endpoint.acquire(120) for _ in range(5)]:
+            endpoint.release(sock, endpoint.generation)
+        until(lambda: len(nat._known) == 5)
+        nat.forget()
+        assert client.agent(agent.name).save(1).number == aged.version(1)
+        until(lambda: len(nat.misused) == 1)
+
+
+def test_a_connection_outlasts_its_attempt_but_not_its_client():
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        Hawser(f"https://127.0.0.1:{server.getsockname()[1]}") as client,
+    ):
+        [endpoint] = client._transport._endpoints
+        with pytest.raises(TimeoutError):
+            endpoint.acquire(0.05)
+        assert not endpoint.has_late_connection()
+        with server.accept()[0] as accepted:
+            accepted.sendall(b"\x16")  # the start of a TLS handshake
+            until(endpoint.has_late_connection)
+            client.close()
+            assert not endpoint.has_late_connection()
+
+
+class NameServer:
+    """Replaces the system's resolver. ``answer`` is a list of addresses, or an error code."""
+
+    def __init__(self):
+        self.answer = ["127.0.0.1"]
+        self.responds = threading.Event()
+        self.responds.set()
+
+    def __call__(self, _, port, **__):
+        self.responds.wait(120)
+        if isinstance(self.answer, int):
+            raise socket.gaierror(self.answer, "scripted")
+        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (one, port)) for one in self.answer]
+
+
+@pytest.fixture
+def names(hawser, monkeypatch):
+    server, real = NameServer(), socket.getaddrinfo
+
+    def getaddrinfo(name, *args, **options):
+        return (server if name.endswith(".test") else real)(name, *args, **options)
+
+    monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
+    yield server
+    server.responds.set()
+
+
+def test_a_host_keeps_its_latest_address_while_the_name_server_fails(names, monkeypatch):
+    monkeypatch.setattr(host, "LOOKUP_WAIT", 120)
+    node = host.Host("node.test", 1)
+    for names.answer, want in [
+        (["127.0.0.1"], "127.0.0.1"),
+        (["127.0.0.2"], "127.0.0.2"),
+        (socket.EAI_AGAIN, "127.0.0.2"),
+    ]:
+        assert node.resolve(120, [])[0].target == (want, 1)
+    monkeypatch.setattr(host, "LOOKUP_WAIT", 0.01)
+    names.answer = ["127.0.0.3"]
+    names.responds.clear()
+    assert node.resolve(120, [])[0].target == ("127.0.0.2", 1)
+
+
+def test_a_call_skips_a_name_that_does_not_resolve_in_time(hawser, names):
+    names.responds.clear()
+    with Hawser(f"{uuid.uuid4().hex}.test:1,{hawser.url}", timeout=60) as client:
+        assert client._transport.call("GET", "cluster", attempt=0.1).status == 200
+
+
+def test_a_connection_tries_every_address_of_a_name(hawser, names):
+    names.answer = ["127.0.0.2", "127.0.0.1"]
+    with Hawser(f"{uuid.uuid4().hex}.test:{urlsplit(hawser.url).port}") as client:
+        [endpoint] = client._transport._endpoints
+        with endpoint.acquire(120) as sock:
+            assert sock.getpeername()[0] == "127.0.0.1"
