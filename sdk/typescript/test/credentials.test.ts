@@ -60,8 +60,9 @@ test("proves who calls by https, from options, variables and contexts", async ()
     process.env.XDG_CONFIG_HOME = dir;
     process.env.HAWSER_TOKEN = "hwt_variable";
     await new Hawser().call("GET", "cluster");
+    assert.equal(seen.pop(), "Bearer hwt_variable of undefined");
     await new Hawser({ context: "a" }).call("GET", "cluster");
-    assert.deepEqual(seen, ["Bearer hwt_variable of undefined", "Bearer hwt_two of undefined"]);
+    assert.equal(seen.pop(), "Bearer hwt_two of undefined");
     assert.throws(() => new Hawser({ context: "no" }), { code: "invalid" });
 
     const text = `\ufeff${JSON.stringify({ contexts: { Jörg: said, b: said } })}`;

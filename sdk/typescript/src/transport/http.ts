@@ -12,12 +12,15 @@ import { variable } from "../base/runtime.js";
 import { parse } from "../codec/state.js";
 import { sleep } from "../tasks/waits.js";
 import { type CredentialSettings, Credentials } from "./credentials.js";
+import { Dial } from "./dial.js";
 import { Folder, type FolderSettings } from "./folder.js";
+import { prefetch } from "./host.js";
 import { Leader, leaderAttempt, probeTimeout, roleHeader } from "./leader.js";
-import { piece, send } from "./send.js";
+import { closeIdle, piece, send } from "./send.js";
 
 export const defaultUrl = "http://127.0.0.1:7480";
-const firstAttempt = 2000; // timeout in ms of the first attempt, if there are other nodes
+const firstAttempt = 2000; // timeout in ms of the first attempt
+const minSoleAttempt = 1000; // its lower bound for a client with one URL
 const minAttempt = 100; // minimum timeout in ms, so that the last attempt has a chance
 const bytesPerMs = 10_000; // throughput of a slow node, from which the extra time for a large state is computed
 const slices = 4; // a timeout is counted in this many intervals, so that a blocked event loop uses up only one of them
@@ -41,7 +44,7 @@ export interface Call {
   write?: boolean;
   /** The timeout of the call in ms, including retries and the transfer of a state. */
   timeout?: number;
-  /** The time in ms after which another node is tried. Default: 2000. */
+  /** The time in ms after which another node or connection is tried. Default: 2000. */
   attempt?: number;
   /** Cancels the call. */
   signal?: AbortSignal | undefined;
@@ -86,6 +89,7 @@ export class Transport {
   readonly isLocal: boolean;
   #best = 0; // index of the usual node, which changes when it fails
   readonly #leader = new Leader();
+  #hasCalled = false;
   #hasResponse = false; // whether any node has ever sent an HTTP response
   /**
    * The value of the header `Cluster-Id`: the cluster that responded first, or its replacement. The
@@ -114,7 +118,10 @@ export class Transport {
 
   /** Recreates the transport of another thread. Each of its calls needs a `timeout`. */
   static of({ urls, sources, texts, folder, cluster }: Settings): Transport {
-    return new Transport(urls, 0, new Credentials(sources, () => undefined, texts), folder && new Folder(folder), cluster);
+    const credentials = new Credentials(sources, () => undefined, texts);
+    const transport = new Transport(urls, 0, credentials, folder && new Folder(folder), cluster);
+    prefetch(transport.#urls); // the first call may come much later
+    return transport;
   }
 
   settings(): Settings {
@@ -123,6 +130,18 @@ export class Transport {
 
   /** Returns a node's response, or throws the node's error. */
   async call(method: string, path: string, call: Call = {}): Promise<Answer> {
+    if (!this.#hasCalled) prefetch(this.#urls);
+    this.#hasCalled = true;
+    const dials = new Map<string, Dial>();
+    try {
+      return await this.#retry(method, path, call, dials);
+    } finally {
+      for (const dial of dials.values()) dial.close();
+    }
+  }
+
+  /** Makes the attempts of a call. `dials` holds the connections that they are opening, by URL. */
+  async #retry(method: string, path: string, call: Call, dials: Map<string, Dial>): Promise<Answer> {
     const segments = path.split("/");
     if (segments.includes(".") || segments.includes("..")) {
       // fetch would resolve these segments, and the request would reach another agent.
@@ -137,13 +156,15 @@ export class Transport {
     const restores = path === "states" || (method === "GET" && /^(state|diff)\//.test(path));
     const carries = restores || (call.body?.length ?? 0) > piece;
     const isSave = call.write && call.body !== undefined && /^(state\/|append\/|save-)/.test(path);
-    const seeksLeader = isSave && this.#urls.length > 1 && !carries && !call.wait;
+    const isLoad = method === "GET" && path.startsWith("state/") && !headers["Hawser-Consistency"];
+    const seeksLeader = ((isSave && !carries) || isLoad) && this.#urls.length > 1 && !call.wait;
     const hasTime = Math.min(timeout, call.attempt ?? firstAttempt) > 2 * leaderAttempt;
     // The leader gets one short attempt, with the number 0, before the usual node.
     const leader = seeksLeader && hasTime && this.#leader.index !== this.#best ? this.#leader.index : undefined;
     let spent = 0; // the ms of that attempt, which shorten the next attempt so that failover takes no longer
     const start = performance.now();
     let sent = 0;
+    let silences = 0; // the attempts that timed out on an open connection
     let pause = minBackoff;
     const notBefore = new Map<number, number>(); // maps a node's index to the time at which its Retry-After ends
     const foreign = new Set<number>(); // the nodes that belong to another cluster
@@ -171,7 +192,7 @@ export class Transport {
       else if (this.#urls.length > 1) {
         const round = Math.floor((attempt - 1) / this.#urls.length);
         limit = Math.min(limit, first * 2 ** round + extra - spent);
-      }
+      } else if (silences === 0 && !this.#folder) limit = Math.min(limit, soleAttempt(first, timeout) + extra);
       if (call.write && sent > 0) headers["Hawser-Attempt"] = String(sent + 1);
       call.signal?.throwIfAborted();
       const idleTimeout = new IdleTimeout(limit, call.signal, call.timeout === undefined ? Number.POSITIVE_INFINITY : end);
@@ -180,6 +201,8 @@ export class Transport {
         headers["Progress-Id"] = id;
         idleTimeout.ask = (signal) => fetchIdleTime(url, id, headers.Authorization, this.#credentials, signal);
       }
+      const dial = dials.get(url) ?? new Dial();
+      dials.set(url, dial);
       const { answer, error, reached, delay, cluster } = await exchange(
         url,
         method,
@@ -188,6 +211,7 @@ export class Transport {
         call,
         idleTimeout,
         this.#credentials,
+        dial,
       );
       if (cluster && this.cluster === pin) this.cluster = cluster; // keep the cluster id if another call has changed it meanwhile
       end += idleTimeout.blocked;
@@ -203,6 +227,12 @@ export class Transport {
       if (answer) return answer;
       if (error.retry === "never") throw error;
       this.#leader.drop(place);
+      if (reached && error.cause) {
+        // Connections usually die together, as when a NAT forgets them. But one silent node is no
+        // reason to give up the connections to the others.
+        if (idleTimeout.signal.aborted && attempt > 0) silences++;
+        for (const one of silences > 1 ? this.#urls : [url]) closeIdle(one, this.#credentials.tls(one));
+      }
       spent = attempt === 0 ? Math.min(performance.now() - start, limit) : 0;
       if (reached && error.retry === "same-id") sent++;
       if (error.code === "wrong_cluster") {
@@ -210,7 +240,10 @@ export class Transport {
         refusal = error;
       }
       if (delay) notBefore.set(place, performance.now() + delay);
-      if (this.#best === place) this.#best = (place + 1) % this.#urls.length;
+      if (reached) dial.close();
+      const connected = this.#urls.findIndex((one) => one !== url && dials.get(one)?.isReady);
+      if (connected >= 0) this.#best = connected;
+      else if (this.#best === place) this.#best = (place + 1) % this.#urls.length;
       let rest = 0;
       if ((attempt > 0 && attempt % this.#urls.length === 0) || (error.retry === "backoff" && reached)) {
         rest = pause * (0.5 + Math.random() / 2);
@@ -299,6 +332,14 @@ export class Transport {
 }
 
 /**
+ * Returns the ms after which a client with one URL tries a new connection. The node may only be
+ * slow, so the retry keeps most of the call's timeout.
+ */
+function soleAttempt(attempt: number, timeout: number): number {
+  return Math.max(Math.min(attempt, timeout / 3), timeout / 10, minSoleAttempt);
+}
+
+/**
  * Returns the time in ms that a node may spend on a state of `size` bytes before it
  * responds. The result is a whole number of seconds.
  */
@@ -345,6 +386,7 @@ async function exchange(
   call: Call,
   idleTimeout: IdleTimeout,
   credentials: Credentials,
+  dial?: Dial,
 ): Promise<Exchange> {
   const { signal, limit } = idleTimeout;
   const moved = () => idleTimeout.moved();
@@ -354,7 +396,8 @@ async function exchange(
     if (received > piece) moved();
   };
   try {
-    const reply = await send({ method, url: url + target, headers, body: call.body, signal, tls: credentials.tls(url), moved });
+    const tls = credentials.tls(url);
+    const reply = await send({ method, url: url + target, headers, body: call.body, signal, tls, moved, dial });
     const cluster = reply.headers.get("Cluster-Id");
     if (call.silence && isResult(reply)) {
       const stream = idleTimeout.each(reply.chunks(), call.silence);
@@ -367,7 +410,7 @@ async function exchange(
   } catch (cause) {
     idleTimeout.end();
     call.signal?.throwIfAborted();
-    const reached = !isRefusal(cause);
+    const reached = !isRefusal(cause) && !dial?.isUnsent;
     const reason = signal.aborted ? `no answer within ${Math.round(limit)} ms` : reasonOf(cause);
     const problem: Problem = {
       code: reached ? "outcome_unknown" : "unavailable",

@@ -4,7 +4,7 @@
 // Tracks which of a client's URLs is the leader. docs/reference/http-conventions.md describes the rules.
 
 export const roleHeader = "Raft-Role";
-export const leaderAttempt = 500; // ms after which a save returns to the usual node; replacing a frozen leader takes longer
+export const leaderAttempt = 500; // ms after which a call returns to the usual node; replacing a frozen leader takes longer
 export const probeTimeout = 1000; // ms for a node to report its role
 const minPause = 5000; // ms between two searches in one term
 const maxPause = 300_000;
@@ -17,7 +17,7 @@ export class Leader {
   #pause = minPause;
   #searchAt = 0;
 
-  /** Handles the role in a node's response to a save, and reports whether the caller should search for the leader. */
+  /** Handles the role in a node's response to a save or a load, and reports whether the caller should search for the leader. */
   observe(index: number, role: string): boolean {
     const match = /^(leader|follower); term=(\d{1,15})$/.exec(role);
     if (match?.[1] === "leader") this.index = index;

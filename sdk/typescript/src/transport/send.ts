@@ -3,8 +3,12 @@
 
 // Sends one HTTP request, with node:http or fetch.
 
+import type { Agent, ClientRequestArgs } from "node:http";
+import type { Duplex } from "node:stream";
 import { type Bytes, join } from "../base/bytes.js";
 import { builtin, isNode } from "../base/runtime.js";
+import type { Dial } from "./dial.js";
+import { lookup } from "./host.js";
 
 export interface Request {
   method: string;
@@ -17,6 +21,8 @@ export interface Request {
   signal: AbortSignal;
   /** Called after each chunk of a large body is sent, if the runtime reports that. */
   moved?: () => void;
+  /** Opens the connection in Node.js, if none is idle. */
+  dial?: Dial | undefined;
 }
 
 /**
@@ -49,6 +55,36 @@ export function send(request: Request): Promise<Reply> {
 
 let byHttp: ((request: Request) => Promise<Reply>) | undefined;
 
+/** The connection pools, by their TLS files and by their protocol if there are no files. */
+const secured = new WeakMap<Tls, Agent>();
+const common = new Map<string, Agent>();
+
+/** Closes the idle connections to a node. The pool of fetch cannot be reached. */
+export function closeIdle(url: string, tls: Tls | undefined): void {
+  const { protocol, hostname, port } = new URL(url);
+  const agent = tls ? secured.get(tls) : common.get(protocol);
+  const prefix = `${hostname.replace(/[[\]]/g, "")}:${port || (protocol === "https:" ? 443 : 80)}:`; // as in Agent.getName
+  for (const [name, sockets] of Object.entries(agent?.freeSockets ?? {})) {
+    if (name.startsWith(prefix)) for (const socket of [...(sockets ?? [])]) socket.destroy();
+  }
+}
+
+/** The options of a request, which Node.js passes on to its agent. */
+type Options = ClientRequestArgs & { opener?: Pick<Request, "dial" | "signal"> };
+
+/** Makes an agent open its connections with the dial of each request. */
+function withDials(agent: Agent): Agent {
+  if (!isNode) return agent;
+  const connect = (agent as Agent & { createConnection(options: Options): Duplex }).createConnection.bind(agent);
+  function createConnection({ opener, ...options }: Options, done: Parameters<Dial["run"]>[2]): Duplex | undefined {
+    const open = () => connect({ ...options, lookup }) as Duplex;
+    if (!opener?.dial) return open();
+    opener.dial.run(open, opener.signal, done);
+    return undefined;
+  }
+  return Object.assign(agent, { createConnection });
+}
+
 async function byFetch({ method, url, headers, body, signal }: Request): Promise<Reply> {
   const response = await fetch(url, { method, headers, body: body ?? null, signal, redirect: "manual" });
   async function* chunks() {
@@ -75,18 +111,16 @@ function overHttp(): typeof byHttp {
   const https = builtin?.("node:https");
   if (!http || !https) return undefined;
   const kept = { keepAlive: true, timeout: 30_000 }; // close idle connections after 30 s, before the node closes them at 60 s
-  const schemes = {
-    "http:": { client: http, agent: new http.Agent(kept) },
-    "https:": { client: https, agent: new https.Agent(kept) },
-  };
-  const secured = new WeakMap<Tls, InstanceType<typeof https.Agent>>();
-  return ({ method, url, headers, body, signal, tls, moved }) =>
+  common.set("http:", withDials(new http.Agent(kept)));
+  common.set("https:", withDials(new https.Agent(kept)));
+  return ({ method, url, headers, body, signal, tls, moved, dial }) =>
     new Promise((resolve, reject) => {
-      const { client, agent: common } = schemes[url.startsWith("https:") ? "https:" : "http:"];
-      const own = tls && (secured.get(tls) ?? new https.Agent({ ...kept, ...tls }));
-      if (tls && own) secured.set(tls, own);
-      const agent = own ?? common;
-      const request = client.request(url, { method, headers, agent, signal }, (response) => {
+      const isSecure = url.startsWith("https:");
+      if (tls && !secured.has(tls)) secured.set(tls, withDials(new https.Agent({ ...kept, ...tls })));
+      const agent = tls ? secured.get(tls) : common.get(isSecure ? "https:" : "http:");
+      const options: Options = { method, headers, agent, signal, opener: { dial, signal } };
+      if (dial) dial.isUnsent = false;
+      const request = (isSecure ? https : http).request(url, options, (response) => {
         resolve({
           status: response.statusCode ?? 0,
           headers: { get: (name) => response.headers[name.toLowerCase()]?.toString() ?? null },

@@ -1,0 +1,84 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Looks up host names in Node.js, and remembers their addresses for an outage of the name server.
+
+import type { LookupAddress } from "node:dns";
+import type { LookupFunction } from "node:net";
+import { builtin, isNode } from "../base/runtime.js";
+
+const lookupWait = 100; // ms for which a connection waits for the name server, if the name has resolved before
+const maxHosts = 256;
+
+/** A host name with its last known addresses. */
+class Host {
+  readonly #name: string;
+  #addresses: LookupAddress[] = [];
+  /** The lookup in flight, which resolves to its error. */
+  #lookup: Promise<Error | null> | undefined;
+
+  constructor(name: string) {
+    this.#name = name;
+  }
+
+  /** Returns the lookup in flight, or starts one. */
+  refresh(): Promise<Error | null> {
+    this.#lookup ??= new Promise<Error | null>((resolve) => {
+      builtin?.("node:dns").lookup(this.#name, { all: true }, (error, found) => {
+        if (!error) this.#addresses = found;
+        // The addresses of a removed name may belong to another machine by now. Other systems than
+        // Linux report this code also if the name server is unreachable.
+        else if (error.code === "ENOTFOUND" && process.platform === "linux") this.#addresses = [];
+        resolve(error);
+      });
+    })
+      .catch((error: Error) => error)
+      .finally(() => {
+        this.#lookup = undefined;
+      });
+    return this.#lookup;
+  }
+
+  /** Returns the current addresses, or the last known ones if the name server is slow or down. */
+  async resolve(): Promise<[LookupAddress, ...LookupAddress[]]> {
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const error = await new Promise<Error | null>((resolve) => {
+      if (this.#addresses.length > 0) timer = setTimeout(resolve, lookupWait, null);
+      void this.refresh().then(resolve);
+    });
+    clearTimeout(timer);
+    const [first, ...others] = this.#addresses;
+    if (!first) throw error ?? new Error(`${this.#name} has no address`);
+    return [first, ...others];
+  }
+}
+
+const hosts = new Map<string, Host>(); // the least recently used host comes first
+
+function hostOf(name: string): Host {
+  const host = hosts.get(name) ?? new Host(name);
+  hosts.delete(name);
+  hosts.set(name, host);
+  if (hosts.size > maxHosts) hosts.delete(hosts.keys().next().value as string);
+  return host;
+}
+
+/** The `lookup` option for sockets. */
+export const lookup: LookupFunction = (name, { all }, done) => {
+  hostOf(name)
+    .resolve()
+    .then(
+      (found) => (all ? done(null, found) : done(null, found[0].address, found[0].family)),
+      (error) => done(error, ""),
+    );
+};
+
+/** Starts the first lookup of each URL's host, so that a later failover does not need the name server. */
+export function prefetch(urls: string[]): void {
+  if (!isNode || !builtin) return;
+  for (const url of urls) {
+    const name = new URL(url).hostname;
+    const isAddress = /^(\[|[\d.]+$)/.test(name);
+    if (!isAddress && !hosts.has(name)) void hostOf(name).refresh();
+  }
+}

@@ -1,0 +1,63 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Dead connections, slow connections and name servers. tests/network has the real timeouts.
+
+import assert from "node:assert/strict";
+import dns from "node:dns";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo, Socket } from "node:net";
+import { PassThrough } from "node:stream";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { Hawser } from "../src/index.js";
+import { Dial } from "../src/transport/dial.js";
+import { lookup } from "../src/transport/host.js";
+
+test("a call with one URL tries only one dead connection", async (t) => {
+  const sockets: Socket[] = [];
+  let dead = new Set<Socket>();
+  let dropped = 0;
+  const server = createServer({ keepAliveTimeout: 120_000 }, (request, response) => {
+    if (dead.has(request.socket)) dropped++;
+    else response.writeHead(204).end();
+  });
+  server.on("connection", (socket) => sockets.push(socket));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  const db = new Hawser({ url: `127.0.0.1:${(server.address() as AddressInfo).port}`, timeout: 20_000 });
+  await Promise.all(Array.from({ length: 5 }, () => db.call("GET", "cluster")));
+  dead = new Set(sockets);
+  await db.call("GET", "cluster");
+  assert.equal(dropped, 1);
+});
+
+test("a slow connection gets a competitor, and serves the next attempt", async (t) => {
+  t.mock.timers.enable({ apis: ["setInterval"] });
+  const [slow, competitor] = [new PassThrough(), new PassThrough()];
+  const unused = [slow, competitor];
+  const connect = () => unused.shift() as PassThrough;
+  const dial = new Dial();
+  const run = promisify(dial.run.bind(dial));
+  const timeout = new AbortController();
+  const first = run(connect, timeout.signal);
+  t.mock.timers.tick(2000);
+  timeout.abort();
+  await assert.rejects(first);
+  assert.ok(dial.isUnsent);
+  slow.emit("connect");
+  assert.ok(competitor.destroyed);
+  assert.equal(await run(connect, new AbortController().signal), slow);
+});
+
+test("a host keeps its latest address while the name server fails", async (t) => {
+  let answer = "";
+  t.mock.method(dns, "lookup", (_name: string, _options: object, done: (error: unknown, found?: object[]) => void) => {
+    if (answer === "failure") done({ code: "EAI_AGAIN" });
+    else if (answer !== "silence") done(null, [{ address: answer, family: 4 }]);
+  });
+  const found = [];
+  for (answer of ["127.0.0.1", "127.0.0.2", "failure", "silence"]) found.push(await promisify(lookup)("node.test", {}));
+  assert.deepEqual(found, ["127.0.0.1", "127.0.0.2", "127.0.0.2", "127.0.0.2"]);
+});
