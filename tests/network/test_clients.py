@@ -33,7 +33,7 @@ def test_waits_for_a_slow_connection(client, network):
 
 def test_claims_with_a_slow_name_server(client, network):
     network.slow_down_lookups()
-    client.run("claim", "burst", "save")
+    client.run("claim", "save", "burst")
 
 
 def test_follows_a_name_to_its_new_address(client, network):

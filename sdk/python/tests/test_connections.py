@@ -3,6 +3,7 @@
 
 """Dead connections, slow connections and name servers. tests/network has the real timeouts."""
 
+import json
 import socket
 import threading
 import uuid
@@ -88,6 +89,17 @@ def test_a_host_keeps_its_latest_address_while_the_name_server_fails(names, monk
     names.answer = ["127.0.0.3"]
     names.responds.clear()
     assert node.resolve(120, [])[0].target == ("127.0.0.2", 1)
+
+
+def test_the_renewer_gets_the_known_addresses(hawser, names):
+    with Hawser(f"{uuid.uuid4().hex}.test:{urlsplit(hawser.url).port}") as client:
+        client._transport._endpoints[0].acquire(120).close()
+        settings = json.dumps(client._transport.settings_with_addresses())
+    host.host_of.cache_clear()
+    names.answer = socket.EAI_AGAIN
+    renewer = http.Transport.from_settings(json.loads(settings))
+    with renewer._endpoints[0].acquire(120) as sock:
+        assert sock.getpeername()[0] == "127.0.0.1"
 
 
 def test_a_call_skips_a_name_that_does_not_resolve_in_time(hawser, names):

@@ -3,17 +3,23 @@
 
 // Looks up host names in Node.js, and remembers their addresses for an outage of the name server.
 
-import type { LookupAddress } from "node:dns";
-import type { LookupFunction } from "node:net";
 import { builtin, isNode } from "../base/runtime.js";
 
 const lookupWait = 100; // ms for which a connection waits for the name server, if the name has resolved before
 const maxHosts = 256;
 
+interface Address {
+  address: string;
+  family: number;
+}
+
+/** Host names with their addresses, for another thread. */
+export type KnownHosts = [name: string, addresses: Address[]][];
+
 /** A host name with its last known addresses. */
 class Host {
   readonly #name: string;
-  #addresses: LookupAddress[] = [];
+  addresses: Address[] = [];
   /** The lookup in flight, which resolves to its error. */
   #lookup: Promise<Error | null> | undefined;
 
@@ -25,10 +31,10 @@ class Host {
   refresh(): Promise<Error | null> {
     this.#lookup ??= new Promise<Error | null>((resolve) => {
       builtin?.("node:dns").lookup(this.#name, { all: true }, (error, found) => {
-        if (!error) this.#addresses = found;
+        if (!error) this.addresses = found;
         // The addresses of a removed name may belong to another machine by now. Other systems than
         // Linux report this code also if the name server is unreachable.
-        else if (error.code === "ENOTFOUND" && process.platform === "linux") this.#addresses = [];
+        else if (error.code === "ENOTFOUND" && process.platform === "linux") this.addresses = [];
         resolve(error);
       });
     })
@@ -40,14 +46,14 @@ class Host {
   }
 
   /** Returns the current addresses, or the last known ones if the name server is slow or down. */
-  async resolve(): Promise<[LookupAddress, ...LookupAddress[]]> {
+  async resolve(): Promise<[Address, ...Address[]]> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const error = await new Promise<Error | null>((resolve) => {
-      if (this.#addresses.length > 0) timer = setTimeout(resolve, lookupWait, null);
+      if (this.addresses.length > 0) timer = setTimeout(resolve, lookupWait, null);
       void this.refresh().then(resolve);
     });
     clearTimeout(timer);
-    const [first, ...others] = this.#addresses;
+    const [first, ...others] = this.addresses;
     if (!first) throw error ?? new Error(`${this.#name} has no address`);
     return [first, ...others];
   }
@@ -64,14 +70,18 @@ function hostOf(name: string): Host {
 }
 
 /** The `lookup` option for sockets. */
-export const lookup: LookupFunction = (name, { all }, done) => {
+export function lookup(
+  name: string,
+  { all }: { all?: boolean | undefined },
+  done: (error: Error | null, found: string | Address[], family?: number) => void,
+): void {
   hostOf(name)
     .resolve()
     .then(
       (found) => (all ? done(null, found) : done(null, found[0].address, found[0].family)),
       (error) => done(error, ""),
     );
-};
+}
 
 /** Starts the first lookup of each URL's host, so that a later failover does not need the name server. */
 export function prefetch(urls: string[]): void {
@@ -81,4 +91,14 @@ export function prefetch(urls: string[]): void {
     const isAddress = /^(\[|[\d.]+$)/.test(name);
     if (!isAddress && !hosts.has(name)) void hostOf(name).refresh();
   }
+}
+
+/** Returns the addresses that this thread knows. */
+export function knownHosts(): KnownHosts {
+  return Array.from(hosts, ([name, host]) => [name, host.addresses]);
+}
+
+/** Takes over the addresses that another thread knows. */
+export function rememberHosts(known: KnownHosts): void {
+  for (const [name, addresses] of known) if (addresses.length > 0) hostOf(name).addresses = addresses;
 }

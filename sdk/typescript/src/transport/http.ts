@@ -14,7 +14,7 @@ import { sleep } from "../tasks/waits.js";
 import { type CredentialSettings, Credentials } from "./credentials.js";
 import { Dial } from "./dial.js";
 import { Folder, type FolderSettings } from "./folder.js";
-import { prefetch } from "./host.js";
+import { type KnownHosts, knownHosts, prefetch, rememberHosts } from "./host.js";
 import { Leader, leaderAttempt, probeTimeout, roleHeader } from "./leader.js";
 import { closeIdle, piece, send } from "./send.js";
 
@@ -76,6 +76,7 @@ export interface Settings extends CredentialSettings {
   urls: string;
   folder?: FolderSettings | undefined;
   cluster: string;
+  hosts?: KnownHosts;
 }
 
 /** Sends requests to nodes, and retries retryable errors until the timeout. */
@@ -117,15 +118,14 @@ export class Transport {
   }
 
   /** Recreates the transport of another thread. Each of its calls needs a `timeout`. */
-  static of({ urls, sources, texts, folder, cluster }: Settings): Transport {
-    const credentials = new Credentials(sources, () => undefined, texts);
-    const transport = new Transport(urls, 0, credentials, folder && new Folder(folder), cluster);
-    prefetch(transport.#urls); // the first call may come much later
-    return transport;
+  static of({ urls, sources, texts, folder, cluster, hosts = [] }: Settings): Transport {
+    rememberHosts(hosts);
+    return new Transport(urls, 0, new Credentials(sources, () => undefined, texts), folder && new Folder(folder), cluster);
   }
 
   settings(): Settings {
-    return { urls: this.#given, folder: this.#folder?.settings, cluster: this.cluster, ...this.#credentials.settings() };
+    const folder = this.#folder?.settings;
+    return { urls: this.#given, folder, cluster: this.cluster, hosts: knownHosts(), ...this.#credentials.settings() };
   }
 
   /** Returns a node's response, or throws the node's error. */

@@ -21,7 +21,7 @@ export interface Request {
   signal: AbortSignal;
   /** Called after each chunk of a large body is sent, if the runtime reports that. */
   moved?: () => void;
-  /** Opens the connection in Node.js, if none is idle. */
+  /** @internal Opens the connection in Node.js, if none is idle. */
   dial?: Dial | undefined;
 }
 

@@ -204,7 +204,7 @@ class Hold:
                 "lease": self.lease,
                 "ttl": self.ttl,
                 "report": report,
-                "cluster": self._db._transport.settings(),
+                "cluster": self._db._transport.settings_with_addresses(),
             }
             if self._slot and message != self._last_sent:
                 self._last_sent = message

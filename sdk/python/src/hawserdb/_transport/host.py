@@ -48,7 +48,7 @@ class Host:
     def __init__(self, name: str, port: int) -> None:
         self.name = name
         self._port = port
-        self._addresses: list[Address] = []
+        self.addresses: list[Address] = []
         self._lookup: _Lookup | None = None
 
     def prefetch(self) -> None:
@@ -67,10 +67,10 @@ class Host:
         for other in alternatives:
             other.prefetch()
         lookup.done.wait(max(lookup.began + LOOKUP_WAIT - time.monotonic(), 0))
-        while not self._addresses and not lookup.done.wait(LOOKUP_WAIT):
-            if time.monotonic() >= end and any(other._addresses for other in alternatives):
+        while not self.addresses and not lookup.done.wait(LOOKUP_WAIT):
+            if time.monotonic() >= end and any(other.addresses for other in alternatives):
                 raise TimeoutError(f"the name server has not resolved {self.name}")
-        addresses = self._addresses
+        addresses = self.addresses
         if not addresses:
             # The traceback of the stored error would keep the data of all callers.
             raise copy.copy(lookup.error) or OSError(f"{self.name} has no address")
@@ -97,11 +97,11 @@ class Host:
     def _run(self, lookup: _Lookup) -> None:
         try:
             found = socket.getaddrinfo(self.name, self._port, type=socket.SOCK_STREAM)
-            self._addresses = [Address(family, target) for family, _, _, _, target in found]
+            self.addresses = [Address(family, target) for family, _, _, _, target in found]
         except (OSError, UnicodeError) as error:
             lookup.error = copy.copy(error)
             if isinstance(error, socket.gaierror) and error.errno in _REMOVED:
-                self._addresses = []  # they may belong to another machine by now
+                self.addresses = []  # they may belong to another machine by now
         finally:
             lookup.done.set()
 

@@ -35,6 +35,7 @@ from .credentials import Credentials
 from .endpoint import DEFAULT_URL as DEFAULT_URL
 from .endpoint import Endpoint, receive, shut_down
 from .folder import Folder, Node
+from .host import Address
 from .http1 import Response, message_of, request_head
 from .stream import Stream
 from .transfer import CHUNK_SIZE, Transfer
@@ -217,7 +218,8 @@ class Transport:
             cluster=settings.get("cluster", ""),
         )
         for endpoint in transport._endpoints:
-            endpoint.host.prefetch()  # the first call may come much later
+            if known := settings.get("addresses", {}).get(endpoint.url):
+                endpoint.host.addresses = [Address(family, tuple(to)) for family, to in known]
         return transport
 
     def settings(self) -> dict[str, Any]:
@@ -230,6 +232,12 @@ class Transport:
             }
         urls = ",".join(endpoint.url for endpoint in self._endpoints)
         return {"urls": urls, "proof": self._credentials.settings(), "cluster": self._pin.value}
+
+    def settings_with_addresses(self) -> dict[str, Any]:
+        """Return :meth:`settings` for a process that must not depend on the name server."""
+        endpoints = [] if self._folder else self._endpoints
+        known = {one.url: sorted(one.host.addresses) for one in endpoints}
+        return {**self.settings(), "addresses": known}
 
     def call(self, method: str, path: str, **options: Any) -> Answer:
         """Do what :meth:`request` does, and block the thread meanwhile."""
