@@ -161,6 +161,10 @@ job_reasons() { # the Go client finds the reasons of errors with nodes of 0.3.0
 	"$GO" test -count=1 -v -run '^TestReasons$' ./cmd/hawser -args -reasons.program="$temporary/hawser"
 }
 
+job_network() { # the three clients with dead connections, slow connections and failing name servers (Linux, needs Node.js)
+	bash tests/network/run.sh "$PYTHON_DIR"
+}
+
 job_stream-upgrade() { # streams from Python and TypeScript through a rolling upgrade from 0.4.0 (needs Node.js)
 	use_hawser
 	bash scripts/install-npm-packages.sh
