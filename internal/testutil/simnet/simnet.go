@@ -43,6 +43,8 @@ type Fault struct {
 	Loss float64
 	// Delay adds a random latency between Delay/2 and Delay.
 	Delay time.Duration
+	// Latency adds a fixed latency.
+	Latency time.Duration
 }
 
 // Net is a simulated network.
@@ -51,13 +53,15 @@ type Net struct {
 	// slower clocks, set Now before the first use.
 	Now func() time.Time
 
-	mu        sync.Mutex // guards all below, and all hosts and sockets
-	rng       *rand.Rand
-	faults    []*Fault
-	listeners map[netip.AddrPort]*listener
-	ports     map[netip.AddrPort]*packetConn
-	pipes     map[*pipe]struct{} // the pipes whose reader has not closed
-	lastPort  uint16
+	mu         sync.Mutex // guards all below, and all hosts and sockets
+	rng        *rand.Rand
+	faults     []*Fault
+	listeners  map[netip.AddrPort]*listener
+	ports      map[netip.AddrPort]*packetConn
+	pipes      map[*pipe]struct{} // the pipes whose reader has not closed
+	lastPort   uint16
+	names      map[string]netip.Addr
+	nameFaults []*NameFault
 }
 
 // New returns a network whose delays and losses follow from seed and from the order of calls.
@@ -66,6 +70,7 @@ func New(seed uint64) *Net {
 		Now:       time.Now,
 		rng:       rand.New(rand.NewPCG(seed, 0)),
 		listeners: map[netip.AddrPort]*listener{}, ports: map[netip.AddrPort]*packetConn{}, pipes: map[*pipe]struct{}{},
+		names: map[string]netip.Addr{},
 	}
 }
 
@@ -97,6 +102,31 @@ func (n *Net) Reset(hits func(from, to netip.Addr) bool) {
 	}
 }
 
+// keepAliveTime is the time after which keep-alive probes end an idle stream whose peer is unreachable.
+const keepAliveTime = 25 * time.Second
+
+// Forget silently drops all further data of the open streams on the matching links, like a NAT that has
+// lost its table. New streams work. An end that has sent nothing fails after keepAliveTime.
+func (n *Net) Forget(hits func(from, to netip.Addr) bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for p := range n.pipes {
+		if !hits(p.from, p.to) && !hits(p.to, p.from) {
+			continue
+		}
+		p.isForgotten = true
+		p.wakeLocked()
+		time.AfterFunc(keepAliveTime, func() {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			if p.reverse.size == 0 {
+				p.isReset = true
+				p.wakeLocked()
+			}
+		})
+	}
+}
+
 func (n *Net) isCutLocked(from, to netip.Addr) bool {
 	return slices.ContainsFunc(n.faults, func(f *Fault) bool { return f.Cut && f.Matches(from, to) })
 }
@@ -109,7 +139,7 @@ func (n *Net) transitLocked(from, to netip.Addr) (delay time.Duration, lost int)
 		if !f.Matches(from, to) {
 			continue
 		}
-		delay += f.Delay - time.Duration(n.rng.Int64N(int64(f.Delay/2)+1))
+		delay += f.Latency + f.Delay - time.Duration(n.rng.Int64N(int64(f.Delay/2)+1))
 		for n.rng.Float64() < f.Loss {
 			lost++
 		}
@@ -118,7 +148,7 @@ func (n *Net) transitLocked(from, to netip.Addr) (delay time.Duration, lost int)
 }
 
 // Host is one process's access to the network. It has the methods of net.Dialer and
-// net.ListenConfig. Addresses must be IP addresses with ports, not names.
+// net.ListenConfig. Only DialContext accepts host names; see [Net.SetName].
 type Host struct {
 	net     *Net
 	ip      netip.Addr
@@ -164,7 +194,7 @@ func (h *Host) anyPortLocked() netip.AddrPort {
 
 // DialContext opens a stream. The handshake needs both directions, and is repeated each second.
 func (h *Host) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
-	to, err := netip.ParseAddrPort(address)
+	to, err := h.resolve(ctx, address)
 	for passes := false; err == nil && !passes; {
 		var wait time.Duration
 		wait, passes = h.handshake(to.Addr())
@@ -207,6 +237,7 @@ func (h *Host) connect(to netip.AddrPort) (net.Conn, error) {
 		return nil, syscall.ECONNREFUSED
 	}
 	there, back, from := h.net.newPipeLocked(h.ip, to.Addr()), h.net.newPipeLocked(to.Addr(), h.ip), h.anyPortLocked()
+	there.reverse, back.reverse = back, there
 	near := &conn{host: h, in: back, out: there, local: from, remote: to}
 	far := &conn{host: l.host, in: there, out: back, local: to, remote: from}
 	h.sockets[near], l.host.sockets[far] = struct{}{}, struct{}{}

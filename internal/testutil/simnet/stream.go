@@ -28,7 +28,13 @@ type pipe struct {
 	segments []segment
 	size     int
 	isReset  bool
+	// isForgotten is set if no data arrives any longer; see [Net.Forget].
+	isForgotten bool
+	// reverse is the other direction of the stream.
+	reverse *pipe
 }
+
+func (p *pipe) isBlockedLocked() bool { return p.isForgotten || p.net.isCutLocked(p.from, p.to) }
 
 // end is the reading or the writing end of a pipe.
 type end struct {
@@ -88,7 +94,7 @@ func (e *end) set(p *pipe, at time.Time) {
 // change to the pipe.
 func (p *pipe) wakeLocked() {
 	var readable, writable time.Time
-	if len(p.segments) > 0 && !p.net.isCutLocked(p.from, p.to) {
+	if len(p.segments) > 0 && !p.isBlockedLocked() {
 		readable = p.segments[0].arrives
 	}
 	if p.size < window {
@@ -109,7 +115,7 @@ func (p *pipe) waitLocked(e *end) {
 }
 
 func (p *pipe) hasArrivedLocked() bool {
-	return len(p.segments) > 0 && !p.net.Now().Before(p.segments[0].arrives) && !p.net.isCutLocked(p.from, p.to)
+	return len(p.segments) > 0 && !p.net.Now().Before(p.segments[0].arrives) && !p.isBlockedLocked()
 }
 
 func (p *pipe) read(b []byte) (n int, err error) {
@@ -148,7 +154,7 @@ func (p *pipe) write(b []byte) (n int, err error) {
 		switch err := p.writer.failure(p); {
 		case err != nil:
 			return n, err
-		case p.reader.isClosed && !p.net.isCutLocked(p.from, p.to) && !p.net.isCutLocked(p.to, p.from):
+		case p.reader.isClosed && !p.isBlockedLocked() && !p.reverse.isBlockedLocked():
 			p.isReset = true // the peer responds with a reset, which fails the next write
 			return len(b), nil
 		case p.reader.isClosed:
