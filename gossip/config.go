@@ -25,7 +25,10 @@ const (
 	// streamTimeout bounds one TCP exchange.
 	streamTimeout = 2 * time.Second
 	// probeInterval is the interval between probes. Members are probed one at a time, round-robin.
-	probeInterval = 200 * time.Millisecond
+	probeInterval = 300 * time.Millisecond
+	// probeTimeout exceeds the longest supported round trip, which is 200 ms. Between nearby nodes, an
+	// indirect probe fits into the rest of the interval.
+	probeTimeout = 250 * time.Millisecond
 	// updateTimeout limits the wait for new metadata to be broadcast.
 	updateTimeout = time.Second
 
@@ -127,14 +130,14 @@ func (c *Config) validate() error {
 }
 
 // memberlistConfig returns the memberlist configuration. With these settings and up to ten nodes,
-// memberlist detects a dead node in about 0.75 s on average and 1.2 s at worst.
+// memberlist detects a dead node in about 1.1 s on average and 1.8 s at worst.
 func (c *Config) memberlistConfig(d *delegate) *memberlist.Config {
 	m := memberlist.DefaultLANConfig()
 	m.Name = c.ID
 	m.Label = c.ClusterLabel
 	m.EnableCompression = false // this version of memberlist does not limit the decompressed size
 	m.ProbeInterval = probeInterval
-	m.ProbeTimeout = 80 * time.Millisecond // direct and indirect probe fit into one interval
+	m.ProbeTimeout = probeTimeout
 	m.SuspicionMult = 2
 	m.SuspicionMaxTimeoutMult = 2
 	m.AwarenessMaxMultiplier = 4

@@ -6,6 +6,7 @@ package gossip
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,6 +29,12 @@ func newThrottled(h slog.Handler) *throttled {
 
 // Handle implements slog.Handler.
 func (t *throttled) Handle(ctx context.Context, r slog.Record) error {
+	if isAboutOneProbe(r.Message) {
+		r.Level = slog.LevelDebug
+	}
+	if !t.Enabled(ctx, r.Level) {
+		return nil
+	}
 	ok, suppressed := t.limiter.Allow("", r.Time)
 	if !ok {
 		return nil
@@ -37,6 +44,12 @@ func (t *throttled) Handle(ctx context.Context, r slog.Record) error {
 		r.AddAttrs(slog.Int("suppressed", suppressed))
 	}
 	return t.Handler.Handle(ctx, r)
+}
+
+// isAboutOneProbe reports whether one lost packet between distant nodes can cause a message of
+// memberlist. The conditions member-silent and gossip-blocked report lasting failures.
+func isAboutOneProbe(message string) bool {
+	return strings.Contains(message, "Failed fallback TCP ping") || strings.Contains(message, "Refuting a suspect message")
 }
 
 // gatedHandler forwards records until its gate is closed. memberlist's goroutines can log briefly

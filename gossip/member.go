@@ -53,10 +53,14 @@ type Member struct {
 	MetaKnown bool
 	// Answered estimates how reliably the member responds, from 0 to 1. It is the fraction of this
 	// node's last ten probes that the member answered directly and in time. The estimate uses fewer
-	// probes for a member that has recently started, or returned after more than two seconds. It is
+	// probes for a member that has recently started, or returned after more than three seconds. It is
 	// 1 for a new, dead or departed member and for this node itself. If this node is short of CPU,
 	// it probes less often and the value drops for all members.
 	Answered float64
+	// RoundTrip is the shorter round trip of the last two answered probes, or 0 if there were fewer.
+	RoundTrip time.Duration
+	// Heard is when the last packet from GossipAddress arrived, or zero.
+	Heard time.Time
 }
 
 // probeWindow is the number of probes that Answered covers. minProbes is the minimum for a
@@ -90,6 +94,8 @@ type row struct {
 	// oldest element.
 	answers [probeWindow]time.Time
 	next    int
+	// lastRoundTrip is the round trip of the last answered probe.
+	lastRoundTrip time.Duration
 }
 
 // answered returns the fraction of recent probes that r answered, assuming one probe per interval.
@@ -153,12 +159,25 @@ func (t *table) gone(n *memberlist.Node) {
 }
 
 // answered records a direct answer to a probe.
-func (t *table) answered(id string) {
+func (t *table) answered(id string, roundTrip time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r := t.members[id]; r != nil {
 		r.answers[r.next] = time.Now()
 		r.next = (r.next + 1) % probeWindow
+		r.RoundTrip = min(r.lastRoundTrip, roundTrip)
+		r.lastRoundTrip = roundTrip
+	}
+}
+
+// heard records that a packet has arrived from address.
+func (t *table) heard(address string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.members {
+		if r.GossipAddress == address {
+			r.Heard = time.Now()
+		}
 	}
 }
 

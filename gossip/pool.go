@@ -78,7 +78,7 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 	if err != nil {
 		return nil, bindError(cfg.BindAddr, err)
 	}
-	t := newTransport(opened, keys, cfg, settings.Logger)
+	t := newTransport(opened, keys, d.table, cfg, settings.Logger)
 	bound := netip.AddrPortFrom(bind.Addr(), opened.port)
 	advertise, err := advertised(ctx, cfg, bound, netip.Addr{})
 	if err != nil {

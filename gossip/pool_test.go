@@ -161,9 +161,9 @@ func TestTable_Answered(t *testing.T) {
 		}
 		for i := range 30 { // with two other members, each is probed in every second interval
 			time.Sleep(2 * probeInterval)
-			tab.answered("b")
+			tab.answered("b", time.Millisecond)
 			if i%5 < 2 {
-				tab.answered("c")
+				tab.answered("c", time.Millisecond)
 			}
 		}
 		if b, c := answered(); b != 1 || c != 0.4 {

@@ -23,8 +23,9 @@ import (
 // on any [Ports], and Shutdown cancels dials and closes open streams.
 type transport struct {
 	sockets
-	keys *keys
-	log  *log.Logger
+	keys  *keys
+	table *table
+	log   *log.Logger
 	// dial and delivers are as in [Config]; neither is nil.
 	dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	delivers func(address string) bool
@@ -62,9 +63,9 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-func newTransport(s sockets, keys *keys, cfg *Config, log *log.Logger) *transport {
+func newTransport(s sockets, keys *keys, members *table, cfg *Config, log *log.Logger) *transport {
 	t := &transport{
-		sockets: s, keys: keys, log: log, dial: cfg.Dial, delivers: cfg.Delivers,
+		sockets: s, keys: keys, table: members, log: log, dial: cfg.Dial, delivers: cfg.Delivers,
 		received: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}), open: map[*stream]struct{}{},
 	}
 	t.heard.Store(new(time.Now()))
@@ -123,6 +124,7 @@ func (t *transport) receive(buffer []byte) error {
 		return err
 	}
 	t.heard.Store(new(time.Now()))
+	t.table.heard(from.String())
 	select {
 	case t.received <- &memberlist.Packet{Buf: bytes.Clone(buffer[:n]), From: from, Timestamp: time.Now()}:
 	case <-t.done:
