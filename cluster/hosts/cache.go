@@ -1,0 +1,224 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package hosts resolves the host names of nodes, and remembers the answers, so that a cluster keeps
+// working while its name server is slow or down.
+//
+// A remembered address may be outdated. That is safe, because the peer handshake checks which node
+// answers.
+package hosts
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+)
+
+const (
+	// lookupTimeout limits one lookup. A resolver waits 5 s for each dead server and search domain.
+	lookupTimeout = time.Minute
+	// answerWait is the age of a lookup at which callers take the previous answer. firstAnswerWait
+	// applies to the first lookup after a start, when addresses are more likely to have changed.
+	answerWait      = 50 * time.Millisecond
+	firstAnswerWait = time.Second
+	// maxNames limits the remembered names. The least recently used name is dropped.
+	maxNames = 256
+)
+
+// Config configures a [Cache]. All fields are required.
+type Config struct {
+	// Lookup asks the name server, as net.Resolver.LookupNetIP does.
+	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	// FS and Path locate the file that keeps the answers across restarts.
+	FS     disk.FS
+	Path   string
+	Logger *slog.Logger
+}
+
+// Cache is a resolver that falls back on the last answer for a name. It is safe for concurrent use.
+type Cache struct {
+	cfg   Config
+	tasks async.Group
+	// changed has capacity 1, and signals that the file is outdated.
+	changed chan struct{}
+
+	mu       sync.Mutex // guards the fields below, and all entries
+	names    map[string]*entry
+	isClosed bool
+}
+
+// entry holds the knowledge about one name.
+type entry struct {
+	// ips is the last answer, or nil. err is the error of the last lookup.
+	ips []netip.Addr
+	err error
+	// done is closed when the lookup in flight ends, and is nil if there is none. Callers wait for it
+	// until waitEnd, or longer if ips is nil.
+	done    chan struct{}
+	waitEnd time.Time
+}
+
+// Open returns a cache with the answers in its file. A missing or invalid file counts as empty. The
+// caller must call Close.
+func Open(cfg Config) *Cache {
+	c := &Cache{cfg: cfg, names: map[string]*entry{}, changed: make(chan struct{}, 1)}
+	var stored map[string][]netip.Addr
+	if text, err := disk.ReadFile(cfg.FS, cfg.Path); err == nil && json.Unmarshal(text, &stored) == nil {
+		for host, ips := range stored {
+			c.names[host] = &entry{ips: ips}
+		}
+	}
+	c.tasks.Go(c.saveChanges)
+	return c
+}
+
+// Close cancels the lookups in flight, and waits for them.
+func (c *Cache) Close() {
+	c.mu.Lock()
+	c.isClosed = true
+	c.mu.Unlock()
+	c.tasks.Close()
+}
+
+// LookupNetIP returns the IPv4 and IPv6 addresses of host. It always asks the name server, but returns
+// the previous answer if the lookup is slow or fails. The lookup continues after ctx has ended, so a
+// caller with a short timeout succeeds in a later attempt.
+func (c *Cache) LookupNetIP(ctx context.Context, _, host string) ([]netip.Addr, error) {
+	c.mu.Lock()
+	if c.isClosed {
+		c.mu.Unlock()
+		return nil, net.ErrClosed
+	}
+	e := c.refreshLocked(host)
+	done := e.done
+	var enough <-chan time.Time
+	if len(e.ips) > 0 {
+		enough = time.After(time.Until(e.waitEnd))
+	}
+	c.mu.Unlock()
+	select {
+	case <-done:
+	case <-enough:
+	case <-ctx.Done():
+		return nil, &net.DNSError{Name: host, Err: "the name server has not answered yet", IsTimeout: true, UnwrapErr: ctx.Err()}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(e.ips) == 0 {
+		return nil, e.err
+	}
+	return slices.Clone(e.ips), nil
+}
+
+// Failure returns the error of the last lookup of host, or nil.
+func (c *Cache) Failure(host string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.names[host]; e != nil {
+		return e.err
+	}
+	return nil
+}
+
+// refreshLocked returns the entry of host, with a lookup in flight.
+func (c *Cache) refreshLocked(host string) *entry {
+	e := c.names[host]
+	if e == nil {
+		c.evictLocked()
+		e = &entry{}
+		c.names[host] = e
+	}
+	if e.done != nil {
+		return e
+	}
+	wait := answerWait
+	if e.waitEnd.IsZero() {
+		wait = firstAnswerWait
+	}
+	e.done = make(chan struct{})
+	e.waitEnd = time.Now().Add(wait)
+	c.tasks.Go(func(ctx context.Context) { c.lookUp(ctx, host, e) })
+	return e
+}
+
+func (c *Cache) evictLocked() {
+	if len(c.names) < maxNames {
+		return
+	}
+	oldest := ""
+	for host, e := range c.names {
+		if oldest == "" || e.waitEnd.Before(c.names[oldest].waitEnd) {
+			oldest = host
+		}
+	}
+	delete(c.names, oldest)
+}
+
+func (c *Cache) lookUp(ctx context.Context, host string, e *entry) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	answer, err := c.cfg.Lookup(ctx, "ip", host)
+	if err == nil && len(answer) == 0 {
+		err = &net.DNSError{Name: host, Err: "the name has no address", IsNotFound: true}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	close(e.done)
+	e.done, e.err = nil, err
+	if err != nil {
+		return
+	}
+	previous := e.ips
+	e.ips = nil
+	for _, ip := range answer {
+		e.ips = append(e.ips, ip.Unmap())
+	}
+	if !slices.Equal(sorted(previous), sorted(e.ips)) { // name servers rotate their answers
+		select {
+		case c.changed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func sorted(ips []netip.Addr) []netip.Addr {
+	return slices.SortedFunc(slices.Values(ips), netip.Addr.Compare)
+}
+
+// saveChanges writes the file after each change, until ctx ends.
+func (c *Cache) saveChanges(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.changed:
+		}
+		if err := c.save(); err != nil {
+			c.cfg.Logger.WarnContext(ctx, "failed to save the addresses of host names; the next start needs the name server", "error", err)
+		}
+	}
+}
+
+func (c *Cache) save() error {
+	stored := map[string][]netip.Addr{}
+	c.mu.Lock()
+	for host, e := range c.names {
+		if len(e.ips) > 0 {
+			stored[host] = e.ips
+		}
+	}
+	c.mu.Unlock()
+	text, err := json.Marshal(stored)
+	if err != nil {
+		return err
+	}
+	return disk.WriteFile(c.cfg.FS, c.cfg.Path, text)
+}
