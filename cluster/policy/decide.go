@@ -58,6 +58,7 @@ type Node struct {
 	// Lag is the number of entries by which the node was behind at its last report.
 	Lag    uint64
 	Gossip Liveness
+	Placement
 }
 
 // Input is the input to [Decide].
@@ -65,6 +66,8 @@ type Input struct {
 	Nodes []Node
 	// Settled is set if the latest Raft configuration is committed.
 	Settled bool
+	// UnchangedFor is the time for which this leader has had the latest configuration.
+	UnchangedFor time.Duration
 	// LeaderFor is the time for which the node has led continuously.
 	LeaderFor time.Duration
 	// Wanted is the target number of live voters, at least 1. If the cluster has more voters, it
@@ -143,7 +146,7 @@ func Decide(in Input) Action {
 		c.note("the leader is new: members are judged after %s", formatDuration(in.Stabilise))
 		return c.none()
 	}
-	for _, rule := range []func(*clusterState) (Action, bool){retireVoter, promote, removeStandby} {
+	for _, rule := range []func(*clusterState) (Action, bool){retireVoter, trim, promote, spread, removeStandby} {
 		if action, ok := rule(c); ok {
 			action.Notes = c.notes
 			return action
@@ -160,8 +163,10 @@ type clusterState struct {
 	live             int    // voters that are not dead
 	deadVoters       []Node // longest silence first
 	deadStandbys     []Node // longest silence first
-	ready            []Node // promotable standbys, least lag first
+	ready            []Node // promotable standbys, emptiest zone first, and then least lag first
 	notes            []string
+	// zones counts the live voters by zone. It is nil if the rules for zones do not apply.
+	zones map[string]int
 }
 
 func classify(in Input) *clusterState {
@@ -180,7 +185,10 @@ func classify(in Input) *clusterState {
 	bySilence := func(a, b Node) int { return cmp.Or(cmp.Compare(b.Silent, a.Silent), cmp.Compare(a.ID, b.ID)) }
 	slices.SortFunc(c.deadVoters, bySilence)
 	slices.SortFunc(c.deadStandbys, bySilence)
-	slices.SortFunc(c.ready, func(a, b Node) int { return cmp.Or(cmp.Compare(a.Lag, b.Lag), cmp.Compare(a.ID, b.ID)) })
+	c.zones = c.countZones()
+	slices.SortFunc(c.ready, func(a, b Node) int {
+		return cmp.Or(cmp.Compare(c.zones[a.Zone], c.zones[b.Zone]), cmp.Compare(a.Lag, b.Lag), cmp.Compare(a.ID, b.ID))
+	})
 	return c
 }
 
@@ -202,6 +210,7 @@ func (c *clusterState) addStandby(n Node) {
 		c.deadStandbys = append(c.deadStandbys, n)
 	case n.Silent > c.Fresh || n.Gossip == Dead || n.Gossip == Left:
 		c.noteDisagreement(n, "standby")
+	case n.NeverVote:
 	case n.CloseFor < c.Stabilise || n.CloseFor == 0:
 		c.note("standby %s does not follow closely enough yet: %d entries behind, close for %s of %s", n.ID, n.Lag, formatDuration(n.CloseFor), formatDuration(c.Stabilise))
 	default:
@@ -276,7 +285,7 @@ func (c *clusterState) successor(dead Node) (Node, bool) {
 // promote promotes one standby if there are too few live voters.
 func promote(c *clusterState) (Action, bool) {
 	if c.live >= c.Wanted {
-		if len(c.deadVoters) == 0 && c.voters%2 == 0 {
+		if len(c.deadVoters) == 0 && c.voters%2 == 0 && !c.canTrim() {
 			c.note("%d voters tolerate no more failures than %d: remove one, or add one and promote it", c.voters, c.voters-1)
 		}
 		return Action{}, false
@@ -298,7 +307,7 @@ func promote(c *clusterState) (Action, bool) {
 }
 
 // choose selects the standby to promote. It prefers one that rejoined under a dead voter's name,
-// and then the one with the least lag.
+// and otherwise takes the first of c.ready.
 func (c *clusterState) choose() (Node, string) {
 	for _, dead := range c.deadVoters {
 		for _, n := range c.ready {

@@ -16,4 +16,10 @@
 // Changes happen one at a time: nothing is decided before the previous configuration is committed.
 // The number of voters is even only during a change, because an even number tolerates no more
 // failures than the odd number below it.
+//
+// # Zones
+//
+// If all live voters and ready standbys have a zone, the leader promotes into the zone with the fewest
+// voters. It also swaps a voter of the fullest zone for a standby of an emptier zone: it promotes the
+// standby, and later demotes the voter. The rules keep no state, so a new leader finishes the swap.
 package policy

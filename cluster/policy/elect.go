@@ -59,6 +59,8 @@ type ElectionInput struct {
 	// replies that arrived.
 	Asked   bool
 	Answers []Answer
+	// RoundTrip is the time that the slowest of the answers took.
+	RoundTrip time.Duration
 	// Attempted is set if the node has campaigned before. SinceAttempt is the time since that
 	// campaign.
 	Attempted    bool
@@ -208,7 +210,9 @@ func (e ElectionInput) yieldDelay(better int) time.Duration {
 	if better == 0 {
 		return 0
 	}
-	return time.Duration(better)*yieldStep + time.Duration(e.Jitter*float64(yieldStep))
+	// A better candidate may need one more poll, and its campaign then needs time to become known.
+	step := yieldStep + 2*e.RoundTrip
+	return time.Duration(better)*step + time.Duration(e.Jitter*float64(yieldStep))
 }
 
 // validAnswers returns the valid answers: at most one from each other voter.

@@ -18,6 +18,9 @@ const (
 	// MuteAfter is the time for which pings must go unanswered before the leader counts as
 	// unresponsive.
 	MuteAfter = 300 * time.Millisecond
+	// FrozenAfter replaces MuteAfter if the leader sends no gossip, but gossip has not declared it dead
+	// yet. Gossip is slow to do so, because it allows for distant nodes.
+	FrozenAfter = 400 * time.Millisecond
 	// WellAnswered is the min fraction of gossip probes that a well-connected node answers.
 	WellAnswered = 0.8
 	// PoorlyAnswered is the fraction of answered probes at or below which a leader counts as poorly
@@ -72,6 +75,8 @@ type LeaderView struct {
 	// Mute is the time for which all pings have gone unanswered. It is 0 after an answer, and if no
 	// ping was sent.
 	Mute time.Duration
+	// Quiet is the age of the leader's last gossip packet, or 0 if none has arrived.
+	Quiet time.Duration
 	// Answered is the fraction of recent gossip probes that the leader answered, or 0 if gossip
 	// lists it as dead. OthersAnswer is set if this node and the well-connected voters form a
 	// majority without the leader.
@@ -103,6 +108,8 @@ func (s LeaderView) Suspects() (suspects bool, reason string) {
 		return true, "its process was restarted"
 	case gossipGone && silent && s.Mute >= MuteAfter:
 		return true, fmt.Sprintf("gossip says it is %s, %s, and it does not answer", s.Gossip, s.contact())
+	case s.Quiet > SilentAfter && silent && s.Mute >= FrozenAfter:
+		return true, fmt.Sprintf("it has sent no gossip for %s, %s, and it does not answer", formatDuration(s.Quiet), s.contact())
 	case gossipGone && s.Poor() && s.Falters:
 		return true, fmt.Sprintf("gossip says it is %s, and pings wait for longer than %v", s.Gossip, FaltersAfter)
 	case s.Poor() && s.Falters:
