@@ -92,7 +92,7 @@ func (n *Node) bootstrapAccess(ctx context.Context) {
 // currentAccess returns the latest tokens and rules, and reports whether anything has been saved in
 // the cluster.
 func (n *Node) currentAccess(ctx context.Context) (record *access.Record, isUsed bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.readTimeout())
 	defer cancel()
 	if err := n.waitLinearizable(ctx); err != nil {
 		return nil, false, err
@@ -110,7 +110,7 @@ func (n *Node) currentAccess(ctx context.Context) (record *access.Record, isUsed
 // access control. If enforceAccess is interrupted between these two steps, the next leader enables
 // access control.
 func (n *Node) enforceAccess(ctx context.Context, record *access.Record) error {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.readTimeout())
 	defer cancel()
 	if err := n.checkJoined(); err != nil {
 		return err

@@ -108,7 +108,7 @@ func (n *Node) submitRecoveryToken(ctx context.Context, r recoveryRequest) error
 		return err
 	}
 	req := &hawserv1.CreateTokenRequest{Id: r.ID, Sha256: r.SHA256, Identity: r.Identity, Ttl: durationpb.New(recoveryTokenTTL), Admin: true}
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.readTimeout())
 	defer cancel()
 	leader := n.replica.Leader()
 	if leader != "" {

@@ -75,6 +75,14 @@ func conditionFact(c condition.Condition, ended bool) audit.Fact {
 	return f
 }
 
+func (n *Node) newMemberRecorder() *clusteraudit.MemberRecorder {
+	return clusteraudit.NewMemberRecorder(clusteraudit.MembersConfig{
+		Term: n.replica.Term, Members: n.configuredMembers, Submit: n.proposer.Submit,
+		// An operator must be able to remove a node while differing replicas block all commands.
+		CanRecord: func() bool { return n.machine.Info().Level >= table.Level2 && n.digests.Held() == nil },
+	})
+}
+
 // configuredMembers returns the nodes of the latest Raft configuration.
 func (n *Node) configuredMembers() (members []audit.Member) {
 	for _, s := range n.replica.Configuration().Servers {

@@ -62,6 +62,9 @@ func (n *Node) close(ctx context.Context) error {
 	if n.port != nil {
 		_ = n.port.Close()
 	}
+	if n.hosts != nil {
+		n.hosts.Close()
+	}
 	switch {
 	case n.machine == nil:
 	case stopped:

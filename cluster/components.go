@@ -62,6 +62,7 @@ func (n *Node) openComponents() error {
 		ElectionReason: n.electionReason, IsLevelRising: func() bool { return n.upgrade().IsRising() },
 	})
 	n.replica.proposer = n.proposer
+	n.replica.history = n.newMemberRecorder()
 	readClient := readindex.RPCClient{Port: n.port, Self: n.id, Leader: n.replica.Leader}
 	n.reads = readindex.New(readindex.Config{
 		Self: n.id, Term: n.replica.Term, ReadyTerm: n.proposer.ReadyTerm, CommitIndex: n.replica.CommitIndex,
@@ -89,7 +90,7 @@ func (n *Node) openComponents() error {
 func (n *Node) startMemberComponents() {
 	n.controller = membership.NewController(membership.ControllerConfig{
 		Self: n.id, Raft: n.replica, Progress: n.tracker, Gossip: n.liveness,
-		Wanted: n.cfg.Voters, Stabilise: n.cfg.Tuning.Stabilise, Logger: n.componentLog("membership"),
+		Placement: n.cfg.placement(), Wanted: n.cfg.Voters, Stabilise: n.cfg.Tuning.Stabilise, Logger: n.componentLog("membership"),
 	})
 	n.detector = n.newDetector()
 	n.startJobs()
@@ -197,7 +198,7 @@ func (n *Node) newDetector() *failover.Detector {
 		LastEntry: n.replica.lastEntry, Voters: n.replica.voters, Campaign: n.replica.campaign,
 		Fetching: func() bool { return n.catchUp.Progress().Source != "" },
 		Liveness: n.liveness, Answered: n.probeSuccessRate, Refused: peer.Refused, Logger: n.componentLog("detect"),
-		Dial: client.Dial, Ping: client.Ping, Ask: client.Suspicion,
+		Dial: client.Dial, Ping: client.Ping, Ask: client.Suspicion, Quiet: n.gossipSilence, RoundTrip: n.roundTrip,
 	})
 }
 

@@ -63,6 +63,11 @@ type Config struct {
 	// Voters is the target number of voters. The leader promotes standbys until it is reached.
 	// Default: the larger of 3 and BootstrapExpect.
 	Voters int
+	// Zone names the node's failure domain: at most 63 letters, digits, '-', '_' and '.'. If all nodes
+	// have a zone, the leader spreads the voters over the zones. Default: no zone.
+	Zone string
+	// NeverVote keeps the node a standby. It excludes BootstrapExpect.
+	NeverVote bool
 	// LogStore is "wal" (default) or "boltdb".
 	LogStore string
 	// MinFreeDisk is the free space, in bytes, below which the node counts as full. Default: the
@@ -136,6 +141,9 @@ func (c Config) withDefaults() Config {
 	if c.Tuning.Ports == nil {
 		c.Tuning.Ports = new(net.ListenConfig)
 	}
+	if c.Tuning.Resolver == nil {
+		c.Tuning.Resolver = net.DefaultResolver
+	}
 	if c.Tuning.Wall == nil {
 		c.Tuning.Wall = systemClock{}
 	}
@@ -198,7 +206,7 @@ func (c Config) Validate() error {
 	if err := alert.CheckWebhook(c.WebhookFile); err != nil {
 		errs = append(errs, err)
 	}
-	errs = slices.Concat(errs, c.Resources.validate(), c.checkSecurity())
+	errs = slices.Concat(errs, c.Resources.validate(), c.checkPlacement(), c.checkSecurity())
 	if err := c.checkHTTPConnections(); err != nil {
 		errs = append(errs, err)
 	}
@@ -323,7 +331,7 @@ type Tuning struct {
 	Network Network
 	// Ports opens the node's sockets. If it is nil, the node opens real sockets.
 	Ports gossip.Ports
-	// Resolver resolves AdvertiseHost for gossip. If it is nil, the node uses the system's resolver.
+	// Resolver resolves the nodes' host names. If it is nil, the node uses the system's resolver.
 	Resolver gossip.Resolver
 	// Wall is the wall clock from which the voters derive the cluster's time. If it is nil, the
 	// node uses the system clock.

@@ -44,6 +44,7 @@
 //
 //   - run, which bootstraps or joins the cluster and then ends;
 //   - runSelfChecks, which checks readiness, disk space and gossip metadata every second;
+//   - refreshPlacements, which asks restarted members for their zones;
 //   - bootstrapAccess, which enables access control in a new cluster;
 //   - recoverAccess, which submits a recovered administrator's token;
 //   - recordTrend, which records the figures for the console's charts;

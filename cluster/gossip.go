@@ -25,7 +25,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 		ID: n.id, BindAddr: n.cfg.GossipAddr, AdvertiseAddr: n.cfg.gossipAdvertise(), Key: key,
 		OtherKey: other, UseOther: n.port.OtherSecretNeeded,
 		ClusterLabel: hex.EncodeToString(id[:]), Meta: n.gossipMeta(), Seeds: func() []string { return n.gossipSeeds(ctx) },
-		RejoinEvery: rejoinInterval, Alone: n.cfg.Tuning.Alone, Ports: n.cfg.Tuning.Ports, Resolver: n.cfg.Tuning.Resolver, Logger: n.componentLog("gossip"),
+		RejoinEvery: rejoinInterval, Alone: n.cfg.Tuning.Alone, Ports: n.cfg.Tuning.Ports, Resolver: n.hosts, Logger: n.componentLog("gossip"),
 	}
 	if network := n.cfg.Tuning.Network; network != nil {
 		cfg.Dial, cfg.Delivers = network.DialContext, network.Delivers
@@ -134,6 +134,42 @@ func (n *Node) liveness(id string) policy.Liveness {
 
 // probeSuccessRate returns the fraction of recent gossip probes that the node id has answered.
 func (n *Node) probeSuccessRate(id string) float64 { return n.gossipMembers()[id].Answered }
+
+// gossipSilence returns the time since the last gossip packet from the node id, or 0 if none has arrived.
+func (n *Node) gossipSilence(id string) time.Duration {
+	heard := n.gossipMembers()[id].Heard
+	if heard.IsZero() {
+		return 0
+	}
+	return time.Since(heard)
+}
+
+// roundTrip returns the longest round trip to a live voter, or 0 if gossip has measured none.
+func (n *Node) roundTrip() (longest time.Duration) {
+	gossiped := n.gossipMembers()
+	for _, id := range n.replica.voters() {
+		if m := gossiped[id]; m.Liveness == gossip.Alive {
+			longest = max(longest, m.RoundTrip)
+		}
+	}
+	return longest
+}
+
+// distantRoundTrip is the round trip from which a handshake delays an election noticeably.
+const distantRoundTrip = 10 * time.Millisecond
+
+// prepareElection opens the connections to distant voters that this node would need as a candidate.
+func (n *Node) prepareElection() {
+	voters, gossiped := n.replica.voters(), n.gossipMembers()
+	if !slices.Contains(voters, n.id) {
+		return
+	}
+	for _, id := range voters {
+		if m := gossiped[id]; m.Liveness == gossip.Alive && m.RoundTrip >= distantRoundTrip {
+			n.port.Prepare(id)
+		}
+	}
+}
 
 // clientAddress returns the client address of the node id, or "" if it is unknown.
 func (n *Node) clientAddress(id string) string {

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol/connlimit"
 )
 
-// readyTimeout limits one readiness check.
+// readyTimeout limits one readiness check between nearby nodes; see [Node.readTimeout].
 const readyTimeout = time.Second
 
 // maxHeaderBytes is large enough for the labels of a version, even if every byte is escaped.
@@ -51,8 +51,8 @@ func (n *Node) HandleHTTP(h http.Handler) { n.http.fallback.Store(&h) }
 
 func serveHTTP(l net.Listener, metrics gatherers, n *Node) *httpServer {
 	mux := http.NewServeMux()
-	mux.Handle("GET /healthz", n.restrictProbe(probe(n.healthy)))
-	mux.Handle("GET /readyz", n.restrictProbe(probe(n.Ready)))
+	mux.Handle("GET /healthz", n.restrictProbe(n.probe(n.healthy)))
+	mux.Handle("GET /readyz", n.restrictProbe(n.probe(n.readyByName)))
 	mux.Handle("GET /metrics", n.restrictProbe(metricsPage(metrics, n.mayReadAll)))
 	h := &httpServer{done: make(chan error, 1)}
 	h.server = &http.Server{
@@ -143,9 +143,9 @@ func (n *Node) restrictProbe(h probeHandler) http.HandlerFunc {
 	}
 }
 
-func probe(check func(context.Context) error) probeHandler {
+func (n *Node) probe(check func(context.Context) error) probeHandler {
 	return func(w http.ResponseWriter, r *http.Request, isBrief bool) {
-		ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
+		ctx, cancel := context.WithTimeout(r.Context(), n.readTimeout())
 		defer cancel()
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		if err := check(ctx); err != nil {

@@ -34,7 +34,7 @@ func (n *Node) startJobs() {
 		"handover": n.transferWhenSlow,
 		"digest":   n.digests.Propose,
 		"trail":    audit.ExpireEntries,
-		"members":  audit.RecordMembers(n.configuredMembers, func() uint32 { return n.machine.Info().Level }),
+		"members":  n.replica.history.Run,
 		"quota":    ratelimit.Count,
 		"limits":   n.limitUse.Run,
 		"undone":   n.undone.Run,

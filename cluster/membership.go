@@ -69,9 +69,14 @@ func (n *Node) becomeMember(ctx context.Context) error {
 	return n.bootstrapper.Run(ctx)
 }
 
-// callTerm calls Term on the member id.
+// callTerm calls Term on the member id, and remembers the member's placement.
 func (n *Node) callTerm(ctx context.Context, id string, r *peerpb.TermRequest) (*peerpb.TermResponse, error) {
-	return peer.Call(ctx, n.port, id, peerpb.PeerClient.Term, r)
+	resp, err := peer.Call(ctx, n.port, id, peerpb.PeerClient.Term, r)
+	if err != nil {
+		return nil, err
+	}
+	n.placements.learn(id, resp)
+	return resp, nil
 }
 
 // onConfiguration handles a change of the Raft configuration. It disconnects and forgets the nodes

@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/digest"
 	"github.com/hawserdb/hawser/cluster/failover"
+	"github.com/hawserdb/hawser/cluster/hosts"
 	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/cluster/leader/alert"
 	"github.com/hawserdb/hawser/cluster/leader/dispatch"
@@ -75,6 +76,11 @@ type Node struct {
 	clientAddr, peerAddr, httpAddr string
 	secret                         *secret
 	port                           *peer.Port
+	// peerIP is the address to which the peer port is bound.
+	peerIP string
+	hosts  *hosts.Cache
+	// isNameCurrent is set once the other members resolve this node's host name to this node.
+	isNameCurrent atomic.Bool
 	// certificate is the TLS certificate of the client port, or nil if that port does not use TLS.
 	certificate *certificate
 	// connections accepts and limits the TCP connections of the client port.
@@ -115,6 +121,7 @@ type Node struct {
 	manager      *membership.Manager
 	// clientAddrs maps the IDs of other nodes to their client addresses.
 	clientAddrs sync.Map
+	placements  placements
 
 	// The following components observe applied log entries from startup on. scrubber and digests
 	// begin their background work only when the node has joined a cluster.

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"path/filepath"
 	"time"
 
@@ -61,9 +62,10 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openEncryption(ctx); err != nil {
 		return err
 	}
+	n.hosts = n.openHosts()
 	ports, err := retryUntilResolved(ctx, n.log, func() (listener.Set, error) {
 		return listener.Open(ctx, listener.Config{
-			Ports: n.cfg.Tuning.Ports, HTTPConnections: n.cfg.Tuning.HTTPConnections,
+			Ports: n.cfg.Tuning.Ports, Resolver: n.hosts, HTTPConnections: n.cfg.Tuning.HTTPConnections,
 			ClientAddr: n.cfg.ClientAddr, PeerAddr: n.cfg.PeerAddr, GossipAddr: n.cfg.GossipAddr, HTTPAddr: n.cfg.HTTPAddr,
 		})
 	})
@@ -81,6 +83,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, ports.Close())
 	}
+	n.peerIP, _, _ = net.SplitHostPort(ports.Peer.Addr().String())
 	n.httpAddr = n.cfg.advertised(ports.HTTP.Addr())
 	if err := n.openMachine(); err != nil {
 		return errors.Join(err, ports.Close())
@@ -95,6 +98,7 @@ func (n *Node) open(ctx context.Context) error {
 	n.tasks.Go(n.run)
 	n.tasks.Go(n.runSelfChecks)
 	n.tasks.Go(n.recordTrend)
+	n.tasks.Every(selfCheckInterval, n.refreshPlacements)
 	n.tasks.Go(func(ctx context.Context) { n.streams.WatchLeader(ctx, n.hasLeader) })
 	n.tasks.Go(n.recoverAccess)
 	n.tasks.Go(n.bootstrapAccess)
@@ -166,7 +170,7 @@ func (n *Node) openPort(ports listener.Set) error {
 			grpc.WithChainUnaryInterceptor(authz.Forward, n.tracer.Call), grpc.WithChainStreamInterceptor(authz.ForwardStream, n.tracer.CallStream),
 		},
 		Listener: ports.Peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.componentLog("peer"),
-		Resolve: n.addressBook.Resolve, Fallback: n.gossipedPeerAddress,
+		Resolve: n.addressBook.Resolve, Fallback: n.gossipedPeerAddress, Lookup: n.hosts.LookupNetIP,
 		Identity: func() peer.Identity {
 			id, _ := n.dir.Node().State().Identity()
 			return peer.Identity{ClusterID: id, NodeID: n.id, BootID: n.bootID}

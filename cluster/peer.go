@@ -25,7 +25,7 @@ import (
 
 // peerServer implements the Peer service. Every caller has proved that it knows the cluster secret,
 // and [Node.authorizePeer] applies the remaining checks. Most methods come from the packages that
-// own the protocols. Term, Stand, Book, Recall and Record are implemented in this package.
+// own the protocols. Term, Stand, Book, Recall, Record and CheckName are implemented in this package.
 type peerServer struct {
 	unimplementedPeerServer
 	*catchupServer
@@ -126,7 +126,7 @@ func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermRes
 	applied, _ := p.node.machine.Applied()
 	resp := &peerpb.TermResponse{
 		Node: p.node.id, Term: p.node.replica.Term(), Wall: p.node.cfg.Tuning.Wall.Now().UnixNano(), AppliedIndex: applied, LastIndex: p.node.replica.LastIndex(),
-		FeatureLevel: fsm.MaxLevel, HoldNanos: int64(p.node.remainingHold()),
+		FeatureLevel: fsm.MaxLevel, HoldNanos: int64(p.node.remainingHold()), Zone: p.node.cfg.Zone, NeverVote: p.node.cfg.NeverVote,
 		GossipAddress: p.node.gossipAddress(), ClientAddress: p.node.clientAddr, PeerAddress: p.node.peerAddr,
 		AppendMicros: uint64(fromRaft(p.node.replica, (*consensus.Replica).AppendTime).Microseconds()),
 	}

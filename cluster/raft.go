@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/propose"
@@ -23,6 +24,8 @@ type replica struct {
 	halt halt.Func
 	// proposer is paused during a leadership transfer.
 	proposer *propose.Proposer
+	// history records the changes of the configuration.
+	history *audit.MemberRecorder
 	// electionChanged has capacity 1, and signals that the term, the leader or the role may have changed.
 	electionChanged chan struct{}
 
@@ -132,24 +135,32 @@ func (r *replica) withRaft(f func(*consensus.Replica) error) error {
 	return f(raft)
 }
 
+// change runs a change of the configuration, and records it in the cluster's history.
+func (r *replica) change(ctx context.Context, f func(*consensus.Replica) error) error {
+	if !r.IsLeader() {
+		return &hawser.Error{Code: hawser.CodeNotLeader, Op: "change of members"}
+	}
+	return r.history.Change(ctx, func() error { return r.withRaft(f) })
+}
+
 // AddStandby implements membership.Raft.
 func (r *replica) AddStandby(ctx context.Context, id string) error {
-	return r.withRaft(func(raft *consensus.Replica) error { return raft.AddStandby(ctx, id) })
+	return r.change(ctx, func(raft *consensus.Replica) error { return raft.AddStandby(ctx, id) })
 }
 
 // Promote implements membership.Raft.
 func (r *replica) Promote(ctx context.Context, id string, prevIndex uint64) error {
-	return r.withRaft(func(raft *consensus.Replica) error { return raft.Promote(ctx, id, prevIndex) })
+	return r.change(ctx, func(raft *consensus.Replica) error { return raft.Promote(ctx, id, prevIndex) })
 }
 
 // Remove implements membership.Raft.
 func (r *replica) Remove(ctx context.Context, id string, prevIndex uint64) error {
-	return r.withRaft(func(raft *consensus.Replica) error { return raft.Remove(ctx, id, prevIndex) })
+	return r.change(ctx, func(raft *consensus.Replica) error { return raft.Remove(ctx, id, prevIndex) })
 }
 
 // Demote implements membership.Raft.
 func (r *replica) Demote(ctx context.Context, id string, prevIndex uint64) error {
-	return r.withRaft(func(raft *consensus.Replica) error { return raft.Demote(ctx, id, prevIndex) })
+	return r.change(ctx, func(raft *consensus.Replica) error { return raft.Demote(ctx, id, prevIndex) })
 }
 
 // Transfer implements membership.Raft. Once a voter can take over, Transfer pauses the proposer:

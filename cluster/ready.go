@@ -75,7 +75,8 @@ func (n *Node) selfCheck(ctx context.Context, published *gossip.Meta) {
 		*published = m
 	}
 	n.checkConditions()
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	n.prepareElection() //nolint:contextcheck // the connections last until the port closes
+	ctx, cancel := context.WithTimeout(ctx, n.readTimeout())
 	defer cancel()
 	start := time.Now()
 	ready := n.Ready(ctx) == nil
@@ -85,6 +86,10 @@ func (n *Node) selfCheck(ctx context.Context, published *gossip.Meta) {
 	}
 	n.guard.CaughtUp(start)
 }
+
+// readTimeout returns the time within which a healthy node completes a linearizable read. A follower's
+// read can wait for the previous read, and each needs up to four round trips.
+func (n *Node) readTimeout() time.Duration { return readyTimeout + 8*n.roundTrip() }
 
 // lowOnSpace reports whether free space is so low that the ballast must be released at once, so
 // that the log can still be truncated.

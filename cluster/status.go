@@ -70,6 +70,8 @@ func (n *Node) memberStatus(s membership.Server, g gossip.Member) *hawserv1.Memb
 		PeerAddress: g.Meta.PeerAddress, ClientAddress: g.Meta.ClientAddress, HttpAddress: g.Meta.HTTPAddress,
 		AppliedIndex: g.Meta.AppliedIndex, FeatureLevel: g.Meta.FeatureLevel, FreeBytes: g.Meta.FreeBytes, Version: g.Meta.Version,
 	}
+	placement := n.placementOf(s.ID)
+	m.Zone, m.NeverVote = placement.Zone, placement.NeverVote
 	if s.Voter {
 		m.Role = hawserv1.Role_ROLE_VOTER
 	}

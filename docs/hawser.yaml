@@ -41,7 +41,7 @@ client-addr: 127.0.0.1:7420
 http-addr: 127.0.0.1:7480
 # Serve probes and metrics to other machines without a token.
 #open-probes: true
-# Host names that clients use for the HTTP API.
+# Host names that clients use for the HTTP API, besides those in the certificate.
 #http-host: [hawser.example.com]
 # Origins of web pages that may call the API (CORS).
 #http-origin: [https://app.example.com]
@@ -70,6 +70,12 @@ http-addr: 127.0.0.1:7480
 
 # Number of voters. Additional nodes are standbys.
 #voters: 3
+
+# Failure domain of this node. If all nodes have one, the cluster spreads its voters over the zones.
+#zone: eu-west-1a
+
+# If true, this node always stays a standby. Such a node must not have bootstrap-expect.
+#never-vote: false
 
 # After an upgrade, keep new features off and allow a downgrade until this node has run for
 # this long. "manual" waits for "hawser cluster finish-upgrade".

@@ -6,36 +6,11 @@ package audit
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/fsm/audit"
-	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/async"
 )
-
-// membersInterval is the interval at which the leader checks for membership changes.
-const membersInterval = time.Second
-
-// RecordMembers returns the [leader.Job] that records the current members in the cluster's history.
-// The state machine computes the changes, including those since the previous leader.
-func RecordMembers(members func() []audit.Member, level func() uint32) leader.Job {
-	return func(ctx context.Context, t leader.Term) {
-		var recorded []audit.Member
-		async.Every(ctx, membersInterval, func() {
-			now := members()
-			if len(now) == 0 || slices.Equal(now, recorded) || level() < table.Level2 {
-				return
-			}
-			if _, err := t.Submit(ctx, &audit.Record{Members: now}); err != nil {
-				t.Logger.DebugContext(ctx, "failed to record the members in the cluster history; retrying", "error", err)
-				return
-			}
-			recorded = now
-		})
-	}
-}
 
 // expiryInterval is the interval at which the leader checks for expired audit log entries.
 const expiryInterval = time.Minute

@@ -36,8 +36,8 @@ const maxRPCsInFlight = 1
 //     raise the term while the node is becoming the leader, and the logs then diverge (raft#695).
 //   - Requests are not pipelined, because one rejected append permanently deadlocks the pipeline to
 //     a follower (raft#612).
-//   - Vote, pre-vote and TimeoutNow RPCs are retried if a pooled connection is stale. Raft would
-//     count the error as a rejection and wait a whole election timeout.
+//   - RPCs are retried if a pooled connection is stale. Raft would count a failed vote as a rejection
+//     and wait a whole election timeout.
 //   - Batch sizes and RPC timeouts adapt to the speed of the link; see linkRate.
 //   - A member that lags receives more entries per request than raft sends; see extendBatch.
 //   - Requests and heartbeats without new information are delayed; see transport_idle.go.
@@ -168,7 +168,7 @@ func (t *transport) send(id raft.ServerID, target raft.ServerAddress, args *raft
 	entries, size := link.fit(args.Entries, t.batchTime)
 	args.Entries = entries
 	limitCommitIndex(args)
-	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+	err := t.retryStale(func() error { return t.NetworkTransport.AppendEntries(id, target, args, resp) })
 	if took := time.Since(began); err == nil || took >= t.timeout {
 		link.observe(size, took, err != nil)
 	}

@@ -4,6 +4,7 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"math/rand/v2"
@@ -32,8 +33,10 @@ const (
 	aloneInterval = 5 * time.Second
 	// pingDelayWindow is the time for which the detector remembers that pings were delayed.
 	pingDelayWindow = 4 * time.Second
-	// askTimeout is the timeout for polling the other voters.
+	// askTimeout is the timeout for polling the other voters, in addition to two round trips.
 	askTimeout = 100 * time.Millisecond
+	// maxRoundTrip is the longest supported round trip. It applies until gossip has measured one.
+	maxRoundTrip = 200 * time.Millisecond
 )
 
 // Config configures a [Detector]. All functions are required, and are called
@@ -57,6 +60,10 @@ type Config struct {
 	Liveness func(id string) policy.Liveness
 	// Answered returns the fraction of recent gossip probes that a live node has answered.
 	Answered func(id string) float64
+	// Quiet returns the age of a node's last gossip packet, or 0 if none has arrived.
+	Quiet func(id string) time.Duration
+	// RoundTrip returns the longest round trip to a live voter, or 0 if it is unknown.
+	RoundTrip func() time.Duration
 	// Dial opens a liveness connection to a node. Refused reports whether a Dial error means that
 	// no process is listening.
 	Dial    func(ctx context.Context, id string) (LivenessConn, error)
@@ -163,7 +170,8 @@ func (d *Detector) check(ctx context.Context) time.Duration {
 	d.pingIfDoubtful(ctx, e.LeaderView)
 	election := policy.Elect(e)
 	if election.Move == policy.Ask {
-		e.Log, e.Answers, e.Asked = d.log(), d.ask(ctx, e), true
+		e.Answers, e.RoundTrip = d.ask(ctx, e)
+		e.Log, e.Asked = d.log(), true
 		e.Agreed, e.Jitter = d.agreedFor(), d.jitter
 		election = policy.Elect(e)
 	}
@@ -208,6 +216,7 @@ func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
 		e.Silent = time.Since(s.Contact)
 	}
 	if e.Leader != "" && e.Leader != e.Self {
+		e.Quiet = d.cfg.Quiet(e.Leader)
 		switch e.Gossip = d.cfg.Liveness(e.Leader); e.Gossip {
 		case policy.Alive:
 			e.Answered, e.OthersAnswer = d.cfg.Answered(e.Leader), d.othersAnswer(e)
@@ -259,17 +268,20 @@ func (d *Detector) agreedFor() time.Duration {
 }
 
 // ask polls the other voters, except the leader. A voter that does not answer counts as
-// disagreeing.
-func (d *Detector) ask(ctx context.Context, e policy.ElectionInput) (answers []policy.Answer) {
-	for a := range async.PollEach(ctx, askTimeout, async.Except(e.Voters, e.Self, e.Leader), func(ctx context.Context, voter string) (policy.Answer, error) {
+// disagreeing. slowest is the time that the last answer took.
+func (d *Detector) ask(ctx context.Context, e policy.ElectionInput) (answers []policy.Answer, slowest time.Duration) {
+	began := time.Now()
+	timeout := askTimeout + 2*cmp.Or(d.cfg.RoundTrip(), maxRoundTrip)
+	for a := range async.PollEach(ctx, timeout, async.Except(e.Voters, e.Self, e.Leader), func(ctx context.Context, voter string) (policy.Answer, error) {
 		return d.cfg.Ask(ctx, voter, e.Leader, e.Term)
 	}) {
 		if a.Err == nil {
 			a.Value.Voter = a.Node
 			answers = append(answers, a.Value)
+			slowest = time.Since(began)
 		}
 	}
-	return answers
+	return answers, slowest
 }
 
 // record tracks how long this node has suspected the leader and how long a majority has agreed. It

@@ -31,6 +31,7 @@ type world struct {
 	contact  time.Time
 	beating  bool // simulates continuous Raft heartbeats from the leader
 	mute     bool
+	isQuiet  bool // no gossip packet has arrived since contact
 	agrees   bool
 	standing consensus.ElectionState
 	attempts []time.Time
@@ -118,7 +119,16 @@ func (w *world) start(t *testing.T) *Detector {
 			w.lines = append(w.lines, l)
 			return l, nil
 		},
-		Refused: func(err error) bool { return errors.Is(err, errRefused) },
+		Quiet: func(string) (quiet time.Duration) {
+			w.do(func() {
+				if w.isQuiet {
+					quiet = time.Since(w.contact)
+				}
+			})
+			return quiet
+		},
+		RoundTrip: func() time.Duration { return time.Millisecond },
+		Refused:   func(err error) bool { return errors.Is(err, errRefused) },
 		Ping: func(ctx context.Context, _ string) error {
 			mute := false
 			w.do(func() { mute = w.mute; w.pings++ })
@@ -191,6 +201,10 @@ func TestDetector_Faults(t *testing.T) {
 			w.do(func() { w.beating, w.contact, w.mute = false, time.Now(), true })
 			time.AfterFunc(750*time.Millisecond, func() { w.do(func() { w.gossip = policy.Dead }) })
 		}, 750 * time.Millisecond, 830 * time.Millisecond},
+		"frozen, and not yet dead in gossip": {func(w *world) {
+			w.do(func() { w.beating, w.contact, w.mute, w.isQuiet = false, time.Now(), true, true })
+		}, 700 * time.Millisecond, 760 * time.Millisecond},
+		"only its gossip arrives": {func(w *world) { w.do(func() { w.beating, w.contact, w.mute = false, time.Now(), true }) }, never, 0},
 		"poor links": {func(w *world) {
 			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.4} })
 			time.AfterFunc(700*time.Millisecond, func() { w.do(func() { w.mute = false }) })

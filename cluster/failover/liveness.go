@@ -16,7 +16,7 @@ const (
 	// dial doubles from minRedialPause to redialPause. The first retries must be quick, because the
 	// kernel may close a dead process's connections before its listener. A dial in between is reset
 	// instead of refused, which does not prove that the process is dead.
-	dialTimeout    = 500 * time.Millisecond
+	dialTimeout    = 3 * time.Second
 	minRedialPause = time.Millisecond
 	redialPause    = 100 * time.Millisecond
 	// pingAfter is the time without Raft contact after which the node pings the leader. pingTimeout

@@ -22,6 +22,8 @@ import (
 type Config struct {
 	// Ports opens the sockets. It is required.
 	Ports gossip.Ports
+	// Resolver resolves host names. If it is nil, Open uses the system's resolver.
+	Resolver gossip.Resolver
 	// The addresses have the form host:port. Port 0 picks a free port.
 	ClientAddr, PeerAddr, GossipAddr, HTTPAddr string
 	// HTTPConnections limits the connections of the HTTP port. If it is 0, the limit is derived from
@@ -39,6 +41,9 @@ type Set struct {
 // Open binds the client, peer and HTTP ports, and checks that the gossip port is free. If it fails,
 // no port stays open. A host name that does not resolve to a local address yields a *net.DNSError.
 func Open(ctx context.Context, cfg Config) (Set, error) {
+	if cfg.Resolver == nil {
+		cfg.Resolver = net.DefaultResolver
+	}
 	var l Set
 	for _, p := range []struct {
 		name, flag, addr string
@@ -48,14 +53,14 @@ func Open(ctx context.Context, cfg Config) (Set, error) {
 		{"peer", "--peer-addr", cfg.PeerAddr, &l.Peer},
 		{"http", "--http-addr", cfg.HTTPAddr, &l.HTTP},
 	} {
-		opened, _, err := listenAt(ctx, cfg.Ports, p.addr)
+		opened, _, err := listenAt(ctx, cfg, p.addr)
 		if err != nil {
 			return Set{}, errors.Join(BindError(p.name, p.flag, err), l.Close())
 		}
 		*p.into = opened
 	}
 	var err error
-	if l.GossipAddr, err = probeGossip(ctx, cfg.Ports, cfg.GossipAddr); err != nil {
+	if l.GossipAddr, err = probeGossip(ctx, cfg); err != nil {
 		return Set{}, errors.Join(BindError("gossip", "--gossip-addr", err), l.Close())
 	}
 	l.HTTP = connlimit.New(l.HTTP, cmp.Or(cfg.HTTPConnections, fdlimit.HTTP(fdlimit.Limit())))
@@ -78,20 +83,20 @@ func BindError(name, flag string, err error) error {
 // it used. For a host name, it uses the first address that belongs to this machine, IPv4 before
 // IPv6. If no address belongs to this machine, it returns a *net.DNSError, because the DNS may
 // still have the machine's previous address.
-func listenAt(ctx context.Context, ports gossip.Ports, addr string) (net.Listener, string, error) {
+func listenAt(ctx context.Context, cfg Config, addr string) (net.Listener, string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if _, notIP := netip.ParseAddr(host); err != nil || host == "" || notIP == nil {
-		l, err := ports.Listen(ctx, "tcp", addr)
+		l, err := cfg.Ports.Listen(ctx, "tcp", addr)
 		return l, addr, err
 	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	ips, err := cfg.Resolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
 		return nil, "", err
 	}
 	slices.SortFunc(ips, func(a, b netip.Addr) int { return a.Unmap().Compare(b.Unmap()) })
 	for _, ip := range ips {
 		at := net.JoinHostPort(ip.Unmap().String(), port)
-		if l, err := ports.Listen(ctx, "tcp", at); !errors.Is(err, syscall.EADDRNOTAVAIL) {
+		if l, err := cfg.Ports.Listen(ctx, "tcp", at); !errors.Is(err, syscall.EADDRNOTAVAIL) {
 			return l, at, err
 		}
 	}
@@ -101,15 +106,15 @@ func listenAt(ctx context.Context, ports gossip.Ports, addr string) (net.Listene
 // probeGossip checks that the TCP and UDP gossip ports are free, and returns the resolved address.
 // A port in use is thus reported at startup, and not only when the node has joined a cluster and
 // starts gossip.
-func probeGossip(ctx context.Context, ports gossip.Ports, addr string) (string, error) {
-	tcp, at, err := listenAt(ctx, ports, addr)
+func probeGossip(ctx context.Context, cfg Config) (string, error) {
+	tcp, at, err := listenAt(ctx, cfg, cfg.GossipAddr)
 	if err == nil {
 		err = tcp.Close()
 	}
 	if err != nil {
 		return "", err
 	}
-	udp, err := ports.ListenPacket(ctx, "udp", at)
+	udp, err := cfg.Ports.ListenPacket(ctx, "udp", at)
 	if err != nil {
 		return "", err
 	}

@@ -49,14 +49,61 @@ func (m *Manager) Promote(ctx context.Context, node string, expect uint64) error
 		return err
 	}
 	m.awaitContact(ctx, conf)
-	f, responded := m.progress.Follower(server.ID)
-	switch {
-	case !responded || !inContact(m.progress, server.ID):
-		return hawser.Errorf(hawser.CodeRefused, "promote", server.ID, "the leader has no contact with this node")
-	case f.Lag > m.maxLag:
-		return hawser.Errorf(hawser.CodeRefused, "promote", server.ID, "the node is %d entries behind; retry when it is at most %d entries behind", f.Lag, m.maxLag)
+	if err := m.checkStandby(server.ID, hawser.CodeRefused); err != nil {
+		return err
 	}
 	return m.raft.Promote(ctx, server.ID, conf.Index)
+}
+
+// checkStandby returns an error if a standby cannot be promoted now. If waiting may help, the error has
+// the code notYet.
+func (m *Manager) checkStandby(id string, notYet hawser.Code) error {
+	f, _ := m.progress.Follower(id)
+	switch {
+	case f.NeverVote:
+		return hawser.Errorf(hawser.CodeRefused, "promote", id, "the node runs with --never-vote; restart it without that flag, or promote another standby")
+	case !inContact(m.progress, id):
+		return hawser.Errorf(notYet, "promote", id, "the leader has no contact with this node")
+	case f.Lag > m.maxLag:
+		return hawser.Errorf(notYet, "promote", id, "the node is %d entries behind; retry when it is at most %d entries behind", f.Lag, m.maxLag)
+	}
+	return nil
+}
+
+// groupWait limits one call of AwaitPromotable. It is shorter than one attempt of a client.
+const groupWait = 3 * time.Second
+
+// AwaitPromotable waits briefly until each of the nodes is a voter, or can be promoted. It returns
+// CodeUnavailable if a node has not caught up by then.
+func (m *Manager) AwaitPromotable(ctx context.Context, nodes []string) error {
+	ctx, cancel := context.WithTimeout(ctx, groupWait)
+	defer cancel()
+	for {
+		err := m.checkGroup(nodes)
+		if hawser.CodeOf(err) != hawser.CodeUnavailable || !async.Sleep(ctx, pollInterval) {
+			return err
+		}
+	}
+}
+
+func (m *Manager) checkGroup(nodes []string) error {
+	conf, err := m.configuration("promote", "", 0)
+	if err != nil {
+		return err
+	}
+	for _, node := range nodes {
+		server, err := find("promote", conf, node)
+		if err != nil {
+			return err
+		}
+		if server.Voter {
+			continue
+		}
+		if err := m.checkStandby(server.ID, hawser.CodeUnavailable); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Remove removes a node from the cluster. Removing a ServerID that is not a member succeeds,

@@ -44,9 +44,9 @@ type Replica interface {
 
 const (
 	// bootstrapInterval is the interval between two bootstrap rounds, before jitter. promiseTimeout is the
-	// timeout of one call.
+	// timeout of one call, which takes twelve round trips if the other node calls back.
 	bootstrapInterval = 500 * time.Millisecond
-	promiseTimeout    = 3 * time.Second
+	promiseTimeout    = 5 * time.Second
 )
 
 // BootstrapConfig configures a [Bootstrapper].

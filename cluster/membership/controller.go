@@ -27,6 +27,8 @@ type ControllerConfig struct {
 	Raft     Raft
 	Progress Progress
 	Gossip   Gossip
+	// Placement is this node's own placement.
+	Placement policy.Placement
 	// Wanted is the number of live voters to keep (default 3).
 	Wanted int
 	// Stabilise is the time for which a voter must be dead, or a standby caught up, before the
@@ -49,6 +51,9 @@ type Controller struct {
 	// since records when this leader first saw each member. A member's silence never counts from
 	// before that time.
 	since map[string]time.Time
+	// changedAt is when this leader first saw the configuration with the index changedIndex.
+	changedAt    time.Time
+	changedIndex uint64
 }
 
 // NewController starts a controller.
@@ -93,6 +98,9 @@ func (c *Controller) round(ctx context.Context) {
 		clear(c.since)
 	}
 	conf := c.cfg.Raft.Configuration()
+	if conf.Index != c.changedIndex {
+		c.changedIndex, c.changedAt = conf.Index, time.Now()
+	}
 	action := policy.Decide(c.input(conf))
 	c.last.Store(&action)
 	c.apply(ctx, action, conf.Index)
@@ -102,7 +110,7 @@ func (c *Controller) input(conf Configuration) policy.Input {
 	in := policy.Input{
 		Settled: c.cfg.Raft.CommitIndex() >= conf.Index, LeaderFor: time.Since(c.leaderSince),
 		Wanted: c.cfg.Wanted, MinVoters: c.cfg.Wanted/2 + 1, Stabilise: c.cfg.Stabilise, ForgetStandby: policy.ForgetStandby,
-		Fresh: min(maxContactAge, c.cfg.Stabilise/2),
+		Fresh: min(maxContactAge, c.cfg.Stabilise/2), UnchangedFor: time.Since(c.changedAt),
 	}
 	for id := range c.since {
 		if _, member := conf.Find(id); !member {
@@ -119,6 +127,7 @@ func (c *Controller) input(conf Configuration) policy.Input {
 func (c *Controller) node(s Server, freshFor time.Duration) policy.Node {
 	n := policy.Node{ID: s.ID, Name: datadir.NodeName(s.ID), Voter: s.Voter, Self: s.ID == c.cfg.Self, Gossip: c.cfg.Gossip(s.ID)}
 	if n.Self {
+		n.Placement = c.cfg.Placement
 		return n
 	}
 	if _, known := c.since[s.ID]; !known {
@@ -126,6 +135,7 @@ func (c *Controller) node(s Server, freshFor time.Duration) policy.Node {
 	}
 	f, responded := c.cfg.Progress.Follower(s.ID)
 	n.Silent, n.Lag = time.Since(c.since[s.ID]), f.Lag
+	n.Placement = f.Placement
 	if responded {
 		n.Silent = min(n.Silent, time.Since(f.Contact))
 	}

@@ -84,6 +84,7 @@ type Follower struct {
 	Hold time.Duration
 	// Append is the recent append latency of the member's log.
 	Append time.Duration
+	policy.Placement
 }
 
 // Progress reports the replication progress of members. [Tracker] implements it.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/internal/async"
 )
 
@@ -113,8 +114,14 @@ func (t *Tracker) poll(ctx context.Context, id string) {
 		AppliedIndex: resp.GetAppliedIndex(), LastIndex: resp.GetLastIndex(), Wall: resp.GetWall(),
 		FreeBytes: resp.GetFreeBytes(), TotalBytes: resp.GetTotalBytes(), FeatureLevel: resp.GetFeatureLevel(),
 		MinFreeBytes: resp.MinFreeBytes, Hold: time.Duration(resp.GetHoldNanos()),
-		Append: time.Duration(min(resp.GetAppendMicros(), maxAppendMicros)) * time.Microsecond,
+		Append:    time.Duration(min(resp.GetAppendMicros(), maxAppendMicros)) * time.Microsecond,
+		Placement: PlacementOf(resp),
 	}
+}
+
+// PlacementOf returns the placement that a member has reported.
+func PlacementOf(resp *peerpb.TermResponse) policy.Placement {
+	return policy.Placement{Zone: resp.GetZone(), NeverVote: resp.GetNeverVote()}
 }
 
 // maxAppendMicros caps the append latency that a member may report at one hour.

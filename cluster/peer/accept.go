@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync"
 	"time"
@@ -103,7 +104,11 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 	}
 	if err := p.answer(c, &t, v); err != nil || v != verdictOK || !stop() {
 		_ = conn.Close()
-		if err == nil && v != verdictOK {
+		switch {
+		case err != nil || v == verdictOK:
+		case !ours.HasCluster(): // members dial a new node before it has received their answer
+			p.logRefusal(ctx, slog.LevelInfo, raw.RemoteAddr().String(), v.reason(ours, remote))
+		default:
 			reason := v.reason(ours, remote)
 			if t.acceptor[flagsByte]&succeedsBit != 0 {
 				reason = fmt.Sprintf("node %s belongs to a cluster that this cluster has replaced: start that node with an empty data directory", remote)
@@ -287,7 +292,11 @@ func (in *connQueue) Addr() net.Addr { return in.addr }
 
 // logRejection logs a rejected connection, unless one was logged within the last second.
 func (p *Port) logRejection(ctx context.Context, remote, reason string) {
+	p.logRefusal(ctx, slog.LevelWarn, remote, reason)
+}
+
+func (p *Port) logRefusal(ctx context.Context, level slog.Level, remote, reason string) {
 	if ok, suppressed := p.failures.Allow("", time.Now()); ok {
-		p.log.WarnContext(ctx, "peer connection refused", "remote", remote, "reason", reason, "suppressed", suppressed)
+		p.log.Log(ctx, level, "peer connection refused", "remote", remote, "reason", reason, "suppressed", suppressed)
 	}
 }

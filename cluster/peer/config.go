@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"time"
 
 	"google.golang.org/grpc"
@@ -55,9 +56,11 @@ type Config struct {
 	// Resolve returns the latest known peer address of a node. It is called for every dial and must
 	// not block. If it is nil, no address is known.
 	Resolve func(nodeID string) (addr string, ok bool)
-	// Fallback returns a second address of a node, or "". The port also tries it for calls if the
+	// Fallback returns a second address of a node, or "". The port also tries it if the
 	// first address does not answer. It must not block. It may be nil.
 	Fallback func(nodeID string) string
+	// Lookup resolves a host name, as net.Resolver.LookupNetIP does. If it is nil, Dial gets the name.
+	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	// Dial opens connections to other nodes. If it is nil, a net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// CallOptions are additional dial options for clients of other members.

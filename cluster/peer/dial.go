@@ -4,10 +4,12 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -78,6 +80,8 @@ type dialParams struct {
 	refused []byte
 	// trial is a cluster secret that this dial tries out instead of the port's own secrets, or nil.
 	trial []byte
+	// onResolved, if not nil, is called with each address of a host name before that address is dialed.
+	onResolved func(addr string)
 }
 
 // dial opens and authenticates a connection within ctx and the port's
@@ -107,7 +111,7 @@ func (p *Port) dial(ctx context.Context, d dialParams) (*authConn, error) {
 
 // connect makes one attempt to open and authenticate a connection.
 func (p *Port) connect(ctx context.Context, d dialParams) (*authConn, error) {
-	raw, err := p.dialTCP(ctx, "tcp", d.addr)
+	raw, err := p.dialHost(ctx, d)
 	if err != nil {
 		return nil, dialError(hawser.CodeUnavailable, d.addr, "", err)
 	}
@@ -125,6 +129,39 @@ func (p *Port) connect(ctx context.Context, d dialParams) (*authConn, error) {
 		return nil, dialError(hawser.CodeUnavailable, d.addr, "handshake timed out", context.Cause(ctx))
 	}
 	return c, nil
+}
+
+// addressTimeout limits the dial of one address if the host has further addresses.
+const addressTimeout = time.Second
+
+// dialHost opens a TCP connection to the first address of d.addr that accepts it.
+func (p *Port) dialHost(ctx context.Context, d dialParams) (net.Conn, error) {
+	host, port, err := net.SplitHostPort(d.addr)
+	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || p.lookup == nil {
+		return p.dialTCP(ctx, "tcp", d.addr)
+	}
+	ips, err := p.lookup(ctx, "ip", host)
+	if err != nil {
+		return nil, err
+	}
+	var first error
+	for i, ip := range ips {
+		addr, timeout := net.JoinHostPort(ip.String(), port), addressTimeout
+		if i == len(ips)-1 {
+			timeout = p.timeout
+		}
+		if d.onResolved != nil {
+			d.onResolved(addr)
+		}
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		raw, err := p.dialTCP(attempt, "tcp", addr)
+		cancel()
+		if err == nil {
+			return raw, nil
+		}
+		first = cmp.Or(first, err)
+	}
+	return nil, first
 }
 
 // secure runs the handshake over raw and checks the remote identity.

@@ -6,6 +6,7 @@ package peer
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser/internal/async"
@@ -15,20 +16,17 @@ const (
 	// fallbackDelay is the time after which a pending dial also tries the node's fallback address.
 	fallbackDelay = 250 * time.Millisecond
 	// fallbackTimeout limits one dial of that address.
-	fallbackTimeout = time.Second
+	fallbackTimeout = 2 * time.Second
 )
 
 // dialWithFallback dials d.addr. If that fails, and while it is pending, it also tries the node's
 // current fallback address. If both fail, it returns the error for d.addr.
 //
-// A restarted node can win an election while the DNS still has its previous address, and the others
-// must then reach it with their calls. Raft streams have no fallback, so that a restarted follower
-// becomes ready only once its name resolves. Otherwise a rolling restart would be so fast that all
-// names are outdated for clients at once.
+// The fallback reaches a restarted node while the DNS still has its previous address.
 func (p *Port) dialWithFallback(ctx context.Context, d dialParams) (*authConn, error) {
-	if d.kind != kindRPC {
-		return p.dial(ctx, d)
-	}
+	var resolved atomic.Value
+	resolved.Store("")
+	d.onResolved = func(addr string) { resolved.Store(addr) }
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	pending, endPending := context.WithCancel(ctx)
@@ -37,7 +35,7 @@ func (p *Port) dialWithFallback(ctx context.Context, d dialParams) (*authConn, e
 	dialing.Go(func() {
 		for {
 			async.Sleep(pending, fallbackDelay)
-			if second = p.dialFallback(ctx, d); second != nil || pending.Err() != nil {
+			if second = p.dialFallback(ctx, d, resolved.Load().(string)); second != nil || pending.Err() != nil {
 				cancel()
 				return
 			}
@@ -58,9 +56,10 @@ func (p *Port) dialWithFallback(ctx context.Context, d dialParams) (*authConn, e
 	return second, nil
 }
 
-// dialFallback returns a connection to the fallback address of the node d.want, or nil.
-func (p *Port) dialFallback(ctx context.Context, d dialParams) *authConn {
-	if d.addr = p.fallback(d.want); d.addr == "" || ctx.Err() != nil {
+// dialFallback returns a connection to the fallback address of the node d.want, or nil. It
+// skips the address tried, because a second handshake with a distant node would be no faster.
+func (p *Port) dialFallback(ctx context.Context, d dialParams, tried string) *authConn {
+	if d.addr = p.fallback(d.want); d.addr == "" || d.addr == tried || ctx.Err() != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, fallbackTimeout)

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -26,6 +27,7 @@ type Port struct {
 	succeeded func(Identity)
 	resolve   func(string) (string, bool)
 	fallback  func(string) string
+	lookup    func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	dialTCP   func(ctx context.Context, network, address string) (net.Conn, error)
 	log       *slog.Logger
 	failures  *loglimit.Limiter
@@ -41,11 +43,13 @@ type Port struct {
 	// callOptions are the dial options for clients of other members.
 	callOptions []grpc.DialOption
 
-	mu    sync.Mutex // guards raft, conns and held
+	mu    sync.Mutex // guards the fields below
 	raft  *RaftStreams
 	conns map[string]*grpc.ClientConn
 	// held contains the inbound liveness connections, oldest first.
 	held []*authConn
+	// spares holds the Raft streams that Prepare has opened, oldest first.
+	spares []*spare
 }
 
 // Open starts serving the listener. The error matches [hawser.ErrInvalid] if the configuration is
@@ -66,7 +70,7 @@ func Open(cfg Config) (*Port, error) {
 		listener: cfg.Listener, secrets: &keyring{},
 		callOptions: cfg.CallOptions,
 		identity:    cfg.Identity, allowRaft: cfg.AllowRaft, succeeds: cfg.Succeeds, succeeded: cfg.OnSucceeded,
-		resolve: cfg.Resolve, fallback: cfg.Fallback, dialTCP: cfg.Dial,
+		resolve: cfg.Resolve, fallback: cfg.Fallback, lookup: cfg.Lookup, dialTCP: cfg.Dial,
 		log: cfg.Logger, failures: loglimit.New(1, time.Second),
 		timeout: cfg.handshakeTimeout, server: server, client: client,
 		handshakes: newHandshakeLimiter(cfg.maxHandshakes),

@@ -264,9 +264,9 @@ func TestPort_GivesUpAnOldAddress(t *testing.T) {
 	_ = c.Close()
 }
 
-// Claim: calls reach a node at its fallback address, also if that becomes known during a dial, and
-// Raft streams do not. Method: the first address fails or hangs, in virtual time.
-func TestPort_CallsUseTheFallback(t *testing.T) {
+// Claim: calls and Raft streams reach a node at its fallback address, also if that becomes known during
+// a dial. Method: the first address fails or hangs, in virtual time.
+func TestPort_UsesTheFallback(t *testing.T) {
 	for first, known := range map[string]time.Duration{"unknown:1": 0, "gone:1": time.Second} {
 		simnet.Test(t, func(t *testing.T, host *simnet.Host) {
 			b, began := start(t, "b", on(host), allow("a")), time.Now()
@@ -295,7 +295,7 @@ func TestPort_CallsUseTheFallback(t *testing.T) {
 				t.Fatalf("call to %s: %v", first, err)
 			}
 			c.abandon()
-			if _, err := a.Raft().Dial("b", 0); !errors.Is(err, hawser.ErrUnavailable) {
+			if _, err := a.Raft().Dial("b", 0); err != nil {
 				t.Errorf("Raft stream to %s: %v", first, err)
 			}
 		})

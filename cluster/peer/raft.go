@@ -81,6 +81,9 @@ func (s *RaftStreams) Dial(nodeID string, timeout time.Duration) (net.Conn, erro
 	if s.in.isClosed() {
 		return nil, dialError(hawser.CodeUnavailable, nodeID, "", ErrClosed)
 	}
+	if c := s.port.takeSpare(nodeID); c != nil {
+		return c, nil
+	}
 	ctx := context.Background()
 	if timeout > 0 {
 		var cancel context.CancelFunc

@@ -110,6 +110,9 @@ func (s *Service) Members(_ context.Context, r *hawserv1.MembersRequest) (*hawse
 // Promote implements hawserv1.ClusterServer.
 func (s *Service) Promote(ctx context.Context, r *hawserv1.PromoteRequest) (*hawserv1.PromoteResponse, error) {
 	return change(ctx, s, r, r.GetNode(), true, func(ctx context.Context, b *Backend) (*hawserv1.PromoteResponse, error) {
+		if err := b.Members.AwaitPromotable(ctx, r.GetGroup()); err != nil {
+			return nil, err
+		}
 		err := b.Members.Promote(ctx, r.GetNode(), r.GetExpectConfiguration())
 		return &hawserv1.PromoteResponse{Header: b.nodeHeader()}, err
 	})

@@ -43,6 +43,7 @@ type Reads interface {
 
 // Members changes the cluster configuration. Its methods run on the leader.
 type Members interface {
+	AwaitPromotable(ctx context.Context, nodes []string) error
 	Promote(ctx context.Context, node string, expect uint64) error
 	Remove(ctx context.Context, node string, expect uint64, force bool) error
 	Transfer(ctx context.Context, node string) error

@@ -605,6 +605,96 @@ func (x *TermResponse) GetNeverVote() bool {
 	return false
 }
 
+type CheckNameRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The IP addresses of the caller's gossip port and peer port.
+	Ips           []string `protobuf:"bytes,1,rep,name=ips,proto3" json:"ips,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckNameRequest) Reset() {
+	*x = CheckNameRequest{}
+	mi := &file_peer_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckNameRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckNameRequest) ProtoMessage() {}
+
+func (x *CheckNameRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckNameRequest.ProtoReflect.Descriptor instead.
+func (*CheckNameRequest) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *CheckNameRequest) GetIps() []string {
+	if x != nil {
+		return x.Ips
+	}
+	return nil
+}
+
+type CheckNameResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set if the name server has answered, and the caller's host name has none of those addresses.
+	Outdated      bool `protobuf:"varint,1,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckNameResponse) Reset() {
+	*x = CheckNameResponse{}
+	mi := &file_peer_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckNameResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckNameResponse) ProtoMessage() {}
+
+func (x *CheckNameResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckNameResponse.ProtoReflect.Descriptor instead.
+func (*CheckNameResponse) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CheckNameResponse) GetOutdated() bool {
+	if x != nil {
+		return x.Outdated
+	}
+	return false
+}
+
 type ReadIndexRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -613,7 +703,7 @@ type ReadIndexRequest struct {
 
 func (x *ReadIndexRequest) Reset() {
 	*x = ReadIndexRequest{}
-	mi := &file_peer_proto_msgTypes[7]
+	mi := &file_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +715,7 @@ func (x *ReadIndexRequest) String() string {
 func (*ReadIndexRequest) ProtoMessage() {}
 
 func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[7]
+	mi := &file_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +728,7 @@ func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexRequest.ProtoReflect.Descriptor instead.
 func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{7}
+	return file_peer_proto_rawDescGZIP(), []int{9}
 }
 
 type ReadIndexResponse struct {
@@ -651,7 +741,7 @@ type ReadIndexResponse struct {
 
 func (x *ReadIndexResponse) Reset() {
 	*x = ReadIndexResponse{}
-	mi := &file_peer_proto_msgTypes[8]
+	mi := &file_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +753,7 @@ func (x *ReadIndexResponse) String() string {
 func (*ReadIndexResponse) ProtoMessage() {}
 
 func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[8]
+	mi := &file_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +766,7 @@ func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexResponse.ProtoReflect.Descriptor instead.
 func (*ReadIndexResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{8}
+	return file_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReadIndexResponse) GetIndex() uint64 {
@@ -701,7 +791,7 @@ type BookRequest struct {
 
 func (x *BookRequest) Reset() {
 	*x = BookRequest{}
-	mi := &file_peer_proto_msgTypes[9]
+	mi := &file_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +803,7 @@ func (x *BookRequest) String() string {
 func (*BookRequest) ProtoMessage() {}
 
 func (x *BookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[9]
+	mi := &file_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +816,7 @@ func (x *BookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BookRequest.ProtoReflect.Descriptor instead.
 func (*BookRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{9}
+	return file_peer_proto_rawDescGZIP(), []int{11}
 }
 
 type BookResponse struct {
@@ -740,7 +830,7 @@ type BookResponse struct {
 
 func (x *BookResponse) Reset() {
 	*x = BookResponse{}
-	mi := &file_peer_proto_msgTypes[10]
+	mi := &file_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -752,7 +842,7 @@ func (x *BookResponse) String() string {
 func (*BookResponse) ProtoMessage() {}
 
 func (x *BookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[10]
+	mi := &file_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -765,7 +855,7 @@ func (x *BookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BookResponse.ProtoReflect.Descriptor instead.
 func (*BookResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{10}
+	return file_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BookResponse) GetMembers() []*Node {
@@ -806,7 +896,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_peer_proto_msgTypes[11]
+	mi := &file_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +908,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[11]
+	mi := &file_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +921,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{11}
+	return file_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LogRequest) GetKeep() bool {
@@ -883,7 +973,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_peer_proto_msgTypes[12]
+	mi := &file_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +985,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[12]
+	mi := &file_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +998,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{12}
+	return file_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LogResponse) GetFirstIndex() uint64 {
@@ -952,7 +1042,7 @@ type CheckpointRequest struct {
 
 func (x *CheckpointRequest) Reset() {
 	*x = CheckpointRequest{}
-	mi := &file_peer_proto_msgTypes[13]
+	mi := &file_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1054,7 @@ func (x *CheckpointRequest) String() string {
 func (*CheckpointRequest) ProtoMessage() {}
 
 func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[13]
+	mi := &file_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1067,7 @@ func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{13}
+	return file_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CheckpointRequest) GetId() string {
@@ -1009,7 +1099,7 @@ type CheckpointResponse struct {
 
 func (x *CheckpointResponse) Reset() {
 	*x = CheckpointResponse{}
-	mi := &file_peer_proto_msgTypes[14]
+	mi := &file_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1021,7 +1111,7 @@ func (x *CheckpointResponse) String() string {
 func (*CheckpointResponse) ProtoMessage() {}
 
 func (x *CheckpointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[14]
+	mi := &file_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1034,7 +1124,7 @@ func (x *CheckpointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{14}
+	return file_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CheckpointResponse) GetPrepared() uint64 {
@@ -1081,7 +1171,7 @@ type CheckpointHead struct {
 
 func (x *CheckpointHead) Reset() {
 	*x = CheckpointHead{}
-	mi := &file_peer_proto_msgTypes[15]
+	mi := &file_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1093,7 +1183,7 @@ func (x *CheckpointHead) String() string {
 func (*CheckpointHead) ProtoMessage() {}
 
 func (x *CheckpointHead) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[15]
+	mi := &file_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1106,7 +1196,7 @@ func (x *CheckpointHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointHead.ProtoReflect.Descriptor instead.
 func (*CheckpointHead) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{15}
+	return file_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CheckpointHead) GetId() string {
@@ -1169,7 +1259,7 @@ type CheckpointFile struct {
 
 func (x *CheckpointFile) Reset() {
 	*x = CheckpointFile{}
-	mi := &file_peer_proto_msgTypes[16]
+	mi := &file_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1271,7 @@ func (x *CheckpointFile) String() string {
 func (*CheckpointFile) ProtoMessage() {}
 
 func (x *CheckpointFile) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[16]
+	mi := &file_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1284,7 @@ func (x *CheckpointFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointFile.ProtoReflect.Descriptor instead.
 func (*CheckpointFile) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{16}
+	return file_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckpointFile) GetName() string {
@@ -1229,7 +1319,7 @@ type ReadCheckpointRequest struct {
 
 func (x *ReadCheckpointRequest) Reset() {
 	*x = ReadCheckpointRequest{}
-	mi := &file_peer_proto_msgTypes[17]
+	mi := &file_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1241,7 +1331,7 @@ func (x *ReadCheckpointRequest) String() string {
 func (*ReadCheckpointRequest) ProtoMessage() {}
 
 func (x *ReadCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[17]
+	mi := &file_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1254,7 +1344,7 @@ func (x *ReadCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*ReadCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{17}
+	return file_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadCheckpointRequest) GetId() string {
@@ -1287,7 +1377,7 @@ type ReadCheckpointResponse struct {
 
 func (x *ReadCheckpointResponse) Reset() {
 	*x = ReadCheckpointResponse{}
-	mi := &file_peer_proto_msgTypes[18]
+	mi := &file_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1389,7 @@ func (x *ReadCheckpointResponse) String() string {
 func (*ReadCheckpointResponse) ProtoMessage() {}
 
 func (x *ReadCheckpointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[18]
+	mi := &file_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1402,7 @@ func (x *ReadCheckpointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCheckpointResponse.ProtoReflect.Descriptor instead.
 func (*ReadCheckpointResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{18}
+	return file_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadCheckpointResponse) GetData() []byte {
@@ -1331,7 +1421,7 @@ type StoredRequest struct {
 
 func (x *StoredRequest) Reset() {
 	*x = StoredRequest{}
-	mi := &file_peer_proto_msgTypes[19]
+	mi := &file_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1433,7 @@ func (x *StoredRequest) String() string {
 func (*StoredRequest) ProtoMessage() {}
 
 func (x *StoredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[19]
+	mi := &file_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1446,7 @@ func (x *StoredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRequest.ProtoReflect.Descriptor instead.
 func (*StoredRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{19}
+	return file_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StoredRequest) GetVersion() *StoredVersion {
@@ -1378,7 +1468,7 @@ type StoredVersion struct {
 
 func (x *StoredVersion) Reset() {
 	*x = StoredVersion{}
-	mi := &file_peer_proto_msgTypes[20]
+	mi := &file_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1390,7 +1480,7 @@ func (x *StoredVersion) String() string {
 func (*StoredVersion) ProtoMessage() {}
 
 func (x *StoredVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[20]
+	mi := &file_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1403,7 +1493,7 @@ func (x *StoredVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredVersion.ProtoReflect.Descriptor instead.
 func (*StoredVersion) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{20}
+	return file_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StoredVersion) GetNamespace() string {
@@ -1442,7 +1532,7 @@ type StoredResponse struct {
 
 func (x *StoredResponse) Reset() {
 	*x = StoredResponse{}
-	mi := &file_peer_proto_msgTypes[21]
+	mi := &file_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1454,7 +1544,7 @@ func (x *StoredResponse) String() string {
 func (*StoredResponse) ProtoMessage() {}
 
 func (x *StoredResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[21]
+	mi := &file_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1467,7 +1557,7 @@ func (x *StoredResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResponse.ProtoReflect.Descriptor instead.
 func (*StoredResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{21}
+	return file_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StoredResponse) GetSha256() []byte {
@@ -1517,7 +1607,7 @@ type StoredSum struct {
 
 func (x *StoredSum) Reset() {
 	*x = StoredSum{}
-	mi := &file_peer_proto_msgTypes[22]
+	mi := &file_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1619,7 @@ func (x *StoredSum) String() string {
 func (*StoredSum) ProtoMessage() {}
 
 func (x *StoredSum) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[22]
+	mi := &file_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1632,7 @@ func (x *StoredSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSum.ProtoReflect.Descriptor instead.
 func (*StoredSum) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{22}
+	return file_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StoredSum) GetSegment() uint64 {
@@ -1594,7 +1684,7 @@ type ContentRequest struct {
 
 func (x *ContentRequest) Reset() {
 	*x = ContentRequest{}
-	mi := &file_peer_proto_msgTypes[23]
+	mi := &file_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1696,7 @@ func (x *ContentRequest) String() string {
 func (*ContentRequest) ProtoMessage() {}
 
 func (x *ContentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[23]
+	mi := &file_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1709,7 @@ func (x *ContentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentRequest.ProtoReflect.Descriptor instead.
 func (*ContentRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{23}
+	return file_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ContentRequest) GetSegment() uint64 {
@@ -1663,7 +1753,7 @@ type ContentResponse struct {
 
 func (x *ContentResponse) Reset() {
 	*x = ContentResponse{}
-	mi := &file_peer_proto_msgTypes[24]
+	mi := &file_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1765,7 @@ func (x *ContentResponse) String() string {
 func (*ContentResponse) ProtoMessage() {}
 
 func (x *ContentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[24]
+	mi := &file_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1778,7 @@ func (x *ContentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentResponse.ProtoReflect.Descriptor instead.
 func (*ContentResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{24}
+	return file_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ContentResponse) GetData() []byte {
@@ -1714,7 +1804,7 @@ type SuspectRequest struct {
 
 func (x *SuspectRequest) Reset() {
 	*x = SuspectRequest{}
-	mi := &file_peer_proto_msgTypes[25]
+	mi := &file_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +1816,7 @@ func (x *SuspectRequest) String() string {
 func (*SuspectRequest) ProtoMessage() {}
 
 func (x *SuspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[25]
+	mi := &file_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +1829,7 @@ func (x *SuspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspectRequest.ProtoReflect.Descriptor instead.
 func (*SuspectRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{25}
+	return file_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SuspectRequest) GetVersion() *StoredVersion {
@@ -1757,7 +1847,7 @@ type SuspectResponse struct {
 
 func (x *SuspectResponse) Reset() {
 	*x = SuspectResponse{}
-	mi := &file_peer_proto_msgTypes[26]
+	mi := &file_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1859,7 @@ func (x *SuspectResponse) String() string {
 func (*SuspectResponse) ProtoMessage() {}
 
 func (x *SuspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[26]
+	mi := &file_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1872,7 @@ func (x *SuspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspectResponse.ProtoReflect.Descriptor instead.
 func (*SuspectResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{26}
+	return file_peer_proto_rawDescGZIP(), []int{28}
 }
 
 type PingRequest struct {
@@ -1793,7 +1883,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_peer_proto_msgTypes[27]
+	mi := &file_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1805,7 +1895,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[27]
+	mi := &file_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1818,7 +1908,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{27}
+	return file_peer_proto_rawDescGZIP(), []int{29}
 }
 
 type PingResponse struct {
@@ -1833,7 +1923,7 @@ type PingResponse struct {
 
 func (x *PingResponse) Reset() {
 	*x = PingResponse{}
-	mi := &file_peer_proto_msgTypes[28]
+	mi := &file_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1845,7 +1935,7 @@ func (x *PingResponse) String() string {
 func (*PingResponse) ProtoMessage() {}
 
 func (x *PingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[28]
+	mi := &file_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1858,7 +1948,7 @@ func (x *PingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingResponse.ProtoReflect.Descriptor instead.
 func (*PingResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{28}
+	return file_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PingResponse) GetNode() string {
@@ -1887,7 +1977,7 @@ type SuspicionRequest struct {
 
 func (x *SuspicionRequest) Reset() {
 	*x = SuspicionRequest{}
-	mi := &file_peer_proto_msgTypes[29]
+	mi := &file_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1899,7 +1989,7 @@ func (x *SuspicionRequest) String() string {
 func (*SuspicionRequest) ProtoMessage() {}
 
 func (x *SuspicionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[29]
+	mi := &file_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1912,7 +2002,7 @@ func (x *SuspicionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspicionRequest.ProtoReflect.Descriptor instead.
 func (*SuspicionRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{29}
+	return file_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SuspicionRequest) GetLeader() string {
@@ -1950,7 +2040,7 @@ type SuspicionResponse struct {
 
 func (x *SuspicionResponse) Reset() {
 	*x = SuspicionResponse{}
-	mi := &file_peer_proto_msgTypes[30]
+	mi := &file_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1962,7 +2052,7 @@ func (x *SuspicionResponse) String() string {
 func (*SuspicionResponse) ProtoMessage() {}
 
 func (x *SuspicionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[30]
+	mi := &file_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1975,7 +2065,7 @@ func (x *SuspicionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspicionResponse.ProtoReflect.Descriptor instead.
 func (*SuspicionResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{30}
+	return file_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SuspicionResponse) GetNode() string {
@@ -2044,7 +2134,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_peer_proto_msgTypes[31]
+	mi := &file_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2146,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[31]
+	mi := &file_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2159,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{31}
+	return file_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CompareRequest) GetIndex() uint64 {
@@ -2097,7 +2187,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_peer_proto_msgTypes[32]
+	mi := &file_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2109,7 +2199,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[32]
+	mi := &file_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2122,7 +2212,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{32}
+	return file_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CompareResponse) GetKnown() bool {
@@ -2149,7 +2239,7 @@ type StandRequest struct {
 
 func (x *StandRequest) Reset() {
 	*x = StandRequest{}
-	mi := &file_peer_proto_msgTypes[33]
+	mi := &file_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2251,7 @@ func (x *StandRequest) String() string {
 func (*StandRequest) ProtoMessage() {}
 
 func (x *StandRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[33]
+	mi := &file_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2264,7 @@ func (x *StandRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandRequest.ProtoReflect.Descriptor instead.
 func (*StandRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{33}
+	return file_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StandRequest) GetTerm() uint64 {
@@ -2192,7 +2282,7 @@ type StandResponse struct {
 
 func (x *StandResponse) Reset() {
 	*x = StandResponse{}
-	mi := &file_peer_proto_msgTypes[34]
+	mi := &file_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2294,7 @@ func (x *StandResponse) String() string {
 func (*StandResponse) ProtoMessage() {}
 
 func (x *StandResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[34]
+	mi := &file_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2307,7 @@ func (x *StandResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandResponse.ProtoReflect.Descriptor instead.
 func (*StandResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{34}
+	return file_peer_proto_rawDescGZIP(), []int{36}
 }
 
 type RecallRequest struct {
@@ -2231,7 +2321,7 @@ type RecallRequest struct {
 
 func (x *RecallRequest) Reset() {
 	*x = RecallRequest{}
-	mi := &file_peer_proto_msgTypes[35]
+	mi := &file_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2333,7 @@ func (x *RecallRequest) String() string {
 func (*RecallRequest) ProtoMessage() {}
 
 func (x *RecallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[35]
+	mi := &file_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2346,7 @@ func (x *RecallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecallRequest.ProtoReflect.Descriptor instead.
 func (*RecallRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{35}
+	return file_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RecallRequest) GetCommittedIndex() uint64 {
@@ -2290,7 +2380,7 @@ type RecallResponse struct {
 
 func (x *RecallResponse) Reset() {
 	*x = RecallResponse{}
-	mi := &file_peer_proto_msgTypes[36]
+	mi := &file_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2302,7 +2392,7 @@ func (x *RecallResponse) String() string {
 func (*RecallResponse) ProtoMessage() {}
 
 func (x *RecallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[36]
+	mi := &file_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,7 +2405,7 @@ func (x *RecallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecallResponse.ProtoReflect.Descriptor instead.
 func (*RecallResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{36}
+	return file_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RecallResponse) GetIndex() uint64 {
@@ -2356,7 +2446,7 @@ type RecordRequest struct {
 
 func (x *RecordRequest) Reset() {
 	*x = RecordRequest{}
-	mi := &file_peer_proto_msgTypes[37]
+	mi := &file_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2458,7 @@ func (x *RecordRequest) String() string {
 func (*RecordRequest) ProtoMessage() {}
 
 func (x *RecordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[37]
+	mi := &file_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2471,7 @@ func (x *RecordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordRequest.ProtoReflect.Descriptor instead.
 func (*RecordRequest) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{37}
+	return file_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RecordRequest) GetRecord() []byte {
@@ -2399,7 +2489,7 @@ type RecordResponse struct {
 
 func (x *RecordResponse) Reset() {
 	*x = RecordResponse{}
-	mi := &file_peer_proto_msgTypes[38]
+	mi := &file_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2411,7 +2501,7 @@ func (x *RecordResponse) String() string {
 func (*RecordResponse) ProtoMessage() {}
 
 func (x *RecordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[38]
+	mi := &file_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2424,7 +2514,7 @@ func (x *RecordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordResponse.ProtoReflect.Descriptor instead.
 func (*RecordResponse) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{38}
+	return file_peer_proto_rawDescGZIP(), []int{40}
 }
 
 var File_peer_proto protoreflect.FileDescriptor
@@ -2493,7 +2583,11 @@ const file_peer_proto_rawDesc = "" +
 	"\x04zone\x18\x0f \x01(\tR\x04zone\x12\x1d\n" +
 	"\n" +
 	"never_vote\x18\x10 \x01(\bR\tneverVoteB\x11\n" +
-	"\x0f_min_free_bytes\"\x12\n" +
+	"\x0f_min_free_bytes\"$\n" +
+	"\x10CheckNameRequest\x12\x10\n" +
+	"\x03ips\x18\x01 \x03(\tR\x03ips\"/\n" +
+	"\x11CheckNameResponse\x12\x1a\n" +
+	"\boutdated\x18\x01 \x01(\bR\boutdated\"\x12\n" +
 	"\x10ReadIndexRequest\"=\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
@@ -2609,7 +2703,7 @@ const file_peer_proto_rawDesc = "" +
 	"other_term\x18\x04 \x01(\x04R\totherTerm\"'\n" +
 	"\rRecordRequest\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\"\x10\n" +
-	"\x0eRecordResponse2\x81\n" +
+	"\x0eRecordResponse2\xd3\n" +
 	"\n" +
 	"\x04Peer\x12J\n" +
 	"\aPromise\x12\x1e.hawser.peer.v1.PromiseRequest\x1a\x1f.hawser.peer.v1.PromiseResponse\x12A\n" +
@@ -2629,7 +2723,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x05Stand\x12\x1c.hawser.peer.v1.StandRequest\x1a\x1d.hawser.peer.v1.StandResponse\x12J\n" +
 	"\aCompare\x12\x1e.hawser.peer.v1.CompareRequest\x1a\x1f.hawser.peer.v1.CompareResponse\x12G\n" +
 	"\x06Recall\x12\x1d.hawser.peer.v1.RecallRequest\x1a\x1e.hawser.peer.v1.RecallResponse\x12G\n" +
-	"\x06Record\x12\x1d.hawser.peer.v1.RecordRequest\x1a\x1e.hawser.peer.v1.RecordResponseB7Z5github.com/hawserdb/hawser/cluster/peer/peerpb;peerpbb\x06proto3"
+	"\x06Record\x12\x1d.hawser.peer.v1.RecordRequest\x1a\x1e.hawser.peer.v1.RecordResponse\x12P\n" +
+	"\tCheckName\x12 .hawser.peer.v1.CheckNameRequest\x1a!.hawser.peer.v1.CheckNameResponseB7Z5github.com/hawserdb/hawser/cluster/peer/peerpb;peerpbb\x06proto3"
 
 var (
 	file_peer_proto_rawDescOnce sync.Once
@@ -2643,7 +2738,7 @@ func file_peer_proto_rawDescGZIP() []byte {
 	return file_peer_proto_rawDescData
 }
 
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_peer_proto_goTypes = []any{
 	(*Node)(nil),                   // 0: hawser.peer.v1.Node
 	(*PromiseRequest)(nil),         // 1: hawser.peer.v1.PromiseRequest
@@ -2652,38 +2747,40 @@ var file_peer_proto_goTypes = []any{
 	(*JoinResponse)(nil),           // 4: hawser.peer.v1.JoinResponse
 	(*TermRequest)(nil),            // 5: hawser.peer.v1.TermRequest
 	(*TermResponse)(nil),           // 6: hawser.peer.v1.TermResponse
-	(*ReadIndexRequest)(nil),       // 7: hawser.peer.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil),      // 8: hawser.peer.v1.ReadIndexResponse
-	(*BookRequest)(nil),            // 9: hawser.peer.v1.BookRequest
-	(*BookResponse)(nil),           // 10: hawser.peer.v1.BookResponse
-	(*LogRequest)(nil),             // 11: hawser.peer.v1.LogRequest
-	(*LogResponse)(nil),            // 12: hawser.peer.v1.LogResponse
-	(*CheckpointRequest)(nil),      // 13: hawser.peer.v1.CheckpointRequest
-	(*CheckpointResponse)(nil),     // 14: hawser.peer.v1.CheckpointResponse
-	(*CheckpointHead)(nil),         // 15: hawser.peer.v1.CheckpointHead
-	(*CheckpointFile)(nil),         // 16: hawser.peer.v1.CheckpointFile
-	(*ReadCheckpointRequest)(nil),  // 17: hawser.peer.v1.ReadCheckpointRequest
-	(*ReadCheckpointResponse)(nil), // 18: hawser.peer.v1.ReadCheckpointResponse
-	(*StoredRequest)(nil),          // 19: hawser.peer.v1.StoredRequest
-	(*StoredVersion)(nil),          // 20: hawser.peer.v1.StoredVersion
-	(*StoredResponse)(nil),         // 21: hawser.peer.v1.StoredResponse
-	(*StoredSum)(nil),              // 22: hawser.peer.v1.StoredSum
-	(*ContentRequest)(nil),         // 23: hawser.peer.v1.ContentRequest
-	(*ContentResponse)(nil),        // 24: hawser.peer.v1.ContentResponse
-	(*SuspectRequest)(nil),         // 25: hawser.peer.v1.SuspectRequest
-	(*SuspectResponse)(nil),        // 26: hawser.peer.v1.SuspectResponse
-	(*PingRequest)(nil),            // 27: hawser.peer.v1.PingRequest
-	(*PingResponse)(nil),           // 28: hawser.peer.v1.PingResponse
-	(*SuspicionRequest)(nil),       // 29: hawser.peer.v1.SuspicionRequest
-	(*SuspicionResponse)(nil),      // 30: hawser.peer.v1.SuspicionResponse
-	(*CompareRequest)(nil),         // 31: hawser.peer.v1.CompareRequest
-	(*CompareResponse)(nil),        // 32: hawser.peer.v1.CompareResponse
-	(*StandRequest)(nil),           // 33: hawser.peer.v1.StandRequest
-	(*StandResponse)(nil),          // 34: hawser.peer.v1.StandResponse
-	(*RecallRequest)(nil),          // 35: hawser.peer.v1.RecallRequest
-	(*RecallResponse)(nil),         // 36: hawser.peer.v1.RecallResponse
-	(*RecordRequest)(nil),          // 37: hawser.peer.v1.RecordRequest
-	(*RecordResponse)(nil),         // 38: hawser.peer.v1.RecordResponse
+	(*CheckNameRequest)(nil),       // 7: hawser.peer.v1.CheckNameRequest
+	(*CheckNameResponse)(nil),      // 8: hawser.peer.v1.CheckNameResponse
+	(*ReadIndexRequest)(nil),       // 9: hawser.peer.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil),      // 10: hawser.peer.v1.ReadIndexResponse
+	(*BookRequest)(nil),            // 11: hawser.peer.v1.BookRequest
+	(*BookResponse)(nil),           // 12: hawser.peer.v1.BookResponse
+	(*LogRequest)(nil),             // 13: hawser.peer.v1.LogRequest
+	(*LogResponse)(nil),            // 14: hawser.peer.v1.LogResponse
+	(*CheckpointRequest)(nil),      // 15: hawser.peer.v1.CheckpointRequest
+	(*CheckpointResponse)(nil),     // 16: hawser.peer.v1.CheckpointResponse
+	(*CheckpointHead)(nil),         // 17: hawser.peer.v1.CheckpointHead
+	(*CheckpointFile)(nil),         // 18: hawser.peer.v1.CheckpointFile
+	(*ReadCheckpointRequest)(nil),  // 19: hawser.peer.v1.ReadCheckpointRequest
+	(*ReadCheckpointResponse)(nil), // 20: hawser.peer.v1.ReadCheckpointResponse
+	(*StoredRequest)(nil),          // 21: hawser.peer.v1.StoredRequest
+	(*StoredVersion)(nil),          // 22: hawser.peer.v1.StoredVersion
+	(*StoredResponse)(nil),         // 23: hawser.peer.v1.StoredResponse
+	(*StoredSum)(nil),              // 24: hawser.peer.v1.StoredSum
+	(*ContentRequest)(nil),         // 25: hawser.peer.v1.ContentRequest
+	(*ContentResponse)(nil),        // 26: hawser.peer.v1.ContentResponse
+	(*SuspectRequest)(nil),         // 27: hawser.peer.v1.SuspectRequest
+	(*SuspectResponse)(nil),        // 28: hawser.peer.v1.SuspectResponse
+	(*PingRequest)(nil),            // 29: hawser.peer.v1.PingRequest
+	(*PingResponse)(nil),           // 30: hawser.peer.v1.PingResponse
+	(*SuspicionRequest)(nil),       // 31: hawser.peer.v1.SuspicionRequest
+	(*SuspicionResponse)(nil),      // 32: hawser.peer.v1.SuspicionResponse
+	(*CompareRequest)(nil),         // 33: hawser.peer.v1.CompareRequest
+	(*CompareResponse)(nil),        // 34: hawser.peer.v1.CompareResponse
+	(*StandRequest)(nil),           // 35: hawser.peer.v1.StandRequest
+	(*StandResponse)(nil),          // 36: hawser.peer.v1.StandResponse
+	(*RecallRequest)(nil),          // 37: hawser.peer.v1.RecallRequest
+	(*RecallResponse)(nil),         // 38: hawser.peer.v1.RecallResponse
+	(*RecordRequest)(nil),          // 39: hawser.peer.v1.RecordRequest
+	(*RecordResponse)(nil),         // 40: hawser.peer.v1.RecordResponse
 }
 var file_peer_proto_depIdxs = []int32{
 	0,  // 0: hawser.peer.v1.PromiseRequest.members:type_name -> hawser.peer.v1.Node
@@ -2691,47 +2788,49 @@ var file_peer_proto_depIdxs = []int32{
 	0,  // 2: hawser.peer.v1.JoinRequest.node:type_name -> hawser.peer.v1.Node
 	0,  // 3: hawser.peer.v1.JoinResponse.members:type_name -> hawser.peer.v1.Node
 	0,  // 4: hawser.peer.v1.BookResponse.members:type_name -> hawser.peer.v1.Node
-	15, // 5: hawser.peer.v1.CheckpointResponse.head:type_name -> hawser.peer.v1.CheckpointHead
-	16, // 6: hawser.peer.v1.CheckpointResponse.files:type_name -> hawser.peer.v1.CheckpointFile
-	20, // 7: hawser.peer.v1.StoredRequest.version:type_name -> hawser.peer.v1.StoredVersion
-	22, // 8: hawser.peer.v1.StoredResponse.sums:type_name -> hawser.peer.v1.StoredSum
-	20, // 9: hawser.peer.v1.SuspectRequest.version:type_name -> hawser.peer.v1.StoredVersion
+	17, // 5: hawser.peer.v1.CheckpointResponse.head:type_name -> hawser.peer.v1.CheckpointHead
+	18, // 6: hawser.peer.v1.CheckpointResponse.files:type_name -> hawser.peer.v1.CheckpointFile
+	22, // 7: hawser.peer.v1.StoredRequest.version:type_name -> hawser.peer.v1.StoredVersion
+	24, // 8: hawser.peer.v1.StoredResponse.sums:type_name -> hawser.peer.v1.StoredSum
+	22, // 9: hawser.peer.v1.SuspectRequest.version:type_name -> hawser.peer.v1.StoredVersion
 	1,  // 10: hawser.peer.v1.Peer.Promise:input_type -> hawser.peer.v1.PromiseRequest
 	3,  // 11: hawser.peer.v1.Peer.Join:input_type -> hawser.peer.v1.JoinRequest
 	5,  // 12: hawser.peer.v1.Peer.Term:input_type -> hawser.peer.v1.TermRequest
-	7,  // 13: hawser.peer.v1.Peer.ReadIndex:input_type -> hawser.peer.v1.ReadIndexRequest
-	9,  // 14: hawser.peer.v1.Peer.Book:input_type -> hawser.peer.v1.BookRequest
-	11, // 15: hawser.peer.v1.Peer.Log:input_type -> hawser.peer.v1.LogRequest
-	13, // 16: hawser.peer.v1.Peer.Checkpoint:input_type -> hawser.peer.v1.CheckpointRequest
-	17, // 17: hawser.peer.v1.Peer.ReadCheckpoint:input_type -> hawser.peer.v1.ReadCheckpointRequest
-	19, // 18: hawser.peer.v1.Peer.Stored:input_type -> hawser.peer.v1.StoredRequest
-	23, // 19: hawser.peer.v1.Peer.Content:input_type -> hawser.peer.v1.ContentRequest
-	25, // 20: hawser.peer.v1.Peer.Suspect:input_type -> hawser.peer.v1.SuspectRequest
-	27, // 21: hawser.peer.v1.Peer.Ping:input_type -> hawser.peer.v1.PingRequest
-	29, // 22: hawser.peer.v1.Peer.Suspicion:input_type -> hawser.peer.v1.SuspicionRequest
-	33, // 23: hawser.peer.v1.Peer.Stand:input_type -> hawser.peer.v1.StandRequest
-	31, // 24: hawser.peer.v1.Peer.Compare:input_type -> hawser.peer.v1.CompareRequest
-	35, // 25: hawser.peer.v1.Peer.Recall:input_type -> hawser.peer.v1.RecallRequest
-	37, // 26: hawser.peer.v1.Peer.Record:input_type -> hawser.peer.v1.RecordRequest
-	2,  // 27: hawser.peer.v1.Peer.Promise:output_type -> hawser.peer.v1.PromiseResponse
-	4,  // 28: hawser.peer.v1.Peer.Join:output_type -> hawser.peer.v1.JoinResponse
-	6,  // 29: hawser.peer.v1.Peer.Term:output_type -> hawser.peer.v1.TermResponse
-	8,  // 30: hawser.peer.v1.Peer.ReadIndex:output_type -> hawser.peer.v1.ReadIndexResponse
-	10, // 31: hawser.peer.v1.Peer.Book:output_type -> hawser.peer.v1.BookResponse
-	12, // 32: hawser.peer.v1.Peer.Log:output_type -> hawser.peer.v1.LogResponse
-	14, // 33: hawser.peer.v1.Peer.Checkpoint:output_type -> hawser.peer.v1.CheckpointResponse
-	18, // 34: hawser.peer.v1.Peer.ReadCheckpoint:output_type -> hawser.peer.v1.ReadCheckpointResponse
-	21, // 35: hawser.peer.v1.Peer.Stored:output_type -> hawser.peer.v1.StoredResponse
-	24, // 36: hawser.peer.v1.Peer.Content:output_type -> hawser.peer.v1.ContentResponse
-	26, // 37: hawser.peer.v1.Peer.Suspect:output_type -> hawser.peer.v1.SuspectResponse
-	28, // 38: hawser.peer.v1.Peer.Ping:output_type -> hawser.peer.v1.PingResponse
-	30, // 39: hawser.peer.v1.Peer.Suspicion:output_type -> hawser.peer.v1.SuspicionResponse
-	34, // 40: hawser.peer.v1.Peer.Stand:output_type -> hawser.peer.v1.StandResponse
-	32, // 41: hawser.peer.v1.Peer.Compare:output_type -> hawser.peer.v1.CompareResponse
-	36, // 42: hawser.peer.v1.Peer.Recall:output_type -> hawser.peer.v1.RecallResponse
-	38, // 43: hawser.peer.v1.Peer.Record:output_type -> hawser.peer.v1.RecordResponse
-	27, // [27:44] is the sub-list for method output_type
-	10, // [10:27] is the sub-list for method input_type
+	9,  // 13: hawser.peer.v1.Peer.ReadIndex:input_type -> hawser.peer.v1.ReadIndexRequest
+	11, // 14: hawser.peer.v1.Peer.Book:input_type -> hawser.peer.v1.BookRequest
+	13, // 15: hawser.peer.v1.Peer.Log:input_type -> hawser.peer.v1.LogRequest
+	15, // 16: hawser.peer.v1.Peer.Checkpoint:input_type -> hawser.peer.v1.CheckpointRequest
+	19, // 17: hawser.peer.v1.Peer.ReadCheckpoint:input_type -> hawser.peer.v1.ReadCheckpointRequest
+	21, // 18: hawser.peer.v1.Peer.Stored:input_type -> hawser.peer.v1.StoredRequest
+	25, // 19: hawser.peer.v1.Peer.Content:input_type -> hawser.peer.v1.ContentRequest
+	27, // 20: hawser.peer.v1.Peer.Suspect:input_type -> hawser.peer.v1.SuspectRequest
+	29, // 21: hawser.peer.v1.Peer.Ping:input_type -> hawser.peer.v1.PingRequest
+	31, // 22: hawser.peer.v1.Peer.Suspicion:input_type -> hawser.peer.v1.SuspicionRequest
+	35, // 23: hawser.peer.v1.Peer.Stand:input_type -> hawser.peer.v1.StandRequest
+	33, // 24: hawser.peer.v1.Peer.Compare:input_type -> hawser.peer.v1.CompareRequest
+	37, // 25: hawser.peer.v1.Peer.Recall:input_type -> hawser.peer.v1.RecallRequest
+	39, // 26: hawser.peer.v1.Peer.Record:input_type -> hawser.peer.v1.RecordRequest
+	7,  // 27: hawser.peer.v1.Peer.CheckName:input_type -> hawser.peer.v1.CheckNameRequest
+	2,  // 28: hawser.peer.v1.Peer.Promise:output_type -> hawser.peer.v1.PromiseResponse
+	4,  // 29: hawser.peer.v1.Peer.Join:output_type -> hawser.peer.v1.JoinResponse
+	6,  // 30: hawser.peer.v1.Peer.Term:output_type -> hawser.peer.v1.TermResponse
+	10, // 31: hawser.peer.v1.Peer.ReadIndex:output_type -> hawser.peer.v1.ReadIndexResponse
+	12, // 32: hawser.peer.v1.Peer.Book:output_type -> hawser.peer.v1.BookResponse
+	14, // 33: hawser.peer.v1.Peer.Log:output_type -> hawser.peer.v1.LogResponse
+	16, // 34: hawser.peer.v1.Peer.Checkpoint:output_type -> hawser.peer.v1.CheckpointResponse
+	20, // 35: hawser.peer.v1.Peer.ReadCheckpoint:output_type -> hawser.peer.v1.ReadCheckpointResponse
+	23, // 36: hawser.peer.v1.Peer.Stored:output_type -> hawser.peer.v1.StoredResponse
+	26, // 37: hawser.peer.v1.Peer.Content:output_type -> hawser.peer.v1.ContentResponse
+	28, // 38: hawser.peer.v1.Peer.Suspect:output_type -> hawser.peer.v1.SuspectResponse
+	30, // 39: hawser.peer.v1.Peer.Ping:output_type -> hawser.peer.v1.PingResponse
+	32, // 40: hawser.peer.v1.Peer.Suspicion:output_type -> hawser.peer.v1.SuspicionResponse
+	36, // 41: hawser.peer.v1.Peer.Stand:output_type -> hawser.peer.v1.StandResponse
+	34, // 42: hawser.peer.v1.Peer.Compare:output_type -> hawser.peer.v1.CompareResponse
+	38, // 43: hawser.peer.v1.Peer.Recall:output_type -> hawser.peer.v1.RecallResponse
+	40, // 44: hawser.peer.v1.Peer.Record:output_type -> hawser.peer.v1.RecordResponse
+	8,  // 45: hawser.peer.v1.Peer.CheckName:output_type -> hawser.peer.v1.CheckNameResponse
+	28, // [28:46] is the sub-list for method output_type
+	10, // [10:28] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
 	10, // [10:10] is the sub-list for extension extendee
 	0,  // [0:10] is the sub-list for field type_name
@@ -2749,7 +2848,7 @@ func file_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   39,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

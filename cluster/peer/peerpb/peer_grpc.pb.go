@@ -39,6 +39,7 @@ const (
 	Peer_Compare_FullMethodName        = "/hawser.peer.v1.Peer/Compare"
 	Peer_Recall_FullMethodName         = "/hawser.peer.v1.Peer/Recall"
 	Peer_Record_FullMethodName         = "/hawser.peer.v1.Peer/Record"
+	Peer_CheckName_FullMethodName      = "/hawser.peer.v1.Peer/CheckName"
 )
 
 // PeerClient is the client API for Peer service.
@@ -95,6 +96,8 @@ type PeerClient interface {
 	Recall(ctx context.Context, in *RecallRequest, opts ...grpc.CallOption) (*RecallResponse, error)
 	// Record forwards entries for the audit log to the leader. Only members may call it.
 	Record(ctx context.Context, in *RecordRequest, opts ...grpc.CallOption) (*RecordResponse, error)
+	// CheckName resolves the host name of the calling member. Nodes before 0.7.0 do not implement it.
+	CheckName(ctx context.Context, in *CheckNameRequest, opts ...grpc.CallOption) (*CheckNameResponse, error)
 }
 
 type peerClient struct {
@@ -293,6 +296,16 @@ func (c *peerClient) Record(ctx context.Context, in *RecordRequest, opts ...grpc
 	return out, nil
 }
 
+func (c *peerClient) CheckName(ctx context.Context, in *CheckNameRequest, opts ...grpc.CallOption) (*CheckNameResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckNameResponse)
+	err := c.cc.Invoke(ctx, Peer_CheckName_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServer is the server API for Peer service.
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
@@ -347,6 +360,8 @@ type PeerServer interface {
 	Recall(context.Context, *RecallRequest) (*RecallResponse, error)
 	// Record forwards entries for the audit log to the leader. Only members may call it.
 	Record(context.Context, *RecordRequest) (*RecordResponse, error)
+	// CheckName resolves the host name of the calling member. Nodes before 0.7.0 do not implement it.
+	CheckName(context.Context, *CheckNameRequest) (*CheckNameResponse, error)
 	mustEmbedUnimplementedPeerServer()
 }
 
@@ -407,6 +422,9 @@ func (UnimplementedPeerServer) Recall(context.Context, *RecallRequest) (*RecallR
 }
 func (UnimplementedPeerServer) Record(context.Context, *RecordRequest) (*RecordResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Record not implemented")
+}
+func (UnimplementedPeerServer) CheckName(context.Context, *CheckNameRequest) (*CheckNameResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckName not implemented")
 }
 func (UnimplementedPeerServer) mustEmbedUnimplementedPeerServer() {}
 func (UnimplementedPeerServer) testEmbeddedByValue()              {}
@@ -721,6 +739,24 @@ func _Peer_Record_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_CheckName_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckNameRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).CheckName(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_CheckName_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).CheckName(ctx, req.(*CheckNameRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Peer_ServiceDesc is the grpc.ServiceDesc for Peer service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -787,6 +823,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Record",
 			Handler:    _Peer_Record_Handler,
+		},
+		{
+			MethodName: "CheckName",
+			Handler:    _Peer_CheckName_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -65,6 +65,8 @@ type Member struct {
 	FreeBytes     uint64 `json:"free_bytes"`
 	FeatureLevel  uint32 `json:"feature_level"`
 	Version       string `json:"version"`
+	Zone          string `json:"zone,omitempty" doc:"the node's failure domain"`
+	NeverVote     bool   `json:"never_vote,omitempty" doc:"the node always stays a standby"`
 }
 
 // OfMember returns the JSON form of a cluster member.
@@ -73,6 +75,7 @@ func OfMember(m client.Member) Member {
 		ID: m.ID, Name: m.Name, Role: m.Role.String(), Leader: m.Leader, Liveness: m.Liveness.String(),
 		ClientAddress: m.ClientAddress, PeerAddress: m.PeerAddress, GossipAddress: m.GossipAddress, HTTPAddress: m.HTTPAddress,
 		AppliedIndex: m.AppliedIndex, FreeBytes: m.FreeBytes, FeatureLevel: m.FeatureLevel, Version: m.Version,
+		Zone: m.Zone, NeverVote: m.NeverVote,
 	}
 }
 

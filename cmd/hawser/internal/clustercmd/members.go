@@ -67,7 +67,11 @@ func printMembers(env *cmdutil.Env, members []client.Member, furthest uint64) er
 	for _, m := range members {
 		furthest = max(furthest, m.AppliedIndex)
 	}
-	t := cmdutil.NewTable("NAME", "ID", "ROLE", "LEADER", "LIVENESS", "CLIENTS", "PEERS", "GOSSIP", "HTTP", "APPLIED", "LAG", "VERSION")
+	columns := []string{"NAME", "ID", "ROLE", "LEADER", "LIVENESS", "CLIENTS", "PEERS", "GOSSIP", "HTTP", "APPLIED", "LAG", "VERSION"}
+	if slices.ContainsFunc(members, func(m client.Member) bool { return describeZone(m) != "" }) {
+		columns = append(columns, "ZONE")
+	}
+	t := cmdutil.NewTable(columns...)
 	for _, m := range members {
 		leader, lag := "", ""
 		if m.Leader {
@@ -76,10 +80,20 @@ func printMembers(env *cmdutil.Env, members []client.Member, furthest uint64) er
 		if m.AppliedIndex > 0 {
 			lag = strconv.FormatUint(furthest-m.AppliedIndex, 10)
 		}
-		t.Add(m.Name, m.ID, m.Role.String(), leader, m.Liveness.String(),
-			m.ClientAddress, m.PeerAddress, m.GossipAddress, m.HTTPAddress, cmdutil.FormatNonZero(m.AppliedIndex), lag, m.Version)
+		row := []string{
+			m.Name, m.ID, m.Role.String(), leader, m.Liveness.String(),
+			m.ClientAddress, m.PeerAddress, m.GossipAddress, m.HTTPAddress, cmdutil.FormatNonZero(m.AppliedIndex), lag, m.Version, describeZone(m),
+		}
+		t.Add(row[:len(columns)]...)
 	}
 	return t.Write(env.Stdout)
+}
+
+func describeZone(m client.Member) string {
+	if m.NeverVote {
+		return strings.TrimSpace(m.Zone + " (never votes)")
+	}
+	return m.Zone
 }
 
 // TransferCommand returns the "hawser cluster transfer" command.
@@ -108,11 +122,19 @@ Examples:
 // PromoteCommand returns the "hawser cluster promote" command.
 func PromoteCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "promote", Usage: "promote a standby to a voter", ArgsUsage: "NODE",
-		Description: "NODE is the ID or the name of a standby. Promoting a voter changes nothing.\n\n" +
-			"The cluster maintains its current number of voters, and replaces voters that fail.\nIf that number is even, the cluster maintains one voter fewer.\n\n" +
-			"Example:\n   hawser cluster promote n3",
+		Name: "promote", Usage: "promote standbys to voters", ArgsUsage: "NODE [NODE...]",
+		Description: "NODE is the ID or the name of a standby. Promoting a voter changes nothing.\n" +
+			"With several nodes, the command first waits until all have caught up, for at\nmost --timeout. A node with --never-vote is refused.\n\n" +
+			"The cluster maintains its current number of voters, and replaces voters that fail.\nIf that number is even, the cluster maintains one voter fewer. With zones, it\n" +
+			"demotes that voter after 30 s, so promote two nodes in one command.\n\n" +
+			"Examples:\n   hawser cluster promote n3\n   hawser cluster promote n4 n5",
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			if nodes := c.Args().Slice(); len(nodes) > 1 {
+				if err := conn.Cluster().PromoteAll(ctx, nodes...); err != nil {
+					return err
+				}
+				return printChange(env, c, "promote", cmdutil.Escape(strings.Join(nodes, ", "))+" are voters")
+			}
 			node := c.Args().First()
 			if err := conn.Cluster().Promote(ctx, node); err != nil {
 				return err
@@ -145,9 +167,14 @@ Example:
 // printChange prints the confirmation of a membership change. JSON output contains action, and
 // plain output contains text.
 func printChange(env *cmdutil.Env, c *cli.Context, action, text string) error {
+	var several []string
+	if c.NArg() > 1 {
+		several = c.Args().Slice()
+	}
 	return env.Result(c, struct {
-		Action string `json:"action"`
-		Node   string `json:"node"`
-		Done   bool   `json:"done"`
-	}{action, c.Args().First(), true}, "%s\n", text)
+		Action string   `json:"action"`
+		Node   string   `json:"node"`
+		Nodes  []string `json:"nodes,omitempty"`
+		Done   bool     `json:"done"`
+	}{action, c.Args().First(), several, true}, "%s\n", text)
 }

@@ -40,6 +40,8 @@ const (
 	flagInsecure        = "insecure"
 	flagOpenProbes      = "open-probes"
 	flagVoters          = "voters"
+	flagZone            = "zone"
+	flagNeverVote       = "never-vote"
 	flagAwaitArchive    = "await-archive"
 	flagPprof           = "pprof"
 	flagTraceTo         = "trace-to"
@@ -60,7 +62,7 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: flagPeerAddr, Value: "127.0.0.1:7421", Usage: "`ADDRESS` to listen on for other nodes"},
 		&cli.StringFlag{Name: flagGossipAddr, Value: "127.0.0.1:7422", Usage: "`ADDRESS` to listen on for gossip (TCP and UDP)"},
 		&cli.StringFlag{Name: flagHTTPAddr, Value: "127.0.0.1:7480", Usage: "`ADDRESS` to listen on for the HTTP API, /healthz, /readyz and /metrics"},
-		&cli.StringSliceFlag{Name: flagHTTPHost, Usage: "`HOSTS` that the HTTP API accepts in addition to IP addresses, localhost and --advertise-host; comma-separated or repeated"},
+		&cli.StringSliceFlag{Name: flagHTTPHost, Usage: "`HOSTS` that the HTTP API accepts in addition to IP addresses, localhost, --advertise-host and the names in --tls-cert; comma-separated or repeated"},
 		OriginFlag(),
 		&cli.IntFlag{Name: flagHTTPConnections, Usage: "accept up to `N` HTTP connections; each reader of a stream holds one", DefaultText: "1/16 of the limit on open files, at most 2048"},
 		&cli.StringFlag{Name: flagAdvertiseHost, Usage: "`HOST` to advertise to clients and peers if the node listens on all interfaces"},
@@ -69,6 +71,8 @@ func serverFlags() []cli.Flag {
 		&cli.BoolFlag{Name: flagAwaitArchive, Usage: "refuse clients of a new cluster until \"hawser snapshot restore\" has completed"},
 		&cli.StringSliceFlag{Name: flagJoin, Usage: "peer `ADDRESSES` of the cluster's nodes; comma-separated or repeated"},
 		&cli.IntFlag{Name: flagVoters, Usage: "maintain `N` voters; additional nodes are standbys", DefaultText: "3, or --bootstrap-expect if higher"},
+		&cli.StringFlag{Name: flagZone, Usage: "`NAME` of this node's failure domain; if all nodes have one, the cluster spreads its voters over the zones"},
+		&cli.BoolFlag{Name: flagNeverVote, Usage: "keep this node a standby, such as a copy at a distant site; excludes --bootstrap-expect"},
 		&cli.StringFlag{Name: flagLogStore, Value: "wal", Usage: "Raft log `STORE`: wal or boltdb"},
 		&cli.Int64Flag{Name: flagMinFreeDisk, Usage: "treat the disk as full below this number of free `BYTES`; a negative value disables the check", DefaultText: "5 % of the disk, at least 2 GiB"},
 		&cli.StringFlag{Name: flagCacheSize, Usage: "total `SIZE` of the node's caches, such as 2GiB", DefaultText: "an eighth of the memory, from 32MiB to 16GiB"},
@@ -114,6 +118,8 @@ func serverConfig(c *cli.Context) cluster.Config {
 		Join:            config.Addresses(c.StringSlice(flagJoin)...),
 		LogStore:        c.String(flagLogStore),
 		Voters:          c.Int(flagVoters),
+		Zone:            c.String(flagZone),
+		NeverVote:       c.Bool(flagNeverVote),
 		MinFreeDisk:     c.Int64(flagMinFreeDisk),
 		TLSCert:         config.ExpandHome(c.String(cmdutil.FlagTLSCert)),
 		TLSKey:          config.ExpandHome(c.String(cmdutil.FlagTLSKey)),
@@ -159,7 +165,7 @@ func logConfig(logger *slog.Logger, cfg cluster.Config) {
 		"client_addr", cfg.ClientAddr, "peer_addr", cfg.PeerAddr, "gossip_addr", cfg.GossipAddr, "http_addr", cfg.HTTPAddr,
 		"advertise_host", cfg.AdvertiseHost, "http_hosts", cfg.HTTPHosts, "http_connections", cfg.Tuning.HTTPConnections, "cluster_secret_file", loggedPath(cfg.SecretFile),
 		"bootstrap_expect", cfg.BootstrapExpect, "await_archive", cfg.AwaitArchive, "join", cfg.Join,
-		"voters", cmp.Or(cfg.Voters, max(cluster.DefaultVoters, cfg.BootstrapExpect)),
+		"voters", cmp.Or(cfg.Voters, max(cluster.DefaultVoters, cfg.BootstrapExpect)), "zone", cfg.Zone, "never_vote", cfg.NeverVote,
 		"log_store", cfg.LogStore, "min_free_disk", cfg.MinFreeDisk, "hold_upgrade", hold,
 		"cache_size", cfg.Resources.CacheSize, "catch_up_rate", cfg.Resources.CatchUpRate, "backup_rate", cfg.Resources.BackupRate,
 		"tls_cert", cfg.TLSCert, "tls_key", loggedPath(cfg.TLSKey),

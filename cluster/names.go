@@ -1,0 +1,87 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/hosts"
+	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+const (
+	// hostsFile is the file in the data directory with the last known addresses of host names.
+	hostsFile = "hosts.json"
+	// maxNameWait is the time after a start for which an outdated host name keeps /readyz failing.
+	maxNameWait = time.Minute
+	// nameCheckTimeout limits the call that asks another member about this node's host name.
+	nameCheckTimeout = 500 * time.Millisecond
+)
+
+func (n *Node) openHosts() *hosts.Cache {
+	return hosts.Open(hosts.Config{
+		Lookup: n.cfg.Tuning.Resolver.LookupNetIP, FS: n.dir.FS(), Path: filepath.Join(n.dir.Path(), hostsFile), Logger: n.componentLog("peer"),
+	})
+}
+
+// hostName returns the host of addr, or "" if the host is an IP address.
+func hostName(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	if _, err := netip.ParseAddr(host); err == nil {
+		return ""
+	}
+	return host
+}
+
+// readyByName is like Ready, but after a start it also requires that the node's host name leads to the
+// node. A rolling restart of pods would otherwise be so fast that clients find all names outdated at once.
+//
+// It asks the other members, because a pod finds its own name in /etc/hosts. A member or a name server
+// that does not answer delays nothing.
+func (n *Node) readyByName(ctx context.Context) error {
+	if err := n.Ready(ctx); err != nil {
+		return err
+	}
+	name := hostName(n.peerAddr)
+	if name == "" || n.isNameCurrent.Load() || time.Since(n.started) > maxNameWait {
+		return nil
+	}
+	ip, _, _ := net.SplitHostPort(n.gossipAddress())
+	live := slices.DeleteFunc(n.discovery.others(), func(id string) bool { return n.liveness(id) != policy.Alive })
+	for a := range async.PollEach(ctx, nameCheckTimeout, live, func(ctx context.Context, id string) (*peerpb.CheckNameResponse, error) {
+		return peer.Call(ctx, n.port, id, peerpb.PeerClient.CheckName, &peerpb.CheckNameRequest{Ips: []string{ip, n.peerIP}})
+	}) {
+		if a.Value.GetOutdated() {
+			return hawser.Errorf(hawser.CodeUnavailable, "", "", "the name %s does not resolve to %s on %s yet; wait for the DNS caches", name, ip, a.Node)
+		}
+	}
+	n.isNameCurrent.Store(true)
+	return nil
+}
+
+// CheckName implements peerpb.PeerServer.
+func (p *peerServer) CheckName(ctx context.Context, req *peerpb.CheckNameRequest) (*peerpb.CheckNameResponse, error) {
+	addr, _ := p.node.addressBook.Resolve(peer.CallerID(ctx))
+	name := hostName(addr)
+	if name == "" {
+		return &peerpb.CheckNameResponse{}, nil
+	}
+	ips, err := p.node.cfg.Tuning.Resolver.LookupNetIP(ctx, "ip", name) // without the cache, as a client would
+	if err != nil {
+		failure, ok := errors.AsType[*net.DNSError](err)
+		return &peerpb.CheckNameResponse{Outdated: ok && failure.IsNotFound}, nil
+	}
+	isCurrent := slices.ContainsFunc(ips, func(ip netip.Addr) bool { return slices.Contains(req.GetIps(), ip.Unmap().String()) })
+	return &peerpb.CheckNameResponse{Outdated: !isCurrent}, nil
+}
