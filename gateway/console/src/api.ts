@@ -137,6 +137,8 @@ export interface Member {
   leader: boolean;
   liveness: "alive" | "suspect" | "dead" | "left" | "unknown";
   http_address: string;
+  zone?: string;
+  never_vote?: boolean;
   applied_index: number;
   free_bytes: number;
   version: string;

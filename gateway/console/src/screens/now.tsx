@@ -172,12 +172,14 @@ function waits(known: Known | undefined): Alert[] {
 
 function Nodes({ cluster }: { cluster: Cluster }) {
   const versions = new Set(cluster.members.map((member) => member.version));
+  const hasZones = cluster.members.some((member) => member.zone);
   return (
     <table class="nodes">
       <thead>
         <tr>
           <th scope="col">Node</th>
           <th scope="col">Role</th>
+          {hasZones && <th scope="col">Zone</th>}
           <th scope="col">Log</th>
           <th scope="col">Free disk</th>
           {versions.size > 1 && <th scope="col">Version</th>}
@@ -190,6 +192,7 @@ function Nodes({ cluster }: { cluster: Cluster }) {
               <Name>{member.name || member.id}</Name>
             </th>
             <td>{roleOf(member)}</td>
+            {hasZones && <td>{member.zone}</td>}
             <td>{member.liveness === "alive" ? lag(cluster.commit_index - member.applied_index) : "unknown"}</td>
             <td>{member.liveness === "alive" && member.free_bytes > 0 ? bytes(member.free_bytes) : "unknown"}</td>
             {versions.size > 1 && <td>{member.version}</td>}
@@ -203,7 +206,8 @@ function Nodes({ cluster }: { cluster: Cluster }) {
 function roleOf(member: Member): string {
   if (member.liveness !== "alive") return member.liveness === "suspect" ? "possibly down" : "down";
   if (member.leader) return "leader";
-  return member.role === "voter" ? "follower" : "standby";
+  if (member.role === "voter") return "follower";
+  return member.never_vote ? "standby, never votes" : "standby";
 }
 
 function lag(entries: number): string {
