@@ -121,6 +121,12 @@ networkPolicy:
 
 # No two nodes run on machines with the same value of this label, unless singleMachine is set.
 topologyKey: kubernetes.io/hostname
+zones:
+  # Prefer to spread the pods over zones, unless topologySpreadConstraints is set.
+  spread: true
+  # Give each node the zone in its pod's label topology.kubernetes.io/zone, so that the cluster spreads
+  # its voters. Kubernetes sets that label from version 1.35 on.
+  fromLabel: false
 # As in a pod. A podAntiAffinity here replaces the rule of topologyKey.
 affinity: {}
 # As in a pod. The default labelSelector selects the nodes of this release.

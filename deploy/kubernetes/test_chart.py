@@ -251,6 +251,26 @@ def test_only_the_name_without_a_registry_is_never_pulled():
     assert policy(pullPolicy="Always") == "Always"
 
 
+def test_pods_prefer_separate_zones_and_can_read_their_zone():
+    def spec(values):
+        return render(values)["StatefulSet/hawser"]["spec"]["template"]["spec"]
+
+    (spread,) = spec({})["topologySpreadConstraints"]
+    assert spread["topologyKey"] == "topology.kubernetes.io/zone"
+    assert spread["whenUnsatisfiable"] == "ScheduleAnyway"
+    assert spread["labelSelector"] == {"matchLabels": SELECTOR}
+    assert "topologySpreadConstraints" not in spec({"zones": {"spread": False}})
+    env = spec({"zones": {"fromLabel": True}})["containers"][0]["env"]
+    (zone,) = (each["valueFrom"] for each in env if each["name"] == "HAWSER_ZONE")
+    assert zone["fieldRef"]["fieldPath"] == "metadata.labels['topology.kubernetes.io/zone']"
+
+
+def test_one_command_promotes_all_nodes():
+    job = render({"replicas": 5})["Job/hawser-promote"]
+    (container,) = job["spec"]["template"]["spec"]["containers"]
+    assert container["args"][-5:] == [f"hawser-{i}" for i in range(5)]
+
+
 def test_nodes_are_promoted_unless_the_values_set_the_voters():
     assert "Job/hawser-promote" in render({"replicas": 5})
     assert "Job/hawser-promote" not in render({"replicas": 5, "settings": {"HAWSER_VOTERS": 3}})

@@ -8,6 +8,9 @@
 - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
 - {name: HAWSER_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
 - {name: HAWSER_ADVERTISE_HOST, value: "$(HAWSER_NAME).{{ include "hawser.domain" . }}"}
+{{- if (.Values.zones).fromLabel }}
+- {name: HAWSER_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
+{{- end }}
 - {name: HAWSER_DATA_DIR, value: /data/node}
 - {name: HAWSER_CLUSTER_SECRET_FILE, value: /secret/secret}
 - {name: HAWSER_CLIENT_ADDR, value: "0.0.0.0:7420"}
@@ -46,6 +49,10 @@
 {{- $apart := dict "topologyKey" .Values.topologyKey "labelSelector" $selector -}}
 {{- $_ := set $affinity "podAntiAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $apart)) -}}
 {{- end -}}
+{{- $spread := .Values.topologySpreadConstraints -}}
+{{- if and (not $spread) (dig "spread" true (.Values.zones | default dict)) -}}
+{{- $spread = list (dict "maxSkew" 1 "topologyKey" "topology.kubernetes.io/zone" "whenUnsatisfiable" "ScheduleAnyway") -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -74,7 +81,7 @@ spec:
       {{- with $affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.topologySpreadConstraints }}
+      {{- with $spread }}
       topologySpreadConstraints:
         {{- range . }}
         - {{ ternary . (set (deepCopy .) "labelSelector" $selector) (hasKey . "labelSelector") | toJson }}

@@ -29,9 +29,11 @@ spec:
         {{- include "hawser.command" (dict "root" $ "name" (print "wait-" $i) "args" $args) | nindent 8 }}
         {{- end }}
       containers:
+        {{- /* One command, because a cluster with zones demotes a fourth voter that stays alone. */}}
+        {{- $args := list "cluster" "promote" "--endpoints" (include "hawser.endpoints" .) }}
         {{- range $i := until (int .Values.replicas) }}
-        {{- $args := list "cluster" "promote" (printf "%s-%d" $name $i) "--endpoints" (include "hawser.endpoints" $) }}
-        {{- include "hawser.command" (dict "root" $ "name" (print "promote-" $i) "args" $args) | nindent 8 }}
+        {{- $args = append $args (printf "%s-%d" $name $i) }}
         {{- end }}
+        {{- include "hawser.command" (dict "root" . "name" "promote" "args" $args) | nindent 8 }}
       volumes: {{- include "hawser.keyVolumes" . | nindent 8 }}
 {{- end }}
