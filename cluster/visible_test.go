@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -92,6 +94,12 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 		found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(strings.ReplaceAll(row.Method[1:], "/", ".")))
 		m, ok := found.(protoreflect.MethodDescriptor)
 		if err != nil || !ok || m.Input().Fields().ByName("namespace") == nil || m.Input().Fields().ByName("page_token") == nil {
+			continue
+		}
+		if row.Method == hawserv1.Transactions_ListUndone_FullMethodName { // its page tokens name agents, so it needs the whole namespace
+			if text, err := pages(t, part, row.Method, m, 1); status.Code(err) != codes.PermissionDenied {
+				t.Errorf("%s: %q, %v; want a refusal", row.Action, text, err)
+			}
 			continue
 		}
 		tried++
