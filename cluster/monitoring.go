@@ -29,6 +29,7 @@ func (n *Node) snapshot() *monitor.Snapshot {
 	s := &monitor.Snapshot{
 		Node: n.id, Version: n.cfg.Version, Leads: n.Leads(), Leader: n.replica.Leader(),
 		Voters: len(n.replica.voters()), Wanted: n.cfg.Voters,
+		IsVoter: slices.Contains(n.replica.voters(), n.id), Placement: n.cfg.placement(),
 		Disk: fromRaft(n.replica, (*consensus.Replica).Disk), LogBytes: fromRaft(n.replica, (*consensus.Replica).Stats).LogBytes,
 		StorageFull: n.storageFull.Load(), Diverged: n.digests.Held(), Scrub: n.scrubber.Stats(),
 		BackupAhead: backups.Ahead, BackupForked: backups.Forked, BackupWrongKey: backups.WrongKey,
@@ -72,6 +73,9 @@ func (n *Node) missingVoters() (missed, join []string) {
 		join = slices.DeleteFunc(join, func(a string) bool { return a == addr || a == n.peerAddr })
 		if id == n.id || n.liveness(id) == policy.Alive || n.discovery.inContact(id) {
 			continue
+		}
+		if err := n.hosts.Failure(hostName(addr)); err != nil {
+			addr += "; DNS fails: " + err.Error()
 		}
 		if known {
 			id += " (last at " + addr + ")"

@@ -204,6 +204,20 @@ var conditions = []rule{
 		More:    "operations.md#add-a-node",
 	}, true, standbyStuck},
 	{condition.Kind{
+		Name: "voters-together", After: 2 * time.Minute,
+		Help:    "At least half of the voters are in one zone. The doctor also gives this hint if a majority is on one machine.",
+		Follows: "If that zone or machine fails, agents cannot save.",
+		Do:      "hawser cluster members   # see the ZONE and PEERS columns",
+		More:    "zones.md",
+	}, true, votersTogether},
+	{condition.Kind{
+		Name: "never-vote-ignored", After: 10 * time.Second,
+		Help:    "A node with --never-vote is a voter. It was one before it got the flag, or a leader of an earlier version has promoted it.",
+		Follows: "Saves may wait for that node, and it may become the leader.",
+		Do:      "hawser cluster remove NODE   # then start it with an empty data directory",
+		More:    "zones.md#keep-a-copy-at-a-distant-site",
+	}, false, neverVoteIgnored},
+	{condition.Kind{
 		Name: "join-stuck", After: 10 * time.Second,
 		Help:    "A new node keeps contacting the cluster, but does not become a member.",
 		Follows: "The node stores no data and does not vote, so the cluster may tolerate fewer failures than intended.",

@@ -83,6 +83,8 @@ var triggers = map[string]struct {
 		s.Upgrade = &monitor.Upgrade{Level: 2, Supported: 3}
 		s.Upgrade.Add("n2", 3, time.Hour)
 	}, "", "held by --hold-upgrade of n2, for another 1h0m0s"},
+	"voters-together":     {func(s *monitor.Snapshot) { s.Placement.Zone, s.Members[0].Last.Zone = "a", "a" }, "", "2 of 3 voters are in zone a"},
+	"never-vote-ignored":  {func(s *monitor.Snapshot) { s.Placement.NeverVote, s.IsVoter = true, true }, "n1", "runs with --never-vote"},
 	"join-stuck":          {func(s *monitor.Snapshot) { s.Waiting = []string{"n4"} }, "n4", "has not joined the cluster"},
 	"secrets-differ":      {func(s *monitor.Snapshot) { s.SecretRefusedBy = []string{"n3"} }, "n3", "differs from that of n1"},
 	"secret-file-ignored": {func(s *monitor.Snapshot) { s.SecretIgnored = "it is empty" }, "n1", "it is empty"},

@@ -249,7 +249,7 @@ func standbyStuck(s *Snapshot) []condition.Finding {
 		return nil
 	}
 	return s.eachMember(func(m Member) string {
-		if m.Voter || !m.Responsive {
+		if m.Voter || !m.Responsive || m.Last.NeverVote {
 			return ""
 		}
 		return fmt.Sprintf("is a standby and is not promoted, though there are %d of %d voters (%s): add another node, or use \"hawser cluster promote\"",

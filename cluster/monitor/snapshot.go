@@ -18,8 +18,9 @@ import (
 // The rules for conditions read nothing else about the node.
 type Snapshot struct {
 	// Node is the node's ID, and Version is the version of its program.
-	Node, Version string
-	Leads         bool
+	Node, Version  string
+	Leads, IsVoter bool
+	Placement      policy.Placement
 	// Leader is "" if no leader is known. In that case Missed lists the voters that the node cannot
 	// find, and Join lists the --join addresses that belong to no known voter.
 	Leader       string

@@ -208,6 +208,9 @@ func TestReport_Findings(t *testing.T) {
 		"one machine": {func(r []reply) {
 			r[0].status.Members[1].PeerAddress = "n1:7431"
 		}, []string{"voters-together"}, cmdutil.ExitOK},
+		"one zone": {func(r []reply) {
+			r[0].status.Members[0].Zone, r[0].status.Members[1].Zone = "a", "a"
+		}, []string{"zone-missing n3", "voters-together"}, cmdutil.ExitFailure},
 		"two voters": {func(r []reply) { r[0].status.Members[2].Role = client.RoleStandby }, []string{"voters-even"}, cmdutil.ExitOK},
 	} {
 		e := &report{replies: []reply{healthyReply("n1"), healthyReply("n2"), healthyReply("n3")}}

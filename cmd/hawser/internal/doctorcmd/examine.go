@@ -200,6 +200,7 @@ func membersOf(replies []reply) []client.Member {
 		for _, r := range replies {
 			if at := slices.IndexFunc(r.status.Members, func(m client.Member) bool { return m.ID == members[i].ID }); at >= 0 {
 				members[i].ClientAddress = cmp.Or(members[i].ClientAddress, r.status.Members[at].ClientAddress)
+				members[i].Zone = cmp.Or(members[i].Zone, r.status.Members[at].Zone)
 			}
 		}
 	}

@@ -153,9 +153,9 @@ var HintKinds = []condition.Kind{
 		Do:      "hawser cluster promote NODE   # a standby\nhawser cluster remove NODE", More: "operations.md#add-a-node",
 	},
 	{
-		Name: "voters-together", Help: "A majority of the voters is on one machine.",
-		Follows: "If that machine fails, agents cannot save.",
-		Do:      "hawser cluster members   # see the PEERS column", More: "operations.md#add-a-node",
+		Name: "zone-missing", Help: "Some members have a zone, and others have none.",
+		Follows: "The cluster ignores zones when it chooses its voters.",
+		Do:      "hawser cluster members   # set --zone on each node whose ZONE is empty", More: "zones.md",
 	},
 }
 

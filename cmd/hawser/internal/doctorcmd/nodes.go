@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	fsmtable "github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/oldtext"
@@ -74,6 +75,7 @@ func (e *report) checkNodes() {
 		e.checkOutage(members)
 	}
 	e.checkLeaderClock()
+	e.checkZones(members)
 	e.checkVoters(members)
 	e.noteHiddenStatus()
 }
@@ -258,8 +260,29 @@ func (e *report) checkVoters(members []client.Member) {
 	}
 	for _, host := range slices.Sorted(maps.Keys(machines)) {
 		if n := machines[host]; n > 1 && n > voters/2 {
-			e.add("voters-together", "", fmt.Sprintf("%d of %d voters run on %s", n, voters, host))
+			hint := newFinding("voters-together", "", fmt.Sprintf("%d of %d voters run on %s", n, voters, host))
+			hint.Severity = severityHint // usual during development
+			e.Findings = append(e.Findings, hint)
 		}
+	}
+}
+
+// checkZones checks the distribution of the voters over zones, if any member has a zone.
+func (e *report) checkZones(members []client.Member) {
+	if !slices.ContainsFunc(members, func(m client.Member) bool { return m.Zone != "" }) {
+		return
+	}
+	var zones []string
+	for _, m := range members {
+		if m.Role == client.RoleVoter {
+			zones = append(zones, m.Zone)
+		}
+		if m.Zone == "" && !m.NeverVote && hasAnswered(e.replies, m.ID) {
+			e.add("zone-missing", m.ID, "the node has no --zone, although other members have one")
+		}
+	}
+	if problem := monitor.CrowdedZone(zones); problem != "" && !e.has("voters-together", "") {
+		e.add("voters-together", "", problem)
 	}
 }
 
