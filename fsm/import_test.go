@@ -185,7 +185,7 @@ func TestImport_MatchesExport(t *testing.T) {
 			if a.head() == 0 { // the agent was claimed but never saved
 				a.epoch = 0
 			}
-			a.fenced = a.epoch > 0
+			a.fenced = a.epoch > 0 && (a.fenced || before.Level < table.Level8) // later archives record the fence
 		}
 		g.model.check(i.m)
 		if t.Failed() {
