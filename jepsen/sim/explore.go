@@ -81,7 +81,8 @@ func explore(ctx context.Context, o *options, run runFunc, out io.Writer) error 
 	t, failed, err := search(ctx, o, run, func(got outcome) bool {
 		var single tally
 		single.add(got)
-		printf(out, "seed %d, %d voters, %v: %s", got.plan.Seed, got.plan.Voters, got.plan.Workloads, &single)
+		printf(out, "seed %d, %d voters, %d standbys, round trip %v, %v: %s",
+			got.plan.Seed, got.plan.Voters, got.plan.Standbys, got.plan.RoundTrip, got.plan.Workloads, &single)
 		return len(got.findings()) > 0
 	})
 	switch {

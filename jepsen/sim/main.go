@@ -51,7 +51,10 @@ type options struct {
 	// drift is the clock drift in percent. If it is negative, each seed chooses its own drift.
 	drift int
 	// voters is the number of nodes. If it is 0, each seed chooses the number.
-	voters    int
+	voters int
+	// layout replaces the layout that a seed draws, if hasLayout or isScripted is true.
+	layout    world.Layout
+	hasLayout bool
 	duration  time.Duration
 	workloads []string
 	// If isScripted is true, script lists the exact faults to inject. Otherwise the seed draws
@@ -82,6 +85,9 @@ func (o *options) plan(i int) world.Plan {
 	if o.isScripted {
 		p.Faults = o.script
 	}
+	if o.hasLayout || o.isScripted {
+		p.Layout = o.layout
+	}
 	return p
 }
 
@@ -93,7 +99,9 @@ func parse(args []string) (*options, error) {
 	flags.IntVar(&o.seeds, "seeds", 1, "number of consecutive seeds to run; with -mutants, the maximum per mutant")
 	flags.DurationVar(&o.soak, "soak", 0, "instead of -seeds, run consecutive seeds for this real time")
 	flags.StringVar(&o.cases, "cases", "", "instead of a normal run, run the saved cases in this file, such as jepsen/sim/cases.txt")
-	flags.IntVar(&o.voters, "voters", 0, "number of nodes, from 3 to 5; with 0, every fifth seed has 5 and the others have 3")
+	flags.IntVar(&o.voters, "voters", 0, "number of voters, from 3 to 5; with 0, every fifth seed has 5 and the others have 3")
+	flags.DurationVar(&o.layout.RoundTrip, "round-trip", 0, "longest round trip between three zones, or 0s for one site (default: drawn by the seed, or 0s with exact faults or -standbys)")
+	flags.IntVar(&o.layout.Standbys, "standbys", 0, "number of standbys (default: drawn by the seed, or 0 with exact faults or -round-trip)")
 	flags.DurationVar(&o.duration, "duration", time.Minute, "virtual time of work and faults for each seed")
 	flags.IntVar(&o.pace, "pace", world.DefaultPace, "factor by which clients pause longer than in jepsen; 1 is full load")
 	flags.IntVar(&o.drift, "drift", -1, fmt.Sprintf("maximum slowdown of monotonic clocks, in percent; with -1 each seed picks 0 or %d", world.MaxDrift))
@@ -116,9 +124,12 @@ func parse(args []string) (*options, error) {
 		return nil, errors.New("-drift must be below 100")
 	case o.voters != 0 && (o.voters < 3 || o.voters > world.MaxVoters):
 		return nil, fmt.Errorf("-voters must be between 3 and %d", world.MaxVoters)
+	case o.layout.RoundTrip < 0 || o.layout.Standbys < 0 || o.layout.Standbys > world.MaxStandbys:
+		return nil, fmt.Errorf("-round-trip must not be negative, and -standbys must be between 0 and %d", world.MaxStandbys)
 	case o.profile && o.dir == "":
 		return nil, errors.New("-profile needs -out")
 	}
+	flags.Visit(func(f *flag.Flag) { o.hasLayout = o.hasLayout || f.Name == "round-trip" || f.Name == "standbys" })
 	if o.soak > 0 {
 		o.seeds = math.MaxInt32
 	}
@@ -163,8 +174,9 @@ func replayCommand(p world.Plan) string {
 	for i, f := range p.Faults {
 		faults[i] = f.String()
 	}
-	return fmt.Sprintf("%s -seed %d -order %d -duration %s -pace %d -drift %d -voters %d -workloads %s -faults %s",
-		commandName, p.Seed, p.Order, p.Duration, p.Pace, p.Drift, p.Voters, strings.Join(p.Workloads, ","), cmp.Or(strings.Join(faults, ","), "none"))
+	return fmt.Sprintf("%s -seed %d -order %d -duration %s -pace %d -drift %d -voters %d -standbys %d -round-trip %s -workloads %s -faults %s",
+		commandName, p.Seed, p.Order, p.Duration, p.Pace, p.Drift, p.Voters, p.Standbys, p.RoundTrip,
+		strings.Join(p.Workloads, ","), cmp.Or(strings.Join(faults, ","), "none"))
 }
 
 func command(ctx context.Context, args []string, out io.Writer) (err error) {

@@ -109,6 +109,7 @@ func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error
 	for _, m := range o.mutants {
 		r.mutant = m.Name
 		aimed := *o
+		aimed.hasLayout = true // by default one site, where the clients complete the most operations
 		if len(o.workloads) == 0 {
 			aimed.workloads = m.ExposingWorkloads(world.Workloads())
 		}

@@ -94,7 +94,7 @@ func TestWorlds(t *testing.T) {
 		written(t, "-seed 12 -duration 22s -workloads leases -faults kill-all@1s+14s,clock-one@15s+4s", "log")
 	})
 	t.Run("leases are safe up to the drift that they allow, and not beyond", func(t *testing.T) {
-		const flags = "-seed 1 -seeds 8 -parallel 1 -shrink 0 -duration 20s -workloads leases -faults unplug-clients -drift "
+		const flags = "-seed 1 -seeds 8 -parallel 1 -shrink 0 -duration 20s -round-trip 0s -workloads leases -faults unplug-clients -drift "
 		if err := explore(t.Context(), ordered(t, flags+fmt.Sprint(world.MaxDrift)), r.run, t.Output()); err != nil {
 			t.Error(err)
 		}

@@ -60,7 +60,7 @@ func (h *injection) rehearse(ctx context.Context) {
 		return
 	}
 	defer h.rehearsing.Unlock()
-	n := newNode(h.world, h.Voters, drawTuning(h.rng), h.rng)
+	n := newNode(h.world, h.size(), drawTuning(h.rng), h.rng)
 	n.cfg.BootstrapExpect, n.cfg.Join, n.cfg.AwaitArchive, n.cfg.AdminTokenFile = 1, nil, true, ""
 	n.isRehearsal = true
 	if keys := h.backups.keys; keys != nil {

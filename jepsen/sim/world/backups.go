@@ -67,7 +67,7 @@ func (s *simulation) setUpBackups() (_ *bucket.Bucket, err error) {
 	rng := rand.New(rand.NewPCG(s.Seed, 3))
 	s.backups = &backups{hasAccess: rng.IntN(4) == 0 || s.has(backupNow), logs: map[string]*reference.Log{}}
 	if rng.IntN(3) == 0 || s.has(backupNow, rotateKey, ownKeys) {
-		s.backups.keys, err = newKeyring(s.Voters)
+		s.backups.keys, err = newKeyring(s.size())
 	}
 	stored := bucket.New(bucket.Config{
 		Seed: rng.Uint64(), PageSize: pick(rng, 20, 1000, 1000), Now: goruntime.Now, OnChange: func(c bucket.Change) { s.current.Load().checkChange(c) },

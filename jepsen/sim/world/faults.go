@@ -46,6 +46,11 @@ var kinds = map[string]kind{
 	"lost-answers":   {targets: noNodes, do: (*injection).lostAnswers},
 	"unplug-clients": {targets: noNodes, do: (*injection).unplugClients},
 
+	"power-zone": {targets: oneZone, do: (*injection).power}, "cut-zone": {targets: oneZone, do: (*injection).cutZone},
+	"slow-names": {targets: noNodes, do: harmNames(slowNames)}, "dead-names": {targets: noNodes, do: harmNames(deadNames)},
+	vanishOne: {targets: one, do: (*injection).vanish}, vanishAll: {targets: all, do: (*injection).vanish},
+	disturbSwap: {targets: oneZone, do: (*injection).disturbSwap, needsService: true},
+
 	"kill-one": {targets: one, do: (*injection).kill}, "kill-leader": {targets: leader, do: (*injection).kill},
 	"kill-majority": {targets: majority, do: (*injection).kill}, "kill-all": {targets: all, do: (*injection).kill},
 	"power-one": {targets: one, do: (*injection).power}, "power-leader": {targets: leader, do: (*injection).power}, "power-all": {targets: all, do: (*injection).power},
@@ -92,6 +97,9 @@ const (
 	fullBucket                          = "bucket-full"
 )
 
+// These faults leave dead connections behind.
+const vanishOne, vanishAll, disturbSwap = "vanish-one", "vanish-all", "disturb-swap"
+
 // Kinds returns the sorted kinds of faults that random plans can include.
 func Kinds() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool { return kinds[name].breaks })
@@ -110,11 +118,11 @@ type injection struct {
 
 func noNodes(*injection) []*node    { return nil }
 func one(h *injection) []*node      { return all(h)[:1] }
-func majority(h *injection) []*node { return all(h)[:h.Voters/2+1] }
+func majority(h *injection) []*node { return all(h)[:h.size()/2+1] }
 
 // all returns the nodes in a random order.
 func all(h *injection) (nodes []*node) {
-	for _, i := range h.rng.Perm(h.Voters) {
+	for _, i := range h.rng.Perm(h.size()) {
 		nodes = append(nodes, h.nodes[i])
 	}
 	return nodes

@@ -125,7 +125,7 @@ func (w *world) checkLogLine(line []byte) {
 	switch {
 	case !bytes.Contains(line, []byte("component=backup")):
 	case bytes.Contains(line, []byte(`msg="archive written"`)):
-		if !bytes.Contains(line, []byte(" at="+nodeName(w.Voters))) { // a rehearsal has its own schedule
+		if !bytes.Contains(line, []byte(" at="+nodeName(w.size()))) { // a rehearsal has its own schedule
 			w.location.archives.Add(1)
 		}
 	case backupFile.Match(line) && damage.Match(line) && !w.has(flipOne): // after a flipped bit, the damage may be the node's own
@@ -139,14 +139,14 @@ func (w *world) checkArchiveCount(l life) {
 	elapsed := w.recorder.Now()
 	written, allowed := w.location.archives.Load(), 3+int64(elapsed/archiveEvery)
 	if w.has(ownKeys) { // a node's key counts as new again when its last archive has expired
-		allowed += int64(w.Voters) * (1 + int64(elapsed/keepBackups))
+		allowed += int64(w.size()) * (1 + int64(elapsed/keepBackups))
 	}
 	for _, f := range (period{l.restore.from, l.work.to}).faults(w.Plan) {
 		switch allowed++; f.Kind {
 		case rehearsal, rotateKey:
 			allowed++
 		case staleListings: // no node may see the archives that the others write
-			allowed += int64(w.Voters) + int64(f.For/time.Second)
+			allowed += int64(w.size()) + int64(f.For/time.Second)
 		}
 	}
 	w.log.Info("full archives", "written", written, "allowed", allowed)

@@ -33,6 +33,7 @@ type node struct {
 	ip    netip.Addr
 	cfg   cluster.Config
 	clock clock
+	zone  int
 	// speed is the rate of the monotonic clock, in percent.
 	speed int
 	// isRehearsal is true if the node forms a second cluster, which has a log of its own.
@@ -163,6 +164,7 @@ func (n *node) boot() (*process, cluster.Config) {
 		cfg.Tuning.OnApply = new(p.recordApplied)
 	}
 	cfg.Tuning.Network, cfg.Tuning.Ports, cfg.Tuning.FS, cfg.Logger = p, p, n.disk.FS(), n.world.logger(p).With("at", n)
+	cfg.Tuning.Resolver = p
 	return p, cfg
 }
 
@@ -228,6 +230,7 @@ func (p *process) Write(line []byte) (int, error) {
 	if p.world.location != nil {
 		p.world.checkLogLine(line)
 	}
+	p.world.checkQuiet(line)
 	return os.Stderr.Write(line)
 }
 

@@ -256,7 +256,8 @@ func (h *injection) lose(ctx context.Context, harm func(*node)) {
 }
 
 // reconcile makes one membership change toward a cluster whose members are exactly the running
-// nodes, all voters. It returns nil if no change is needed.
+// nodes, all voters. It returns nil if no change is needed. A cluster with standbys must make the
+// changes itself.
 func (w *world) reconcile(ctx context.Context, c *client.Cluster) error {
 	if err := w.Ready(ctx); err != nil {
 		return err
@@ -271,10 +272,13 @@ func (w *world) reconcile(ctx context.Context, c *client.Cluster) error {
 		switch {
 		case i < 0:
 			return fmt.Errorf("%s is not a member", n)
-		case members[i].Role != client.RoleVoter:
+		case members[i].Role != client.RoleVoter && w.Standbys == 0:
 			return errors.Join(fmt.Errorf("%s is not a voter", n), c.Promote(ctx, members[i].ID))
 		}
 		members = slices.Delete(members, i, i+1)
+	}
+	if len(members) > 0 && w.Standbys > 0 {
+		return fmt.Errorf("%s is still a member", members[0].ID)
 	}
 	if len(members) > 0 {
 		return errors.Join(fmt.Errorf("%s is still a member", members[0].ID), c.Remove(ctx, members[0].ID, false))

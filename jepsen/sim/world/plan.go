@@ -29,8 +29,9 @@ type Plan struct {
 	// node's clock runs slow by at most this percentage. No clock runs faster than the clock of the
 	// history, so the checkers need not allow for a lease that expires early.
 	Drift int
-	// Voters is the number of nodes, from 3 to [MaxVoters]. All of them vote.
-	Voters    int
+	// Voters is the number of voters, from 3 to [MaxVoters].
+	Voters int
+	Layout
 	Workloads []string
 	Faults    []Fault
 }
@@ -96,6 +97,7 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 	}
 	p := Plan{Seed: seed, Duration: duration, Pace: DefaultPace, Workloads: workloads, Faults: drawFaults(rng, ofCluster, duration, 3*time.Second)}
 	p.Drift, p.Voters = pick(rng, 0, MaxDrift), votersOf(seed)
+	p.Layout = drawLayout(seed)
 	if i := slices.Index(ofBackups, LoseCluster); i >= 0 {
 		ofBackups = slices.Delete(ofBackups, i, i+1)
 		p.Faults = append(p.Faults, drawLosses(backupRNG, duration)...)

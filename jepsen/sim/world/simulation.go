@@ -83,7 +83,12 @@ func (w *world) live(ctx context.Context, l life) (left *bucket.Bucket, err erro
 		if err := w.begin(ctx); err != nil {
 			return nil, err
 		}
-		return nil, w.work(ctx, l.work, func() {})
+		w.awaitQuiet()
+		if err := w.work(ctx, l.work, func() {}); err != nil {
+			return nil, err
+		}
+		w.checkLayout(ctx)
+		return nil, nil
 	}
 	if err := w.prepareBackups(ctx, l); err != nil {
 		return nil, err

@@ -71,6 +71,8 @@ type world struct {
 	// applied holds the cluster's committed entries, if the run has backups.
 	applied reference.Log
 	terms   appliedTerms
+	// isHealthy is set while the nodes must log no warning.
+	isHealthy atomic.Bool
 
 	mu      sync.Mutex // guards damaged
 	damaged []check.Span
@@ -145,8 +147,12 @@ func (w *world) start(ctx context.Context) error {
 	clients := pick(rng, minClients, minClients, 2*minClients)
 	w.log.Info("tuning", "clients", clients, "latency", latency, "sync", w.syncTime, "commit", tuning.Raft.Commit, "short_log", tuning.Retention.KeepBytes != 0)
 	w.net.Inject(simnet.Fault{Delay: latency, Matches: func(netip.Addr, netip.Addr) bool { return true }})
-	for i := range w.Voters {
+	for i := range w.size() {
 		w.nodes = append(w.nodes, newNode(w, i, tuning, rng))
+		w.assign(w.nodes[i], i)
+	}
+	if w.hasZones() {
+		w.separateZones(rng)
 	}
 	for _, n := range w.nodes {
 		go n.supervise(ctx)
@@ -237,6 +243,7 @@ func (w *world) inject(ctx context.Context, scheduled []Fault, elapsed time.Dura
 			}
 			ctx, cancel := context.WithTimeout(ctx, f.For)
 			defer cancel()
+			w.isHealthy.Store(false)
 			k := kinds[f.Kind]
 			inj := &injection{world: w, rng: rand.New(rand.NewPCG(w.Seed, uint64(f.At)))}
 			inj.victims = k.targets(inj)
