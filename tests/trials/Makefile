@@ -86,6 +86,11 @@ large-store: ## save, restore, restart and catch up with a store of ten times a 
 clusters: ## compare the saves of 1, 2 and 4 independent clusters whose nodes have equal CPU quotas (as root)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestIndependentClusters$$' ./tests/trials -args -clusters.duration=$(or $(DURATION),8s) -clusters.rounds=$(or $(ROUNDS),3)
 
+zones: ## upgrade a cluster in zones, and time its recovery from the loss of a node, a zone and the site
+	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
+	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
+	$(GO) test -count=1 -v -run '^TestZones$$' ./tests/trials -args -zones.released="$$old/hawser"
+
 queues: ## compare workers with AGENTS (1000000) finished runs or sleeping agents and with none, and a wake-up with a save; PART=sleeping runs one part
 	$(GO) test -count=1 -v -timeout 60m -run '^TestQueueCosts$$/$(PART)' ./tests/trials -args -queues.agents=$(or $(AGENTS),1000000) \
 		-queues.duration=$(or $(DURATION),60s) -queues.settle=$(or $(SETTLE),2)
