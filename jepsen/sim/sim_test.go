@@ -146,7 +146,7 @@ func TestParse_RefusesMistakes(t *testing.T) {
 // every second run fails, and if a different failure occurs too. Method: a fake simulation that
 // fails by this rule.
 func TestExplain_ShrinksToTheFewestFaults(t *testing.T) {
-	plan := ordered(t, "-seed 3 -drift 9 -duration 2m -workloads bank,locks").plan(0)
+	plan := ordered(t, "-seed 3 -drift 9 -duration 2m -round-trip 0s -workloads bank,locks").plan(0)
 	needed := []world.Fault{plan.Faults[2], plan.Faults[9]}
 	for _, every := range []int{1, 2} {
 		calls := 0
