@@ -278,7 +278,8 @@ def test_the_summary_and_reload(hawser, tmp_path):
     assert "Graphs:   agent\n" in log
     assert f"Data:     {hawser.url}, namespace {deployment.hawser.namespace}\n" in log
     command = re.findall(r"Console: +(.*) hawser console", log)[0] + ' "$0" console --print'
+    program = os.environ.get("TEST_PROGRAM") or binary()  # the aged wrapper needs its environment
     printed = subprocess.run(
-        ["sh", "-c", command, binary()], capture_output=True, text=True, env={"HOME": os.devnull}
+        ["sh", "-c", command, program], capture_output=True, text=True, env={"HOME": os.devnull}
     )
     assert hawser.url in printed.stdout, printed.stderr
