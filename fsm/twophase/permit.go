@@ -114,7 +114,7 @@ func (b *BeginTxn) answerUndone(c Txns, asked *table.TxnRecord, used *uses) (res
 	switch {
 	case hasRecord && used.live.Kept():
 		res, err = c.Refuse(hawser.Errorf(hawser.CodeTxnUndone, opBegin, b.ID.String(),
-			`the undone commit was resolved manually, and occupies this id until you run "%s"`, suggest("forget", b.ID)))
+			`the undone commit was resolved manually, and occupies this id until you run "%s"`, suggest("hawser txn forget", b.ID)))
 	case hasRecord || b.Deadline <= newest.Repeat.Joined:
 		res, err = c.Refuse(b.inUse("an undone commit", newest))
 	default:
@@ -168,9 +168,9 @@ func (c Txns) abortIfRedone(t *table.Txn) error {
 	return err
 }
 
-// suggest returns the command "hawser txn VERB" for a transaction.
-func suggest(verb string, id hawser.TxnID) hawser.Suggestion {
-	return hawser.Suggest("hawser txn "+verb, []string{id.ID}, namespaceFlags(id.Namespace)...)
+// suggest returns the command with a transaction as its argument.
+func suggest(command string, id hawser.TxnID) hawser.Suggestion {
+	return hawser.Suggest(command, []string{id.ID}, namespaceFlags(id.Namespace)...)
 }
 
 func namespaceFlags(namespace string) []string {
@@ -185,7 +185,7 @@ func namespaceFlags(namespace string) []string {
 func BlockedWarning(namespace string, ids []string, revision uint64) string {
 	const maxNamed = 10
 	if len(ids) == 1 {
-		command := suggest("permit", hawser.TxnID{Namespace: namespace, ID: ids[0]})
+		command := suggest("hawser txn permit", hawser.TxnID{Namespace: namespace, ID: ids[0]})
 		return fmt.Sprintf(`the undone transaction %s cannot commit again until you run "%s"`, ids[0], command)
 	}
 	names := strings.Join(ids[:min(len(ids), maxNamed)], ", ")
@@ -219,5 +219,5 @@ func undoneAdvice(t hawser.TxnInfo) string {
 	case t.Permitted:
 		remedy = `"%s" applies only to a request with a new deadline, and only while every commit of the id is undone`
 	}
-	return "a rollback has since undone it for " + quoteParticipants(t, true) + "; " + fmt.Sprintf(remedy, suggest("permit", t.ID))
+	return "a rollback has since undone it for " + quoteParticipants(t, true) + "; " + fmt.Sprintf(remedy, suggest("hawser txn permit", t.ID))
 }
