@@ -7,6 +7,7 @@ import json
 import socket
 import threading
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
 import aged
@@ -14,7 +15,7 @@ import pytest
 from nat import Nat
 from wait import until
 
-from hawserdb import Hawser
+from hawserdb import Hawser, HawserError
 from hawserdb._transport import host, http
 
 
@@ -31,6 +32,45 @@ def test_a_call_tries_only_one_dead_connection(hawser, agent, monkeypatch):
         nat.forget()
         assert client.agent(agent.name).save(1).number == aged.version(1)
         until(lambda: len(nat.misused) == 1)
+
+
+def accept_request(server):
+    connection = server.accept()[0]
+    connection.settimeout(120)
+    assert connection.recv(1 << 16)
+    return connection
+
+
+SUCCESS = b"HTTP/1.1 204 No Content\r\nRequest: %d\r\n\r\n"
+REJECTION = b"HTTP/1.1 404 X\r\nHawser-Error: not_found; retry=never\r\nContent-Length: 0\r\n\r\n"
+
+
+@pytest.mark.parametrize(
+    ("write", "response", "want"),
+    [(True, SUCCESS % 1, "1"), (False, REJECTION, "not_found"), (True, REJECTION, "3")],
+    ids=["success", "rejected read", "rejected write"],
+)
+def test_a_slow_request_stays_open_during_its_retry(monkeypatch, write, response, want):
+    monkeypatch.setattr(http, "_sole_attempt", lambda *_: 0.1)
+    with (
+        ThreadPoolExecutor() as pool,
+        socket.create_server(("127.0.0.1", 0)) as server,
+        Hawser(f"127.0.0.1:{server.getsockname()[1]}", timeout=30) as client,
+    ):
+        server.settimeout(120)
+        call = pool.submit(client._transport.call, "POST", "slow", write=write)
+        with accept_request(server) as first:
+            with accept_request(server):  # the retry, which fails
+                first.sendall(response)
+            assert first.recv(1) == b""
+        if want == "3":
+            with accept_request(server) as third:
+                third.sendall(SUCCESS % 3)
+        try:
+            got = call.result().headers["Request"]
+        except HawserError as error:
+            got = error.code
+        assert got == want
 
 
 def test_a_connection_outlasts_its_attempt_but_not_its_client():

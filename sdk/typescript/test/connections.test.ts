@@ -5,11 +5,11 @@
 
 import assert from "node:assert/strict";
 import dns from "node:dns";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { PassThrough } from "node:stream";
-import { test } from "node:test";
+import { describe, test } from "node:test";
 import { promisify } from "node:util";
 import { Hawser } from "../src/index.js";
 import { Dial } from "../src/transport/dial.js";
@@ -31,6 +31,35 @@ test("a call with one URL tries only one dead connection", async (t) => {
   dead = new Set(sockets);
   await db.call("GET", "cluster");
   assert.equal(dropped, 1);
+});
+
+describe("a slow request stays open during its retry", { concurrency: true }, () => {
+  for (const { name, write, status, want } of [
+    { name: "success", write: true, status: 204, want: "first" },
+    { name: "rejected read", write: false, status: 404, want: "not_found" },
+    { name: "rejected write", write: true, status: 404, want: "retry" },
+  ]) {
+    test(name, async (t) => {
+      const server = createServer();
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      t.after(() => server.close().closeAllConnections());
+      const requests = on(server, "request");
+      const db = new Hawser({ url: `127.0.0.1:${(server.address() as AddressInfo).port}`, timeout: 20_000 });
+      const got = db.call("POST", "slow", { write }).then(
+        (answer) => answer.headers.get("Request"),
+        (error) => error.code,
+      );
+      const [{ socket }, first] = (await requests.next()).value;
+      const firstClosed = once(socket, "close");
+      const [, retry] = (await requests.next()).value;
+      const retryClosed = once(retry, "close");
+      first.writeHead(status, { Request: "first", Connection: "close" }).end('{"code": "not_found", "retry": "never"}');
+      await firstClosed;
+      if (want === "retry") retry.writeHead(204, { Request: "retry" }).end();
+      assert.equal(await got, want);
+      await retryClosed;
+    });
+  }
 });
 
 test("a slow connection gets a competitor, and serves the next attempt", async (t) => {

@@ -165,6 +165,7 @@ export class Transport {
     const start = performance.now();
     let sent = 0;
     let silences = 0; // the attempts that timed out on an open connection
+    let overdue: Overdue | undefined; // the previous attempt, if its request is still open
     let pause = minBackoff;
     const notBefore = new Map<number, number>(); // maps a node's index to the time at which its Retry-After ends
     const foreign = new Set<number>(); // the nodes that belong to another cluster
@@ -188,11 +189,12 @@ export class Transport {
       const url = this.#urls[place] as string;
       const first = call.attempt ?? firstAttempt;
       let limit = Math.max(end - performance.now(), call.wait ? call.wait + first : minLimit); // a retried long poll gets its full wait
+      const isSoleAttempt = this.#urls.length === 1 && silences === 0 && !this.#folder;
       if (attempt === 0) limit = leaderAttempt;
       else if (this.#urls.length > 1) {
         const round = Math.floor((attempt - 1) / this.#urls.length);
         limit = Math.min(limit, first * 2 ** round + extra - spent);
-      } else if (silences === 0 && !this.#folder) limit = Math.min(limit, soleAttempt(first, timeout) + extra);
+      } else if (isSoleAttempt) limit = Math.min(limit, soleAttempt(first, timeout) + extra);
       if (call.write && sent > 0) headers["Hawser-Attempt"] = String(sent + 1);
       call.signal?.throwIfAborted();
       const idleTimeout = new IdleTimeout(limit, call.signal, call.timeout === undefined ? Number.POSITIVE_INFINITY : end);
@@ -203,16 +205,14 @@ export class Transport {
       }
       const dial = dials.get(url) ?? new Dial();
       dials.set(url, dial);
-      const { answer, error, reached, delay, cluster } = await exchange(
-        url,
-        method,
-        target,
-        headers,
-        call,
-        idleTimeout,
-        this.#credentials,
-        dial,
-      );
+      let pending = exchange(url, method, target, headers, call, idleTimeout, this.#credentials, dial);
+      if (overdue) pending = race(overdue, pending, idleTimeout, call);
+      else if (isSoleAttempt && !call.wait && !call.silence) {
+        pending = keepOpen(pending, idleTimeout, dial, `${method} ${url}${target}`);
+      }
+      const result = await pending;
+      const { answer, error, reached, delay, cluster } = result;
+      overdue = result.overdue;
       if (cluster && this.cluster === pin) this.cluster = cluster; // keep the cluster id if another call has changed it meanwhile
       end += idleTimeout.blocked;
       // Extend the deadline by the time in which the transfer made progress, minus a quarter of the
@@ -230,7 +230,7 @@ export class Transport {
       if (reached && error.cause) {
         // Connections usually die together, as when a NAT forgets them. But one silent node is no
         // reason to give up the connections to the others.
-        if (idleTimeout.signal.aborted && attempt > 0) silences++;
+        if (overdue || (idleTimeout.signal.aborted && attempt > 0)) silences++;
         for (const one of silences > 1 ? this.#urls : [url]) closeIdle(one, this.#credentials.tls(one));
       }
       spent = attempt === 0 ? Math.min(performance.now() - start, limit) : 0;
@@ -253,6 +253,7 @@ export class Transport {
       rest = Math.max(rest, requested);
       const next = performance.now() + rest;
       if (next >= end) {
+        overdue?.abort();
         const last = refusal && error.cause ? refusal : error;
         const final = this.#giveUp(last, Boolean(call.write) && sent > 0, reached || last === refusal);
         if (!requested) throw final;
@@ -372,10 +373,45 @@ function search(query: NonNullable<Call["query"]>): string {
   return all.size > 0 ? `?${all}` : "";
 }
 
-type Exchange = { cluster?: string | null } & (
+/** A request that has timed out, but can still receive its response. The call's signal also aborts it. */
+interface Overdue {
+  result: Promise<Exchange>;
+  abort(): void;
+}
+
+type Exchange = { cluster?: string | null; overdue?: Overdue } & (
   | { answer: Answer; error?: never; reached: true; delay?: never }
   | { answer?: never; error: HawserError; reached: boolean; delay?: number }
 );
+
+/** Returns the result of a request, but leaves it open after its timeout, because the node may only be slow. */
+function keepOpen(result: Promise<Exchange>, timeout: IdleTimeout, dial: Dial, request: string): Promise<Exchange> {
+  return new Promise((resolve, reject) => {
+    result.then(resolve, reject);
+    timeout.onExpiry = () => {
+      if (dial.isUnsent) return timeout.abort();
+      const reason = `no answer within ${Math.round(timeout.limit)} ms`;
+      const detail = `${request}: ${reason}`;
+      const problem: Problem = { code: "outcome_unknown", retry: "same-id", detail, reason_code: "timeout" };
+      const error = new HawserError(problem, { cause: new Error(reason) });
+      resolve({ error, reached: true, overdue: { result, abort: timeout.abort } });
+    };
+  });
+}
+
+/**
+ * Returns the result of a retry, unless the overdue request decides the call first, and ends both.
+ * The rejection of a write decides nothing, because its retry may have been executed.
+ */
+async function race(overdue: Overdue, retry: Promise<Exchange>, timeout: IdleTimeout, call: Call): Promise<Exchange> {
+  const isFinal = ({ error }: Exchange) => !error || (error.retry === "never" && !call.write);
+  try {
+    return await Promise.race([retry, overdue.result.then((result) => (isFinal(result) ? result : retry))]);
+  } finally {
+    overdue.abort();
+    timeout.abort();
+  }
+}
 
 /** Sends one request. `reached` reports whether a node may have received it. */
 async function exchange(
@@ -471,6 +507,13 @@ class IdleTimeout {
     this.end();
     this.#controller.abort();
   };
+  /** Aborts the request, unless it has ended: its connection may serve another request by now. */
+  readonly abort = () => {
+    if (!this.#hasEnded) this.#stop();
+  };
+  /** Called when the timeout expires. */
+  onExpiry: () => void = this.#stop;
+  #hasEnded = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #due = Number.POSITIVE_INFINITY; // the time at which the current interval of the timeout ends
 
@@ -511,7 +554,13 @@ class IdleTimeout {
     this.#pause();
     if (left <= slices / 2) void this.#queryProgress();
     this.#due = performance.now() + slice;
-    this.#timer = setTimeout(left > 1 ? () => this.#count(slice, left - 1) : this.#stop, slice);
+    this.#timer = setTimeout(left > 1 ? () => this.#count(slice, left - 1) : () => this.#expire(), slice);
+  }
+
+  #expire(): void {
+    this.#pause();
+    this.#latest = 0;
+    this.onExpiry();
   }
 
   #pause(): void {
@@ -521,6 +570,7 @@ class IdleTimeout {
   }
 
   end(): void {
+    this.#hasEnded = true;
     this.#pause();
     this.#latest = 0;
     this.#asking?.abort();

@@ -42,6 +42,7 @@ from .transfer import CHUNK_SIZE, Transfer
 
 FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds
 MIN_SOLE_ATTEMPT = 1.0  # its lower bound for a client with one endpoint
+LATE_READ_TIMEOUT = 0.25  # seconds for each read of a late response that has begun to arrive
 # Throughput of a slow node; determines how long the transfer of a large state may stall.
 BYTES_PER_SECOND = 10e6
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
@@ -291,6 +292,7 @@ class Transport:
         # longer.
         spent = 0.0
         silences = 0  # the attempts that timed out on an open connection
+        overdue: _Exchange | None = None  # the previous attempt, if its request is still open
         attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
@@ -320,6 +322,7 @@ class Transport:
             index = self._next_endpoint(not_before)[0] if not_before else self._preferred
             # A retry gets the full wait again.
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)
+            stays_open = False
             if len(self._endpoints) > 1:
                 limit = min(
                     limit,
@@ -327,6 +330,8 @@ class Transport:
                 )
             elif not silences and not self._folder:
                 limit = min(limit, _sole_attempt(attempt, budget) + wait + 2 * size)
+                # The late response of a waiting call could be outdated by a whole wait.
+                stays_open = not (wait or stream or interrupt)
             is_shortcut = False
             if leader is not None and leader != index and limit > 2 * _leader.ATTEMPT:
                 index, limit, is_shortcut = leader, _leader.ATTEMPT, True
@@ -341,9 +346,18 @@ class Transport:
                 now(),
             )
             exchange.asks_progress = not is_shortcut
-            error = await exchange.run(
-                method, target, body, all_headers, max(limit - wait, min(limit, attempt))
-            )
+            exchange.stays_open = stays_open
+            try:
+                error = await exchange.run(
+                    method, target, body, all_headers, max(limit - wait, min(limit, attempt))
+                )
+                if overdue and not isinstance(error, Answer) and error.retry != "never":
+                    error = await overdue.late_result(write, latest) or error
+                    exchange.cluster = exchange.cluster or overdue.cluster
+            finally:
+                if overdue:
+                    overdue.close()
+            overdue = exchange if exchange.is_open else None
             if closes != self._closes:  # a call that began before close leaves nothing open
                 self.disconnect()
             self._pin.update(pin, exchange.cluster)
@@ -398,6 +412,7 @@ class Transport:
             sleep = max(sleep, delay)
             expected = time.monotonic() + sleep
             if expected >= end:
+                exchange.close()
                 final = self._give_up(
                     refusal if refusal and error.__cause__ else error, bool(write and sent)
                 )
@@ -406,7 +421,7 @@ class Transport:
                     # transient.retry_after reads this attribute.
                     vars(final)["retry_after"] = max(expected - time.monotonic(), 0)
                 raise final
-            if await _sleep(sleep, interrupt):
+            if not overdue and await _sleep(sleep, interrupt):
                 raise error
 
     def _search_leader(self, follower: int, role: str, closes: int) -> None:
@@ -590,6 +605,8 @@ class _Exchange:
         )
         self._generation = endpoint.generation
         self._transfer: Transfer | None = None
+        self._unanswered: tuple[socket.socket, Response] | None = None
+        self.stays_open = False  # whether a timeout leaves the request open, until close is called
         self.sent = False
         self.asks_progress = True  # false if the attempt is too short for a second request
         self.cluster: str | None = None  # the cluster that the response names
@@ -622,6 +639,42 @@ class _Exchange:
             )
             error.__cause__ = cause
             return error
+        return self._result_of(answer)
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the request has timed out, but can still receive its response."""
+        return self._unanswered is not None
+
+    async def late_result(self, write: bool, end: float) -> Answer | HawserError | None:
+        """Return the response that has arrived since the timeout, if it decides the call.
+
+        The rejection of a write decides nothing, because its retry may have been executed.
+        """
+        if not self._unanswered:
+            return None
+        sock, response = self._unanswered
+        try:
+            while not response.is_complete:
+                if time.monotonic() > end + LATE_READ_TIMEOUT:
+                    return None
+                limit = LATE_READ_TIMEOUT if response.status else 0
+                sock.settimeout(limit)
+                response.feed(await receive(sock, limit))
+        except (OSError, http.client.HTTPException):
+            return None
+        answer = Answer(response.status, response.lines, response.fields, response.take())
+        result = self._result_of(answer)
+        is_final = isinstance(result, Answer) or (result.retry == "never" and not write)
+        return result if is_final else None
+
+    def close(self) -> None:
+        """End the request, if it is still open."""
+        if self._unanswered:
+            self._unanswered[0].close()
+            self._unanswered = None
+
+    def _result_of(self, answer: Answer) -> Answer | HawserError:
         self.cluster = answer._fields.get("cluster-id")
         if _is_result(answer):
             self.role = answer._fields.get(_leader.HEADER, "")
@@ -637,6 +690,7 @@ class _Exchange:
         body: bytes,
         headers: Mapping[str, str],
     ) -> Answer:
+        is_sent = False
         try:
             sock.settimeout(self._limit)
             self.sent = True
@@ -660,6 +714,12 @@ class _Exchange:
                 response.feed(
                     self._transfer.receive() if self._transfer else await receive(sock, self._limit)
                 )
+        except TimeoutError:
+            if self.stays_open and is_sent:
+                self._unanswered = sock, response
+            else:
+                sock.close()
+            raise
         except BaseException:
             # Also after KeyboardInterrupt, the next call on this connection would read this call's
             # response.
