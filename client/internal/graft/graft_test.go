@@ -144,6 +144,40 @@ func TestKeep_SavesOrReports(t *testing.T) {
 	}
 }
 
+// Claim: a moved record and an equal new one in its place remain two records.
+func TestKeep_SeparatesEqualRecords(t *testing.T) {
+	s := newState()
+	held := s.ByKey[1]
+	commit(t, &Overlap{}, s, func(s *state) {
+		s.ByKey[3] = s.ByKey[1]
+		s.ByKey[1] = &item{Name: "one"}
+	})
+	if s.ByKey[3] != held || s.ByKey[1] == held {
+		t.Errorf("got the records %v, want the held %p only at key 3", s.ByKey, held)
+	}
+}
+
+// Claim: an index that the step has built does not lead to replaced records after a commit.
+func TestKeep_DropsAnIndex(t *testing.T) {
+	s := newState()
+	s.index = map[string]*item{"one": s.ByKey[1]}
+	commit(t, &Overlap{}, s, func(s *state) { s.ByKey[1].Name = "changed" })
+	if s.index != nil {
+		t.Errorf("got the index %v, want nil", s.index)
+	}
+}
+
+// Claim: Keep does not write to a map that Prepare has stored. The race detector checks that.
+func TestKeep_LeavesASharedMap(t *testing.T) {
+	shared := map[string]any{"plan": "gold"}
+	read := make(chan any)
+	go func() { read <- shared["plan"] }()
+	commit(t, &Overlap{}, newState(), func(s *state) { s.Any = shared })
+	if got := <-read; got != "gold" {
+		t.Errorf("got %v, want gold", got)
+	}
+}
+
 // Claim: a step that loops keeps a bounded record, which includes the references from its start.
 func TestOverlap_IsBounded(t *testing.T) {
 	var o Overlap

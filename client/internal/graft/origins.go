@@ -56,6 +56,8 @@ type Origins struct {
 	byCopy map[identity]origin
 	// visited holds the changed parts that Keep has entered.
 	visited map[identity]bool
+	// survivors maps each part of the base to its copy, if the transaction's result still has that copy.
+	survivors map[identity]identity
 }
 
 // Trace returns the origins of the parts of clone, before a transaction changes it. base and clone must
@@ -105,9 +107,15 @@ func (t *Origins) Keep(next any) {
 	if !t.root.fits(v) {
 		return
 	}
+	t.survivors = map[identity]identity{}
+	for id := range partsOf(next) {
+		if base, ok := identify(t.byCopy[id].base); ok {
+			t.survivors[base] = id
+		}
+	}
 	t.keep(v, t.root, true)
 	if v.Kind() == reflect.Struct {
-		keepOmitted(v, t.root)
+		t.keepOmitted(v, t.root)
 	}
 }
 
@@ -127,7 +135,7 @@ func (t *Origins) keep(v reflect.Value, o origin, isSame bool) {
 		o = traced
 		isSame = true
 	}
-	if o.equals(v) {
+	if o.equals(v) && !t.hasMoved(o, v) {
 		v.Set(o.held)
 		return
 	}
@@ -143,7 +151,7 @@ func (t *Origins) keep(v reflect.Value, o origin, isSame bool) {
 
 func (t *Origins) keepInterface(v reflect.Value, o origin, isSame bool) {
 	id, _ := identify(v.Elem())
-	if _, isTraced := t.byCopy[id]; !isTraced && o.equals(v) {
+	if _, isTraced := t.byCopy[id]; !isTraced && o.equals(v) && !t.hasMoved(o, v) {
 		v.Set(o.held)
 		return
 	}
@@ -155,7 +163,9 @@ func (t *Origins) keepInterface(v reflect.Value, o origin, isSame bool) {
 	}
 	inner := variable(v.Elem())
 	t.keep(inner, o.child(reflect.Value.Elem), isSame)
-	v.Set(inner)
+	if hashOf(inner) != hashOf(v) {
+		v.Set(inner)
+	}
 }
 
 // keepInside examines the values inside the changed value v. o is the predecessor of v, or zero.
@@ -177,7 +187,9 @@ func (t *Origins) keepInside(v reflect.Value, o origin) {
 		for key, value := range v.Seq2() {
 			item := variable(value)
 			t.keep(item, o.entry(key), false)
-			v.SetMapIndex(key, item)
+			if hashOf(item) != hashOf(value) { // Prepare may have stored a map that other goroutines read
+				v.SetMapIndex(key, item)
+			}
 		}
 	}
 }
@@ -191,16 +203,48 @@ func hasIndex(v reflect.Value) bool {
 }
 
 // keepOmitted copies the omitted fields of a struct that neither a decoder nor the transaction has set.
-func keepOmitted(v reflect.Value, o origin) {
+// It drops an index, which may lead to replaced parts, so that the program builds it again.
+func (t *Origins) keepOmitted(v reflect.Value, o origin) {
 	l := layoutOf(v.Type())
 	for _, i := range l.omitted {
-		if v.Field(i).IsZero() && o.base.Field(i).IsZero() {
+		if v.Field(i).IsZero() && o.base.Field(i).IsZero() && !t.isIndex(v.Field(i).Type()) {
 			fieldOf(v, i).Set(fieldOf(o.held, i))
 		}
 	}
 	for _, f := range l.stored {
 		if f.segment == "" && v.Field(f.index).Kind() == reflect.Struct {
-			keepOmitted(fieldOf(v, f.index), o.field(f.index))
+			t.keepOmitted(fieldOf(v, f.index), o.field(f.index))
 		}
 	}
+}
+
+// isIndex reports whether kind is the type of a stored pointer, or of a pointer into a stored slice,
+// or a map or slice of such pointers.
+func (t *Origins) isIndex(kind reflect.Type) bool {
+	if kind.Kind() == reflect.Map || kind.Kind() == reflect.Slice {
+		kind = kind.Elem()
+	}
+	if kind.Kind() != reflect.Pointer {
+		return false
+	}
+	for id := range t.byCopy {
+		if id.kind.Kind() != reflect.Map && id.kind.Elem() == kind.Elem() {
+			return true
+		}
+	}
+	return false
+}
+
+// hasMoved reports whether the transaction has moved a part of o to a place outside v.
+func (t *Origins) hasMoved(o origin, v reflect.Value) bool {
+	before, inside := parts{}, parts{}
+	before.add(o.base, "")
+	inside.add(v, "")
+	for id := range before {
+		survivor, hasSurvived := t.survivors[id]
+		if _, isInside := inside[survivor]; hasSurvived && !isInside {
+			return true
+		}
+	}
+	return false
 }
