@@ -433,7 +433,7 @@ func (c *Client) Txn(ctx context.Context, id string) (info hawser.TxnInfo, err e
 // A participant may call TxnOf long after its acknowledgement, for example after its database has
 // failed over to a replica in which the change is still prepared. For each namespace, the cluster
 // remembers the last 10,000 committed transactions in which a participant had work to do after the
-// decision, and all such transactions in its log.
+// decision, and all commits in its log.
 //
 // hawser.ErrNotFound means that any work that is still prepared is invalid: the transaction never
 // began, was aborted, or is no longer remembered. hawser.ErrWrongGeneration means that the

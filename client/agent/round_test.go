@@ -125,8 +125,12 @@ func TestRun_QuietVotes(t *testing.T) {
 				if _, err := c.Transact(ctx, client.Txn{Participants: ask("a", changes), Decide: abort}); !errors.Is(err, hawser.ErrTxnAborted) {
 					t.Errorf("%s: got %v, want an abort", changes, err)
 				}
-				if _, err := c.Transact(ctx, client.Txn{ID: changes, Participants: ask("a", changes)}); err != nil {
+				info, err := c.Transact(ctx, client.Txn{ID: changes, Participants: ask("a", changes)})
+				if err != nil {
 					return err
+				}
+				if changes != "step" && !info.Done {
+					t.Errorf("%s: the decision needs an acknowledgement, want a quiet vote", changes)
 				}
 			}
 			return agent.Done
@@ -138,10 +142,10 @@ func TestRun_QuietVotes(t *testing.T) {
 			t.Errorf("the step has saved %q, want both and step", state.Heard)
 		}
 		time.Sleep(hawser.DefaultTxnTimeout + 5*time.Second)
-		for id, isQuiet := range map[string]bool{"both": true, "neither": true, "step": false} {
-			_, err := c.TxnOf(t.Context(), hawser.PreparedID{Txn: id}) // finds only acknowledged commits
-			if errors.Is(err, hawser.ErrNotFound) != isQuiet {
-				t.Errorf("%s: got %v, want a quiet vote: %t", id, err, isQuiet)
+		for _, id := range []string{"both", "neither", "step"} {
+			info, err := c.TxnOf(t.Context(), hawser.PreparedID{Txn: id})
+			if err != nil || info.State != hawser.TxnCommitted {
+				t.Errorf("%s: got %+v and %v, want the finished commit", id, info, err)
 			}
 		}
 	})

@@ -75,8 +75,8 @@ func isQuiet(t *table.TxnRecord) bool {
 	return !slices.ContainsFunc(t.Participants, func(p txn.Participant) bool { return !p.Quiet })
 }
 
-// Past is like [Txns.Info], but also finds removed commits whose participants had something to do after
-// the decision: the newest 10,000 of each namespace, and those in the log. It omits a commit that an
+// Past is like [Txns.Info], but also finds removed commits: those in the log, and each namespace's newest
+// 10,000 whose participants had something to do after the decision. It omits a commit that an
 // attempt under a permit may have followed, or a participant would commit the work of an aborted attempt.
 func (c Txns) Past(id hawser.TxnID) (hawser.TxnInfo, error) {
 	info, unknown := c.Info(id)
@@ -91,7 +91,7 @@ func (c Txns) Past(id hawser.TxnID) (hawser.TxnInfo, error) {
 			commit = used.commit
 		}
 	}
-	if err != nil || commit == nil || isQuiet(commit) {
+	if err != nil || commit == nil {
 		return info, cmp.Or(err, unknown)
 	}
 	return txnInfo(commit), nil

@@ -186,7 +186,7 @@ func BlockedWarning(namespace string, ids []string, revision uint64) string {
 	const maxNamed = 10
 	if len(ids) == 1 {
 		command := suggest("hawser txn permit", hawser.TxnID{Namespace: namespace, ID: ids[0]})
-		return fmt.Sprintf(`the undone transaction %s cannot commit again until you run "%s"`, ids[0], command)
+		return fmt.Sprintf(`the undone transaction %s cannot commit again until all participants are rolled back and you run "%s"`, ids[0], command)
 	}
 	names := strings.Join(ids[:min(len(ids), maxNamed)], ", ")
 	if len(ids) > maxNamed {
@@ -196,7 +196,7 @@ func BlockedWarning(namespace string, ids []string, revision uint64) string {
 	if revision != 0 {
 		command = fmt.Sprint("hawser txn permit --rollback ", revision)
 	}
-	return fmt.Sprintf(`the undone transactions %s cannot commit again until you run "%s"`, names, hawser.Suggest(command, nil, namespaceFlags(namespace)...))
+	return fmt.Sprintf(`the undone transactions %s cannot commit again until all participants are rolled back and you run "%s"`, names, hawser.Suggest(command, nil, namespaceFlags(namespace)...))
 }
 
 // quoteParticipants lists the participants whose version is undone, or those whose version is not.
