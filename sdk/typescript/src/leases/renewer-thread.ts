@@ -5,6 +5,7 @@
 // to renew.
 
 import { parentPort, workerData } from "node:worker_threads";
+import { rememberHosts } from "../transport/host.js";
 import { Transport } from "../transport/http.js";
 import { Hold, LeaseKeeper } from "./lease.js";
 import { follow, type Moment, Times } from "./lease-times.js";
@@ -19,6 +20,7 @@ follow(workerData as Moment);
 parentPort?.on("message", (update: LeaseUpdate) => {
   const transport = clients.get(update.client)?.transport ?? Transport.of(update.settings);
   transport.cluster = update.settings.cluster; // the main thread may have switched to a recovered cluster
+  rememberHosts(update.settings.hosts ?? []);
   const client = clients.get(update.client) ?? { transport, keeper: new LeaseKeeper(transport, late), holds: new Map() };
   clients.set(update.client, client);
   const known = client.holds.get(update.lease);
