@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 	"github.com/hawserdb/hawser/internal/storage/engine"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
@@ -42,17 +41,11 @@ func countKeys(t *testing.T, dataDir string) keyCounts {
 
 // checkLevel fails if a table has grown beyond its earlier level. The margin covers the timing of
 // batches and of the cleanup. A table that never removes keys grows to four times its level.
-//
-// The exception is the table of a namespace's newest 10,000 commits, which has no age limit. The shops
-// do not fill it, so it grows by two keys per payment.
 func (k keyCounts) checkLevel(t *testing.T, level keyCounts, month int) {
 	t.Helper()
 	perRound := 2 * *customers // in both shops
 	for prefix, got := range k {
 		limit := level[prefix]*5/4 + 2*perRound
-		if prefix[0] == table.PrefixPast {
-			limit = 2 * min(10_000, month*roundsPerMonth*perRound)
-		}
 		if got > limit {
 			t.Errorf("month %d: table %q has %d keys, want at most %d; month %d had %d", month, prefix, got, limit, levelMonth, level[prefix])
 		}
