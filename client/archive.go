@@ -164,7 +164,7 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 		if err != nil {
 			return nil, err
 		}
-		cl.listening() //nolint:contextcheck // the goroutine that probes the node serves all streams, so it cannot use this stream's context
+		cl.listening()
 		i := importStream{stream: stream}
 		resp, broken = i.run(start, items)
 		if broken != nil && !i.taken {

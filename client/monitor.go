@@ -196,7 +196,7 @@ func (c *conn) replaceIfDead(ctx context.Context, e *endpoint) bool {
 // redial opens another connection to the address of e. If the node responds, redial sends the new
 // endpoint to responded, whose receiver then owns it.
 func (c *conn) redial(ctx context.Context, e *endpoint, responded chan<- *endpoint) {
-	fresh, err := c.router.newEndpoint(e.address, e.index) //nolint:contextcheck // the endpoint outlives ctx
+	fresh, err := c.router.newEndpoint(e.address, e.index)
 	if err != nil {
 		return // cannot happen, because e has the same address
 	}

@@ -82,10 +82,10 @@ func (r *resolver) resolve(ctx context.Context, name string) ([]string, error) {
 	}
 	if len(r.names) == 0 {
 		for _, other := range r.configured {
-			r.refreshLocked(other)
+			r.refreshLocked(other) //nolint:contextcheck // all dials share a lookup
 		}
 	}
-	n := r.refreshLocked(name)
+	n := r.refreshLocked(name) //nolint:contextcheck // all dials share a lookup
 	done := n.done
 	var useKnown <-chan time.Time
 	if len(n.addresses) > 0 {

@@ -191,8 +191,14 @@ func (c bufferedConn) carry(ctx context.Context, line chan struct{}, bytesPerSec
 // acknowledges only every 128 KiB, and the data of an abandoned attempt delays the next attempt.
 func TestSlowLink_UplinkWithSeveralEndpoints(t *testing.T) {
 	for _, tt := range []struct{ endpoints, kbit, size int }{
-		{3, 1000, 100 << 10}, {3, 1000, 300 << 10}, {3, 1000, 1 << 20}, {3, 1000, 4 << 20}, {3, 600, 1 << 20},
-		{1, 600, 1 << 20}, {1, 300, 1 << 20}, {1, 300, 100 << 10}, // the silence is not mistaken for a dead connection
+		{3, 1000, 100 << 10},
+		{3, 1000, 300 << 10},
+		{3, 1000, 1 << 20},
+		{3, 1000, 4 << 20},
+		{3, 600, 1 << 20},
+		{1, 600, 1 << 20},
+		{1, 300, 1 << 20},
+		{1, 300, 100 << 10}, // the silence is not mistaken for a dead connection
 	} {
 		bubble(t, func(t *testing.T) {
 			listener, line := bufconn.Listen(1<<20), make(chan struct{}, 1)

@@ -74,7 +74,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 				return nil, unavailableIfEOF(err)
 			}
 			header := P(m).GetHeader()
-			cl.listening() //nolint:contextcheck // the goroutine that probes the node serves all streams, so it cannot use this stream's context
+			cl.listening()
 			for err == nil && !left {
 				if left = !yield(m, nil); !left {
 					m, err = stream.Recv()
