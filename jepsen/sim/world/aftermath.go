@@ -110,7 +110,7 @@ func (r *resident) speak(ctx context.Context, name, text string) (*client.Claim,
 // checkAftermath checks that a restored cluster does no harm in its first minutes, and then resumes
 // retention. It uses the resident's connection, which must switch to this cluster.
 func (w *world) checkAftermath(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*runner.RecoverTime)
+	ctx, cancel := context.WithTimeout(ctx, 2*runner.RecoverTime+time.Duration(len(workload.TagQueries))*w.queryTime())
 	defer cancel()
 	r := w.backups.resident
 	// The save also waits until the nodes have noticed the end of a full disk.
@@ -125,11 +125,14 @@ func (w *world) checkAftermath(ctx context.Context) error {
 	return err
 }
 
+// queryTime returns the time that the distances may add to a query over tags, which reads many pages.
+func (w *world) queryTime() time.Duration { return 100 * w.RoundTrip }
+
 // checkTags compares each query over the resident's restored agents with a filtered list.
 func (w *world) checkTags(ctx context.Context, r *resident) error {
 	for _, tags := range workload.TagQueries {
 		var found, want []string
-		if err := retry(ctx, func(ctx context.Context) (err error) {
+		if err := retryWithin(ctx, attemptTime+w.queryTime(), func(ctx context.Context) (err error) {
 			found, want, err = workload.QueryAndList(ctx, r.conn, "", tags)
 			return err
 		}); err != nil {

@@ -313,8 +313,16 @@ func (w *world) logger(out io.Writer) *slog.Logger {
 // retry calls try, with a timeout of two seconds per attempt, until it succeeds or ctx is done. It
 // returns the last error.
 func retry(ctx context.Context, try func(context.Context) error) error {
+	return retryWithin(ctx, attemptTime, try)
+}
+
+// attemptTime limits one attempt of [retry].
+const attemptTime = 2 * time.Second
+
+// retryWithin is like [retry], with the given limit for each attempt.
+func retryWithin(ctx context.Context, limit time.Duration, try func(context.Context) error) error {
 	for {
-		trying, cancel := context.WithTimeout(ctx, 2*time.Second)
+		trying, cancel := context.WithTimeout(ctx, limit)
 		err := try(trying)
 		cancel()
 		if err == nil || !async.Sleep(ctx, 100*time.Millisecond) {
