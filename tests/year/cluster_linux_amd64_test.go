@@ -122,8 +122,7 @@ func (c *cluster) killLeaderAfter(t *testing.T, writes int, start func(*testing.
 	c.WaitReady(t)
 }
 
-// awaitRetention waits until the expired agents and the diary's expired versions are gone. Call it
-// between two rounds, so that each count of the keys includes the versions of exactly one more round.
+// awaitRetention waits until the expired agents and the diary's expired versions are gone.
 func (c *cluster) awaitRetention(t *testing.T) {
 	t.Helper()
 	cutoff := c.Now().Add(-keep)

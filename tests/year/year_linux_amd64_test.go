@@ -72,8 +72,10 @@ func TestYear(t *testing.T) {
 			}
 			b.checkBooks(t, c.db)
 			c.awaitBackups(t)
+			if i == roundsPerMonth-1 {
+				c.awaitRetention(t) // the month's count must not include versions that are about to be pruned
+			}
 			keys = c.advance(t)
-			c.awaitRetention(t)
 		}
 		if month == levelMonth+1 {
 			// The audit log records expiries only from the second month on, and keeps them for 90 days.
