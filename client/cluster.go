@@ -229,6 +229,9 @@ type Status struct {
 	Notes []string
 	// Unreported holds the IDs of the members that did not report their conditions to the node.
 	Unreported []string
+	// Responsive holds the IDs of the leader and of the members that have answered it in the last five
+	// seconds. It is empty if the leader did not report them.
+	Responsive []string
 	// Conditions lists the current problems of the cluster and of the reachable nodes. Nodes of
 	// older releases report none.
 	Conditions []Condition
@@ -244,6 +247,8 @@ type Status struct {
 	// BackupIncrementalEvery is the interval between scheduled increments, or 0 if they are disabled.
 	// BackupLag is the age of the oldest change that no scheduled backup contains, or 0.
 	BackupIncrementalEvery, BackupLag time.Duration
+	// BackupAge is the age of the newest scheduled archive or increment, or 0 if no node reports one.
+	BackupAge time.Duration
 	// RetentionPausedUntil is the cluster time at which retention resumes after a full restore or a
 	// recovery. It is zero if retention is not paused. A cluster below feature level 5 never pauses.
 	RetentionPausedUntil time.Time
@@ -279,6 +284,7 @@ func statusFromProto(m *hawserv1.StatusResponse) Status {
 		Reason:        m.GetReason(),
 		ReasonCode:    reason,
 		Unreported:    unreported,
+		Responsive:    m.GetResponsive(),
 		ClusterID:     hex.EncodeToString(h.GetClusterId()),
 		Generation:    hawser.Generation(h.GetGeneration()),
 		Revision:      hawser.Revision(h.GetRevision()),
@@ -297,6 +303,7 @@ func statusFromProto(m *hawserv1.StatusResponse) Status {
 		BackupEvery:   m.GetBackupEvery().AsDuration(),
 		BackupKeep:    m.GetBackupKeep().AsDuration(),
 		BackupLag:     m.GetBackupLag().AsDuration(),
+		BackupAge:     m.GetBackupAge().AsDuration(),
 
 		BackupIncrementalEvery: m.GetBackupIncrementalEvery().AsDuration(),
 		RetentionPausedUntil:   optionalTime(m.GetRetentionPausedUntil()),

@@ -156,7 +156,7 @@ func (c Txns) NotLogged(id hawser.TxnID) error {
 	return hawser.Errorf(hawser.CodeNotFound, OpLookup, id.String(), "there is no such transaction, or not any more: %s", reach).WithReason(hawser.ReasonUnknownTxn)
 }
 
-// ScanLog calls yield with the selected decisions of a namespace, oldest first, until yield returns false.
+// ScanLog calls yield with the selected decisions of a namespace, until yield returns false.
 func (c Txns) ScanLog(namespace string, q txnlog.Query, yield func(txnlog.Position, hawser.TxnInfo) bool) error {
 	if c.State.Importing {
 		return table.ErrImporting()

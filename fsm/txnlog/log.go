@@ -5,7 +5,9 @@ package txnlog
 
 import (
 	"bytes"
+	"errors"
 	"slices"
+	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -196,10 +198,23 @@ type Query struct {
 	After, Before Position
 	// Agent is the name of a participant, or "" for all entries.
 	Agent string
+	// NewestFirst reverses the order. Set it only in a view, because the scan omits pending writes.
+	NewestFirst bool
+	// Outcome and IDContains select entries unless they are zero. They have no index.
+	Outcome    hawser.TxnState
+	IDContains string
+	// OnSkip is an optional callback for each entry that Outcome or IDContains excludes. The scan ends
+	// if it returns false.
+	OnSkip func(Position) bool
 }
 
-// Scan calls yield with the selected entries, oldest first, until yield returns false. yield must
-// not write.
+func (q *Query) matches(t *table.TxnRecord) bool {
+	hasOutcome := q.Outcome == 0 || q.Outcome == t.State
+	return hasOutcome && strings.Contains(t.ID.ID, q.IDContains)
+}
+
+// Scan calls yield with the selected entries, by default oldest first, until yield returns false.
+// yield must not write.
 func (l Log) Scan(q Query, yield func(*table.TxnRecord) (bool, error)) error {
 	list := itemList(l.Namespace)
 	if q.Agent != "" {
@@ -212,7 +227,11 @@ func (l Log) Scan(q Query, yield func(*table.TxnRecord) (bool, error)) error {
 	if bytes.Compare(lower, upper) >= 0 {
 		return nil
 	}
-	return l.tx.Scan(lower, upper, func(key, _ []byte) (bool, error) {
+	scan := l.tx.Scan
+	if q.NewestFirst {
+		scan = l.scanBackward
+	}
+	return scan(lower, upper, func(key, _ []byte) (bool, error) {
 		p, err := parsePosition(key[len(list):])
 		if err != nil || p.begun() == 0 { // skip rollbacks
 			return true, err
@@ -221,6 +240,23 @@ func (l Log) Scan(q Query, yield func(*table.TxnRecord) (bool, error)) error {
 		if err != nil {
 			return false, err
 		}
+		if !q.matches(t) {
+			return q.OnSkip == nil || q.OnSkip(p), nil
+		}
 		return yield(t)
 	})
+}
+
+// scanBackward is like [table.Tx.Scan] in descending order, without the pending writes.
+func (l Log) scanBackward(lower, upper []byte, yield func(key, value []byte) (bool, error)) error {
+	it, err := l.tx.Source.Iter(lower, upper)
+	if err != nil {
+		return err
+	}
+	for it.Prev() {
+		if more, err := yield(it.Key(), it.Value()); err != nil || !more {
+			return errors.Join(err, it.Close())
+		}
+	}
+	return it.Close()
 }

@@ -376,7 +376,12 @@ type StatusResponse struct {
 	// Absent if the node is older than 0.4.0.
 	ReasonCode *string `protobuf:"bytes,21,opt,name=reason_code,json=reasonCode,proto3,oneof" json:"reason_code,omitempty"`
 	// The ServerIDs of the members that did not report their conditions to this node.
-	Unreported    []string `protobuf:"bytes,22,rep,name=unreported,proto3" json:"unreported,omitempty"`
+	Unreported []string `protobuf:"bytes,22,rep,name=unreported,proto3" json:"unreported,omitempty"`
+	// The age of the newest scheduled archive or increment. Absent if no node knows of one.
+	BackupAge *durationpb.Duration `protobuf:"bytes,23,opt,name=backup_age,json=backupAge,proto3" json:"backup_age,omitempty"`
+	// The ServerIDs of the leader and of the members that have answered it in the last five seconds.
+	// Empty if the leader did not report them.
+	Responsive    []string `protobuf:"bytes,24,rep,name=responsive,proto3" json:"responsive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -561,6 +566,20 @@ func (x *StatusResponse) GetReasonCode() string {
 func (x *StatusResponse) GetUnreported() []string {
 	if x != nil {
 		return x.Unreported
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetBackupAge() *durationpb.Duration {
+	if x != nil {
+		return x.BackupAge
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetResponsive() []string {
+	if x != nil {
+		return x.Responsive
 	}
 	return nil
 }
@@ -2979,7 +2998,7 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"never_vote\x18\x0f \x01(\bR\tneverVote\"%\n" +
 	"\rStatusRequest\x12\x14\n" +
-	"\x05alone\x18\x01 \x01(\bR\x05alone\"\xf1\a\n" +
+	"\x05alone\x18\x01 \x01(\bR\x05alone\"\xcb\b\n" +
 	"\x0eStatusResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12%\n" +
 	"\x04self\x18\x02 \x01(\v2\x11.hawser.v1.MemberR\x04self\x12+\n" +
@@ -3014,7 +3033,12 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"reasonCode\x88\x01\x01\x12\x1e\n" +
 	"\n" +
 	"unreported\x18\x16 \x03(\tR\n" +
-	"unreportedB\x0e\n" +
+	"unreported\x128\n" +
+	"\n" +
+	"backup_age\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\tbackupAge\x12\x1e\n" +
+	"\n" +
+	"responsive\x18\x18 \x03(\tR\n" +
+	"responsiveB\x0e\n" +
 	"\f_reason_code\"\x95\x01\n" +
 	"\tCondition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
@@ -3291,85 +3315,86 @@ var file_hawser_v1_cluster_proto_depIdxs = []int32{
 	43, // 10: hawser.v1.StatusResponse.backup_incremental_every:type_name -> google.protobuf.Duration
 	43, // 11: hawser.v1.StatusResponse.backup_lag:type_name -> google.protobuf.Duration
 	42, // 12: hawser.v1.StatusResponse.retention_paused_until:type_name -> google.protobuf.Timestamp
-	42, // 13: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
-	41, // 14: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
-	2,  // 15: hawser.v1.MembersResponse.members:type_name -> hawser.v1.Member
-	44, // 16: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
-	41, // 17: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
-	44, // 18: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
-	41, // 19: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
-	44, // 20: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
-	41, // 21: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
-	41, // 22: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
-	41, // 23: hawser.v1.TrendResponse.header:type_name -> hawser.v1.Header
-	43, // 24: hawser.v1.TrendResponse.step:type_name -> google.protobuf.Duration
-	18, // 25: hawser.v1.TrendResponse.points:type_name -> hawser.v1.TrendPoint
-	43, // 26: hawser.v1.AdvanceClockRequest.by:type_name -> google.protobuf.Duration
-	41, // 27: hawser.v1.AdvanceClockResponse.header:type_name -> hawser.v1.Header
-	41, // 28: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
-	45, // 29: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
-	42, // 30: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
-	42, // 31: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
-	41, // 32: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
-	25, // 33: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
-	27, // 34: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
-	42, // 35: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	26, // 36: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
-	43, // 37: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
-	27, // 38: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
-	41, // 39: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
-	45, // 40: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
-	42, // 41: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
-	42, // 42: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
-	41, // 43: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
-	32, // 44: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
-	42, // 45: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
-	46, // 46: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
-	42, // 47: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
-	42, // 48: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
-	33, // 49: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
-	33, // 50: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
-	45, // 51: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
-	41, // 52: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
-	34, // 53: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
-	33, // 54: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
-	41, // 55: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
-	41, // 56: hawser.v1.BackupLocationResponse.header:type_name -> hawser.v1.Header
-	3,  // 57: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
-	6,  // 58: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
-	8,  // 59: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
-	10, // 60: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
-	12, // 61: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
-	14, // 62: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
-	21, // 63: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
-	19, // 64: hawser.v1.Cluster.AdvanceClock:input_type -> hawser.v1.AdvanceClockRequest
-	23, // 65: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
-	28, // 66: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
-	30, // 67: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
-	16, // 68: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
-	39, // 69: hawser.v1.Cluster.BackupLocation:input_type -> hawser.v1.BackupLocationRequest
-	35, // 70: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
-	37, // 71: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
-	4,  // 72: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
-	7,  // 73: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
-	9,  // 74: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
-	11, // 75: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
-	13, // 76: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
-	15, // 77: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
-	22, // 78: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
-	20, // 79: hawser.v1.Cluster.AdvanceClock:output_type -> hawser.v1.AdvanceClockResponse
-	24, // 80: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
-	29, // 81: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
-	31, // 82: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
-	17, // 83: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
-	40, // 84: hawser.v1.Cluster.BackupLocation:output_type -> hawser.v1.BackupLocationResponse
-	36, // 85: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
-	38, // 86: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
-	72, // [72:87] is the sub-list for method output_type
-	57, // [57:72] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	43, // 13: hawser.v1.StatusResponse.backup_age:type_name -> google.protobuf.Duration
+	42, // 14: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
+	41, // 15: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
+	2,  // 16: hawser.v1.MembersResponse.members:type_name -> hawser.v1.Member
+	44, // 17: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
+	41, // 18: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
+	44, // 19: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
+	41, // 20: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
+	44, // 21: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
+	41, // 22: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
+	41, // 23: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
+	41, // 24: hawser.v1.TrendResponse.header:type_name -> hawser.v1.Header
+	43, // 25: hawser.v1.TrendResponse.step:type_name -> google.protobuf.Duration
+	18, // 26: hawser.v1.TrendResponse.points:type_name -> hawser.v1.TrendPoint
+	43, // 27: hawser.v1.AdvanceClockRequest.by:type_name -> google.protobuf.Duration
+	41, // 28: hawser.v1.AdvanceClockResponse.header:type_name -> hawser.v1.Header
+	41, // 29: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
+	45, // 30: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
+	42, // 31: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
+	42, // 32: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
+	41, // 33: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
+	25, // 34: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
+	27, // 35: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
+	42, // 36: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	26, // 37: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
+	43, // 38: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
+	27, // 39: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
+	41, // 40: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
+	45, // 41: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
+	42, // 42: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
+	42, // 43: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
+	41, // 44: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
+	32, // 45: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
+	42, // 46: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
+	46, // 47: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
+	42, // 48: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
+	42, // 49: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
+	33, // 50: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
+	33, // 51: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
+	45, // 52: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
+	41, // 53: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
+	34, // 54: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
+	33, // 55: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
+	41, // 56: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
+	41, // 57: hawser.v1.BackupLocationResponse.header:type_name -> hawser.v1.Header
+	3,  // 58: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
+	6,  // 59: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
+	8,  // 60: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
+	10, // 61: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
+	12, // 62: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
+	14, // 63: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
+	21, // 64: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
+	19, // 65: hawser.v1.Cluster.AdvanceClock:input_type -> hawser.v1.AdvanceClockRequest
+	23, // 66: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
+	28, // 67: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
+	30, // 68: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
+	16, // 69: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
+	39, // 70: hawser.v1.Cluster.BackupLocation:input_type -> hawser.v1.BackupLocationRequest
+	35, // 71: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
+	37, // 72: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
+	4,  // 73: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
+	7,  // 74: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
+	9,  // 75: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
+	11, // 76: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
+	13, // 77: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
+	15, // 78: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
+	22, // 79: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
+	20, // 80: hawser.v1.Cluster.AdvanceClock:output_type -> hawser.v1.AdvanceClockResponse
+	24, // 81: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
+	29, // 82: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
+	31, // 83: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
+	17, // 84: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
+	40, // 85: hawser.v1.Cluster.BackupLocation:output_type -> hawser.v1.BackupLocationResponse
+	36, // 86: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
+	38, // 87: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
+	73, // [73:88] is the sub-list for method output_type
+	58, // [58:73] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_cluster_proto_init() }

@@ -1590,11 +1590,13 @@ func (x *ShowTransactionResponse) GetTransaction() *Transaction {
 }
 
 type ListTransactionsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	PageToken     string                 `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	Read          *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Limit     uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	PageToken string                 `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Read      *ReadOptions           `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	// If set, only the transactions that are not done are listed. Nodes before 0.7.0 ignore this field.
+	Open          bool `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1655,6 +1657,13 @@ func (x *ListTransactionsRequest) GetRead() *ReadOptions {
 		return x.Read
 	}
 	return nil
+}
+
+func (x *ListTransactionsRequest) GetOpen() bool {
+	if x != nil {
+		return x.Open
+	}
+	return false
 }
 
 type ListTransactionsResponse struct {
@@ -1857,7 +1866,13 @@ type ListDecisionsRequest struct {
 	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	Until *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
 	// If set, only the transactions with this participant are listed.
-	Agent         string `protobuf:"bytes,7,opt,name=agent,proto3" json:"agent,omitempty"`
+	Agent string `protobuf:"bytes,7,opt,name=agent,proto3" json:"agent,omitempty"`
+	// Reverses the order. Nodes before 0.7.0 ignore this field and the following ones.
+	NewestFirst bool `protobuf:"varint,8,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
+	// If set, only the decisions with this outcome are listed.
+	Outcome TransactionState `protobuf:"varint,9,opt,name=outcome,proto3,enum=hawser.v1.TransactionState" json:"outcome,omitempty"`
+	// If set, only the transactions whose id contains this text are listed.
+	IdContains    string `protobuf:"bytes,10,opt,name=id_contains,json=idContains,proto3" json:"id_contains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1937,6 +1952,27 @@ func (x *ListDecisionsRequest) GetUntil() *timestamppb.Timestamp {
 func (x *ListDecisionsRequest) GetAgent() string {
 	if x != nil {
 		return x.Agent
+	}
+	return ""
+}
+
+func (x *ListDecisionsRequest) GetNewestFirst() bool {
+	if x != nil {
+		return x.NewestFirst
+	}
+	return false
+}
+
+func (x *ListDecisionsRequest) GetOutcome() TransactionState {
+	if x != nil {
+		return x.Outcome
+	}
+	return TransactionState_TRANSACTION_STATE_UNSPECIFIED
+}
+
+func (x *ListDecisionsRequest) GetIdContains() string {
+	if x != nil {
+		return x.IdContains
 	}
 	return ""
 }
@@ -2821,13 +2857,14 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x04past\x18\x03 \x01(\bR\x04past\"~\n" +
 	"\x17ShowTransactionResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x128\n" +
-	"\vtransaction\x18\x02 \x01(\v2\x16.hawser.v1.TransactionR\vtransaction\"\x98\x01\n" +
+	"\vtransaction\x18\x02 \x01(\v2\x16.hawser.v1.TransactionR\vtransaction\"\xac\x01\n" +
 	"\x17ListTransactionsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12*\n" +
-	"\x04read\x18\x04 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\xa9\x01\n" +
+	"\x04read\x18\x04 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12\x12\n" +
+	"\x04open\x18\x05 \x01(\bR\x04open\"\xa9\x01\n" +
 	"\x18ListTransactionsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12:\n" +
 	"\ftransactions\x18\x02 \x03(\v2\x16.hawser.v1.TransactionR\ftransactions\x12&\n" +
@@ -2842,7 +2879,7 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"generation\x12\x18\n" +
 	"\aattempt\x18\x06 \x01(\x04R\aattempt\"B\n" +
 	"\x15ReportFailureResponse\x12)\n" +
-	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x8f\x02\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x8a\x03\n" +
 	"\x14ListDecisionsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +
@@ -2851,7 +2888,12 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x04read\x18\x04 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x120\n" +
 	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
 	"\x05until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x14\n" +
-	"\x05agent\x18\a \x01(\tR\x05agent\"\xa6\x01\n" +
+	"\x05agent\x18\a \x01(\tR\x05agent\x12!\n" +
+	"\fnewest_first\x18\b \x01(\bR\vnewestFirst\x125\n" +
+	"\aoutcome\x18\t \x01(\x0e2\x1b.hawser.v1.TransactionStateR\aoutcome\x12\x1f\n" +
+	"\vid_contains\x18\n" +
+	" \x01(\tR\n" +
+	"idContains\"\xa6\x01\n" +
 	"\x15ListDecisionsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12:\n" +
 	"\ftransactions\x18\x02 \x03(\v2\x16.hawser.v1.TransactionR\ftransactions\x12&\n" +
@@ -3046,61 +3088,62 @@ var file_hawser_v1_transaction_proto_depIdxs = []int32{
 	43, // 46: hawser.v1.ListDecisionsRequest.read:type_name -> hawser.v1.ReadOptions
 	39, // 47: hawser.v1.ListDecisionsRequest.since:type_name -> google.protobuf.Timestamp
 	39, // 48: hawser.v1.ListDecisionsRequest.until:type_name -> google.protobuf.Timestamp
-	41, // 49: hawser.v1.ListDecisionsResponse.header:type_name -> hawser.v1.Header
-	3,  // 50: hawser.v1.ListDecisionsResponse.transactions:type_name -> hawser.v1.Transaction
-	43, // 51: hawser.v1.ShowTransactionLogRequest.read:type_name -> hawser.v1.ReadOptions
-	41, // 52: hawser.v1.ShowTransactionLogResponse.header:type_name -> hawser.v1.Header
-	44, // 53: hawser.v1.ShowTransactionLogResponse.keep:type_name -> google.protobuf.Duration
-	39, // 54: hawser.v1.ShowTransactionLogResponse.since:type_name -> google.protobuf.Timestamp
-	44, // 55: hawser.v1.SetTransactionLogRequest.keep:type_name -> google.protobuf.Duration
-	41, // 56: hawser.v1.SetTransactionLogResponse.header:type_name -> hawser.v1.Header
-	43, // 57: hawser.v1.ListUndoneRequest.read:type_name -> hawser.v1.ReadOptions
-	41, // 58: hawser.v1.ListUndoneResponse.header:type_name -> hawser.v1.Header
-	3,  // 59: hawser.v1.ListUndoneResponse.transactions:type_name -> hawser.v1.Transaction
-	39, // 60: hawser.v1.LoggedCommit.decided_at:type_name -> google.protobuf.Timestamp
-	34, // 61: hawser.v1.AcknowledgeUndoRequest.commit:type_name -> hawser.v1.LoggedCommit
-	41, // 62: hawser.v1.AcknowledgeUndoResponse.header:type_name -> hawser.v1.Header
-	3,  // 63: hawser.v1.AcknowledgeUndoResponse.transaction:type_name -> hawser.v1.Transaction
-	34, // 64: hawser.v1.PermitCommitRequest.commit:type_name -> hawser.v1.LoggedCommit
-	41, // 65: hawser.v1.PermitCommitResponse.header:type_name -> hawser.v1.Header
-	3,  // 66: hawser.v1.PermitCommitResponse.transaction:type_name -> hawser.v1.Transaction
-	5,  // 67: hawser.v1.Transactions.Transact:input_type -> hawser.v1.TransactRequest
-	8,  // 68: hawser.v1.Transactions.Decide:input_type -> hawser.v1.DecideRequest
-	10, // 69: hawser.v1.Transactions.Participate:input_type -> hawser.v1.ParticipateRequest
-	12, // 70: hawser.v1.Transactions.Vote:input_type -> hawser.v1.VoteRequest
-	14, // 71: hawser.v1.Transactions.Acknowledge:input_type -> hawser.v1.AcknowledgeRequest
-	16, // 72: hawser.v1.Transactions.Resolve:input_type -> hawser.v1.ResolveRequest
-	18, // 73: hawser.v1.Transactions.Forget:input_type -> hawser.v1.ForgetRequest
-	20, // 74: hawser.v1.Transactions.ShowTransaction:input_type -> hawser.v1.ShowTransactionRequest
-	22, // 75: hawser.v1.Transactions.ListTransactions:input_type -> hawser.v1.ListTransactionsRequest
-	24, // 76: hawser.v1.Transactions.ReportFailure:input_type -> hawser.v1.ReportFailureRequest
-	26, // 77: hawser.v1.Transactions.ListDecisions:input_type -> hawser.v1.ListDecisionsRequest
-	28, // 78: hawser.v1.Transactions.ShowTransactionLog:input_type -> hawser.v1.ShowTransactionLogRequest
-	30, // 79: hawser.v1.Transactions.SetTransactionLog:input_type -> hawser.v1.SetTransactionLogRequest
-	32, // 80: hawser.v1.Transactions.ListUndone:input_type -> hawser.v1.ListUndoneRequest
-	35, // 81: hawser.v1.Transactions.AcknowledgeUndo:input_type -> hawser.v1.AcknowledgeUndoRequest
-	37, // 82: hawser.v1.Transactions.PermitCommit:input_type -> hawser.v1.PermitCommitRequest
-	7,  // 83: hawser.v1.Transactions.Transact:output_type -> hawser.v1.TransactResponse
-	9,  // 84: hawser.v1.Transactions.Decide:output_type -> hawser.v1.DecideResponse
-	11, // 85: hawser.v1.Transactions.Participate:output_type -> hawser.v1.ParticipateResponse
-	13, // 86: hawser.v1.Transactions.Vote:output_type -> hawser.v1.VoteResponse
-	15, // 87: hawser.v1.Transactions.Acknowledge:output_type -> hawser.v1.AcknowledgeResponse
-	17, // 88: hawser.v1.Transactions.Resolve:output_type -> hawser.v1.ResolveResponse
-	19, // 89: hawser.v1.Transactions.Forget:output_type -> hawser.v1.ForgetResponse
-	21, // 90: hawser.v1.Transactions.ShowTransaction:output_type -> hawser.v1.ShowTransactionResponse
-	23, // 91: hawser.v1.Transactions.ListTransactions:output_type -> hawser.v1.ListTransactionsResponse
-	25, // 92: hawser.v1.Transactions.ReportFailure:output_type -> hawser.v1.ReportFailureResponse
-	27, // 93: hawser.v1.Transactions.ListDecisions:output_type -> hawser.v1.ListDecisionsResponse
-	29, // 94: hawser.v1.Transactions.ShowTransactionLog:output_type -> hawser.v1.ShowTransactionLogResponse
-	31, // 95: hawser.v1.Transactions.SetTransactionLog:output_type -> hawser.v1.SetTransactionLogResponse
-	33, // 96: hawser.v1.Transactions.ListUndone:output_type -> hawser.v1.ListUndoneResponse
-	36, // 97: hawser.v1.Transactions.AcknowledgeUndo:output_type -> hawser.v1.AcknowledgeUndoResponse
-	38, // 98: hawser.v1.Transactions.PermitCommit:output_type -> hawser.v1.PermitCommitResponse
-	83, // [83:99] is the sub-list for method output_type
-	67, // [67:83] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	0,  // 49: hawser.v1.ListDecisionsRequest.outcome:type_name -> hawser.v1.TransactionState
+	41, // 50: hawser.v1.ListDecisionsResponse.header:type_name -> hawser.v1.Header
+	3,  // 51: hawser.v1.ListDecisionsResponse.transactions:type_name -> hawser.v1.Transaction
+	43, // 52: hawser.v1.ShowTransactionLogRequest.read:type_name -> hawser.v1.ReadOptions
+	41, // 53: hawser.v1.ShowTransactionLogResponse.header:type_name -> hawser.v1.Header
+	44, // 54: hawser.v1.ShowTransactionLogResponse.keep:type_name -> google.protobuf.Duration
+	39, // 55: hawser.v1.ShowTransactionLogResponse.since:type_name -> google.protobuf.Timestamp
+	44, // 56: hawser.v1.SetTransactionLogRequest.keep:type_name -> google.protobuf.Duration
+	41, // 57: hawser.v1.SetTransactionLogResponse.header:type_name -> hawser.v1.Header
+	43, // 58: hawser.v1.ListUndoneRequest.read:type_name -> hawser.v1.ReadOptions
+	41, // 59: hawser.v1.ListUndoneResponse.header:type_name -> hawser.v1.Header
+	3,  // 60: hawser.v1.ListUndoneResponse.transactions:type_name -> hawser.v1.Transaction
+	39, // 61: hawser.v1.LoggedCommit.decided_at:type_name -> google.protobuf.Timestamp
+	34, // 62: hawser.v1.AcknowledgeUndoRequest.commit:type_name -> hawser.v1.LoggedCommit
+	41, // 63: hawser.v1.AcknowledgeUndoResponse.header:type_name -> hawser.v1.Header
+	3,  // 64: hawser.v1.AcknowledgeUndoResponse.transaction:type_name -> hawser.v1.Transaction
+	34, // 65: hawser.v1.PermitCommitRequest.commit:type_name -> hawser.v1.LoggedCommit
+	41, // 66: hawser.v1.PermitCommitResponse.header:type_name -> hawser.v1.Header
+	3,  // 67: hawser.v1.PermitCommitResponse.transaction:type_name -> hawser.v1.Transaction
+	5,  // 68: hawser.v1.Transactions.Transact:input_type -> hawser.v1.TransactRequest
+	8,  // 69: hawser.v1.Transactions.Decide:input_type -> hawser.v1.DecideRequest
+	10, // 70: hawser.v1.Transactions.Participate:input_type -> hawser.v1.ParticipateRequest
+	12, // 71: hawser.v1.Transactions.Vote:input_type -> hawser.v1.VoteRequest
+	14, // 72: hawser.v1.Transactions.Acknowledge:input_type -> hawser.v1.AcknowledgeRequest
+	16, // 73: hawser.v1.Transactions.Resolve:input_type -> hawser.v1.ResolveRequest
+	18, // 74: hawser.v1.Transactions.Forget:input_type -> hawser.v1.ForgetRequest
+	20, // 75: hawser.v1.Transactions.ShowTransaction:input_type -> hawser.v1.ShowTransactionRequest
+	22, // 76: hawser.v1.Transactions.ListTransactions:input_type -> hawser.v1.ListTransactionsRequest
+	24, // 77: hawser.v1.Transactions.ReportFailure:input_type -> hawser.v1.ReportFailureRequest
+	26, // 78: hawser.v1.Transactions.ListDecisions:input_type -> hawser.v1.ListDecisionsRequest
+	28, // 79: hawser.v1.Transactions.ShowTransactionLog:input_type -> hawser.v1.ShowTransactionLogRequest
+	30, // 80: hawser.v1.Transactions.SetTransactionLog:input_type -> hawser.v1.SetTransactionLogRequest
+	32, // 81: hawser.v1.Transactions.ListUndone:input_type -> hawser.v1.ListUndoneRequest
+	35, // 82: hawser.v1.Transactions.AcknowledgeUndo:input_type -> hawser.v1.AcknowledgeUndoRequest
+	37, // 83: hawser.v1.Transactions.PermitCommit:input_type -> hawser.v1.PermitCommitRequest
+	7,  // 84: hawser.v1.Transactions.Transact:output_type -> hawser.v1.TransactResponse
+	9,  // 85: hawser.v1.Transactions.Decide:output_type -> hawser.v1.DecideResponse
+	11, // 86: hawser.v1.Transactions.Participate:output_type -> hawser.v1.ParticipateResponse
+	13, // 87: hawser.v1.Transactions.Vote:output_type -> hawser.v1.VoteResponse
+	15, // 88: hawser.v1.Transactions.Acknowledge:output_type -> hawser.v1.AcknowledgeResponse
+	17, // 89: hawser.v1.Transactions.Resolve:output_type -> hawser.v1.ResolveResponse
+	19, // 90: hawser.v1.Transactions.Forget:output_type -> hawser.v1.ForgetResponse
+	21, // 91: hawser.v1.Transactions.ShowTransaction:output_type -> hawser.v1.ShowTransactionResponse
+	23, // 92: hawser.v1.Transactions.ListTransactions:output_type -> hawser.v1.ListTransactionsResponse
+	25, // 93: hawser.v1.Transactions.ReportFailure:output_type -> hawser.v1.ReportFailureResponse
+	27, // 94: hawser.v1.Transactions.ListDecisions:output_type -> hawser.v1.ListDecisionsResponse
+	29, // 95: hawser.v1.Transactions.ShowTransactionLog:output_type -> hawser.v1.ShowTransactionLogResponse
+	31, // 96: hawser.v1.Transactions.SetTransactionLog:output_type -> hawser.v1.SetTransactionLogResponse
+	33, // 97: hawser.v1.Transactions.ListUndone:output_type -> hawser.v1.ListUndoneResponse
+	36, // 98: hawser.v1.Transactions.AcknowledgeUndo:output_type -> hawser.v1.AcknowledgeUndoResponse
+	38, // 99: hawser.v1.Transactions.PermitCommit:output_type -> hawser.v1.PermitCommitResponse
+	84, // [84:100] is the sub-list for method output_type
+	68, // [68:84] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_transaction_proto_init() }
