@@ -4,6 +4,7 @@
 package snapshot
 
 import (
+	"bytes"
 	"encoding/binary"
 	"io"
 	"time"
@@ -181,7 +182,7 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 	if size == 0 {
 		return Header{}, 0, corruptAt(0, "the file is empty")
 	}
-	if len(b) < len(magic) || string(b[:len(magic)]) != magic {
+	if !HasSignature(b) {
 		return Header{}, 0, corruptAt(0, "not a Hawser archive: the first 8 bytes are not the archive signature")
 	}
 	if len(b) < minHeader {
@@ -197,6 +198,9 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 	h, err := parseHeader(b[:length])
 	return h, int64(length), err
 }
+
+// HasSignature reports whether b begins like an unencrypted archive or increment.
+func HasSignature(b []byte) bool { return bytes.HasPrefix(b, []byte(magic)) }
 
 func newerFormat(format uint16) error {
 	if format >= IncrementFormat && format <= FenceIncrementFormat {
