@@ -105,6 +105,12 @@ func (a *Agent) Diff(ctx context.Context, from, to uint64, opts ...ReadOption) (
 	if err != nil {
 		return Diff{}, err
 	}
+	return Compare(older, newer), nil
+}
+
+// Compare returns the differences between two states, by the rules of [Agent.Diff]. It makes no call, and
+// the states may belong to different agents.
+func Compare(older, newer Checkpoint) Diff {
 	r := diff.Compare(older.State, newer.State, diff.Limits{})
 	notJSON := ""
 	if !r.JSON {
@@ -118,7 +124,7 @@ func (a *Agent) Diff(ctx context.Context, from, to uint64, opts ...ReadOption) (
 	return Diff{
 		From: older.Version, To: newer.Version, JSON: r.JSON, Truncated: r.Truncated,
 		Changes: convert(r.Changes, changeFrom), Ranges: convert(r.Ranges, rangeFrom), NotJSON: notJSON,
-	}, nil
+	}
 }
 
 // whyNotJSON returns the syntax error in a text that begins like JSON. It returns "" if the text is

@@ -98,4 +98,4 @@ func describe(v hawser.Version) string {
 	return fmt.Sprintf("%d, saved at %s", v.Number, format(v.CreatedAt))
 }
 
-func format(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func format(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
