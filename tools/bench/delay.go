@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"strconv"
 	"sync"
 	"time"
 
@@ -29,7 +30,7 @@ const (
 	// comes back. Unlike netem, this needs no kernel module besides TUN.
 	detour = `
 ip link set lo up
-ip link set ` + tunnel + ` mtu 65535 txqueuelen 10000 up
+ip link set ` + tunnel + ` mtu "$1" txqueuelen 10000 up
 cd /proc/sys/net/ipv4/conf
 echo 0 | tee all/rp_filter ` + tunnel + `/rp_filter
 echo 1 | tee all/route_localnet all/accept_local
@@ -41,9 +42,9 @@ ip rule del pref 0`
 	maxDelayed = 4096
 )
 
-// delayPackets delays every IPv4 packet of this network namespace by hopDelay, until stop is called.
+// delayPackets delays the IPv4 packets of this network namespace as l describes, until stop is called.
 // It changes the routes permanently, so it refuses a namespace that is in use.
-func delayPackets(ctx context.Context) (stop func(), err error) {
+func delayPackets(ctx context.Context, l *link) (stop func(), err error) {
 	devices, err := net.Interfaces()
 	if err != nil {
 		return nil, err
@@ -57,12 +58,12 @@ func delayPackets(ctx context.Context) (stop func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("create a TUN device, which needs root: %w", err)
 	}
-	if out, err := exec.CommandContext(ctx, "sh", "-ec", detour).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, "sh", "-ec", detour, "sh", strconv.Itoa(l.mtu)).CombinedOutput(); err != nil {
 		return nil, errors.Join(fmt.Errorf("route packets through %s: %w\n%s", tunnel, err, out), device.Close())
 	}
 	packets := make(chan packet, maxDelayed)
 	var tasks sync.WaitGroup
-	tasks.Go(func() { readPackets(device, packets) })
+	tasks.Go(func() { readPackets(device, l, packets) })
 	tasks.Go(func() { writePackets(device, packets) })
 	return func() {
 		_ = device.Close() // the device holds no data
@@ -91,7 +92,7 @@ type packet struct {
 	due  time.Time
 }
 
-func readPackets(device *os.File, packets chan<- packet) {
+func readPackets(device *os.File, l *link, packets chan<- packet) {
 	defer close(packets)
 	buffer := make([]byte, 1<<16)
 	for {
@@ -99,7 +100,11 @@ func readPackets(device *os.File, packets chan<- packet) {
 		if err != nil {
 			return
 		}
-		packets <- packet{append([]byte(nil), buffer[:n]...), time.Now().Add(hopDelay)}
+		if l.isNear(buffer[:n]) {
+			_, _ = device.Write(buffer[:n]) // the sender repeats a lost packet
+			continue
+		}
+		packets <- packet{append([]byte(nil), buffer[:n]...), time.Now().Add(l.delay)}
 	}
 }
 

@@ -39,6 +39,7 @@ func startEtcd(ctx context.Context, o options, dir string) (store, error) {
 		members = append(members, fmt.Sprintf("n%d=%s", i, at(nodes+i)))
 		endpoints = append(endpoints, at(i))
 	}
+	o.link.setClientPorts(endpoints)
 	s := &etcdStore{endpoints: endpoints}
 	for i := range nodes {
 		name := fmt.Sprint("n", i)

@@ -170,13 +170,21 @@ func (p *prober) longestGap() (gap time.Duration) {
 	return gap
 }
 
-// check verifies that the remaining nodes have every acknowledged write.
+// check verifies that the remaining nodes have every acknowledged write. It reads concurrently, because
+// each read takes a round trip.
 func (p *prober) check(ctx context.Context) error {
-	for _, a := range p.acks {
-		err := retry(ctx, "read an acknowledged write", func(ctx context.Context) error {
-			return checkState(ctx, p.store, 0, a.agent, []byte(a.agent))
-		})
-		if err != nil {
+	for batch := range slices.Chunk(p.acks, steadyWrites) {
+		errs := make([]error, len(batch))
+		var reads sync.WaitGroup
+		for i, a := range batch {
+			reads.Go(func() {
+				errs[i] = retry(ctx, "read an acknowledged write", func(ctx context.Context) error {
+					return checkState(ctx, p.store, 0, a.agent, []byte(a.agent))
+				})
+			})
+		}
+		reads.Wait()
+		if err := errors.Join(errs...); err != nil {
 			return err
 		}
 	}

@@ -44,6 +44,7 @@ func startHawser(ctx context.Context, o options, dir string) (store, error) {
 		cfg.Wrapper = func(i int) []string { return o.tracer.begin(plan[i].Name) }
 	}
 	cluster := localcluster.NewCluster(cfg)
+	o.link.setClientPorts(cluster.Endpoints())
 	if err := cluster.StartAll(); err != nil {
 		return nil, err
 	}

@@ -37,6 +37,8 @@ type options struct {
 	duration       time.Duration
 	again, fsyncs  bool
 	tracer         tracer // set for the runs that count or delay fsyncs
+	roundTrip      time.Duration
+	link           *link // set if roundTrip is positive
 }
 
 func run(ctx context.Context, args []string) error {
@@ -52,10 +54,11 @@ func run(ctx context.Context, args []string) error {
 	flags.StringVar(&o.dir, "dir", "", "store the nodes' data under `DIR` during the run (default: the temporary directory)")
 	flags.StringVar(&o.out, "out", ".", "write peers.json, peers.md and peers.svg into `DIR`")
 	flags.StringVar(&systems, "systems", strings.Join(names(allSystems), ","), "measure these `SYSTEMS`")
-	flags.StringVar(&works, "works", strings.Join(names(allWorkloads), ","), "run these `WORKLOADS`")
+	flags.StringVar(&works, "works", strings.Join(names(defaultWorkloads), ","), "run these `WORKLOADS`")
 	flags.BoolVar(&o.again, "again", false, "do not measure; regenerate peers.md and peers.svg from the peers.json in -out")
 	flags.BoolVar(&o.fsyncs, "fsyncs", true, "run one extra round per system, in which strace counts fsyncs")
 	flags.BoolVar(&o.tracer.delays, "delays", false, fmt.Sprintf("add %v to each fsync and %v to each packet; needs strace, root and a new network namespace", fsyncDelay, hopDelay))
+	flags.DurationVar(&o.roundTrip, "round-trip", 0, "add this `TIME` to each round trip between the nodes of hawser and etcd; needs root and a new network namespace")
 	flags.IntVar(&o.rounds, "rounds", 3, "run each system `N` times, and report the median")
 	flags.DurationVar(&o.duration, "duration", 5*time.Second, "run each open-ended workload for this `TIME`")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) { // package flag has printed the help
@@ -73,6 +76,9 @@ func run(ctx context.Context, args []string) error {
 	if o.tracer.delays {
 		return o.runDelayed(ctx)
 	}
+	if o.roundTrip > 0 {
+		return o.runDistant(ctx)
+	}
 	return o.run(ctx)
 }
 
@@ -81,7 +87,7 @@ func (o options) runDelayed(ctx context.Context) error {
 	if o.tracer.strace = newTracer().strace; o.tracer.strace == "" {
 		return errors.New("-delays needs strace; install it")
 	}
-	stop, err := delayPackets(ctx)
+	stop, err := delayPackets(ctx, &link{delay: hopDelay, mtu: 65535})
 	if err != nil {
 		return err
 	}
@@ -100,6 +106,12 @@ func (o options) check(rest []string) error {
 	}
 	if o.rounds < 1 || o.duration <= 0 {
 		errs = append(errs, errors.New("-rounds and -duration must be greater than 0"))
+	}
+	if o.roundTrip > 0 {
+		errs = append(errs, known("-systems with -round-trip", o.systems, []string{"hawser", "etcd"}))
+	}
+	if o.roundTrip < 0 || (o.roundTrip > 0 && o.tracer.delays) {
+		errs = append(errs, errors.New("-round-trip must not be negative, and excludes -delays"))
 	}
 	errs = append(errs, known("-systems", o.systems, names(allSystems)), known("-works", o.works, names(allWorkloads)))
 	return errors.Join(errs...)
@@ -157,7 +169,7 @@ func (o options) run(ctx context.Context) error {
 	if err := o.countFsyncs(ctx, r); err != nil {
 		return err
 	}
-	fmt.Print(r.table(), r.cpuRatios())
+	fmt.Print(r.table(), r.cpuRatios(), r.roundTrips(o.roundTrip))
 	return r.failures()
 }
 

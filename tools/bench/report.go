@@ -69,6 +69,9 @@ func newReport(o options) (*report, error) {
 
 // command returns the command line that repeats the run.
 func (o options) command() string {
+	if o.roundTrip > 0 {
+		return fmt.Sprintf("make bench-delays RTT=%s ROUNDS=%d DURATION=%s", o.roundTrip, o.rounds, o.duration)
+	}
 	if o.tracer.delays {
 		return fmt.Sprintf("make bench-delays ROUNDS=%d DURATION=%s", o.rounds, o.duration)
 	}
@@ -76,7 +79,7 @@ func (o options) command() string {
 	if len(o.systems) < len(allSystems) {
 		line += " SYSTEMS=" + strings.Join(o.systems, ",")
 	}
-	if len(o.works) < len(allWorkloads) {
+	if !slices.Equal(o.works, names(defaultWorkloads)) {
 		line += " WORKS=" + strings.Join(o.works, ",")
 	}
 	if !o.fsyncs {

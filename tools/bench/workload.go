@@ -51,7 +51,7 @@ type job struct {
 
 // The workloads that replay agent histories come last, because the background work that they cause
 // would be charged to the next workload.
-var allWorkloads = []workload{
+var defaultWorkloads = []workload{
 	{name: "save-1", title: "save 1 KiB, 1 client", clients: 1, job: saves},
 	{name: "save-9", title: "save 1 KiB, 9 clients", clients: 9, job: saves},
 	{name: "save-64", title: "save 1 KiB, 64 clients", clients: 64, job: saves},
@@ -67,6 +67,8 @@ var allWorkloads = []workload{
 	{name: "leader-killed", title: "gap in writes when the leader is killed", fault: syscall.SIGKILL},
 	{name: "leader-frozen", title: "gap in writes when the leader is frozen", fault: syscall.SIGSTOP},
 }
+
+var allWorkloads = slices.Concat(defaultWorkloads, distanceWorkloads)
 
 const stateSize = 1024
 
