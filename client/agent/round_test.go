@@ -119,18 +119,20 @@ func TestRun_QuietVotes(t *testing.T) {
 			return next, nil
 		}
 		abort := func(context.Context, hawser.TxnInfo) error { return errors.New("no need") }
+		// The response to a manual decision precedes every acknowledgement.
+		approve := func(context.Context, hawser.TxnInfo) error { return nil }
 		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
 			turn.State.N = 1
 			for _, changes := range []string{"both", "neither", "step"} {
 				if _, err := c.Transact(ctx, client.Txn{Participants: ask("a", changes), Decide: abort}); !errors.Is(err, hawser.ErrTxnAborted) {
 					t.Errorf("%s: got %v, want an abort", changes, err)
 				}
-				info, err := c.Transact(ctx, client.Txn{ID: changes, Participants: ask("a", changes)})
+				info, err := c.Transact(ctx, client.Txn{ID: changes, Participants: ask("a", changes), Decide: approve})
 				if err != nil {
 					return err
 				}
-				if changes != "step" && !info.Done {
-					t.Errorf("%s: the decision needs an acknowledgement, want a quiet vote", changes)
+				if isQuiet := changes != "step"; info.Done != isQuiet {
+					t.Errorf("%s: done without an acknowledgement: %t, want %t", changes, info.Done, isQuiet)
 				}
 			}
 			return agent.Done
