@@ -63,6 +63,9 @@ type hold struct {
 	cancel context.CancelCauseFunc
 	// gone is closed when the lease no longer holds the resource or waits for it.
 	gone chan struct{}
+	// loss is the result of Err once ctx has ended. It is one value, so that errors.Is recognizes it.
+	loss     error
+	lossOnce sync.Once
 
 	mu sync.Mutex
 	// token is the fencing token, or 0 before the grant.
@@ -261,7 +264,8 @@ func (h *hold) Err() error {
 	if h.ctx.Err() == nil {
 		return nil
 	}
-	return h.lost(context.Cause(h.ctx))
+	h.lossOnce.Do(func() { h.loss = h.lost(context.Cause(h.ctx)) })
+	return h.loss
 }
 
 // live reports whether the claim or lock is still valid.

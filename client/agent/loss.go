@@ -7,32 +7,29 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
-// lossError wraps the joined errors of a lost ownership. The claim, the context and the step may each
-// report the same cause, so its text omits the lines that another line contains.
-type lossError struct{ joined error }
-
-// Error implements error.
-func (e lossError) Error() string {
-	var kept []string
-	for line := range strings.SplitSeq(e.joined.Error(), "\n") {
-		if slices.ContainsFunc(kept, func(other string) bool { return strings.Contains(other, line) }) {
-			continue
-		}
-		kept = slices.DeleteFunc(kept, func(other string) bool { return strings.Contains(line, other) })
-		kept = append(kept, line)
+// joinCause is like errors.Join, but does not repeat a cause that err already wraps. The claim, the
+// context and the step may each report the same loss.
+func joinCause(cause, err error) error {
+	if cause != nil && errors.Is(err, cause) {
+		return causedError{cause, err}
 	}
-	return strings.Join(kept, "\n")
+	return errors.Join(cause, err)
 }
 
-// Unwrap returns a list, so that [withoutSteps] examines the joined errors.
-func (e lossError) Unwrap() []error { return []error{e.joined} }
+// causedError is an error that wraps its cause, possibly inside a [StepError].
+type causedError struct{ cause, err error }
+
+// Error implements error.
+func (e causedError) Error() string { return e.err.Error() }
+
+// Unwrap returns the cause separately, so that [withoutSteps] keeps it.
+func (e causedError) Unwrap() []error { return []error{e.cause, e.err} }
 
 // withoutSteps returns the part of err that no step has returned, or nil. Only that part is certain
 // to concern this agent.
@@ -73,7 +70,7 @@ func (t *ownership[S]) stepFailure(ctx context.Context, err error) error {
 		return errors.Join(hawser.Errorf(hawser.CodeConflict, "step", t.cfg.Name, "the agent has changed, and must be restored again"), failure)
 	}
 	if loss := confirmClaim(ctx, t.claim); loss != nil {
-		return errors.Join(loss, failure)
+		return joinCause(loss, failure)
 	}
 	return failure
 }

@@ -53,7 +53,7 @@ func (r *runner[S]) runWithRetries(ctx, owned context.Context, claim *client.Cla
 		case !r.isOutage(err):
 			return err
 		case owned.Err() != nil:
-			return errors.Join(context.Cause(owned), err)
+			return joinCause(context.Cause(owned), err)
 		case ctx.Err() != nil && isSaved:
 			return nil
 		case ctx.Err() != nil:

@@ -123,7 +123,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 			return nil
 		}
 		if owned.Err() != nil {
-			return errors.Join(context.Cause(owned), err)
+			return joinCause(context.Cause(owned), err)
 		}
 		if r.isOutage(err) {
 			err = t.stall(ctx, owned, err)
@@ -454,7 +454,7 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 			if a.unknown {
 				t.unsettled = a
 			}
-			return v, errors.Join(context.Cause(ctx), err)
+			return v, joinCause(context.Cause(ctx), err)
 		}
 	}
 }
@@ -498,7 +498,7 @@ func (t *ownership[S]) message(ctx context.Context, turn *Turn[S]) (hawser.Messa
 		defer t.tracker.resume()
 		d, err = t.delivery(ctx)
 	})
-	return d.message, errors.Join(err, lost, d.err)
+	return d.message, joinCause(lost, errors.Join(err, d.err))
 }
 
 func (t *ownership[S]) delivery(ctx context.Context) (delivery, error) {

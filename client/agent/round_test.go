@@ -279,20 +279,49 @@ func TestRun_RepeatSkipsACommit(t *testing.T) {
 	})
 }
 
-// Claim: the error of a lost claim states its cause once.
+// Claim: the error of a lost claim states its cause once, and keeps the whole text of the step's error.
 func TestRun_ReportsALossOnce(t *testing.T) {
-	simtest.Run(t, func(t *testing.T) {
-		c, cut := dialUntilCut(t, simtest.StartCluster(t, 1, simtest.InMemory))
-		cfg, events := config("a")
-		start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-			cut()
+	awaitLoss := func(ctx context.Context) error {
+		<-ctx.Done()
+		return context.Cause(ctx)
+	}
+	for name, step := range map[string]agent.Step[tally]{
+		"the claim's error": func(ctx context.Context, turn *agent.Turn[tally]) error {
 			<-ctx.Done()
 			return turn.Claim().Err()
+		},
+		"repeated lines": func(ctx context.Context, _ *agent.Turn[tally]) error {
+			<-ctx.Done()
+			return errors.New("tool 12\ntool 1\ntool 1")
+		},
+		"a wait":    func(ctx context.Context, turn *agent.Turn[tally]) error { return turn.Wait(ctx, awaitLoss) },
+		"a message": onlyVotes,
+	} {
+		t.Run(name, func(t *testing.T) {
+			simtest.Run(t, func(t *testing.T) { checkLossText(t, step) })
 		})
-		eventually(t, "the claim is lost", func() bool { return len(events.of(agent.Lost)) > 0 })
-		err := events.of(agent.Lost)[0].Err
-		if !errors.Is(err, hawser.ErrOwnershipLost) || strings.Contains(err.Error(), "\n") {
-			t.Errorf("got %q, want the loss in one line", err)
-		}
+	}
+}
+
+func checkLossText(t *testing.T, step agent.Step[tally]) {
+	t.Helper()
+	c, cut := dialUntilCut(t, simtest.StartCluster(t, 1, simtest.InMemory))
+	cfg, events := config("a", hears)
+	var stepErr, loss error
+	start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+		cut()
+		stepErr = step(ctx, turn)
+		loss = turn.Claim().Err()
+		return stepErr
 	})
+	eventually(t, "the claim is lost", func() bool { return len(events.of(agent.Lost)) > 0 })
+	err := events.of(agent.Lost)[0].Err
+	if !errors.Is(err, hawser.ErrOwnershipLost) {
+		t.Fatalf("got %q, want a lost ownership", err)
+	}
+	for _, want := range []error{loss, stepErr} {
+		if strings.Count(err.Error(), want.Error()) != 1 {
+			t.Errorf("got %q, want %q once", err, want)
+		}
+	}
 }

@@ -339,12 +339,9 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	})
 	stopLearning()
 	if lost := claim.Err(); lost != nil && err != nil {
-		return lossError{errors.Join(lost, err)}
+		return joinCause(lost, err)
 	}
 	r.release(ctx, claim)
-	if isLost(err) {
-		return lossError{err}
-	}
 	return err
 }
 

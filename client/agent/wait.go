@@ -36,7 +36,7 @@ func (t *Turn[S]) Wait(ctx context.Context, call func(context.Context) error) er
 		return err
 	}
 	if lost := t.ownership.waitUnlocked(t, func() { err = call(ctx) }); lost != nil {
-		return errors.Join(lost, err)
+		return joinCause(lost, err)
 	}
 	return err
 }
