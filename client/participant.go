@@ -239,8 +239,12 @@ func (w *participantRunner) updateVoter(m *hawserv1.ParticipateResponse, hasComm
 		return nil
 	}
 	return w.voter.Update(stepping.Queue{
-		First: keyOfProto(m.GetTurn()), HasVoted: w.hasVoted(wire.TxnFromProto(m.GetTurn())), Now: m.GetHeader().GetMachineTime().AsTime(),
-		Head: m.GetHead().GetNumber(), HeadTxn: m.GetHead().GetTxn(), HasCommitted: hasCommitted,
+		First:        keyOfProto(m.GetTurn()),
+		HasVoted:     w.hasVoted(wire.TxnFromProto(m.GetTurn())),
+		Now:          m.GetHeader().GetMachineTime().AsTime(),
+		Head:         m.GetHead().GetNumber(),
+		HeadTxn:      m.GetHead().GetTxn(),
+		HasCommitted: hasCommitted,
 	})
 }
 
@@ -349,8 +353,13 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 	defer cancel()
 	defer w.updates.watch(keyOf(t), cancel)()
 	b := &ballot{
-		w: w, id: t.ID, generation: hawser.Generation(m.GetHeader().GetGeneration()), askedRevision: m.GetHeader().GetRevision(),
-		headSchema: m.GetHead().GetSchema(), attempt: t.Attempt, key: keyOf(t),
+		w:             w,
+		id:            t.ID,
+		key:           keyOf(t),
+		attempt:       t.Attempt,
+		generation:    hawser.Generation(m.GetHeader().GetGeneration()),
+		askedRevision: m.GetHeader().GetRevision(),
+		headSchema:    m.GetHead().GetSchema(),
 		req: TxnRequest{
 			ID: t.ID, Payload: m.GetPayload(), Deadline: t.DeadlineAt, Prepared: w.prepared(m, t.ID),
 			Head: m.GetHead().GetNumber(), Attempt: t.Attempt,

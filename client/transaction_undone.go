@@ -30,7 +30,13 @@ func (c *Client) UndoneTxns(ctx context.Context, filter UndoneFilter, opts ...Li
 		if err := c.requireTxnLog(ctx, op); err != nil {
 			return nil, "", err
 		}
-		req := &hawserv1.ListUndoneRequest{Namespace: c.cfg.Namespace, Limit: limit, PageToken: token, Read: o.proto(), NeedsAttention: filter.NeedsAttention}
+		req := &hawserv1.ListUndoneRequest{
+			Namespace:      c.cfg.Namespace,
+			Limit:          limit,
+			PageToken:      token,
+			Read:           o.proto(),
+			NeedsAttention: filter.NeedsAttention,
+		}
 		resp, err := hawserv1.NewTransactionsClient(c.readAnywhere(op, c.cfg.Namespace)).ListUndone(ctx, req)
 		return convert(resp.GetTransactions(), wire.TxnFromProto), resp.GetNextPageToken(), err
 	})

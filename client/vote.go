@@ -69,7 +69,8 @@ func (a *Agent) voteID(o *saveOptions) (id hawser.RequestID, repeat bool, err er
 		return id, false, err
 	}
 	if o.id != nil {
-		id, repeat = *o.id, !o.first
+		id = *o.id
+		repeat = !o.first
 		o.id = nil
 	} else {
 		id = hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestTxn, Agent: a.id, Generation: a.client.Generation(), Seen: o.expect}
@@ -80,7 +81,8 @@ func (a *Agent) voteID(o *saveOptions) (id hawser.RequestID, repeat bool, err er
 	if id.Expect == nil {
 		return id, false, &hawser.Error{Code: hawser.CodeInvalid, Op: "vote", Key: a.id.String(), Msg: "the number of the version on which the state is based is required"}
 	}
-	o.condition, o.expect = conditionVersion, *id.Expect
+	o.condition = conditionVersion
+	o.expect = *id.Expect
 	return id, repeat, nil
 }
 
@@ -120,15 +122,19 @@ func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 		if err == nil {
 			b.prepared = true
 			err = b.voteYes(voting, state)
+			if err == nil {
+				return true, nil
+			}
 			conflict, isConflict := errors.AsType[*hawser.ConflictError](err)
 			if isConflict && conflict.Head.Number != b.req.Head {
 				b.req.Head = conflict.Head.Number
 				continue
 			}
-			if !isConflict && (err == nil || !isRetryableVote(err)) {
-				return err == nil, err
+			if !isConflict && !isRetryableVote(err) {
+				return false, err
 			}
-		} else if failures++; ctx.Err() == nil {
+		} else if ctx.Err() == nil {
+			failures++
 			b.w.logFailure(b.id, failures, err)
 			reporter.report(ctx, err)
 		}
@@ -168,9 +174,12 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	if next == nil {
 		return retry(ctx, isRetryable, func() error { return b.send(ctx, true, "") })
 	}
-	a, p := b.w.agent, b.w.participant
+	a := b.w.agent
+	p := b.w.participant
 	o := &saveOptions{writeOptions: writeOptions{fence: b.w.fence}, schema: p.Schema, contentType: p.ContentType}
-	if at := a.position(); b.w.fence != 0 && (at.head == b.req.Head || at.seen == b.req.Head) {
+	at := a.position()
+	isAtHead := at.head == b.req.Head || at.seen == b.req.Head
+	if b.w.fence != 0 && isAtHead {
 		o.labels = map[string]string{labelLastSave: strconv.FormatUint(at.lastSave(), 10)}
 	}
 	if err := o.check(a, len(next)); err != nil {
@@ -183,7 +192,12 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestTxn, Agent: a.id, Generation: b.generation, Seen: head, Expect: &head}
 	// Record the staged state before sending the vote, because the transaction's decision may
 	// arrive before the response to the vote.
-	b.w.staged = &stagedState{txn: b.key, askedRevision: b.askedRevision, state: bytes.Clone(next), at: versionMeta{agent: a.id, generation: b.generation, sha: out.hash, marks: out.marks}}
+	b.w.staged = &stagedState{
+		txn:           b.key,
+		askedRevision: b.askedRevision,
+		state:         bytes.Clone(next),
+		at:            versionMeta{agent: a.id, generation: b.generation, sha: out.hash, marks: out.marks},
+	}
 	repeat := false
 	var resp *hawserv1.SaveResponse
 	err := retry(ctx, isRetryable, func() (err error) {
@@ -196,7 +210,8 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	if err != nil {
 		return err
 	}
-	b.w.staged.at.chain, b.w.staged.answered = wire.ChainFromProto(resp.GetChain()), true
+	b.w.staged.at.chain = wire.ChainFromProto(resp.GetChain())
+	b.w.staged.answered = true
 	if b.headSchema != "" && p.Schema == "" && !stepping.AppliesCommits(ctx, a.id) {
 		a.warnOnce(schemaDroppedByVote, head)
 	}

@@ -209,12 +209,14 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 	if err != nil && !done {
 		defer turn.resetStream(owned) // runs after recover, which may complete a save that commits the chunks
 		err = t.stepFailure(working, err)
-		if isPermanent(err) && !t.isOutage(err) && ctx.Err() == nil && owned.Err() == nil {
+		isRunning := ctx.Err() == nil && owned.Err() == nil
+		if isRunning && isPermanent(err) && !t.isOutage(err) {
 			t.warnOfSkipped()
 		}
-		if t.isOutage(err) && ctx.Err() == nil && owned.Err() == nil {
+		if isRunning && t.isOutage(err) {
 			unsaved := t.recover(owned)
-			if unlock = unsaved == nil; !unlock {
+			unlock = unsaved == nil
+			if unsaved != nil {
 				err = unsaved
 			}
 		}
@@ -371,7 +373,8 @@ func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Versi
 	turn.closeOpen()
 	a := &attempt[S]{finished: f, state: data, opts: slices.Concat(f.opts, t.served.saveOptions(true), turn.opts, commit), carried: len(turn.opts), load: turn.load}
 	v, err := t.save(ctx, a)
-	if turn.output.saved(err, t.unsettled == a); t.unsettled == a {
+	turn.output.saved(err, t.unsettled == a)
+	if t.unsettled == a {
 		turn.open = a
 	}
 	if err == nil || turn.open == a {

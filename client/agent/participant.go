@@ -36,7 +36,7 @@ type Participant[S any] struct {
 	Prepare func(ctx context.Context, state *S, req client.TxnRequest) (next *S, err error)
 	// Commit and Rollback are called with the decision. Either may be nil. After an error they are
 	// retried. Until they succeed, no step runs, and the agent is unhealthy. Without both, a vote
-	// needs no acknowledgement, and [client.Client.TxnOf] may not find its transaction.
+	// needs no acknowledgement, and [client.Client.TxnOf] finds its commit only in the transaction log.
 	Commit   func(ctx context.Context, id hawser.TxnID, version uint64) error
 	Rollback func(ctx context.Context, id hawser.TxnID) error
 }
@@ -78,15 +78,15 @@ func (t *ownership[S]) prepare(ctx context.Context, req client.TxnRequest) (next
 		return nil, err
 	}
 	changes, err := t.stage(ctx, req)
-	if err == nil {
-		t.staged = &changes
-		return changes.saved, nil
+	if err != nil {
+		mayHaveVoted := t.staged != nil
+		if !mayHaveVoted && !errors.Is(err, client.VoteNo("")) {
+			t.endRound() // steps run while Prepare is retried
+		}
+		return nil, err
 	}
-	mayHaveVoted := t.staged != nil
-	if !mayHaveVoted && !errors.Is(err, client.VoteNo("")) {
-		t.endRound() // steps run while Prepare is retried
-	}
-	return nil, err
+	t.staged = &changes
+	return changes.saved, nil
 }
 
 // stage returns the changes of a transaction.
@@ -126,10 +126,10 @@ func (t *ownership[S]) checkVote(id hawser.TxnID, data []byte) error {
 	}
 	defer t.tracker.callbacks.Begin(watchdog.InTxn("Check", id.ID))()
 	state, err := t.decodeCopy(data)
-	if err == nil {
-		err = t.cfg.Check(state)
-	}
 	if err != nil {
+		return client.VoteNo("its next state does not decode: " + config.RedactError(err.Error()))
+	}
+	if err := t.cfg.Check(state); err != nil {
 		return client.VoteNo("the check rejects its next state: " + config.RedactError(err.Error()))
 	}
 	return nil
@@ -144,11 +144,19 @@ func (t *ownership[S]) decodeCopy(data []byte) (*S, error) {
 // bases returns the states to which a transaction must be applied. saved is the state of the newest
 // version. unsaved is the state of the waiting step, and is set only if it differs from saved.
 func (t *ownership[S]) bases(ctx context.Context) (saved, unsaved []byte, err error) {
-	if saved, err = t.savedState(ctx); err != nil || !t.stepWaiting {
-		return saved, nil, err
+	saved, err = t.savedState(ctx)
+	if err != nil {
+		return nil, nil, err
 	}
-	if unsaved, err = t.encode(t.state, t.unknown); err != nil || bytes.Equal(saved, unsaved) {
-		return saved, nil, err
+	if !t.stepWaiting {
+		return saved, nil, nil
+	}
+	unsaved, err = t.encode(t.state, t.unknown)
+	if err != nil {
+		return nil, nil, err
+	}
+	if bytes.Equal(saved, unsaved) {
+		return saved, nil, nil
 	}
 	return saved, unsaved, t.saveFirst(ctx) // create a first version, so that the agent survives the death of this process
 }
@@ -201,10 +209,18 @@ func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRe
 		}
 		next.origins = graft.Trace(t.state, base, before.state)
 	}
-	if next.state, err = t.cfg.Participant.Prepare(ctx, before.state, req); err != nil || next.state == nil {
+	next.state, err = t.cfg.Participant.Prepare(ctx, before.state, req)
+	if err != nil {
 		return staged[S]{}, err
 	}
-	if next.encoded, err = t.encode(next.state, before.unknown); err == nil && before.unknown != nil {
+	if next.state == nil {
+		return staged[S]{}, nil
+	}
+	next.encoded, err = t.encode(next.state, before.unknown)
+	if err != nil {
+		return staged[S]{}, err
+	}
+	if before.unknown != nil {
 		next.unknown, err = unknown.Find(next.encoded, next.state)
 	}
 	return next, err

@@ -38,7 +38,8 @@ func (t *ownership[S]) Update(q stepping.Queue) error {
 		}
 	}
 	isDecided := t.round.first.ID != "" && t.round.first != q.First
-	if q.HeadTxn != "" || (isDecided && t.staged != nil) {
+	hasUnappliedVote := isDecided && t.staged != nil
+	if q.HeadTxn != "" || hasUnappliedVote {
 		if err := t.checkHead(q.Head); err != nil {
 			return err
 		}
@@ -48,7 +49,11 @@ func (t *ownership[S]) Update(q stepping.Queue) error {
 		t.staged = nil
 	}
 	isInherited := q.HasVoted && t.staged == nil // if a previous owner's vote commits, checkHead ends the ownership
-	if q.First.ID == "" || isInherited || (isDecided && !t.continueRound(q)) {
+	if q.First.ID == "" || isInherited {
+		t.endRound()
+		return nil
+	}
+	if isDecided && !t.continueRound(q) {
 		t.endRound()
 	}
 	return nil

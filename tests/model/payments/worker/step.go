@@ -21,8 +21,12 @@ func (m member) step(ctx context.Context, t *agent.Turn[state]) error {
 		return err
 	}
 	if s.Open == nil {
-		if j, err = m.takeJob(ctx, t); err != nil || j.Order == nil {
+		j, err = m.takeJob(ctx, t)
+		if err != nil {
 			return err
+		}
+		if j.Order == nil {
+			return nil
 		}
 	}
 
