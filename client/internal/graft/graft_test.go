@@ -137,8 +137,8 @@ func TestKeep_SavesOrReports(t *testing.T) {
 			if got := encode(t, s); strings.Contains(got, mark) != (want == nil) {
 				t.Errorf("got the state %s, want the mark: %t", got, want == nil)
 			}
-			if s.Handler == nil || s.session == "" {
-				t.Error("a field that JSON omits is gone")
+			if s.Handler != nil || s.session != "" {
+				t.Error("a field that JSON omits has survived")
 			}
 		})
 	}

@@ -101,7 +101,10 @@ func (t *Origins) trace(v reflect.Value, o origin) {
 }
 
 // Keep puts the step's parts into next, the result of the transaction, wherever their stored value is
-// unchanged. That includes a part that has moved. Keep also copies the root's fields that JSON omits.
+// unchanged. That includes a part that has moved.
+//
+// A field that JSON omits survives only inside such a part. Elsewhere it may cache a value that the
+// transaction has changed, and nothing distinguishes a cache from other data.
 func (t *Origins) Keep(next any) {
 	v := reflect.ValueOf(next).Elem()
 	if !t.root.fits(v) {
@@ -114,9 +117,6 @@ func (t *Origins) Keep(next any) {
 		}
 	}
 	t.keep(v, t.root, true)
-	if v.Kind() == reflect.Struct {
-		t.keepOmitted(v, t.root)
-	}
 }
 
 // keep replaces the variable v with the step's value if v is unchanged, and otherwise examines the values
@@ -136,7 +136,11 @@ func (t *Origins) keep(v reflect.Value, o origin, isSame bool) {
 		isSame = true
 	}
 	if o.equals(v) && !t.hasMoved(o, v) {
-		v.Set(o.held)
+		if isPlain(v) {
+			t.keepInside(v, o)
+		} else {
+			v.Set(o.held)
+		}
 		return
 	}
 	if isPart && t.visited[id] {
@@ -202,37 +206,12 @@ func hasIndex(v reflect.Value) bool {
 	})
 }
 
-// keepOmitted copies the omitted fields of a struct that neither a decoder nor the transaction has set.
-// It drops an index, which may lead to replaced parts, so that the program builds it again.
-func (t *Origins) keepOmitted(v reflect.Value, o origin) {
-	l := layoutOf(v.Type())
-	for _, i := range l.omitted {
-		if v.Field(i).IsZero() && o.base.Field(i).IsZero() && !t.isIndex(v.Field(i).Type()) {
-			fieldOf(v, i).Set(fieldOf(o.held, i))
-		}
+// isPlain reports whether v is an array, or a struct in which a decoder has set no omitted field.
+func isPlain(v reflect.Value) bool {
+	if v.Kind() != reflect.Struct {
+		return v.Kind() == reflect.Array
 	}
-	for _, f := range l.stored {
-		if f.segment == "" && v.Field(f.index).Kind() == reflect.Struct {
-			t.keepOmitted(fieldOf(v, f.index), o.field(f.index))
-		}
-	}
-}
-
-// isIndex reports whether kind is the type of a stored pointer, or of a pointer into a stored slice,
-// or a map or slice of such pointers.
-func (t *Origins) isIndex(kind reflect.Type) bool {
-	if kind.Kind() == reflect.Map || kind.Kind() == reflect.Slice {
-		kind = kind.Elem()
-	}
-	if kind.Kind() != reflect.Pointer {
-		return false
-	}
-	for id := range t.byCopy {
-		if id.kind.Kind() != reflect.Map && id.kind.Elem() == kind.Elem() {
-			return true
-		}
-	}
-	return false
+	return !slices.ContainsFunc(layoutOf(v.Type()).omitted, func(i int) bool { return !v.Field(i).IsZero() })
 }
 
 // hasMoved reports whether the transaction has moved a part of o to a place outside v.
