@@ -50,7 +50,7 @@ func newState() *state {
 	}
 }
 
-func encode(t *testing.T, s *state) string {
+func encode(t *testing.T, s any) string {
 	t.Helper()
 	data, err := json.Marshal(s)
 	if err != nil {
@@ -59,9 +59,9 @@ func encode(t *testing.T, s *state) string {
 	return string(data)
 }
 
-func clone(t *testing.T, s *state) *state {
+func clone[S any](t *testing.T, s *S) *S {
 	t.Helper()
-	c := new(state)
+	c := new(S)
 	if err := json.Unmarshal([]byte(encode(t, s)), c); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func clone(t *testing.T, s *state) *state {
 }
 
 // commit changes s as a transaction during a wait does.
-func commit(t *testing.T, o *Overlap, s *state, prepare func(*state)) {
+func commit[S any](t *testing.T, o *Overlap, s *S, prepare func(*S)) {
 	t.Helper()
 	before := encode(t, s)
 	next := clone(t, s)

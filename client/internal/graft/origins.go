@@ -6,6 +6,7 @@ package graft
 import (
 	"reflect"
 	"slices"
+	"time"
 )
 
 // origin is a value of the step's state. It is zero if that value is unknown.
@@ -56,6 +57,8 @@ type Origins struct {
 	byCopy map[identity]origin
 	// visited holds the changed parts that Keep has entered.
 	visited map[identity]bool
+	// result holds the parts of the transaction's result.
+	result parts
 	// survivors maps each part of the base to its copy, if the transaction's result still has that copy.
 	survivors map[identity]identity
 }
@@ -111,7 +114,8 @@ func (t *Origins) Keep(next any) {
 		return
 	}
 	t.survivors = map[identity]identity{}
-	for id := range partsOf(next) {
+	t.result = partsOf(next)
+	for id := range t.result {
 		if base, ok := identify(t.byCopy[id].base); ok {
 			t.survivors[base] = id
 		}
@@ -131,12 +135,13 @@ func (t *Origins) keep(v reflect.Value, o origin, isSame bool) {
 		return
 	}
 	id, isPart := identify(v)
-	if traced, ok := t.byCopy[id]; ok {
+	traced, isTraced := t.byCopy[id]
+	if isTraced {
 		o = traced
 		isSame = true
 	}
 	if o.equals(v) && !t.hasMoved(o, v) {
-		if isPlain(v) {
+		if isPlain(v) && !t.hasIndex(v) {
 			t.keepInside(v, o)
 		} else {
 			v.Set(o.held)
@@ -149,13 +154,16 @@ func (t *Origins) keep(v reflect.Value, o origin, isSame bool) {
 	t.visited[id] = true
 	if !isSame || !o.fits(v) {
 		o = origin{}
+	} else if isPart && !isTraced { // Prepare may have stored a value that the rest of the program uses
+		v.Set(shallowCopy(v))
 	}
 	t.keepInside(v, o)
 }
 
 func (t *Origins) keepInterface(v reflect.Value, o origin, isSame bool) {
 	id, _ := identify(v.Elem())
-	if _, isTraced := t.byCopy[id]; !isTraced && o.equals(v) && !t.hasMoved(o, v) {
+	_, isTraced := t.byCopy[id]
+	if !isTraced && o.equals(v) && !t.hasMoved(o, v) {
 		v.Set(o.held)
 		return
 	}
@@ -177,7 +185,7 @@ func (t *Origins) keepInside(v reflect.Value, o origin) {
 	switch kind := v.Kind(); {
 	case kind == reflect.Pointer && !v.IsNil():
 		t.keep(v.Elem(), o.child(reflect.Value.Elem), true)
-	case kind == reflect.Struct && !hasIndex(v):
+	case kind == reflect.Struct && !t.hasIndex(v):
 		for _, f := range layoutOf(v.Type()).stored {
 			child := fieldOf(v, f.index)
 			isCollection := child.Kind() == reflect.Map || isList(child.Kind())
@@ -200,10 +208,41 @@ func (t *Origins) keepInside(v reflect.Value, o origin) {
 
 // hasIndex reports whether a decoder or the transaction has put a reference into an omitted field of v.
 // It may lead to the copy's parts, which must then stay in the state.
-func hasIndex(v reflect.Value) bool {
-	return v.Kind() == reflect.Struct && slices.ContainsFunc(layoutOf(v.Type()).omitted, func(i int) bool {
-		return isReference(v.Field(i).Kind()) && !v.Field(i).IsNil()
-	})
+func (t *Origins) hasIndex(v reflect.Value) bool {
+	if v.Kind() != reflect.Struct {
+		return false
+	}
+	l := layoutOf(v.Type())
+	for _, f := range l.stored {
+		if f.segment == "" && t.hasIndex(v.Field(f.index)) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(l.omitted, func(i int) bool { return t.mayLeadToPart(v.Field(i)) })
+}
+
+// mayLeadToPart reports whether the value of an omitted field may refer to a part of the result. It
+// follows no reference, because other goroutines may use the target.
+func (t *Origins) mayLeadToPart(v reflect.Value) bool {
+	switch kind := v.Kind(); {
+	case isScalar(v.Type()) || v.IsZero() || v.Type() == reflect.TypeFor[time.Time]():
+		return false
+	case kind == reflect.Interface:
+		return t.mayLeadToPart(v.Elem())
+	case kind == reflect.Array:
+		return !isScalar(v.Type().Elem())
+	case kind == reflect.Struct:
+		for i := range v.NumField() {
+			if t.mayLeadToPart(v.Field(i)) {
+				return true
+			}
+		}
+	case kind == reflect.Map && isScalar(v.Type().Key()) && isScalar(v.Type().Elem()):
+		id, _ := identify(v)
+		_, isStored := t.result[id]
+		return isStored
+	}
+	return isReference(v.Kind())
 }
 
 // isPlain reports whether v is an array, or a struct in which a decoder has set no omitted field.
@@ -214,11 +253,18 @@ func isPlain(v reflect.Value) bool {
 	return !slices.ContainsFunc(layoutOf(v.Type()).omitted, func(i int) bool { return !v.Field(i).IsZero() })
 }
 
-// hasMoved reports whether the transaction has moved a part of o to a place outside v.
+// hasMoved reports whether the transaction has moved a part of o out of v, or another part into v.
 func (t *Origins) hasMoved(o origin, v reflect.Value) bool {
-	before, inside := parts{}, parts{}
+	before := parts{}
 	before.add(o.base, "")
+	inside := parts{}
 	inside.add(v, "")
+	for id := range inside {
+		base, isTraced := identify(t.byCopy[id].base)
+		if _, wasInside := before[base]; isTraced && !wasInside {
+			return true
+		}
+	}
 	for id := range before {
 		survivor, hasSurvived := t.survivors[id]
 		if _, isInside := inside[survivor]; hasSurvived && !isInside {

@@ -108,6 +108,21 @@ func variable(v reflect.Value) reflect.Value {
 	return c
 }
 
+// shallowCopy returns a new part with the content of the part v.
+func shallowCopy(v reflect.Value) reflect.Value {
+	if v.Kind() == reflect.Pointer {
+		return variable(v.Elem()).Addr()
+	}
+	if v.Kind() == reflect.Slice {
+		return reflect.AppendSlice(reflect.Zero(v.Type()), v)
+	}
+	c := reflect.MakeMapWithSize(v.Type(), v.Len())
+	for key, item := range v.Seq2() {
+		c.SetMapIndex(key, item)
+	}
+	return c
+}
+
 // part is a reference in a state.
 type part struct {
 	value reflect.Value
