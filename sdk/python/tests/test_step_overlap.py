@@ -15,6 +15,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import pydantic
 import pytest
 from leases import end_lease
 from wait import until
@@ -114,6 +115,34 @@ def test_a_patch_keeps_unchanged_parts_of_any_type():
     patch(old, {"n": 2, "set": {1}, "counter": {"a": 1}, "jobs": [{"name": "a"}]}, parts_of(old))
     assert old["n"] == 2
     assert set(map(id, held)) <= parts_of(old).keys()
+
+
+@dataclasses.dataclass(order=True)
+class Bill:
+    due: int
+    amount: int = dataclasses.field(compare=False)
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        (Bill(1, 30), Bill(1, 0)),
+        ({"bills": (Bill(1, 30),)}, {"bills": (Bill(1, 0),)}),
+        ({"limit": 0}, {"limit": False}),
+    ],
+)
+def test_a_patch_applies_a_change_that_equality_ignores(old, new):
+    state = [old]
+    assert repr(patch(state, [new], parts_of(state))) == repr([new])
+
+
+def test_a_patch_applies_the_extra_fields_of_a_model():
+    class Wallet(pydantic.BaseModel, extra="allow"):
+        credits: int
+
+    old = Wallet(credits=100, coupon="a")
+    patch(old, Wallet(credits=70, receipt="b"), parts_of(old))
+    assert old.model_dump() == {"credits": 70, "receipt": "b"}
 
 
 def test_a_patch_changes_one_place_of_a_shared_part():

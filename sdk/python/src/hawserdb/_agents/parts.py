@@ -14,6 +14,7 @@ from .._codec import state as _state
 
 _SCALARS = (str, int, float, bytes, type(None))
 _COLLECTIONS = (list, tuple, set, collections.deque)
+_EXTRA = "model_extra"  # the read-only property with the undeclared fields of a pydantic model
 
 
 @dataclasses.dataclass
@@ -49,7 +50,12 @@ def _content_of(value: Any) -> dict[Any, Any] | None:
         return dict(enumerate(value))
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(value)}
-    return dict(vars(value)) if _state.kind_of(value) else None
+    if not _state.kind_of(value):
+        return None
+    content = dict(vars(value))
+    if getattr(value, _EXTRA, None) is not None:
+        content[_EXTRA] = getattr(value, _EXTRA)
+    return content
 
 
 def parts_of(state: Any) -> dict[int, Part]:
@@ -84,18 +90,34 @@ def patch(old: Any, new: Any, parts: dict[int, Part]) -> Any:
         old.update(items)
     elif _state.kind_of(old):
         for name, item in (_content_of(new) or {}).items():
-            object.__setattr__(old, name, patch(getattr(old, name, None), item, parts))
+            patched = patch(getattr(old, name, None), item, parts)
+            if name != _EXTRA or dataclasses.is_dataclass(old):
+                object.__setattr__(old, name, patched)
     else:
         return _unless_equal(old, new)
     return old
 
 
+def _is_equal(old: Any, new: Any) -> bool:
+    """Compare two values, including the fields that their ``__eq__`` ignores."""
+    if old != new or isinstance(old, bool) != isinstance(new, bool):
+        return False
+    if isinstance(old, set):  # equal sets can differ in their order
+        return True
+    before = _content_of(old) or {}
+    after = _content_of(new) or {}
+    keys = before.keys() & after.keys()
+    if dataclasses.is_dataclass(old):  # only the constructor's fields are decoded
+        keys &= {field.name for field in dataclasses.fields(old) if field.init}
+    return all(_is_equal(before[key], after[key]) for key in keys)
+
+
 def _unless_equal(old: Any, new: Any) -> Any:
     """Return ``new``, or ``old`` if both are stored alike, such as an object and its dict."""
-    if isinstance(old, _SCALARS) or isinstance(new, _SCALARS):
-        return old if old == new and isinstance(old, bool) == isinstance(new, bool) else new
-    if old == new:
+    if _is_equal(old, new):
         return old
+    if isinstance(old, _SCALARS) or isinstance(new, _SCALARS):
+        return new
     try:
         return old if _state.encode(old) == _state.encode(new) else new
     except Invalid:  # only the enclosing model can encode the value
