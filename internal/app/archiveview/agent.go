@@ -4,7 +4,10 @@
 package archiveview
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"iter"
 	"slices"
 	"time"
@@ -67,7 +70,7 @@ func (v View) Agent(ctx context.Context, id hawser.AgentID) (Agent, error) {
 	if err != nil {
 		return Agent{}, err
 	}
-	return v.describe(ctx, e, floors[id.Namespace])
+	return v.describe(ctx, e.Range(), floors[id.Namespace])
 }
 
 // Agents lists either the live or the deleted agents below a prefix, sorted by name.
@@ -82,7 +85,7 @@ func (v View) Agents(ctx context.Context, namespace, prefix string, isDeleted bo
 		}
 		for e, err := range v.archive.Agents(namespace, prefix) {
 			if err == nil && (e.Live == 0) == isDeleted {
-				err = emit(v.describe(ctx, e, floors[e.ID.Namespace]))
+				err = emit(v.describe(ctx, e.Range(), floors[e.ID.Namespace]))
 			}
 			if err != nil {
 				return err
@@ -104,9 +107,9 @@ func (v View) floorEpochs(ctx context.Context) (map[string]uint64, error) {
 	})
 }
 
-func (v View) describe(ctx context.Context, e snapshot.Entry, floorEpoch uint64) (a Agent, err error) {
+func (v View) describe(ctx context.Context, section snapshot.Range, floorEpoch uint64) (a Agent, err error) {
 	hasClaimedVersion := false
-	err = v.each(ctx, e.Range(), func(found snapshot.Located) error {
+	err = v.each(ctx, section, func(found snapshot.Located) error {
 		switch item := found.Item.(type) {
 		case *snapshot.Agent:
 			a.Agent = hawser.Agent{ID: item.ID, Head: item.Head, Versions: item.Versions, CreatedAt: table.Unix(item.Created), Epoch: item.Epoch, Fenced: item.Fenced}
@@ -114,7 +117,7 @@ func (v View) describe(ctx context.Context, e snapshot.Entry, floorEpoch uint64)
 				a.DeletedAt = table.Unix(item.Deleted)
 			}
 		case *snapshot.Version:
-			item.Agent = e.ID
+			item.Agent = a.ID
 			a.Version = &item.Version
 			a.StoredSize += item.StoredSize
 			hasClaimedVersion = hasClaimedVersion || item.Epoch != 0
@@ -127,30 +130,22 @@ func (v View) describe(ctx context.Context, e snapshot.Entry, floorEpoch uint64)
 	return a, err
 }
 
-// Versions lists the versions of an agent, newest first. It keeps 8 bytes for each version in memory.
-func (v View) Versions(ctx context.Context, id hawser.AgentID) iter.Seq2[hawser.Version, error] {
-	return sequence(func(emit func(hawser.Version, error) error) error {
-		e, err := v.entry(id)
+// Tagged lists the live agents below a prefix that have all the normalized tags, in the order of a cluster.
+func (v View) Tagged(ctx context.Context, namespace, prefix string, tags []string) iter.Seq2[Agent, error] {
+	return sequence(func(emit func(Agent, error) error) error {
+		if err := v.checkOverlap(namespace, prefix); err != nil {
+			return err
+		}
+		floors, err := v.floorEpochs(ctx)
 		if err != nil {
 			return err
 		}
-		if e.Live == 0 {
-			return notFound("agent", id.String(), "was deleted before the archive was created")
-		}
-		var locations []snapshot.Location
-		if err := eachOf(ctx, v, e.Range(), func(_ *snapshot.Version, at snapshot.Range) error {
-			locations = append(locations, at.From)
-			return nil
-		}); err != nil {
-			return err
-		}
-		for _, at := range slices.Backward(locations) {
-			item, err := itemAt[*snapshot.Version](ctx, v, at)
+		s := sorter[taggedAgent]{window: sortWindow, compare: compareTagged}
+		for found, err := range s.sorted(v.findTagged(ctx, namespace, prefix, tags)) {
 			if err != nil {
 				return err
 			}
-			item.Agent = id
-			if err := emit(item.Version, nil); err != nil {
+			if err := emit(v.describe(ctx, found.section, floors[namespace])); err != nil {
 				return err
 			}
 		}
@@ -158,12 +153,36 @@ func (v View) Versions(ctx context.Context, id hawser.AgentID) iter.Seq2[hawser.
 	})
 }
 
-// Version describes one version. The number 0 means the head.
-func (v View) Version(ctx context.Context, ref hawser.VersionRef) (hawser.Version, error) {
-	for version, err := range v.Versions(ctx, ref.Agent) {
-		if err != nil || ref.Number == 0 || version.Number == ref.Number {
-			return version, err
+// taggedAgent is an agent's position in a list by tag. The digest of the name sorts agents of equal order.
+type taggedAgent struct {
+	order   uint64
+	digest  hawser.Hash
+	section snapshot.Range
+}
+
+func compareTagged(a, b taggedAgent) int {
+	return cmp.Or(cmp.Compare(b.order, a.order), bytes.Compare(a.digest[:], b.digest[:]))
+}
+
+func (v View) findTagged(ctx context.Context, namespace, prefix string, tags []string) iter.Seq2[taggedAgent, error] {
+	return sequence(func(emit func(taggedAgent, error) error) error {
+		for e, err := range v.archive.Agents(namespace, prefix) {
+			if err != nil {
+				return err
+			}
+			a, err := v.describe(ctx, e.Range(), 0)
+			if err != nil {
+				return err
+			}
+			lacks := func(tag string) bool { return !slices.Contains(a.Version.Tags, tag) }
+			if a.Version == nil || slices.ContainsFunc(tags, lacks) {
+				continue
+			}
+			order := cmp.Or(a.Version.Order, uint64(max(0, a.CreatedAt.UnixMicro())))
+			if err := emit(taggedAgent{order, sha256.Sum256([]byte(e.ID.Name)), e.Range()}, nil); err != nil {
+				return err
+			}
 		}
-	}
-	return hawser.Version{}, notFound("version", ref.String(), "the version is not in this archive")
+		return nil
+	})
 }

@@ -176,5 +176,5 @@ func (v View) notLogged(id hawser.TxnID, log snapshot.TxnLog) error {
 		reach = "its transaction log has recorded no decision in this namespace"
 	}
 	return hawser.Errorf(hawser.CodeNotFound, twophase.OpLookup, id.String(), "the archive of %s contains no such transaction; %s",
-		v.Header().StateTime().Format(time.RFC3339), reach).WithReason(hawser.ReasonUnknownTxn)
+		v.Header().StateTime().Format(time.RFC3339Nano), reach).WithReason(hawser.ReasonUnknownTxn)
 }
