@@ -47,6 +47,7 @@ func newApp(env *cmdutil.Env) *cli.App {
 		OnUsageError:   func(_ *cli.Context, err error, _ bool) error { return err },
 		Commands:       allCommands(env),
 	}
+	acceptFullNames(app.Commands, "")
 	cmdutil.AddStaleFlag(env, app.Commands, "")
 	for _, top := range app.Commands {
 		for _, leaf := range leaves([]*cli.Command{top}) {
@@ -58,7 +59,7 @@ func newApp(env *cmdutil.Env) *cli.App {
 	return app
 }
 
-// allCommands returns the top-level commands, in the order of the help.
+// allCommands returns the top-level commands. Each also needs an entry in helpGroups.
 func allCommands(env *cmdutil.Env) []*cli.Command {
 	return []*cli.Command{
 		cmdutil.Offline(servercmd.Command(env)),

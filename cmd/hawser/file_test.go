@@ -24,7 +24,6 @@ func TestFileNames_Invalid(t *testing.T) {
 	}{
 		{[]string{"secret", "generate", "-f", ""}, cmdutil.ExitUsage, "--file is empty"},
 		{[]string{"snapshot", "save", ""}, cmdutil.ExitUsage, "output file name is empty"},
-		{[]string{"snapshot", "save", "-"}, cmdutil.ExitUsage, "cannot write an archive to stdout"},
 		{[]string{"snapshot", "save", "none/x"}, cmdutil.ExitFailure, "write none/x: stat none"},
 		{[]string{"recover", "archive", "", "--data-dir", "."}, cmdutil.ExitUsage, "output file name is empty"},
 		{[]string{"recover", "archive", "-", "--data-dir", "."}, cmdutil.ExitUsage, "cannot write an archive to stdout"},

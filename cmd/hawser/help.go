@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/jsonview"
 )
 
 // Help text is wrapped at helpWidth columns. The left column of a list is helpLeft wide, and a
@@ -25,7 +26,7 @@ const (
 // help shows its usage, its description and its flags.
 func addHelp(app *cli.App, words []string) {
 	app.CustomAppHelpTemplate = escapeTemplate(fmt.Sprintf("%s - %s\n\nUSAGE:\n   %s\n%s\nRun \"hawser help COMMAND\" for details.\n\n%s\n",
-		app.Name, app.Usage, app.UsageText, commandList(app.Commands), app.Description))
+		app.Name, app.Usage, app.UsageText, groupedCommands(app), app.Description))
 	commands := app.Commands
 	for _, word := range words {
 		i := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(word) })
@@ -37,7 +38,11 @@ func addHelp(app *cli.App, words []string) {
 func helpText(c *cli.Command) string {
 	text := wrapParagraphs(c.HelpName+" - "+c.Usage) + "\nUSAGE:\n   "
 	if len(c.Subcommands) > 0 {
-		return text + c.UsageText + "\n" + commandList(c.Subcommands)
+		text += c.UsageText + "\n" + commandList("COMMANDS", c.Subcommands)
+		if c.Description != "" {
+			text += "\n" + wrapParagraphs(c.Description)
+		}
+		return text
 	}
 	text += strings.TrimSpace(c.HelpName+" [flags] "+c.ArgsUsage) + "\n"
 	if len(c.Aliases) > 0 {
@@ -52,12 +57,33 @@ func helpText(c *cli.Command) string {
 // escapeTemplate returns a template that prints text literally.
 func escapeTemplate(text string) string { return strings.ReplaceAll(text, "{{", `{{"{{"}}`) }
 
-func commandList(commands []*cli.Command) string {
+// helpGroups arranges the top-level commands in the program's help.
+var helpGroups = []struct {
+	title    string
+	commands []string
+}{
+	{"MAIN COMMANDS", []string{"cluster", "state", "txn", "snapshot"}},
+	{"RUNNING NODES", []string{"server", "dev", "demo"}},
+	{"AGENTS AND THEIR WORK", []string{"agent", "message", "effect", "cut", "queue", "stream", "lock", "watch", "namespace"}},
+	{"OPERATIONS", []string{"doctor", "console", "backup", "recover", "retention", "limits", "drill", "bench"}},
+	{"SECURITY", []string{"token", "access", "audit", "cert", "secret"}},
+	{"THIS PROGRAM", []string{"context", "version", "completion"}},
+}
+
+func groupedCommands(app *cli.App) string {
+	var text strings.Builder
+	for _, group := range helpGroups {
+		text.WriteString(commandList(group.title, jsonview.All(group.commands, app.Command)))
+	}
+	return text.String()
+}
+
+func commandList(title string, commands []*cli.Command) string {
 	var list strings.Builder
 	for _, c := range commands {
 		list.WriteString(helpEntry(strings.Join(c.Names(), ", "), c.Usage, 12))
 	}
-	return "\nCOMMANDS:\n" + list.String()
+	return "\n" + title + ":\n" + list.String()
 }
 
 // flagLists formats the visible flags, with the global flags last.

@@ -113,3 +113,14 @@ func shellWords(line string) (words []string) {
 	}
 	return words
 }
+
+// Claim: the program's help lists every command exactly once.
+func TestHelp_GroupsListEveryCommand(t *testing.T) {
+	t.Parallel()
+	help := command(t, nil, "--help").Stdout
+	for _, c := range newApp(&cmdutil.Env{}).Commands {
+		if n := strings.Count(help, "\n   "+c.Name+" "); n != 1 {
+			t.Errorf("the help lists %s %d times, want once; see helpGroups", c.Name, n)
+		}
+	}
+}

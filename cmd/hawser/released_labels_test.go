@@ -63,7 +63,7 @@ var releasedLabels = map[string][]string{
 	"state_impact":              {"statecmd.ImpactCommand"},
 	"state_pin":                 {"statecmd.PinCommand"},
 	"state_remove":              {"statecmd.RemoveCommand"},
-	"state_restore":             {"statecmd.RestoreCommand"},
+	"state_restore":             {"statecmd.PrintState"},
 	"state_rollback":            {"statecmd.rollback"},
 	"state_save":                {"statecmd.runStateSave"},
 	"state_verify":              {"statecmd.verify"},

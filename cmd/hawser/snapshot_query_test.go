@@ -118,12 +118,25 @@ func TestSnapshot_QueriesOfReleases(t *testing.T) {
 			continue
 		}
 		for _, txn := range cmdtest.Decode[[]jsonview.Transaction](t, want(t, cmdutil.ExitOK, "", "snapshot", "txn", "list", file, "--log", "-o", "json").Stdout) {
-			want(t, cmdutil.ExitOK, txn.State, "snapshot", "txn", "show", file, txn.Txn, "-o", "json")
+			want(t, cmdutil.ExitOK, txn.State, "snapshot", "txn", "show", file, txn.Txn, "--diff", "-o", "json")
 			shown++
 		}
 	}
 	if shown == 0 {
 		t.Error("no recorded archive has a decided transaction")
+	}
+}
+
+// Claim: in the archives of earlier releases, the names and times that inspect prints select their versions.
+func TestSnapshot_StatesOfReleases(t *testing.T) {
+	t.Parallel()
+	for _, file := range compat.Files(t, "archive.hawser") {
+		want(t, cmdutil.ExitOK, "histories", "snapshot", "sizes", file, "--sort", "size")
+		_, table, _ := strings.Cut(want(t, cmdutil.ExitOK, "crew/a", "snapshot", "inspect", file).Stdout, "\n\n")
+		for _, row := range tableRows(table) {
+			want(t, cmdutil.ExitOK, ": version "+row["VERSION"]+",", "snapshot", "state", "get", file, row["AGENT"], "--at", row["NEWEST"])
+		}
+		want(t, cmdutil.ExitOK, `"kind": "bytes"`, "snapshot", "state", "diff", file, "crew/a", "1", "2", "-o", "json")
 	}
 }
 

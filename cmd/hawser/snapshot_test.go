@@ -5,7 +5,6 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -197,6 +196,10 @@ func TestSnapshotDiff(t *testing.T) {
 		}
 	}
 	want(t, cmdutil.ExitOK, "0 added, 0 removed, 0 changed", "snapshot", "diff", from, from)
+	want(t, cmdutil.ExitOK, "not compared: older versions", "snapshot", "diff", from, to, "crew/planner", "--exit-code")
+	want(t, cmdutil.ExitOK, `"not_compared"`, "snapshot", "diff", from, to, "-o", "json")
+	want(t, cmdutil.ExitFailure, "0 added, 1 removed, 0 changed", "snapshot", "diff", from, to, "default/crew/writer", "--exit-code")
+	want(t, cmdutil.ExitNotFound, "none found", "snapshot", "diff", from, to, "cre", "--exit-code")
 	view := cmdtest.Decode[struct {
 		From    string
 		Changes []snapshotcmd.ChangeView
@@ -225,7 +228,14 @@ func TestSnapshot_Usage(t *testing.T) {
 	for _, args := range [][]string{
 		{"save", "x", "--all-namespaces", "--prefix", "crew"},
 		{"save", "x", "--prefix", "crew//x"},
-		{"save", "-"},
+		{"diff", "-", "-"},
+		{"sizes", path, "--sort", "age"},
+		{"sizes", path, "--by", "age"},
+		{"agent", "list", path, "--deleted", "--tag", "a"},
+		{"state", "get", path, "researcher-7", "--at", ""},
+		{"state", "get", path, "researcher-7", "--at", "2999-01-01T00:00:00Z"},
+		{"state", "get", path, "researcher-7@1", "--at", "14:00"},
+		{"extract", path, "researcher-7", "--all", "-d", t.TempDir(), "--at", "14:00"},
 		{"restore", path, "--agent", "a", "--prefix", "crew"},
 		{"restore", path, "--version", "3"},
 		{"restore", path, "--as", "b"},
@@ -234,10 +244,6 @@ func TestSnapshot_Usage(t *testing.T) {
 		{"extract", path, "../x", "-f", "-"},
 	} {
 		want(t, cmdutil.ExitUsage, "hawser: ", append([]string{"snapshot"}, args...)...)
-	}
-	want(t, cmdutil.ExitUsage, "the archive is renamed when it is complete", "snapshot", "save", "-", "--all-namespaces", "--force")
-	if _, err := os.Lstat("-"); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a file called -: %v", err)
 	}
 	want(t, cmdutil.ExitNotFound, "none found in the archive", "snapshot", "restore", path, "--prefix", "none")
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "restore", path, "--agent", "none")

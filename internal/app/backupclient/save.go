@@ -70,7 +70,8 @@ func (o SaveOptions) write(ctx context.Context, from Exporter, out io.Writer) (S
 		w, err = snapshot.NewWriter(out, o.header(s))
 		return err
 	}, func(items [][]byte) error {
-		timer.Reset()
+		timer.Pause() // a slow reader of a pipe is not a stalled node
+		defer timer.Resume()
 		for _, item := range items {
 			if err := w.AppendEncoded(item); err != nil {
 				return err

@@ -105,7 +105,7 @@ func liveItem(a hawser.Agent) batchItem {
 }
 
 func deletedItem(d hawser.DeletedAgent) batchItem {
-	return batchItem{Agent: d.ID.Name, Versions: d.Versions, StoredSize: d.StoredSize, DeletedAt: cmdutil.FormatTime(d.DeletedAt), deletedAt: d.DeletedAt}
+	return batchItem{Agent: d.ID.Name, Versions: d.Versions, StoredSize: d.StoredSize, DeletedAt: cmdutil.FormatTime(d.DeletedAt.Truncate(time.Second)), deletedAt: d.DeletedAt}
 }
 
 // skipError is the reason why one agent of a batch is skipped.

@@ -110,7 +110,7 @@ func writeMarkdown(env *cmdutil.Env, events iter.Seq2[client.Moment, error], q c
 	head := fmt.Sprintf("## What happened from %s to %s\n\n| time (UTC) | what happened |\n|---|---|\n", cmdutil.FormatTime(q.Since), cmp.Or(cmdutil.FormatTime(q.Before), "now"))
 	for m, err := range events {
 		if err == nil {
-			err = env.Printf("%s| %s | %s |\n", head, m.Time.UTC().Format(time.DateTime), escapeMarkdown(m.Text))
+			err = env.Printf("%s| %s | %s |\n", head, cmdutil.FormatTime(m.Time), escapeMarkdown(m.Text))
 		}
 		if err != nil {
 			return err

@@ -177,3 +177,11 @@ type ExitError struct{ Code int }
 // ExitInterrupted is the exit code after an interrupt. Shells report the same code for a program
 // that SIGINT killed.
 const ExitInterrupted = 130
+
+// Exists converts the result of a lookup: hawser.ErrNotFound becomes false without an error.
+func Exists[T any](_ T, err error) (bool, error) {
+	if errors.Is(err, hawser.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -139,17 +139,26 @@ func ParseRequestID(c *cli.Context, kind hawser.RequestKind) (hawser.RequestID, 
 	return id, nil
 }
 
+// CutVersion splits NAME@VERSION. It returns text and 0 if text does not end with a version number.
+func CutVersion(text string) (name string, number uint64) {
+	at := strings.LastIndexByte(text, '@')
+	number, err := strconv.ParseUint(text[at+1:], 10, 64)
+	if at < 0 || err != nil || number == 0 {
+		return text, 0
+	}
+	return text[:at], number
+}
+
 // ParseVersionRef parses AGENT@VERSION, in the namespace of the command.
 func ParseVersionRef(c *cli.Context, text string) (hawser.VersionRef, error) {
-	at := strings.LastIndexByte(text, '@')
-	if at < 0 {
+	if !strings.Contains(text, "@") {
 		return hawser.VersionRef{}, UsageErrorf("%q is not AGENT@VERSION", text)
 	}
-	n, err := strconv.ParseUint(text[at+1:], 10, 64)
-	if err != nil || n == 0 {
+	name, n := CutVersion(text)
+	if n == 0 {
 		return hawser.VersionRef{}, UsageErrorf("%q is not AGENT@VERSION: version numbers start at 1", text)
 	}
-	agent, err := hawser.NewAgentID(c.String(FlagNamespace), text[:at])
+	agent, err := hawser.NewAgentID(c.String(FlagNamespace), name)
 	return hawser.VersionRef{Agent: agent, Number: n}, err
 }
 

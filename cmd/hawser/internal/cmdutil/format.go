@@ -40,15 +40,16 @@ func FormatTimestamp(t time.Time) string {
 
 // RetentionPauseText describes a pause of retention that ends at the given time.
 func RetentionPauseText(until time.Time) string {
-	return "retention is paused after a restore, and removes nothing until " + FormatTime(until) + ` or "hawser retention resume"`
+	return "retention is paused after a restore, and removes nothing until " + FormatTime(until.Truncate(time.Second)) + ` or "hawser retention resume"`
 }
 
-// FormatTime is like [FormatTimestamp] with whole seconds, for tables.
+// FormatTime is like [FormatTimestamp] for tables: a fraction always has nine digits. The time is exact, so
+// that it selects the same record in --at, --since and --until.
 func FormatTime(t time.Time) string {
-	if t.IsZero() {
-		return ""
+	if t.Nanosecond() == 0 {
+		return FormatTimestamp(t)
 	}
-	return t.UTC().Format(time.RFC3339)
+	return t.UTC().Format("2006-01-02T15:04:05.000000000Z")
 }
 
 // FormatLabels formats labels as a sorted, comma-separated list of k=v.

@@ -157,3 +157,26 @@ func Filter[T any](items iter.Seq2[T, error], keep func(T) bool) iter.Seq2[T, er
 		}
 	}
 }
+
+// Map yields the result of convert for each item, and stops after an error.
+func Map[T, V any](items iter.Seq2[T, error], convert func(T) (V, error)) iter.Seq2[V, error] {
+	return func(yield func(V, error) bool) {
+		for item, err := range items {
+			var value V
+			if err == nil {
+				value, err = convert(item)
+			}
+			if !yield(value, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// HasItem reports whether items yields an item. It reads only the first.
+func HasItem[T any](items iter.Seq2[T, error]) (bool, error) {
+	for _, err := range items {
+		return err == nil, err
+	}
+	return false, nil
+}

@@ -93,20 +93,42 @@ func AtFlag(usage string) cli.Flag {
 // AtFromFlag returns the time in --at, or the zero time if the flag is not set. The time must be
 // in the past by this machine's clock, or by the cluster's clock, which dates the versions.
 func AtFromFlag(ctx context.Context, c *cli.Context, conn *client.Client) (time.Time, error) {
+	return AtByClock(c, ClusterClock(ctx, conn))
+}
+
+// AtByClock is like [AtFromFlag] for the clock of a cluster or an archive.
+func AtByClock(c *cli.Context, clock Clock) (time.Time, error) {
 	if !c.IsSet(FlagAt) {
 		return time.Time{}, nil
 	}
-	at, err := parsePastTime(c.String(FlagAt), time.Now())
+	return ByEitherClock(clock, func(now time.Time) (time.Time, error) { return parsePastTime(c.String(FlagAt), now) })
+}
+
+// Clock returns the time of the cluster that has dated some records, or zero if that time is unknown.
+type Clock func() time.Time
+
+// ClusterClock returns a clock that asks the cluster.
+func ClusterClock(ctx context.Context, conn *client.Client) Clock {
+	return func() time.Time {
+		ctx, cancel := context.WithTimeout(ctx, slowCallDelay)
+		defer cancel()
+		status, _ := conn.Cluster().Status(ctx) // the status is zero after an error
+		return status.MachineTime
+	}
+}
+
+// ByEitherClock calls parse with this machine's time. If that fails and clock is ahead, it calls parse with
+// the time of clock, so that the time of an existing record never counts as the future.
+func ByEitherClock[T any](clock Clock, parse func(now time.Time) (T, error)) (T, error) {
+	now := time.Now()
+	parsed, err := parse(now)
 	if err == nil {
-		return at, nil
+		return parsed, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, slowCallDelay)
-	defer cancel()
-	status, unknown := conn.Cluster().Status(ctx)
-	if unknown != nil {
-		return at, err
+	if later := clock(); later.After(now) {
+		return parse(later.Local())
 	}
-	return parsePastTime(c.String(FlagAt), status.MachineTime.Local())
+	return parsed, err
 }
 
 // dateLayouts lists the accepted forms of a time with a date, besides RFC 3339. The names of backups
@@ -134,7 +156,7 @@ func parsePastTime(text string, now time.Time) (time.Time, error) {
 			continue
 		}
 		on := func(day int) time.Time {
-			return time.Date(now.Year(), now.Month(), day, clock.Hour(), clock.Minute(), clock.Second(), 0, now.Location())
+			return time.Date(now.Year(), now.Month(), day, clock.Hour(), clock.Minute(), clock.Second(), clock.Nanosecond(), now.Location())
 		}
 		if at = on(now.Day()); at.After(now) {
 			at = on(now.Day() - 1)

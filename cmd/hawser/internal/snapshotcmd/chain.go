@@ -26,8 +26,8 @@ import (
 const flagUntil, flagFromCluster = "until", "from-cluster"
 
 // chainHelp describes the forms of the argument FILE.
-const chainHelp = `FILE may also be an increment, or the directory or bucket of the backups, which selects
-the newest backup. The command then needs space for the increments in $TMPDIR. If the
+const chainHelp = `FILE may also be - for stdin, a gzip file, an increment, or the directory or bucket of the
+backups, which selects the newest backup. The command then needs space in $TMPDIR. If the
 location has several histories, choose one with --from-cluster.`
 
 // chainFlags returns the flags of a command that reads an archive, possibly with its increments.
@@ -54,7 +54,7 @@ func untilFromFlag(c *cli.Context) (time.Time, error) {
 		return time.Time{}, cmdutil.UsageErrorf("--%s must not be empty", flagUntil)
 	}
 	until, err := cmdutil.ParseTime(flagUntil, c.String(flagUntil), time.Now())
-	if !until.IsZero() && until.Nanosecond() == 0 {
+	if !until.IsZero() && until.Nanosecond() == 0 && !strings.Contains(c.String(flagUntil), ".") {
 		until = until.Add(time.Second - 1)
 	}
 	return until, err
@@ -72,12 +72,19 @@ type backupReader struct {
 }
 
 func newBackupReader(env *cmdutil.Env, c *cli.Context, agents increment.Selection) (r backupReader, err error) {
-	r = backupReader{env: env, c: c, agents: agents}
+	if r, err = newestBackupReader(env, c); err != nil {
+		return r, err
+	}
+	r.agents = agents
+	r.query.Until, err = untilFromFlag(c)
+	return r, err
+}
+
+// newestBackupReader returns a reader of all agents that ignores --until.
+func newestBackupReader(env *cmdutil.Env, c *cli.Context) (r backupReader, err error) {
+	r = backupReader{env: env, c: c}
 	if r.query.Cluster = strings.TrimSpace(c.String(flagFromCluster)); c.IsSet(flagFromCluster) && !clusterID.MatchString(r.query.Cluster) {
 		return r, cmdutil.UsageErrorf("--%s %q: expected 8 or 32 hex digits, as in the column CLUSTER of \"hawser backup list\"", flagFromCluster, r.query.Cluster)
-	}
-	if r.query.Until, err = untilFromFlag(c); err != nil {
-		return r, err
 	}
 	r.query.Secrets, err = cmdutil.ReadKeys(c)
 	return r, err
@@ -91,6 +98,8 @@ func (r backupReader) notef(format string, args ...any) {
 type opened struct {
 	*snapshot.Archive
 	close func()
+	// content holds the bytes of a file outside a backup location, before decryption.
+	content backupstore.Content
 	// store and file identify the backup, and are zero for a file outside a backup location. later holds
 	// the cluster's later backups, newest first.
 	store backupstore.Place
@@ -108,8 +117,7 @@ func (r backupReader) open(path string) (o opened, err error) {
 		return o, cmdutil.UsageErrorf("--%s and --%s cannot be used with %s: specify the directory or bucket of the backups, or a file that \"hawser backup list\" shows",
 			flagUntil, flagFromCluster, path)
 	case store == nil:
-		o.Archive, o.close, err = OpenArchive(r.c.Context, path, r.query.Secrets)
-		return o, err
+		return r.openSingle(path)
 	case f.Name == "":
 		return r.openNewest(store)
 	case r.query.Cluster != "" && !strings.HasPrefix(strings.ToLower(r.query.Cluster), f.Cluster):
@@ -223,6 +231,9 @@ func addressOf(store backupstore.Place, f backupstore.File) string {
 // The result f describes the file, and is zero if path names the directory or bucket itself. The
 // result store is nil if path is a file that is not named like a scheduled backup.
 func locate(c *cli.Context, path string) (store backupstore.Place, f backupstore.File, err error) {
+	if path == stdio {
+		return nil, f, nil
+	}
 	if !strings.HasPrefix(path, s3.Scheme) {
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			return ownedDirectory{backupstore.Directory(path)}, f, nil
@@ -240,7 +251,7 @@ func locate(c *cli.Context, path string) (store backupstore.Place, f backupstore
 		if err == nil {
 			return nil, f, object.Close()
 		}
-		if !errors.Is(err, fs.ErrNotExist) || strings.HasSuffix(name, ".hawser") {
+		if !errors.Is(err, fs.ErrNotExist) || strings.HasSuffix(strings.TrimSuffix(name, ".gz"), ".hawser") {
 			return nil, f, err
 		}
 	}

@@ -5,6 +5,7 @@ package snapshotcmd
 
 import (
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -16,22 +17,33 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
+// notCompared lists the kinds of records in an archive that "snapshot diff" ignores.
+var notCompared = []string{
+	"older versions", "labels", "tags", "pins", "fences", "messages", "sessions", "effects", "transactions", "cuts",
+	"retention policies", "tokens", "access rules",
+}
+
 func diffCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "diff", Usage: "list the agents that differ between two archives", ArgsUsage: "FILE1 FILE2",
+		Name: "diff", Usage: "list the agents that differ between two archives", ArgsUsage: "FILE1 FILE2 [PREFIX]",
 		Description: `Reads only the tables of contents. An agent counts as changed if its newest
 version has a different number or content. With --exit-code, the exit code is 1 if the
-archives differ. It compares all namespaces, or --namespace if that flag is set. An agent
+archives differ. Without PREFIX, it compares all namespaces, or --namespace if that flag is set. An agent
 outside the scope of one archive is not listed, but counts for --exit-code.
+
+It does not compare ` + strings.Join(notCompared, ", ") + `. "hawser snapshot dump" prints those records.
 
 ` + chainHelp + `
 
 Examples:
    hawser snapshot diff monday.hawser tuesday.hawser
-   hawser snapshot diff monday.hawser tuesday.hawser -o json`,
+   hawser snapshot diff monday.hawser tuesday.hawser crew -o json`,
 		Flags: append([]cli.Flag{cmdutil.ExitCodeFlag()}, chainFlags("FILE2")...),
 		Action: func(c *cli.Context) error {
-			namespace, _, err := selection(c, "")
+			if c.Args().Get(0) == stdio && c.Args().Get(1) == stdio {
+				return cmdutil.UsageError("only one of the two archives can be read from stdin")
+			}
+			readings, err := prefixReadings(c, c.Args().Get(2))
 			if err != nil {
 				return err
 			}
@@ -52,20 +64,25 @@ Examples:
 			}
 			defer to.close()
 			noteSameCluster(r, from, to)
-			scope := diffScope{namespace: namespace, from: from.Header(), to: to.Header()}
+			scope, err := newDiffScope(env, from.Archive, to.Archive, readings)
+			if err != nil {
+				return err
+			}
 			changes := cmdutil.Filter(snapshot.Diff(from.Archive, to.Archive), scope.includes)
 			counts := map[string]uint64{}
 			if cmdutil.WantsJSON(c) {
 				err = cmdutil.StreamListField(env, struct {
-					From string `json:"from"`
-					To   string `json:"to"`
-				}{c.Args().Get(0), c.Args().Get(1)}, "changes", changes, func(change snapshot.Change) ChangeView {
+					From        string   `json:"from"`
+					To          string   `json:"to"`
+					NotCompared []string `json:"not_compared"`
+				}{c.Args().Get(0), c.Args().Get(1), notCompared}, "changes", changes, func(change snapshot.Change) ChangeView {
 					v := viewChange(change)
 					counts[v.Change]++
 					return v
 				})
 			} else {
 				err = printDiff(env, changes, counts)
+				r.notef("compared only the newest state of each agent; not compared: %s", strings.Join(notCompared, ", "))
 			}
 			if err != nil {
 				return err
@@ -78,17 +95,34 @@ Examples:
 
 // diffScope selects the changes that a comparison lists.
 type diffScope struct {
-	// namespace is empty for all namespaces.
-	namespace string
-	from, to  snapshot.Header
-	// elsewhere counts the changes in other namespaces, and uncovered the agents that one archive cannot
+	archiveview.Selection
+	from, to snapshot.Header
+	// elsewhere counts the changes outside the selection, and uncovered the agents that one archive cannot
 	// contain.
 	elsewhere, uncovered uint64
 }
 
+// newDiffScope resolves a prefix in both archives. A prefix without agents is an error, because a typing
+// mistake would otherwise look like equal archives.
+func newDiffScope(env *cmdutil.Env, from, to *snapshot.Archive, readings []reading) (*diffScope, error) {
+	found, ok, err := resolve(env, to, readings, func(_ *snapshot.Archive, r reading) (bool, error) {
+		if ok, err := hasHistoryBelow(from, r); ok || err != nil {
+			return ok, err
+		}
+		return hasHistoryBelow(to, r)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if !ok && found.name != "" {
+		return nil, noAgentsError(found.namespace, found.name)
+	}
+	return &diffScope{Selection: found.prefix(), from: from.Header(), to: to.Header()}, nil
+}
+
 func (s *diffScope) includes(c snapshot.Change) bool {
 	switch {
-	case s.namespace != "" && c.ID.Namespace != s.namespace:
+	case !s.Contains(c.ID):
 		s.elsewhere++
 	case !archiveview.Covers(s.from, c.ID) || !archiveview.Covers(s.to, c.ID):
 		s.uncovered++
@@ -100,7 +134,11 @@ func (s *diffScope) includes(c snapshot.Change) bool {
 
 func (s *diffScope) note(r backupReader) {
 	if s.elsewhere > 0 {
-		r.notef("omitted %s outside namespace %s", cmdutil.Plural(s.elsewhere, "difference"), s.namespace)
+		selected := "namespace " + s.Namespace
+		if s.Prefix != "" {
+			selected = s.Namespace + "/" + s.Prefix
+		}
+		r.notef("omitted %s outside %s", cmdutil.Plural(s.elsewhere, "difference"), selected)
 	}
 	if from, to := archiveview.Scope(s.from), archiveview.Scope(s.to); from != to {
 		r.notef("the archives have different scopes, %q and %q; %s could not be compared", from, to, cmdutil.Plural(s.uncovered, "agent"))

@@ -25,7 +25,7 @@ import (
 func extractCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "extract", Usage: "write versions of an agent to files, without a server", ArgsUsage: "FILE AGENT",
-		Description: `Writes the newest version, a specific version, or all versions. Each version is
+		Description: `Writes the newest version, one by number or by time, or all versions. Each version is
 checked against its SHA-256 first. With --dir, the files are named AGENT@NUMBER, and all
 characters of AGENT except letters, digits, - and _ are percent-encoded. Existing files
 are replaced only with --force. If the archive is damaged, the command writes the
@@ -39,6 +39,7 @@ Examples:
    hawser snapshot extract backup.hawser crew/planner --all -d states`,
 		Flags: append([]cli.Flag{
 			&cli.Uint64Flag{Name: cmdutil.FlagVersion, Usage: "extract version `N`", DefaultText: "the newest"},
+			cmdutil.AtFlag("extract the version that the agent had at this"),
 			&cli.BoolFlag{Name: flagAll, Usage: "extract all versions"},
 			&cli.StringFlag{Name: cmdutil.FlagDir, Aliases: []string{"d"}, Usage: "write the files to `DIR`, which is created if missing"},
 			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "write one version to `FILE`; - is stdout"},
@@ -48,8 +49,8 @@ Examples:
 			if (c.String(cmdutil.FlagDir) == "") == (c.String(cmdutil.FlagFile) == "") {
 				return cmdutil.UsageErrorf("specify exactly one of --%s and --%s", cmdutil.FlagDir, cmdutil.FlagFile)
 			}
-			if c.Bool(flagAll) && (c.IsSet(cmdutil.FlagVersion) || c.String(cmdutil.FlagFile) != "") {
-				return cmdutil.UsageErrorf("--%s requires --%s, and cannot be used with --%s", flagAll, cmdutil.FlagDir, cmdutil.FlagVersion)
+			if c.Bool(flagAll) && (c.IsSet(cmdutil.FlagVersion) || c.IsSet(cmdutil.FlagAt) || c.String(cmdutil.FlagFile) != "") {
+				return cmdutil.UsageErrorf("--%s requires --%s, and cannot be used with --%s or --%s", flagAll, cmdutil.FlagDir, cmdutil.FlagVersion, cmdutil.FlagAt)
 			}
 			return withHistory(env, c, !c.Bool(flagAll), func(a *snapshot.Archive, ref hawser.VersionRef) error { return extract(env, c, a, ref) })
 		},

@@ -4,19 +4,18 @@
 package snapshotcmd
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"iter"
-	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/archiveview"
-	"github.com/hawserdb/hawser/internal/backupstore"
-	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
@@ -25,13 +24,13 @@ import (
 func inspectCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "inspect", Usage: "show the contents of an archive, without a server", ArgsUsage: "FILE [PREFIX]",
-		Description: `Reads the header, the totals and the table of contents, but no states. With
-PREFIX, reads only the matching part of the table. Without PREFIX, lists the agents of
+		Description: `Reads the header, the totals and the table of contents, but rebuilds no states.
+PREFIX may begin with its namespace. Without PREFIX, lists the agents of
 all namespaces, or of --namespace if that flag is set. The exit code is 3 if no agent
 matches. The ratio is the size of the contents divided by the size of the file. The
 figures come from the archive and are not checked; "hawser snapshot verify" checks them.
 
-` + chainHelp + `
+` + hashHelp + "\n\n" + chainHelp + `
 
 Examples:
    hawser snapshot inspect backup.hawser
@@ -43,61 +42,73 @@ Examples:
 			if err != nil {
 				return err
 			}
-			namespace, prefix, err := selection(c, c.Args().Get(1))
+			readings, err := prefixReadings(c, c.Args().Get(1))
 			if err != nil {
 				return err
 			}
-			r, err := newBackupReader(env, c, increment.Selection{Namespace: namespace, Prefix: prefix})
+			r, err := newBackupReader(env, c, increment.Selection{})
 			if err != nil {
 				return err
 			}
-			return r.with(func(o opened) error {
-				a := o.Archive
-				key, err := r.keyOf(o)
-				if err != nil {
-					return err
-				}
-				found := namespace == "" // finding no agents is an error only if the user has selected a namespace or prefix
-				entries := func(yield func(snapshot.Entry, error) bool) {
-					for e, err := range cmdutil.Truncate(env, limit, cmdutil.Filter(a.Agents(namespace, prefix), isLive)) {
-						if found = true; !yield(e, err) {
-							return
-						}
-					}
-				}
-				if cmdutil.WantsJSON(c) {
-					err = cmdutil.StreamListField(env, viewArchive(c.Args().First(), a, key), "agents", entries, viewEntry)
-				} else {
-					err = inspectTable(env, a, key, entries)
-				}
-				if err == nil && !found {
-					err = noAgentsError(namespace, prefix)
-				}
-				return err
-			})
+			mayHaveHistory := func(a *snapshot.Archive, r reading) (bool, error) {
+				ok, err := hasHistoryBelow(a, r)
+				return ok || err != nil, nil // the list reports the error, after the totals
+			}
+			return r.withResolved(readings, mayHaveHistory, func(o opened, found reading) error { return r.inspect(o, found.prefix(), limit) })
 		},
 	}
+}
+
+func (r backupReader) inspect(o opened, s archiveview.Selection, limit int) error {
+	key, err := r.keyOf(o)
+	if err != nil {
+		return err
+	}
+	totals := o.Summary()
+	totals.Oldest, totals.Newest, err = archiveview.Of(o.Archive).TimeRange(r.c.Context)
+	if err := r.allowInexactTimes(err); err != nil {
+		return err
+	}
+	found := s.Namespace == "" // finding no agents is an error only if the user has selected a namespace or prefix
+	listed := cmdutil.Truncate(r.env, limit, cmdutil.Filter(o.Agents(s.Namespace, s.Prefix), isLive))
+	entries := cmdutil.Map(listed, func(e snapshot.Entry) (snapshot.Entry, error) {
+		found = true
+		e, err := o.ExactTimes(e)
+		return e, cmp.Or(r.c.Err(), r.allowInexactTimes(err))
+	})
+	if cmdutil.WantsJSON(r.c) {
+		err = cmdutil.StreamListField(r.env, viewArchive(r.c.Args().First(), o.Archive, totals, key), "agents", entries, viewEntry)
+	} else {
+		err = inspectTable(r.env, o.Archive, totals, key, entries)
+	}
+	if err == nil && !found {
+		return noAgentsError(s.Namespace, s.Prefix)
+	}
+	return err
+}
+
+// allowInexactTimes turns damage into a warning, because the table of contents has the times to the
+// millisecond.
+func (r backupReader) allowInexactTimes(err error) error {
+	if !errors.Is(err, hawser.ErrCorrupt) {
+		return err
+	}
+	r.notef("warning: some times are truncated to milliseconds: %s", cmdutil.Escape(err.Error()))
+	return nil
 }
 
 // keyOf returns the ID of the key that encrypts the file in the first argument, or the last file of its
 // chain. It returns "" for a plain file.
 func (r backupReader) keyOf(o opened) (key string, err error) {
-	store, name := o.store, o.file.Name
-	switch path := r.c.Args().First(); {
-	case store != nil:
-	case strings.HasPrefix(path, s3.Scheme):
-		if store, name, err = parseBucketAddress(path); err != nil {
+	f := o.content
+	if f == nil {
+		if f, err = o.store.Open(r.c.Context, o.file.Name); err != nil {
 			return "", err
 		}
-	default:
-		store, name = backupstore.Directory(filepath.Dir(path)), filepath.Base(path)
-	}
-	f, err := store.Open(r.c.Context, name)
-	if err != nil {
-		return "", err
+		defer func() { _ = f.Close() }()
 	}
 	_, _, key, err = encryption.OpenArchive(f, f.Size(), r.query.Secrets)
-	return key, errors.Join(err, f.Close())
+	return key, err
 }
 
 // isLive reports whether e is not deleted. Deleted agents appear only in the totals.
@@ -163,8 +174,8 @@ type EntryView struct {
 	Offset       int64   `json:"offset"`
 }
 
-func viewArchive(path string, a *snapshot.Archive, key string) ArchiveView {
-	h, s, sha := a.Header(), a.Summary(), a.SHA256()
+func viewArchive(path string, a *snapshot.Archive, s snapshot.Summary, key string) ArchiveView {
+	h, sha := a.Header(), a.SHA256()
 	return ArchiveView{
 		File: path, Format: h.Format(), Size: a.Size(), SHA256: sha.String(), Encrypted: key != "", Key: key,
 		ClusterID: hex.EncodeToString(h.ClusterID[:]), Generation: uint64(h.Generation), Revision: uint64(h.Revision),
@@ -214,8 +225,8 @@ func ratio(content, stored int64) float64 {
 	return float64(content*100/stored) / 100
 }
 
-func inspectTable(env *cmdutil.Env, a *snapshot.Archive, key string, entries iter.Seq2[snapshot.Entry, error]) error {
-	h, s := a.Header(), a.Summary()
+func inspectTable(env *cmdutil.Env, a *snapshot.Archive, s snapshot.Summary, key string, entries iter.Seq2[snapshot.Entry, error]) error {
+	h := a.Header()
 	encrypted := "no"
 	if key != "" {
 		encrypted = "yes, with key " + key
@@ -230,7 +241,7 @@ func inspectTable(env *cmdutil.Env, a *snapshot.Archive, key string, entries ite
 	}
 	err := cmdutil.WriteFields(env.Stdout,
 		"archive of", archiveview.Scope(h), "cluster", hex.EncodeToString(h.ClusterID[:]), "generation", cmdutil.FormatUint(uint64(h.Generation)), "revision", cmdutil.FormatUint(uint64(h.Revision)),
-		"created at", cmdutil.FormatTimestamp(h.CreatedAt), "size", strconv.FormatInt(a.Size(), 10), "sha256", a.SHA256().String(), "encrypted", encrypted,
+		"created at", cmdutil.FormatTimestamp(h.CreatedAt), "size", strconv.FormatInt(a.Size(), 10), "sha256", a.SHA256().String(), "note", hashNote, "encrypted", encrypted,
 		"agents", cmdutil.FormatUint(s.Agents), "deleted agents", cmdutil.FormatNonZero(s.Deleted), "versions", cmdutil.FormatUint(s.Versions), "bad versions", cmdutil.FormatNonZero(s.BadVersions),
 		"content bytes", strconv.FormatInt(s.ContentBytes, 10), "stored bytes", strconv.FormatInt(s.StoredBytes, 10), "ratio", ratioText(s.ContentBytes, s.StoredBytes),
 		"oldest", cmdutil.FormatTime(s.Oldest), "newest", cmdutil.FormatTime(s.Newest), "policies", cmdutil.FormatNonZero(s.Policies),

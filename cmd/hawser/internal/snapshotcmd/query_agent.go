@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/statecmd"
 	"github.com/hawserdb/hawser/internal/app/archiveview"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const flagDeleted = "deleted"
@@ -22,20 +23,9 @@ func agentCommands(env *cmdutil.Env) *cli.Command {
 	return queryGroup("agent", "list and show the agents in an archive", &cli.Command{
 		Name: "list", Usage: "list the live or the deleted agents in an archive", ArgsUsage: "FILE [PREFIX]",
 		Description: queryHelp("agent list", " An archive contains the names of deleted agents, but not their versions.", " crew --deleted"),
-		Flags:       listFlags(&cli.BoolFlag{Name: flagDeleted, Usage: "list the deleted agents"}),
-		Action: query(env, func(c *cli.Context, v archiveview.View) error {
-			_, prefix, err := selection(c, c.Args().Get(1))
-			if err != nil {
-				return err
-			}
-			if h := v.Header(); h.Prefix != "" {
-				cmdutil.Notef(env.Stderr, "hawser: the archive covers only %q\n", archiveview.Scope(h))
-			}
-			columns := liveColumns
-			if c.Bool(flagDeleted) {
-				columns = deletedColumns
-			}
-			return cmdutil.PrintList(env, c, v.Agents(c.Context, c.String(cmdutil.FlagNamespace), prefix, c.Bool(flagDeleted)), viewAgent, columns)
+		Flags:       listFlags(&cli.BoolFlag{Name: flagDeleted, Usage: "list the deleted agents"}, cmdutil.TagFlag("list only agents that have `TAG`")),
+		Action: prefixQuery(env, func(c *cli.Context, v archiveview.View, s archiveview.Selection) error {
+			return listAgents(env, c, v, cmp.Or(s.Namespace, hawser.DefaultNamespace), s.Prefix)
 		}),
 	}, &cli.Command{
 		Name: "show", Usage: "describe an agent in an archive", ArgsUsage: "FILE AGENT",
@@ -52,6 +42,25 @@ func agentCommands(env *cmdutil.Env) *cli.Command {
 			return agentcmd.PrintAgent(env, a.Agent)
 		}),
 	})
+}
+
+func listAgents(env *cmdutil.Env, c *cli.Context, v archiveview.View, namespace, prefix string) error {
+	if h := v.Header(); h.Prefix != "" {
+		cmdutil.Notef(env.Stderr, "hawser: the archive covers only %q\n", archiveview.Scope(h))
+	}
+	switch {
+	case c.Bool(flagDeleted) && c.IsSet(cmdutil.FlagTag):
+		return cmdutil.UsageErrorf("--%s cannot be used with --%s, because an archive does not contain the tags of deleted agents", cmdutil.FlagTag, flagDeleted)
+	case c.Bool(flagDeleted):
+		return cmdutil.PrintList(env, c, v.Agents(c.Context, namespace, prefix, true), viewAgent, deletedColumns)
+	case !c.IsSet(cmdutil.FlagTag):
+		return cmdutil.PrintList(env, c, v.Agents(c.Context, namespace, prefix, false), viewAgent, liveColumns)
+	}
+	tags, err := wire.QueryTags(c.StringSlice(cmdutil.FlagTag))
+	if err != nil {
+		return err
+	}
+	return cmdutil.PrintList(env, c, v.Tagged(c.Context, namespace, prefix, tags), viewAgent, liveColumns)
 }
 
 // listedAgentView is the JSON form of an agent in a list.
@@ -76,40 +85,16 @@ var deletedColumns = cmdutil.Columns[archiveview.Agent]{
 	},
 }
 
-func stateCommands(env *cmdutil.Env) *cli.Command {
-	return queryGroup("state", "list and show the versions in an archive", &cli.Command{
-		Name: "versions", Usage: "list the versions of an agent in an archive, newest first", ArgsUsage: "FILE AGENT",
-		Description: queryHelp("state versions", "", " researcher-7"),
-		Flags:       listFlags(),
-		Action: historyQuery(env, false, func(c *cli.Context, v archiveview.View, ref hawser.VersionRef) error {
-			return cmdutil.PrintList(env, c, v.Versions(c.Context, ref.Agent), cmdutil.NewVersionView, statecmd.VersionColumns)
-		}),
-	}, &cli.Command{
-		Name: "show", Usage: "describe one version in an archive", ArgsUsage: "FILE AGENT[@VERSION]",
-		Description: queryHelp("state show", ` "hawser snapshot extract" writes the state itself.`, " researcher-7@1"),
-		Flags:       append([]cli.Flag{&cli.Uint64Flag{Name: cmdutil.FlagVersion, Usage: "describe version `N`", DefaultText: "the head"}}, chainFlags("FILE")...),
-		Action: historyQuery(env, true, func(c *cli.Context, v archiveview.View, ref hawser.VersionRef) error {
-			version, err := v.Version(c.Context, ref)
-			if err != nil {
-				return err
-			}
-			return cmdutil.PrintVersion(env, cmdutil.WantsJSON(c), version)
-		}),
-	})
-}
-
 func retentionCommands(env *cmdutil.Env) *cli.Command {
 	return queryGroup("retention", "show the retention policies in an archive", &cli.Command{
 		Name: "show", Usage: "show the retention policies in an archive", ArgsUsage: "FILE [PREFIX]",
 		Description: queryHelp("retention show", "", " crew/"),
 		Flags:       chainFlags("FILE"),
-		Action: query(env, func(c *cli.Context, v archiveview.View) error {
-			prefix, err := hawser.NewPrefix(cmp.Or(c.Args().Get(1), v.Header().Prefix))
-			if err != nil {
-				return err
-			}
+		Action: prefixQuery(env, func(c *cli.Context, v archiveview.View, s archiveview.Selection) (err error) {
+			namespace := cmp.Or(s.Namespace, hawser.DefaultNamespace)
+			prefix := cmp.Or(s.Prefix, v.Header().Prefix)
 			r := client.EffectiveRetention{Rules: hawser.DefaultRetention()}
-			if r.Policies, r.Source, err = v.Policies(c.Context, c.String(cmdutil.FlagNamespace), prefix); err != nil {
+			if r.Policies, r.Source, err = v.Policies(c.Context, namespace, prefix); err != nil {
 				return err
 			}
 			if r.Source != nil {

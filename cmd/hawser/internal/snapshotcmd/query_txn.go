@@ -5,7 +5,6 @@ package snapshotcmd
 
 import (
 	"slices"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -14,68 +13,69 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/txncmd"
 	"github.com/hawserdb/hawser/internal/app/archiveview"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
-	"github.com/hawserdb/hawser/internal/increment"
 )
 
 func txnCommands(env *cmdutil.Env) *cli.Command {
-	return queryGroup("txn", "list and show the transactions in an archive", &cli.Command{
+	return queryGroup("txn", "list and show the transactions in an archive, and their changes", &cli.Command{
 		Name: "list", Usage: "list the unfinished transactions in an archive, or its transaction log", ArgsUsage: "FILE",
-		Description: queryHelp("txn list", " With --log, --since, --until or --agent, it lists the decisions, oldest first. "+
-			"Here --until selects decisions; to read an earlier backup, specify its file.", " --since 2h --agent alice"),
+		Description: queryHelp("txn list", " With --log, --since, --until, --agent or --diff, it lists the decisions, oldest first. "+
+			"Here --until selects decisions; to read an earlier backup, specify its file.\n\n"+txncmd.DiffHelp, " --since 2h --agent alice --diff"),
 		Flags: slices.Concat(txncmd.LogFilterFlags(), []cli.Flag{cmdutil.LimitFlag(), fromClusterFlag("in the location of FILE, use")}, cmdutil.ArchiveKeyFlags()),
 		Action: func(c *cli.Context) error {
 			if txncmd.SelectsLog(c) {
 				return listDecisions(env, c)
 			}
 			return query(env, func(c *cli.Context, v archiveview.View) error {
+				if !cmdutil.WantsJSON(c) {
+					cmdutil.Notef(env.Stderr, "hawser: listing the unfinished transactions; --log lists the decided ones\n")
+				}
 				return cmdutil.PrintList(env, c, v.Txns(c.Context, c.String(cmdutil.FlagNamespace)), jsonview.OfTransaction, txncmd.TxnColumns)
 			})(c)
 		},
 	}, &cli.Command{
-		Name: "show", Usage: "show a transaction in an archive", ArgsUsage: "FILE TXN",
-		Description: queryHelp("txn show", "", " order-4711"),
-		Flags:       chainFlags("FILE"),
+		Name: "show", Usage: "show a transaction in an archive, and what it changed", ArgsUsage: "FILE TXN",
+		Description: queryHelp("txn show", "\n\n"+txncmd.DiffHelp, " order-4711 --diff"),
+		Flags:       append(chainFlags("FILE"), txncmd.DiffFlag()),
 		Action: query(env, func(c *cli.Context, v archiveview.View) error {
-			t, err := v.Txn(c.Context, hawser.TxnID{Namespace: c.String(cmdutil.FlagNamespace), ID: c.Args().Get(1)})
+			t, err := findNamed(c, func(r reading) (hawser.TxnInfo, error) {
+				return v.Txn(c.Context, hawser.TxnID{Namespace: r.namespace, ID: r.name})
+			})
 			if err != nil {
 				return err
 			}
 			noteNoLog(env, v)
-			return txncmd.PrintTxn(env, c, t)
+			return txncmd.ShowTxn(env, c, t, archivedStates(c.Context, v))
 		}),
 	})
 }
 
 func listDecisions(env *cmdutil.Env, c *cli.Context) error {
-	filter, err := decisionFilter(c)
+	if c.IsSet(flagUntil) && c.String(flagUntil) == "" {
+		return cmdutil.UsageErrorf("--%s must not be empty", flagUntil)
+	}
+	r, err := newestBackupReader(env, c) // --until belongs to the filter
 	if err != nil {
 		return err
 	}
-	r, err := newBackupReader(env, c, increment.Selection{})
-	if err != nil {
-		return err
-	}
-	r.query.Until = time.Time{} // the flag belongs to the filter
 	return r.with(func(o opened) error {
+		filter, err := txncmd.LogFilter(c, o.Header().StateTime)
+		if err != nil {
+			return err
+		}
+		if !filter.Until.IsZero() && filter.Until.Before(filter.Since) {
+			return cmdutil.UsageError("the period ends before it starts")
+		}
+		id := hawser.AgentID{Namespace: c.String(cmdutil.FlagNamespace)}
+		if filter.Agent != "" {
+			if id, err = resolveWorker(env, c, o.Archive, filter.Agent); err != nil {
+				return err
+			}
+			filter.Agent = id.Name
+		}
 		v := archiveview.Of(o.Archive)
 		noteNoLog(env, v)
-		return cmdutil.PrintList(env, c, v.TxnLog(c.Context, c.String(cmdutil.FlagNamespace), filter), jsonview.OfTransaction, txncmd.LogColumns)
+		return txncmd.PrintLog(env, c, v.TxnLog(c.Context, id.Namespace, archiveview.TxnFilter(filter)), archivedStates(c.Context, v))
 	})
-}
-
-// decisionFilter returns the filter in the flags, after the checks that a client and a node would make.
-func decisionFilter(c *cli.Context) (archiveview.TxnFilter, error) {
-	flags, err := txncmd.LogFilter(c)
-	filter := archiveview.TxnFilter(flags)
-	if err == nil && !filter.Until.IsZero() && filter.Until.Before(filter.Since) {
-		err = cmdutil.UsageError("the period ends before it starts")
-	}
-	if err != nil || filter.Agent == "" {
-		return filter, err
-	}
-	agent, err := hawser.NewAgentID(c.String(cmdutil.FlagNamespace), filter.Agent)
-	filter.Agent = agent.Name
-	return filter, err
 }
 
 func noteNoLog(env *cmdutil.Env, v archiveview.View) {

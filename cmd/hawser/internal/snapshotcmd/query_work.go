@@ -67,11 +67,13 @@ func cutCommands(env *cmdutil.Env) *cli.Command {
 		Description: queryHelp("cut show", "", " before-upgrade"),
 		Flags:       chainFlags("FILE"),
 		Action: query(env, func(c *cli.Context, v archiveview.View) error {
-			name, err := hawser.NewAgentID(c.String(cmdutil.FlagNamespace), c.Args().Get(1))
-			if err != nil {
-				return err
-			}
-			cut, err := v.Cut(c.Context, name)
+			cut, err := findNamed(c, func(r reading) (hawser.Cut, error) {
+				name, err := hawser.NewAgentID(r.namespace, r.name)
+				if err != nil {
+					return hawser.Cut{}, err
+				}
+				return v.Cut(c.Context, name)
+			})
 			if err != nil {
 				return err
 			}

@@ -33,9 +33,15 @@ The archive is written to FILE.partial- followed by digits, and renamed once it 
 complete and on disk, so FILE is never incomplete. --timeout limits the time without
 data from the cluster (default for this command: 1m).
 
+If FILE is -, the archive is written to stdout, and the result to stderr. After a failure,
+the output is a truncated archive, which all commands reject.
+
+` + hashHelp + `
+
 Examples:
    hawser snapshot save backup.hawser --all-namespaces
    hawser snapshot save rescue.hawser --all-namespaces --stale
+   hawser snapshot save - --all-namespaces >piped.hawser
    hawser snapshot save crew.hawser --prefix crew
    hawser snapshot save research.hawser --namespace research --force
    hawser snapshot save safe.hawser --encryption-key-file backup.key`,
@@ -45,7 +51,7 @@ Examples:
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "replace FILE if it exists"},
 		}, cmdutil.EncryptionFlags("encrypts the archive")...),
 		Action: func(c *cli.Context) error {
-			if err := cmdutil.CheckOutputPath(c.Args().First(), c.Bool(cmdutil.FlagForce)); err != nil {
+			if err := checkSaveTarget(env, c); err != nil {
 				return err
 			}
 			job, err := newSaveJob(env, c)
@@ -66,6 +72,9 @@ Examples:
 				job.Namespace = c.String(cmdutil.FlagNamespace)
 			}
 			return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
+				if job.path == stdio {
+					return saveToStdout(env, c, conn, job.SaveOptions)
+				}
 				saved, err := job.run(c.Context, conn)
 				if err != nil {
 					return err
@@ -74,6 +83,28 @@ Examples:
 			})
 		},
 	}
+}
+
+// checkSaveTarget returns an error if the archive cannot be written to the first argument.
+func checkSaveTarget(env *cmdutil.Env, c *cli.Context) error {
+	if path := c.Args().First(); path != stdio {
+		return cmdutil.CheckOutputPath(path, c.Bool(cmdutil.FlagForce))
+	}
+	if cmdutil.IsTerminal(env.RawStdout()) {
+		return cmdutil.UsageError("- writes the archive to stdout, but stdout is a terminal: use a pipe or a file, and run kubectl exec without -t")
+	}
+	return nil
+}
+
+// saveToStdout writes an archive to stdout, and its description to stderr.
+func saveToStdout(env *cmdutil.Env, c *cli.Context, from backupclient.Exporter, options backupclient.SaveOptions) error {
+	saved, err := backupclient.Save(c.Context, from, env.Stdout, options)
+	if err != nil {
+		return fmt.Errorf("save an archive: %w", err)
+	}
+	report := *env
+	report.Stdout = env.Stderr
+	return printSaved(&report, c, viewSaved(stdio, saved, options.Secrets))
 }
 
 func printSaved(env *cmdutil.Env, c *cli.Context, saved SavedView) error {
@@ -90,6 +121,7 @@ func printSaved(env *cmdutil.Env, c *cli.Context, saved SavedView) error {
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(saved)
 	}
+	defer noteHash(env)
 	encrypted := ""
 	if saved.EncryptionKey != "" {
 		encrypted = ", encrypted with key " + saved.EncryptionKey

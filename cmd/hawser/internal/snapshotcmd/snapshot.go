@@ -4,8 +4,6 @@
 package snapshotcmd
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -14,10 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/increment"
-	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -28,40 +24,25 @@ const (
 
 // Command returns the "hawser snapshot" command.
 func Command(env *cmdutil.Env) *cli.Command {
-	return cmdutil.Group("snapshot", "save, inspect and restore archives of agent histories",
+	group := cmdutil.Group("snapshot", "save, inspect and restore archives of agent histories",
 		saveCommand(env), cmdutil.Offline(inspectCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(verifyCommand(env)), cmdutil.Offline(extractCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(diffCommand(env), cmdutil.FlagNamespace),
 		restoreCommand(env), cmdutil.Offline(purgeCommand(env), cmdutil.FlagNamespace),
 		agentCommands(env), stateCommands(env), messageCommands(env), effectCommands(env), txnCommands(env), cutCommands(env), retentionCommands(env),
 		cmdutil.Offline(sizesCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(dumpCommand(env)))
-}
-
-// OpenArchive opens a plain or encrypted archive in a file or bucket. The returned function closes
-// it.
-func OpenArchive(ctx context.Context, path string, secrets encryption.Secrets) (*snapshot.Archive, func(), error) {
-	if strings.HasPrefix(path, s3.Scheme) {
-		bucket, name, err := parseBucketAddress(path)
-		if err != nil {
-			return nil, nil, err
-		}
-		a, closeArchive, err := backupstore.Open(ctx, bucket, name, secrets)
-		return a, func() { _ = closeArchive() }, err
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	info, err := f.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s is not a regular file", path)
-	}
-	if err != nil {
-		return nil, nil, errors.Join(err, f.Close())
-	}
-	a, err := backupstore.Read(f, info.Size(), secrets)
-	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
-	}
-	return a, func() { _ = f.Close() }, nil
+	group.Description = `Only save and restore need a cluster. Common questions:
+   What did an agent hold at 14:00?
+      hawser snapshot state get FILE AGENT --at 14:00
+   What changed between two versions?
+      hawser snapshot state diff FILE AGENT FROM TO
+   Which transactions changed an agent, and how?
+      hawser snapshot txn list FILE --agent AGENT --diff --limit 0
+   What did one transaction change?
+      hawser snapshot txn show FILE TXN --diff
+   What fills the file?
+      hawser snapshot sizes FILE --sort size
+   What differs between two archives?
+      hawser snapshot diff FILE1 FILE2`
+	return group
 }
 
 // parseBucketAddress splits s3://BUCKET/PREFIX/NAME?endpoint=URL into the bucket and NAME.
@@ -98,7 +79,7 @@ func (r backupReader) with(f func(opened) error) error {
 // inFile adds path to err if err reports a corrupt archive.
 func inFile(path string, err error) error {
 	if hawser.CodeOf(err) == hawser.CodeCorrupt {
-		return fmt.Errorf("%s: %w", path, err)
+		return fmt.Errorf("%s: %w", sourceName(path), err)
 	}
 	return err
 }
@@ -111,22 +92,22 @@ func agentCount(live, deleted uint64) string {
 	return fmt.Sprintf("%s (and %d deleted)", cmdutil.Plural(live, "agent"), deleted)
 }
 
-// selection returns the namespace and prefix that the command line selects. Both are empty if there
-// is neither a prefix nor --namespace.
-func selection(c *cli.Context, prefix string) (string, string, error) {
-	namespace := c.String(cmdutil.FlagNamespace)
-	if prefix == "" && !c.IsSet(cmdutil.FlagNamespace) {
-		return "", "", nil
-	}
-	if err := hawser.CheckNamespace(namespace); err != nil {
-		return "", "", err
-	}
-	prefix, err := hawser.NewPrefix(prefix)
-	return namespace, prefix, err
-}
-
 // noAgentsError returns the error for a selection that matches no agent in the archive.
 func noAgentsError(namespace, prefix string) error {
 	return cmdutil.WithHint(&hawser.Error{Code: hawser.CodeNotFound, Op: "agents below", Key: namespace + "/" + prefix, Msg: "none found in the archive"},
 		"\"hawser snapshot inspect FILE\" lists all agents in the archive")
+}
+
+// hashNote and hashHelp explain the hash that identifies an archive.
+const (
+	hashNote = "the hash omits the archive's trailer, so sha256sum prints a different one"
+	hashHelp = `The printed sha256 covers the unencrypted archive without its trailer, the last 88 bytes,
+so it differs from the output of sha256sum.`
+)
+
+// noteHash explains a printed hash on a terminal. Scheduled jobs often treat any text on stderr as a failure.
+func noteHash(env *cmdutil.Env) {
+	if cmdutil.IsTerminal(env.Stderr) {
+		cmdutil.Notef(env.Stderr, "hawser: %s\n", hashNote)
+	}
 }

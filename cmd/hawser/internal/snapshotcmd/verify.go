@@ -26,7 +26,7 @@ cluster would accept the whole archive. Reports the offset and agent of the firs
 damaged frame, and every version that cannot be restored. All other versions can be
 restored (see "hawser snapshot extract"). The exit code is 1 if any check fails.
 
-` + chainHelp + `
+` + hashHelp + "\n\n" + chainHelp + `
 
 Examples:
    hawser snapshot verify backup.hawser
@@ -82,6 +82,7 @@ func printReport(env *cmdutil.Env, a *snapshot.Archive, r *snapshot.Report) erro
 	if !r.OK() {
 		return nil
 	}
+	defer noteHash(env)
 	known := ""
 	if r.KnownBad > 0 {
 		known = fmt.Sprintf(" (%s already marked as bad in the cluster)", cmdutil.Plural(r.KnownBad, "version"))

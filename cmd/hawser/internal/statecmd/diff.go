@@ -27,11 +27,7 @@ Examples:
    hawser state diff researcher-7 1 2 -o json`,
 		Flags: []cli.Flag{cmdutil.ExitCodeFlag()},
 		Action: func(c *cli.Context) error {
-			from, err := versionArgument(c, 1)
-			if err != nil {
-				return err
-			}
-			to, err := versionArgument(c, 2)
+			from, to, err := DiffArguments(c)
 			if err != nil {
 				return err
 			}
@@ -40,13 +36,27 @@ Examples:
 				if err != nil {
 					return err
 				}
-				if err := printStateDiff(env, c, d); err != nil {
-					return err
-				}
-				return cmdutil.DiffResult(c, len(d.Changes)+len(d.Ranges) > 0)
+				return ShowDiff(env, c, d)
 			})
 		},
 	}
+}
+
+// DiffArguments parses the last two arguments as version numbers.
+func DiffArguments(c *cli.Context) (from, to uint64, err error) {
+	if from, err = versionArgument(c, c.NArg()-2); err != nil {
+		return 0, 0, err
+	}
+	to, err = versionArgument(c, c.NArg()-1)
+	return from, to, err
+}
+
+// ShowDiff prints the differences between two versions, and applies --exit-code.
+func ShowDiff(env *cmdutil.Env, c *cli.Context, d client.Diff) error {
+	if err := printStateDiff(env, c, d); err != nil {
+		return err
+	}
+	return cmdutil.DiffResult(c, len(d.Changes)+len(d.Ranges) > 0)
 }
 
 // versionArgument parses argument i as a version number.

@@ -6,7 +6,6 @@ package statecmd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/urfave/cli/v2"
@@ -17,52 +16,6 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/app/thread"
 )
-
-// RestoreCommand returns the "hawser state restore" command.
-func RestoreCommand(env *cmdutil.Env) *cli.Command {
-	return &cli.Command{
-		Name: "restore", Aliases: []string{"get"}, Usage: "write a version of an agent's state to stdout or a file", ArgsUsage: "AGENT[@VERSION]",
-		Description: `The command only reads. It writes the bytes exactly as they were saved, after verifying
-their SHA-256. A file is replaced atomically. With -o json and a file, the version's
-metadata is written to stdout. On a terminal, control characters are escaped, as in \x1b.
-
-Examples:
-   hawser state restore researcher-7
-   hawser state get researcher-7@1 -f state.json`,
-		Flags: []cli.Flag{
-			&cli.Uint64Flag{Name: cmdutil.FlagVersion, Usage: "restore version `N`", DefaultText: "the head"},
-			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "write to `FILE`; - is stdout"},
-		},
-		Action: func(c *cli.Context) error {
-			path := c.String(cmdutil.FlagFile)
-			toFile := path != "" && path != "-"
-			if cmdutil.WantsJSON(c) && !toFile && env.Getenv(cmdutil.EnvVarName(c.Command, cmdutil.FlagOutput)) == "" { // only an explicit -o json is an error, because HAWSER_OUTPUT is meant for all commands
-				return cmdutil.UsageError("-o json writes the metadata to stdout, so the state needs a file: add -f FILE")
-			}
-			return cmdutil.WithTransfer(c, func(ctx context.Context, conn *client.Client) error {
-				restored, err := atVersion(c, func(name string, version uint64) (client.Checkpoint, error) {
-					return conn.Agent(name).Restore(ctx, client.AtVersion(version))
-				})
-				if err != nil {
-					return err
-				}
-				if !toFile {
-					_, err := env.Stdout.Write(restored.State)
-					return err
-				}
-				if err := cmdutil.WriteFile(path, restored.State); err != nil {
-					return err
-				}
-				v := restored.Version
-				if cmdutil.WantsJSON(c) {
-					return env.WriteJSON(cmdutil.NewVersionView(v))
-				}
-				_, err = fmt.Fprintf(env.Stderr, "restored version %d of %s: %d bytes, sha256 %s\n", v.Number, cmdutil.Escape(v.Agent.String()), v.Size, v.SHA256)
-				return err
-			})
-		},
-	}
-}
 
 // RollbackCommand returns the "hawser state rollback" command.
 func RollbackCommand(env *cmdutil.Env) *cli.Command {

@@ -5,7 +5,6 @@ package statecmd
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"strconv"
 	"strings"
@@ -57,9 +56,9 @@ func ShowCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "describe one version of an agent's state", ArgsUsage: "AGENT[@VERSION]",
 		Description: "Examples:\n   hawser state show researcher-7\n   hawser state show researcher-7@1 -o json",
-		Flags:       []cli.Flag{&cli.Uint64Flag{Name: cmdutil.FlagVersion, Usage: "describe version `N`", DefaultText: "the head"}},
+		Flags:       VersionFlags("describe"),
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
-			v, err := atVersion(c, func(name string, version uint64) (hawser.Version, error) {
+			v, err := atVersion(ctx, c, conn, func(name string, version uint64) (hawser.Version, error) {
 				return conn.Agent(name).ShowVersion(ctx, version)
 			})
 			if err != nil {
@@ -68,21 +67,6 @@ func ShowCommand(env *cmdutil.Env) *cli.Command {
 			return cmdutil.PrintVersion(env, cmdutil.WantsJSON(c), v)
 		}),
 	}
-}
-
-// atVersion calls f with the agent and version from AGENT[@VERSION] and --version. An argument such
-// as "a@2" is ambiguous: if an agent has exactly that name, atVersion uses that agent.
-func atVersion[T any](c *cli.Context, f func(name string, version uint64) (T, error)) (T, error) {
-	name := c.Args().First()
-	found, err := f(name, c.Uint64(cmdutil.FlagVersion))
-	if !errors.Is(err, hawser.ErrNotFound) || c.IsSet(cmdutil.FlagVersion) {
-		return found, err
-	}
-	ref, notRef := cmdutil.ParseVersionRef(c, name)
-	if notRef != nil {
-		return found, err
-	}
-	return f(ref.Agent.Name, ref.Number)
 }
 
 // PinCommand returns the "hawser state pin" command.

@@ -5,7 +5,6 @@ package txncmd
 
 import (
 	"context"
-	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -34,17 +33,21 @@ func LogFilterFlags() []cli.Flag {
 		&cli.StringFlag{Name: flagSince, Usage: "list the decisions since `TIME`, such as 2h or 2026-01-31T08:00:00Z"},
 		&cli.StringFlag{Name: flagUntil, Usage: "list the decisions up to `TIME`"},
 		&cli.StringFlag{Name: flagAgent, Usage: "list the decisions with the participant `AGENT`"},
+		DiffFlag(),
 	}
 }
 
 // SelectsLog reports whether one of the [LogFilterFlags] is set.
 func SelectsLog(c *cli.Context) bool {
-	return c.Bool(flagLog) || slices.ContainsFunc([]string{flagSince, flagUntil, flagAgent}, c.IsSet)
+	return c.Bool(flagLog) || c.Bool(flagDiff) || slices.ContainsFunc([]string{flagSince, flagUntil, flagAgent}, c.IsSet)
 }
 
 // LogFilter returns the decisions that the flags of [LogFilterFlags] select.
-func LogFilter(c *cli.Context) (filter client.TxnFilter, err error) {
-	now := time.Now()
+func LogFilter(c *cli.Context, clock cmdutil.Clock) (client.TxnFilter, error) {
+	return cmdutil.ByEitherClock(clock, func(now time.Time) (client.TxnFilter, error) { return parseLogFilter(c, now) })
+}
+
+func parseLogFilter(c *cli.Context, now time.Time) (filter client.TxnFilter, err error) {
 	filter.Agent = c.String(flagAgent)
 	if filter.Since, err = cmdutil.ParseTime(flagSince, c.String(flagSince), now); err != nil {
 		return filter, err
@@ -54,21 +57,28 @@ func LogFilter(c *cli.Context) (filter client.TxnFilter, err error) {
 }
 
 func listLog(env *cmdutil.Env, c *cli.Context) error {
-	filter, err := LogFilter(c)
+	limit, err := cmdutil.LimitFromFlag(c)
 	if err != nil {
 		return err
 	}
-	return cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
+	return cmdutil.WithStreamingClient(c, func(ctx context.Context, conn *client.Client) error {
+		filter, err := LogFilter(c, cmdutil.ClusterClock(ctx, conn))
+		if err != nil {
+			return err
+		}
 		// The list itself reports any error, except that the status needs a wider role.
 		if log, err := conn.TxnLogStatus(ctx); err == nil && log.Shortened && filter.Since.Before(log.Since) {
 			cmdutil.Notef(env.Stderr, "hawser: the size limit has dropped entries, so the list is complete only since %s\n", cmdutil.FormatTime(log.Since))
 		}
-		return conn.TxnLog(ctx, filter, cmdutil.LimitPlusOne(limit))
-	}, jsonview.OfTransaction, LogColumns)(c)
+		// The states use a second client, because the stall timer of conn counts a missing version as silence.
+		return cmdutil.WithCalls(c, "", func(states *client.Client, _ cmdutil.Caller) error {
+			return PrintLog(env, c, conn.TxnLog(ctx, filter, cmdutil.LimitPlusOne(limit)), liveStates(c, states))
+		})
+	})
 }
 
-// LogColumns are the columns of "hawser txn list --log".
-var LogColumns = cmdutil.Columns[hawser.TxnInfo]{
+// logColumns are the columns of "hawser txn list --log".
+var logColumns = cmdutil.Columns[hawser.TxnInfo]{
 	Header: []string{"TXN", "STATE", "DECIDED", "PARTICIPANTS", "REASON"},
 	Row: func(t hawser.TxnInfo) []string {
 		participants := jsonview.All(t.Participants, func(p hawser.TxnParticipant) string {

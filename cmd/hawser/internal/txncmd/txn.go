@@ -27,12 +27,14 @@ func listCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list the unfinished transactions of a namespace, or its transaction log",
 		Description: `A transaction is finished when it is decided, all participants have acknowledged the decision,
-and its deadline has passed. With --log, --since, --until or --agent, the command lists the
+and its deadline has passed. With --log, --since, --until, --agent or --diff, the command lists the
 decisions in the transaction log instead, oldest first.
+
+` + DiffHelp + `
 
 Examples:
    hawser txn list
-   hawser txn list --since 2h --agent alice
+   hawser txn list --since 2h --agent alice --diff
    hawser txn list --undone
    hawser txn list --log --limit 0 -o json`,
 		Flags: append(LogFilterFlags(), &cli.BoolFlag{Name: flagUndone, Usage: "list the commits that a rollback has undone"}, cmdutil.LimitFlag()),
@@ -92,14 +94,16 @@ func waitsFor(t hawser.TxnInfo) string {
 
 func showCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "show", Usage: "show a transaction and the participants that it is waiting for", ArgsUsage: "TXN",
-		Description: "A transaction that is not found has never begun, or is older than the transaction log.\nIf an id was used several times, the command shows its newest transaction.\n\nExamples:\n   hawser txn show order-4711\n   hawser txn show order-4711 -o json",
+		Name: "show", Usage: "show a transaction, its votes, and what it changed", ArgsUsage: "TXN",
+		Description: "A transaction that is not found has never begun, or is older than the transaction log.\nIf an id was used several times, the command shows its newest transaction.\n\n" +
+			DiffHelp + "\n\nExamples:\n   hawser txn show order-4711 --diff\n   hawser txn show order-4711 -o json",
+		Flags: []cli.Flag{DiffFlag()},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			t, err := conn.Txn(ctx, c.Args().First())
 			if err != nil {
 				return err
 			}
-			return PrintTxn(env, c, t)
+			return ShowTxn(env, c, t, liveStates(c, conn))
 		}),
 	}
 }

@@ -27,7 +27,7 @@ const (
 
 func listUndone(env *cmdutil.Env, c *cli.Context) error {
 	if SelectsLog(c) {
-		return cmdutil.UsageErrorf("--%s cannot be combined with --%s, --%s, --%s or --%s", flagUndone, flagLog, flagSince, flagUntil, flagAgent)
+		return cmdutil.UsageErrorf("--%s cannot be combined with --%s, --%s, --%s, --%s or --%s", flagUndone, flagLog, flagDiff, flagSince, flagUntil, flagAgent)
 	}
 	return cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
 		return conn.UndoneTxns(ctx, client.UndoneFilter{}, cmdutil.LimitPlusOne(limit))
