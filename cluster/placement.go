@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"sync"
@@ -27,7 +26,8 @@ func (c Config) checkPlacement() (errs []error) {
 		errs = append(errs, fmt.Errorf("zone %q: must have at most 63 letters, digits, '-', '_' and '.'", c.Zone))
 	}
 	if c.NeverVote && c.BootstrapExpect > 0 {
-		errs = append(errs, errors.New("--never-vote and --bootstrap-expect are mutually exclusive, because the nodes that bootstrap a cluster vote; start this node with only --join"))
+		errs = append(errs, errors.New("--never-vote and --bootstrap-expect are mutually exclusive, "+
+			"because the nodes that bootstrap a cluster vote; start this node with only --join"))
 	}
 	return errs
 }
@@ -49,6 +49,20 @@ func (p *placements) learn(id string, resp *peerpb.TermResponse) {
 	p.reported.Store(id, membership.PlacementOf(resp))
 }
 
+// keepOnly forgets all nodes except the given members.
+func (p *placements) keepOnly(members []string) {
+	for id := range p.asked {
+		if !slices.Contains(members, id) {
+			delete(p.asked, id)
+		}
+	}
+	for id := range p.reported.Range {
+		if !slices.Contains(members, id.(string)) {
+			p.reported.Delete(id)
+		}
+	}
+}
+
 // placementOf returns the placement of a member, or the zero value if it is unknown.
 func (n *Node) placementOf(id string) policy.Placement {
 	if id == n.id {
@@ -66,19 +80,21 @@ func (n *Node) refreshPlacements(ctx context.Context) {
 	if p.asked == nil {
 		p.asked = map[string]uint64{}
 	}
-	others, gossiped := n.discovery.others(), n.gossipMembers()
-	maps.DeleteFunc(p.asked, func(id string, _ uint64) bool { return !slices.Contains(others, id) })
-	for id := range p.reported.Range {
-		if !slices.Contains(others, id.(string)) {
-			p.reported.Delete(id)
+	others := n.discovery.others()
+	p.keepOnly(others)
+
+	gossiped := n.gossipMembers()
+	var started []string
+	for _, id := range others {
+		member := gossiped[id]
+		if member.Liveness == gossip.Alive && member.Meta.BootID != p.asked[id] {
+			started = append(started, id)
 		}
 	}
-	started := slices.DeleteFunc(others, func(id string) bool {
-		return gossiped[id].Liveness != gossip.Alive || gossiped[id].Meta.BootID == p.asked[id]
-	})
-	for id := range async.PollAll(ctx, peerCallTimeout, started, func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
-		return n.callTerm(ctx, id, &peerpb.TermRequest{})
-	}) {
+	ask := func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
+		return n.callTerm(ctx, id, &peerpb.TermRequest{}) // records the placement
+	}
+	for id := range async.PollAll(ctx, peerCallTimeout, started, ask) {
 		p.asked[id] = gossiped[id].Meta.BootID
 	}
 }

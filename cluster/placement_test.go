@@ -105,6 +105,29 @@ func TestZones_PromoteAll(t *testing.T) {
 	})
 }
 
+// Claim: five voters remain after a slow move of a node, although --voters is 3 and the leader changes.
+func TestZones_MoveKeepsFiveVoters(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		c := startZones(t, "a", "b", "c", "a", "b", "a")
+		admin := c.Client().Cluster()
+		if err := admin.PromoteAll(t.Context(), c.Node(3).ID(), c.Node(4).ID(), c.Node(5).ID()); err != nil {
+			t.Fatal(err)
+		}
+		awaitVoterZones(t, c, "aabbc")
+		time.Sleep(time.Second) // until the change is committed
+		if err := admin.Remove(t.Context(), c.Node(3).ID(), false); err != nil {
+			t.Fatal(err)
+		}
+		c.Kill(3)
+		if err := admin.TransferLeadership(t.Context(), ""); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(6 * time.Second)
+		awaitVoterZones(t, c, "aabbc")
+	})
+}
+
 func TestZones_InvalidSettings(t *testing.T) {
 	err := cluster.Config{DataDir: "d", Name: "n1", BootstrapExpect: 1, NeverVote: true, Zone: "a b"}.Validate()
 	for _, want := range []string{"--never-vote and --bootstrap-expect", `zone "a b"`} {

@@ -54,6 +54,10 @@ type Controller struct {
 	// changedAt is when this leader first saw the configuration with the index changedIndex.
 	changedAt    time.Time
 	changedIndex uint64
+	// voters is the last known number of voters, and hasShrunk is set if the number before it was
+	// higher. Followers update both too, so that they outlast an election.
+	voters    int
+	hasShrunk bool
 }
 
 // NewController starts a controller.
@@ -87,6 +91,8 @@ func (c *Controller) Notes() []string {
 func (c *Controller) Close() { c.tasks.Close() }
 
 func (c *Controller) round(ctx context.Context) {
+	conf := c.cfg.Raft.Configuration()
+	c.countVoters(conf)
 	if !c.cfg.Raft.IsLeader() {
 		c.term = 0
 		c.last.Store(nil)
@@ -97,7 +103,6 @@ func (c *Controller) round(ctx context.Context) {
 		clear(c.caughtUpSince)
 		clear(c.since)
 	}
-	conf := c.cfg.Raft.Configuration()
 	if conf.Index != c.changedIndex {
 		c.changedIndex, c.changedAt = conf.Index, time.Now()
 	}
@@ -106,11 +111,20 @@ func (c *Controller) round(ctx context.Context) {
 	c.apply(ctx, action, conf.Index)
 }
 
+func (c *Controller) countVoters(conf Configuration) {
+	voters := conf.voters()
+	if voters == 0 || voters == c.voters { // the configuration is empty while Raft is stopped
+		return
+	}
+	c.hasShrunk = voters < c.voters
+	c.voters = voters
+}
+
 func (c *Controller) input(conf Configuration) policy.Input {
 	in := policy.Input{
 		Settled: c.cfg.Raft.CommitIndex() >= conf.Index, LeaderFor: time.Since(c.leaderSince),
 		Wanted: c.cfg.Wanted, MinVoters: c.cfg.Wanted/2 + 1, Stabilise: c.cfg.Stabilise, ForgetStandby: policy.ForgetStandby,
-		Fresh: min(maxContactAge, c.cfg.Stabilise/2), UnchangedFor: time.Since(c.changedAt),
+		Fresh: min(maxContactAge, c.cfg.Stabilise/2), UnchangedFor: time.Since(c.changedAt), HasShrunk: c.hasShrunk,
 	}
 	for id := range c.since {
 		if _, member := conf.Find(id); !member {

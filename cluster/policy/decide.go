@@ -68,6 +68,9 @@ type Input struct {
 	Settled bool
 	// UnchangedFor is the time for which this leader has had the latest configuration.
 	UnchangedFor time.Duration
+	// HasShrunk is set if the number of voters fell at its last change. It is false if the node has
+	// seen no change since its start.
+	HasShrunk bool
 	// LeaderFor is the time for which the node has led continuously.
 	LeaderFor time.Duration
 	// Wanted is the target number of live voters, at least 1. If the cluster has more voters, it
@@ -167,6 +170,8 @@ type clusterState struct {
 	notes            []string
 	// zones counts the live voters by zone. It is nil if the rules for zones do not apply.
 	zones map[string]int
+	// isRefilling is set if Wanted includes a voter that an operator has removed.
+	isRefilling bool
 }
 
 func classify(in Input) *clusterState {
@@ -186,6 +191,7 @@ func classify(in Input) *clusterState {
 	slices.SortFunc(c.deadVoters, bySilence)
 	slices.SortFunc(c.deadStandbys, bySilence)
 	c.zones = c.countZones()
+	c.keepSize()
 	slices.SortFunc(c.ready, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(c.zones[a.Zone], c.zones[b.Zone]), cmp.Compare(a.Lag, b.Lag), cmp.Compare(a.ID, b.ID))
 	})
@@ -294,6 +300,9 @@ func promote(c *clusterState) (Action, bool) {
 	switch {
 	case len(c.ready) == 0:
 		c.note("%s, and no standby is ready to be promoted", missing)
+		return Action{}, false
+	case c.isRefilling && c.UnchangedFor < c.Stabilise:
+		c.note("%s: a standby is promoted in %s, unless another voter is removed", missing, formatDuration(c.Stabilise-c.UnchangedFor))
 		return Action{}, false
 	case c.reachable+1 < quorum(c.voters+1):
 		c.note("%s, but only %d of %d voters can be reached: one more voter would stop the cluster", missing, c.reachable, c.voters)

@@ -22,4 +22,5 @@
 // If all live voters and ready standbys have a zone, the leader promotes into the zone with the fewest
 // voters. It also swaps a voter of the fullest zone for a standby of an emptier zone: it promotes the
 // standby, and later demotes the voter. The rules keep no state, so a new leader finishes the swap.
+// An even number of voters that results from a removal is no swap, and the leader fills the vacancy.
 package policy

@@ -59,10 +59,24 @@ func (c *clusterState) countZones() map[string]int {
 	return counts
 }
 
-// spread begins a swap of voters. It promotes a standby whose zone has at least two voters fewer than
-// the fullest zone.
+// keepSize makes a cluster that an operator has enlarged replace a removed voter. Otherwise trim would
+// mistake four remaining voters for a swap among three.
+func (c *clusterState) keepSize() {
+	if c.zones != nil && c.HasShrunk && c.voters > c.Wanted {
+		c.Wanted = c.voters + 1
+		c.isRefilling = true
+	}
+}
+
+// spread begins a swap of voters if a standby's zone has at least two voters fewer than the fullest zone.
+// An odd number of voters grows first, and trim ends the swap. An even number shrinks first, and promote
+// ends the swap, because the cluster would keep the next odd number. Either way, the cluster tolerates
+// as many failures during the swap as before.
 func spread(c *clusterState) (Action, bool) {
 	if c.reachable < c.voters || c.voters != c.Wanted || len(c.ready) == 0 {
+		return Action{}, false
+	}
+	if c.voters == 2 { // no placement of two voters survives a loss
 		return Action{}, false
 	}
 	standby := c.ready[0]
@@ -71,6 +85,9 @@ func spread(c *clusterState) (Action, bool) {
 		return Action{}, false
 	}
 	reason := fmt.Sprintf("zone %s has %d of %d voters, and zone %s has %d", zone, most, c.voters, standby.Zone, c.zones[standby.Zone])
+	if c.voters%2 == 0 {
+		return Action{Kind: Demote, Node: c.surplusVoter().ID, Reason: reason}, true
+	}
 	return Action{Kind: Promote, Node: standby.ID, Reason: reason}, true
 }
 

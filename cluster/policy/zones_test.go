@@ -28,6 +28,15 @@ func zoned(zones string, short ...string) Input {
 func TestDecide_Zones(t *testing.T) {
 	recent := zoned("abca", "n1", "n2", "n3", "n4")
 	recent.UnchangedFor = 29 * time.Second
+	shrunk := func(ago time.Duration, in Input) Input {
+		in.HasShrunk = true
+		in.UnchangedFor = ago
+		return in
+	}
+	wanting := func(voters int, in Input) Input {
+		in.Wanted = voters
+		return in
+	}
 	for name, tt := range map[string]struct {
 		in   Input
 		want string
@@ -46,6 +55,16 @@ func TestDecide_Zones(t *testing.T) {
 		"but not while a voter reboots":      {zoned("abac", "n1", "n2:rebooting", "n3", "n4"), "none"},
 		"an operator has time for a fifth":   {recent, "none"},
 		"a wrongly promoted node is demoted": {zoned("aBbc", "n1", "n2", "n3", "n4"), "demote n2"},
+
+		"a removed fifth voter is replaced":  {shrunk(time.Hour, zoned("abcab", "n1", "n2", "n3", "n4", "n5:standby")), "promote n5"},
+		"or its place stays vacant":          {shrunk(time.Hour, zoned("abca", "n1", "n2", "n3", "n4")), "none"},
+		"an operator has time to remove two": {shrunk(time.Second, zoned("abcab", "n1", "n2", "n3", "n4", "n5:standby")), "none"},
+		"and three voters then remain":       {shrunk(time.Hour, zoned("abcab", "n1", "n2", "n3", "n4:standby", "n5:standby")), "none"},
+		"without zones, four voters remain":  {shrunk(time.Hour, zoned("-----", "n1", "n2", "n3", "n4", "n5:standby")), "none"},
+
+		"a swap among four shrinks first": {wanting(4, zoned("abcad", "n1", "n2", "n3", "n4", "n5:standby")), "demote n4"},
+		"and ends with four":              {wanting(4, zoned("abcad", "n1", "n2", "n3", "n4:standby", "n5:standby")), "promote n5"},
+		"two voters never swap":           {wanting(2, zoned("aab", "n1", "n2", "n3:standby")), "none"},
 	} {
 		got := Decide(tt.in)
 		if what := strings.TrimSpace(got.Kind.String() + " " + got.Node); what != tt.want {
