@@ -265,10 +265,18 @@ def test_pods_prefer_separate_zones_and_can_read_their_zone():
     assert zone["fieldRef"]["fieldPath"] == "metadata.labels['topology.kubernetes.io/zone']"
 
 
-def test_one_command_promotes_all_nodes():
-    job = render({"replicas": 5})["Job/hawser-promote"]
-    (container,) = job["spec"]["template"]["spec"]["containers"]
-    assert container["args"][-5:] == [f"hawser-{i}" for i in range(5)]
+def test_one_command_promotes_all_nodes_only_with_zones():
+    nodes = [f"hawser-{i}" for i in range(5)]
+
+    def groups(**values):
+        job = render({"replicas": 5, **values})["Job/hawser-promote"]
+        containers = job["spec"]["template"]["spec"]["containers"]
+        return [[arg for arg in each["args"] if arg in nodes] for each in containers]
+
+    assert groups() == [[node] for node in nodes]
+    assert groups(zones={"fromLabel": True}) == [nodes]
+    assert groups(settings={"HAWSER_ZONE": "a"}) == [nodes]
+    assert groups(extraEnv=[{"name": "HAWSER_ZONE", "value": "a"}]) == [nodes]
 
 
 def test_nodes_are_promoted_unless_the_values_set_the_voters():
