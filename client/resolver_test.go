@@ -6,6 +6,7 @@ package client
 import (
 	"context"
 	"net"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -31,15 +32,17 @@ func TestResolver_RemembersAddresses(t *testing.T) {
 	const slow = 5 * time.Second
 	down := &net.DNSError{IsTimeout: true}
 	synctest.Test(t, func(t *testing.T) {
-		r := newResolver(nil)
-		defer r.close()
-		r.configured = []string{"a", "b"}
 		var current atomic.Pointer[step]
-		r.lookup = func(ctx context.Context, _ string) ([]string, error) {
+		r := newResolver(nil, func(ctx context.Context, _, _ string) ([]netip.Addr, error) {
 			s := current.Load()
 			async.Sleep(ctx, s.delay)
-			return strings.Fields(s.address), s.err
-		}
+			if s.err != nil {
+				return nil, s.err
+			}
+			return []netip.Addr{netip.MustParseAddr(s.address)}, nil
+		})
+		defer r.cache.Close()
+		r.configured = []string{"a", "b"}
 		for _, s := range []step{
 			{"first lookup", "a", slow, "10.0.0.1", nil, "10.0.0.1", slow},
 			{"first use of another endpoint", "b", slow, "", down, "10.0.0.1", lookupWait},

@@ -68,7 +68,7 @@ func (t *attemptOrder) retryAt(e *endpoint) {
 }
 
 func newRouter(addresses []string, dial dialFunc) (*router, error) {
-	r := &router{dial: dial, names: newResolver(addresses)}
+	r := &router{dial: dial, names: newResolver(addresses, lookupHost)}
 	for _, address := range addresses {
 		if slices.ContainsFunc(r.endpoints, func(e *endpoint) bool { return e.address == address }) {
 			continue
@@ -343,7 +343,7 @@ func (r *router) close() {
 	for _, e := range endpoints {
 		e.close()
 	}
-	r.names.close()
+	r.names.cache.Close()
 }
 
 // succeededStream updates the known leader from the header of a stream message.

@@ -5,7 +5,7 @@ package cluster
 
 import (
 	"context"
-	"errors"
+	"encoding/json"
 	"net"
 	"net/netip"
 	"path/filepath"
@@ -13,26 +13,61 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/cluster/hosts"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/hosts"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 const (
 	// hostsFile is the file in the data directory with the last known addresses of host names.
 	hostsFile = "hosts.json"
+	// lookupWait is how long a dial waits for the name server if the name has resolved before.
+	lookupWait = 50 * time.Millisecond
 	// maxNameWait is the time after a start for which an outdated host name keeps /readyz failing.
 	maxNameWait = time.Minute
-	// nameCheckTimeout limits the call that asks another member about this node's host name.
+	// nameCheckTimeout limits the call that asks another member about this node's host name. The node
+	// is ready after a timeout, so this is the longest delay that a slow name server adds to /readyz.
 	nameCheckTimeout = 500 * time.Millisecond
 )
 
+// openHosts returns a cache that keeps its answers in hostsFile. An outdated address is safe, because the
+// peer handshake checks which node answers.
 func (n *Node) openHosts() *hosts.Cache {
+	path := filepath.Join(n.dir.Path(), hostsFile)
 	return hosts.Open(hosts.Config{
-		Lookup: n.cfg.Tuning.Resolver.LookupNetIP, FS: n.dir.FS(), Path: filepath.Join(n.dir.Path(), hostsFile), Logger: n.componentLog("peer"),
+		Lookup: n.cfg.Tuning.Resolver.LookupNetIP,
+		Wait:   lookupWait,
+		Known:  readHosts(n.dir.FS(), path),
+		Save: func(table hosts.Table) {
+			if err := writeHosts(n.dir.FS(), path, table); err != nil {
+				n.componentLog("peer").Warn("failed to save the addresses of host names; the next start needs the name server", "error", err)
+			}
+		},
 	})
+}
+
+// readHosts returns the table in a file, or nil if the file is missing or invalid.
+func readHosts(fs disk.FS, path string) hosts.Table {
+	text, err := disk.ReadFile(fs, path)
+	if err != nil {
+		return nil
+	}
+	var table hosts.Table
+	if err := json.Unmarshal(text, &table); err != nil {
+		return nil
+	}
+	return table
+}
+
+func writeHosts(fs disk.FS, path string, table hosts.Table) error {
+	text, err := json.Marshal(table)
+	if err != nil {
+		return err
+	}
+	return disk.WriteFile(fs, path, text)
 }
 
 // hostName returns the host of addr, or "" if the host is an IP address.
@@ -79,8 +114,7 @@ func (p *peerServer) CheckName(ctx context.Context, req *peerpb.CheckNameRequest
 	}
 	ips, err := p.node.cfg.Tuning.Resolver.LookupNetIP(ctx, "ip", name) // without the cache, as a client would
 	if err != nil {
-		failure, ok := errors.AsType[*net.DNSError](err)
-		return &peerpb.CheckNameResponse{Outdated: ok && failure.IsNotFound}, nil
+		return &peerpb.CheckNameResponse{Outdated: hosts.IsNotFound(err)}, nil
 	}
 	isCurrent := slices.ContainsFunc(ips, func(ip netip.Addr) bool { return slices.Contains(req.GetIps(), ip.Unmap().String()) })
 	return &peerpb.CheckNameResponse{Outdated: !isCurrent}, nil

@@ -17,7 +17,7 @@ import (
 )
 
 // Claim: a node whose name leads to its previous address rejoins at once, but /readyz waits for the name.
-// A dead name server does not delay /readyz.
+// A slow or dead name server does not delay /readyz.
 func TestHostName_OnlyReadinessWaitsForTheDNS(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -51,6 +51,9 @@ func TestHostName_OnlyReadinessWaitsForTheDNS(t *testing.T) {
 		expect("with an outdated name", http.StatusServiceUnavailable)
 		dns.SetName(name, current)
 		expect("with a current name", http.StatusOK)
+		dns.InjectNames(simnet.NameFault{Delay: 5 * time.Second})
+		restart()
+		expect("with a slow name server", http.StatusOK)
 		dns.InjectNames(simnet.NameFault{Delay: 10 * time.Second, Dead: true})
 		restart()
 		expect("without a name server", http.StatusOK)

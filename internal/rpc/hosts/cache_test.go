@@ -5,14 +5,11 @@ package hosts
 
 import (
 	"context"
-	"log/slog"
 	"net/netip"
-	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/storage/disk"
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
 
@@ -23,7 +20,8 @@ func TestCache_OutlastsTheNameServer(t *testing.T) {
 		first, second := netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.2")
 		network := simnet.New(0)
 		network.SetName("n1", first)
-		cfg := Config{Lookup: network.Host(first).LookupNetIP, FS: disk.OS, Path: filepath.Join(t.TempDir(), "hosts"), Logger: slog.New(slog.DiscardHandler)}
+		cfg := Config{Lookup: network.Host(first).LookupNetIP, Wait: 50 * time.Millisecond}
+		cfg.Save = func(table Table) { cfg.Known = table }
 		c := Open(cfg)
 		defer func() { c.Close() }()
 		expect := func(when string, timeout time.Duration, want netip.Addr) {
@@ -42,7 +40,7 @@ func TestCache_OutlastsTheNameServer(t *testing.T) {
 		network.SetName("n1", second)
 		expect("after a change", time.Second, second)
 		network.InjectNames(simnet.NameFault{Delay: 10 * time.Second, Dead: true})
-		expect("without a name server", 2*answerWait, second)
+		expect("without a name server", 2*cfg.Wait, second)
 		time.Sleep(time.Minute)
 		if c.Failure("n1") == nil {
 			t.Error("Failure reports no error of the dead name server")

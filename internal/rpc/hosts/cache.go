@@ -1,17 +1,13 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package hosts resolves the host names of nodes, and remembers the answers, so that a cluster keeps
-// working while its name server is slow or down.
-//
-// A remembered address may be outdated. That is safe, because the peer handshake checks which node
-// answers.
+// Package hosts resolves the host names of nodes, and remembers the answers, so that nodes and clients
+// keep working while their name server is slow or down. A remembered address may be outdated.
 package hosts
 
 import (
 	"context"
-	"encoding/json"
-	"log/slog"
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
@@ -19,35 +15,43 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/async"
-	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 const (
 	// lookupTimeout limits one lookup. A resolver waits 5 s for each dead server and search domain.
 	lookupTimeout = time.Minute
-	// answerWait is the age of a lookup at which callers take the previous answer. firstAnswerWait
-	// applies to the first lookup after a start, when addresses are more likely to have changed.
-	answerWait      = 50 * time.Millisecond
+	// firstAnswerWait replaces Config.Wait for the addresses in Config.Known, which are more likely to
+	// have changed.
 	firstAnswerWait = time.Second
 	// maxNames limits the remembered names. The least recently used name is dropped.
 	maxNames = 256
 )
 
-// Config configures a [Cache]. All fields are required.
+// LookupFunc asks the name server, as net.Resolver.LookupNetIP does.
+type LookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
+
+// Table holds the addresses of each host name.
+type Table map[string][]netip.Addr
+
+// Config configures a [Cache]. Lookup is required.
 type Config struct {
-	// Lookup asks the name server, as net.Resolver.LookupNetIP does.
-	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
-	// FS and Path locate the file that keeps the answers across restarts.
-	FS     disk.FS
-	Path   string
-	Logger *slog.Logger
+	Lookup LookupFunc
+	// Wait is the age of a lookup at which callers take the previous answer.
+	Wait time.Duration
+	// ForgetRemoved drops the addresses of a name that no longer exists. Set it unless a handshake
+	// checks which node answers, because the addresses may belong to another machine by then.
+	ForgetRemoved bool
+	// Known holds the answers of an earlier process.
+	Known Table
+	// Save, if not nil, receives all answers after a change. One goroutine calls it.
+	Save func(Table)
 }
 
 // Cache is a resolver that falls back on the last answer for a name. It is safe for concurrent use.
 type Cache struct {
 	cfg   Config
 	tasks async.Group
-	// changed has capacity 1, and signals that the file is outdated.
+	// changed has capacity 1, and signals that Config.Save is due.
 	changed chan struct{}
 
 	mu       sync.Mutex // guards the fields below, and all entries
@@ -66,17 +70,15 @@ type entry struct {
 	waitEnd time.Time
 }
 
-// Open returns a cache with the answers in its file. A missing or invalid file counts as empty. The
-// caller must call Close.
+// Open returns a cache. The caller must call Close.
 func Open(cfg Config) *Cache {
 	c := &Cache{cfg: cfg, names: map[string]*entry{}, changed: make(chan struct{}, 1)}
-	var stored map[string][]netip.Addr
-	if text, err := disk.ReadFile(cfg.FS, cfg.Path); err == nil && json.Unmarshal(text, &stored) == nil {
-		for host, ips := range stored {
-			c.names[host] = &entry{ips: ips}
-		}
+	for host, ips := range cfg.Known {
+		c.names[host] = &entry{ips: ips}
 	}
-	c.tasks.Go(c.saveChanges)
+	if cfg.Save != nil {
+		c.tasks.Go(c.saveChanges)
+	}
 	return c
 }
 
@@ -118,6 +120,15 @@ func (c *Cache) LookupNetIP(ctx context.Context, _, host string) ([]netip.Addr, 
 	return slices.Clone(e.ips), nil
 }
 
+// Prefetch starts a lookup of host, unless the cache has an entry for it.
+func (c *Cache) Prefetch(host string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.isClosed && c.names[host] == nil {
+		c.refreshLocked(host)
+	}
+}
+
 // Failure returns the error of the last lookup of host, or nil.
 func (c *Cache) Failure(host string) error {
 	c.mu.Lock()
@@ -139,7 +150,7 @@ func (c *Cache) refreshLocked(host string) *entry {
 	if e.done != nil {
 		return e
 	}
-	wait := answerWait
+	wait := c.cfg.Wait
 	if e.waitEnd.IsZero() {
 		wait = firstAnswerWait
 	}
@@ -172,7 +183,11 @@ func (c *Cache) lookUp(ctx context.Context, host string, e *entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	close(e.done)
-	e.done, e.err = nil, err
+	e.done = nil
+	e.err = err
+	if c.cfg.ForgetRemoved && IsNotFound(err) {
+		e.ips = nil
+	}
 	if err != nil {
 		return
 	}
@@ -189,11 +204,17 @@ func (c *Cache) lookUp(ctx context.Context, host string, e *entry) {
 	}
 }
 
+// IsNotFound reports whether err is a name server's answer that a name does not exist.
+func IsNotFound(err error) bool {
+	failure, ok := errors.AsType[*net.DNSError](err)
+	return ok && failure.IsNotFound
+}
+
 func sorted(ips []netip.Addr) []netip.Addr {
 	return slices.SortedFunc(slices.Values(ips), netip.Addr.Compare)
 }
 
-// saveChanges writes the file after each change, until ctx ends.
+// saveChanges calls Config.Save after each change, until ctx ends.
 func (c *Cache) saveChanges(ctx context.Context) {
 	for {
 		select {
@@ -201,24 +222,18 @@ func (c *Cache) saveChanges(ctx context.Context) {
 			return
 		case <-c.changed:
 		}
-		if err := c.save(); err != nil {
-			c.cfg.Logger.WarnContext(ctx, "failed to save the addresses of host names; the next start needs the name server", "error", err)
-		}
+		c.cfg.Save(c.table())
 	}
 }
 
-func (c *Cache) save() error {
-	stored := map[string][]netip.Addr{}
+func (c *Cache) table() Table {
 	c.mu.Lock()
+	defer c.mu.Unlock()
+	table := Table{}
 	for host, e := range c.names {
 		if len(e.ips) > 0 {
-			stored[host] = e.ips
+			table[host] = e.ips
 		}
 	}
-	c.mu.Unlock()
-	text, err := json.Marshal(stored)
-	if err != nil {
-		return err
-	}
-	return disk.WriteFile(c.cfg.FS, c.cfg.Path, text)
+	return table
 }
