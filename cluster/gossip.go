@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/datadir"
+	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/fsm"
@@ -26,6 +27,9 @@ func (n *Node) openGossip(ctx context.Context) error {
 		OtherKey: other, UseOther: n.port.OtherSecretNeeded,
 		ClusterLabel: hex.EncodeToString(id[:]), Meta: n.gossipMeta(), Seeds: func() []string { return n.gossipSeeds(ctx) },
 		RejoinEvery: rejoinInterval, Alone: n.cfg.Tuning.Alone, Ports: n.cfg.Tuning.Ports, Resolver: n.hosts, Logger: n.componentLog("gossip"),
+	}
+	if listener.IsUnspecified(n.cfg.GossipAddr) {
+		cfg.Resolver = ownNameResolver{names: n.hosts, peers: n.peerHosts, source: sourceAddress}
 	}
 	if network := n.cfg.Tuning.Network; network != nil {
 		cfg.Dial, cfg.Delivers = network.DialContext, network.Delivers

@@ -15,6 +15,13 @@ import (
 	"github.com/hawserdb/hawser/gossip"
 )
 
+const (
+	listensOnLoopback = "%s %s listens only on loopback (%s), which other machines cannot reach; " +
+		"listen on 0.0.0.0, and set --advertise-host"
+	advertisesLoopback = "--advertise-host %s is a loopback address, which other machines cannot reach; " +
+		"set it to this machine's name or address"
+)
+
 // Warnings describes the settings with which a node starts, but probably cannot form a cluster: it
 // joins other machines, yet listens on loopback or advertises it. They are not errors of
 // [Config.Check], because a proxy may forward the ports.
@@ -25,35 +32,43 @@ func (c Config) Warnings(ctx context.Context) []string {
 		names.resolver = net.DefaultResolver
 	}
 	var warnings []string
-	for _, p := range []struct {
-		flag, addr string
-		// isForClients is set if loopback is a usual choice, so that only a host name is suspicious.
-		isForClients bool
-	}{
-		{"--peer-addr", c.PeerAddr, false},
-		{"--gossip-addr", c.GossipAddr, false},
-		{"--client-addr", c.ClientAddr, true},
-		{"--http-addr", c.HTTPAddr, true},
-	} {
-		if p.isForClients && listener.IsLoopback(p.addr) {
+	for _, setting := range c.listenSettings() {
+		if setting.isForClients && listener.IsLoopback(setting.addr) {
 			continue
 		}
-		if ip := names.find(ctx, p.addr); ip.IsValid() {
-			warnings = append(warnings, fmt.Sprintf(
-				"%s %s listens only on loopback (%s), which other machines cannot reach; listen on 0.0.0.0, and set --advertise-host", p.flag, p.addr, ip))
+		if ip := names.find(ctx, setting.addr); ip.IsValid() {
+			warnings = append(warnings, fmt.Sprintf(listensOnLoopback, setting.flag, setting.addr, ip))
 		}
 	}
-	// Gossip advertises the IP address of a host name only if it is bound to all interfaces.
-	isAdvertised := listener.IsUnspecified(c.GossipAddr) || listener.IsLoopback(net.JoinHostPort(c.AdvertiseHost, "0"))
-	if ip := names.find(ctx, c.AdvertiseHost); ip.IsValid() && isAdvertised {
-		warnings = append(warnings, fmt.Sprintf(
-			"--advertise-host %s is a loopback address on this machine (%s), so other nodes cannot gossip with this node; correct the setting or /etc/hosts", c.AdvertiseHost, ip))
+	// A name that only this machine resolves to loopback is harmless; see ownNameResolver.
+	if listener.IsLoopback(net.JoinHostPort(c.AdvertiseHost, "0")) {
+		warnings = append(warnings, fmt.Sprintf(advertisesLoopback, c.AdvertiseHost))
 	}
-	isRemote := func(addr string) bool { return !names.find(ctx, addr).IsValid() }
-	if len(warnings) == 0 || !slices.ContainsFunc(c.Join, isRemote) {
+	if len(warnings) == 0 {
 		return nil
 	}
-	return warnings
+	for _, addr := range c.Join {
+		if !names.find(ctx, addr).IsValid() {
+			return warnings
+		}
+	}
+	return nil
+}
+
+// listenSetting is the address of one listener.
+type listenSetting struct {
+	flag, addr string
+	// isForClients is set if loopback is a usual choice, so that only a host name is suspicious.
+	isForClients bool
+}
+
+func (c Config) listenSettings() []listenSetting {
+	return []listenSetting{
+		{flag: "--peer-addr", addr: c.PeerAddr},
+		{flag: "--gossip-addr", addr: c.GossipAddr},
+		{flag: "--client-addr", addr: c.ClientAddr, isForClients: true},
+		{flag: "--http-addr", addr: c.HTTPAddr, isForClients: true},
+	}
 }
 
 // loopbackNames finds the hosts that resolve to loopback. It looks up each name once.
@@ -69,18 +84,31 @@ func (l loopbackNames) find(ctx context.Context, addr string) netip.Addr {
 	if err != nil {
 		host = strings.Trim(addr, "[]")
 	}
-	if ip, ok := l.known[host]; ok || host == "" {
-		return ip
-	}
-	ip, err := netip.ParseAddr(host)
-	if err != nil {
-		if ips, _ := l.resolver.LookupNetIP(ctx, "ip", host); len(ips) > 0 {
-			ip = slices.MinFunc(ips, func(a, b netip.Addr) int { return a.Unmap().Compare(b.Unmap()) })
-		}
+	ip, ok := l.known[host]
+	if !ok {
+		ip = l.resolve(ctx, host)
+		l.known[host] = ip
 	}
 	if !ip.IsLoopback() {
-		ip = netip.Addr{}
+		return netip.Addr{}
 	}
-	l.known[host] = ip.Unmap()
-	return ip.Unmap()
+	return ip
+}
+
+// resolve returns the lowest address of host, with IPv4 first, or the zero value if host has none.
+func (l loopbackNames) resolve(ctx context.Context, host string) netip.Addr {
+	if host == "" {
+		return netip.Addr{}
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return ip.Unmap()
+	}
+	ips, err := l.resolver.LookupNetIP(ctx, "ip", host)
+	if err != nil || len(ips) == 0 {
+		return netip.Addr{}
+	}
+	lowest := slices.MinFunc(ips, func(a, b netip.Addr) int {
+		return a.Unmap().Compare(b.Unmap())
+	})
+	return lowest.Unmap()
 }

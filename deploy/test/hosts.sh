@@ -113,10 +113,7 @@ install_hawser() { # HOST
 	rm "$home/keys/ca-key.pem"
 	if [ "$1" = n1 ]; then sed -i "s/${address[n1]}/127.0.1.1/" "$folder/n1/etc/hosts"; fi # as Debian's installer does
 	type_on "$1" "apt install" 2>&1 | tee "$home/installed"
-	if [ "$1" = n1 ]; then
-		grep "hawser: warning: .*127.0.1.1" "$home/installed"
-		write_names "$folder/n1/etc/hosts"
-	elif grep "hawser: warning" "$home/installed"; then
+	if grep "hawser: warning" "$home/installed"; then
 		return 1
 	fi
 	on "$1" systemd-analyze verify /usr/lib/systemd/system/hawser.service
