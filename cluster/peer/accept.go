@@ -83,7 +83,7 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	setKeepAlive(raw)
-	below := &bufferedConn{Conn: direct(raw)}
+	below := &bufferedConn{Conn: direct(raw), opened: time.Now()}
 	c := tls.Server(below, p.server)
 	t, theirs, ours, err := p.receive(ctx, c)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -33,7 +34,7 @@ func (s *authConn) Close() error {
 // if the port is closed or full, or no longer accepts secret. secret is nil for a connection made
 // by [Port.TrySecret].
 func (p *Port) register(raw *bufferedConn, c *tls.Conn, remote Identity, k kind, secret []byte) *authConn {
-	e := &entry{nodeID: remote.NodeID, kind: k, secret: secret}
+	e := &entry{nodeID: remote.NodeID, kind: k, secret: secret, conn: raw}
 	e.abort = func() {
 		p.open.remove(e)
 		_ = raw.Close() // not tls.Conn.Close, which may wait for the other side
@@ -75,6 +76,11 @@ const (
 type bufferedConn struct {
 	net.Conn
 
+	isDialed bool
+	opened   time.Time
+	// received is the connection's age when bytes last arrived.
+	received atomic.Int64
+
 	// unread is the unconsumed part of readBuf, which is nil until the remote side is
 	// authenticated. Only the reader uses them.
 	unread, readBuf []byte
@@ -92,9 +98,9 @@ type bufferedConn struct {
 func (g *bufferedConn) Read(b []byte) (int, error) {
 	if len(g.unread) == 0 {
 		if len(b) >= len(g.readBuf) {
-			return g.Conn.Read(b)
+			return g.receive(b)
 		}
-		n, err := g.Conn.Read(g.readBuf)
+		n, err := g.receive(g.readBuf)
 		if n == 0 {
 			return 0, err
 		}
@@ -103,6 +109,19 @@ func (g *bufferedConn) Read(b []byte) (int, error) {
 	n := copy(b, g.unread)
 	g.unread = g.unread[n:]
 	return n, nil
+}
+
+func (g *bufferedConn) receive(b []byte) (int, error) {
+	n, err := g.Conn.Read(b)
+	if n > 0 {
+		g.received.Store(int64(time.Since(g.opened)))
+	}
+	return n, err
+}
+
+// lastReceived returns the time at which bytes last arrived.
+func (g *bufferedConn) lastReceived() time.Time {
+	return g.opened.Add(time.Duration(g.received.Load()))
 }
 
 // Write implements net.Conn.

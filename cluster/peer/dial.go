@@ -166,7 +166,7 @@ func (p *Port) dialHost(ctx context.Context, d dialParams) (net.Conn, error) {
 
 // secure runs the handshake over raw and checks the remote identity.
 func (p *Port) secure(ctx context.Context, raw net.Conn, d dialParams) (*authConn, error) {
-	below := &bufferedConn{Conn: direct(raw)}
+	below := &bufferedConn{Conn: direct(raw), isDialed: true, opened: time.Now()}
 	c, theirs, secret, err := p.greet(ctx, below, d)
 	if err != nil {
 		return nil, err

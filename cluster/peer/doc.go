@@ -49,8 +49,9 @@
 //
 // # Goroutines and failures
 //
-// A [Port] runs one accept loop, one goroutine for each unfinished handshake, and one at each end of
-// a liveness connection. A dial joins its own goroutines. [Port.Close] ends all of them, and closes every
+// A [Port] runs one accept loop, one goroutine for each unfinished handshake, one at each end of
+// a liveness connection, and one that monitors the gRPC connection to each member.
+// A dial joins its own goroutines. [Port.Close] ends all of them, and closes every
 // connection, including those that Raft or gRPC still hold. Failed handshakes are logged at most
 // once per second, with the reason and the remote address. Logs never contain any part of the
 // secret.

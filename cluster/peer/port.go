@@ -154,6 +154,8 @@ type entry struct {
 	// secret is the cluster secret that authenticated the connection. It is nil if the registry
 	// entry is not a connection.
 	secret []byte
+	// conn is nil if the registry entry is not a connection.
+	conn *bufferedConn
 	// abort stops the entry without blocking. It may be called from any goroutine.
 	abort func()
 }

@@ -41,11 +41,13 @@ func (p *Port) Conn(nodeID string) (*grpc.ClientConn, error) {
 	if cc := p.conns[nodeID]; cc != nil {
 		return cc, nil
 	}
+	var cc *grpc.ClientConn
 	cc, err := newClient(func(ctx context.Context) (net.Conn, error) {
 		c, err := p.dialNode(ctx, nodeID, kindRPC)
 		if err != nil {
 			return nil, err
 		}
+		p.startMonitor(c, peerpb.NewPeerClient(cc)) //nolint:contextcheck // the monitor lasts as long as the connection
 		return c, nil
 	}, p.callOptions...)
 	if err != nil {
