@@ -36,6 +36,9 @@ import (
 const (
 	// progressInterval is the interval at which the node records the progress of the other members.
 	progressInterval = time.Second
+	// recallTimeout limits one call of Recall. The call usually opens the connection, and so takes five
+	// round trips of up to 200 ms.
+	recallTimeout = 1500 * time.Millisecond
 	// rollbackCheckTimeout limits how long this node refuses the connections of a member that it
 	// cannot call. The node needs that call to check that its own log was not restored from an old
 	// copy.
@@ -102,7 +105,7 @@ func (r *discovery) checkRollback(ctx context.Context, member string) error {
 	if raft == nil {
 		return errQuiesced
 	}
-	ctx, cancel := context.WithTimeout(ctx, peerCallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, recallTimeout)
 	defer cancel()
 	index, term := raft.Committed()
 	answer, err := peer.Call(ctx, r.node.port, member, peerpb.PeerClient.Recall, &peerpb.RecallRequest{CommittedIndex: index, CommittedTerm: term}, grpc.WaitForReady(true))

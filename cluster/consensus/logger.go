@@ -58,6 +58,10 @@ func levelOf(level slog.Level, message string) slog.Level {
 		"failed to get previous log", "previous log term mis-match", "skipping application of old log",
 		"new leader elected, stepping down":
 		return slog.LevelInfo
+	case "Election timeout reached, restarting election":
+		// The handshakes between distant nodes outlast their first election. The condition no-leader
+		// reports elections that keep failing.
+		return slog.LevelInfo
 	case "no known peers, aborting election", "initial configuration",
 		"starting snapshot up to", "compacting logs", "snapshot complete up to":
 		return slog.LevelDebug
