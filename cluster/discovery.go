@@ -285,8 +285,10 @@ const (
 // peer handshake rejects nodes of other clusters.
 func (r *discovery) findMembers(ctx context.Context) {
 	n := r.node
+	hasJoined := n.hasJoined() // during a bootstrap, the other nodes have no cluster yet
 	for a := range async.PollEach(ctx, findTimeout, r.candidates(r.node.gossipMembers()), r.identify) {
-		addr, foreign := a.Node, errors.Is(a.Err, peer.ErrWrongCluster)
+		addr := a.Node
+		foreign := hasJoined && errors.Is(a.Err, peer.ErrWrongCluster)
 		if foreign && !r.foreign[addr] {
 			n.componentLog("membership").Warn("ignoring a former member address or --join address: the node there belongs to another cluster, or to no cluster yet",
 				"address", addr, "error", a.Err)

@@ -59,14 +59,14 @@ func levelOf(level slog.Level, message string) slog.Level {
 		"new leader elected, stepping down":
 		return slog.LevelInfo
 	case "Election timeout reached, restarting election":
-		// The handshakes between distant nodes outlast their first election. The condition no-leader
+		// The handshakes between distant nodes outlast their first election. The condition leader-missing
 		// reports elections that keep failing.
 		return slog.LevelInfo
 	case "no known peers, aborting election", "initial configuration",
 		"starting snapshot up to", "compacting logs", "snapshot complete up to":
 		return slog.LevelDebug
 	}
-	if strings.HasPrefix(message, "rejecting pre-vote request") {
+	if strings.HasPrefix(message, "rejecting pre-vote request") || strings.HasPrefix(message, "rejecting vote request since our last") {
 		return slog.LevelInfo
 	}
 	return level
