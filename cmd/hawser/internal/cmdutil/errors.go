@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/internal/app/hint"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/halt"
 )
@@ -53,17 +54,9 @@ func WithCommand(name string, err error) error {
 	return err
 }
 
-// hintedError is an error with advice that is printed on a separate line.
-type hintedError struct {
-	error
-	hint string
-}
-
-func (h hintedError) Unwrap() error { return h.error }
-
 // WithHint adds advice to err. [Env.ReportError] prints the advice on a separate line.
 func WithHint(err error, format string, args ...any) error {
-	return hintedError{err, fmt.Sprintf(format, args...)}
+	return hint.Addf(err, format, args...)
 }
 
 // LocalError marks err as a failure of this process rather than of a call to the cluster. For
@@ -145,8 +138,8 @@ func ExitCode(err error) int {
 
 // adviceFor returns advice on how to proceed after err, or "".
 func adviceFor(err error) string {
-	if h, ok := errors.AsType[hintedError](err); ok {
-		return h.hint
+	if advice, ok := hint.Of(err); ok {
+		return advice
 	}
 	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok {
 		return "repeat with --request-id " + unknown.RequestID.String()

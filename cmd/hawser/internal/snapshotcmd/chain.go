@@ -17,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/restore"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/increment"
@@ -269,7 +270,7 @@ func restoredAgents(c *cli.Context, isPartial bool) (increment.Selection, error)
 	if c.String(cmdutil.FlagAgent) != "" && strings.HasSuffix(prefix, "%20") { // for a LangGraph thread whose name ends in a space, the subgraphs have a different prefix, so select all agents
 		prefix = ""
 	}
-	if mayHaveDistantParts(strings.TrimSuffix(prefix, "/")) {
+	if restore.MayHaveDistantParts(strings.TrimSuffix(prefix, "/")) {
 		prefix = ""
 	}
 	return increment.Selection{Namespace: c.String(cmdutil.FlagNamespace), Prefix: prefix}, err

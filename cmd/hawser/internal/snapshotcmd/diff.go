@@ -115,7 +115,7 @@ func newDiffScope(env *cmdutil.Env, from, to *snapshot.Archive, readings []readi
 		return nil, err
 	}
 	if !ok && found.name != "" {
-		return nil, noAgentsError(found.namespace, found.name)
+		return nil, archiveview.NoAgentsError(found.namespace, found.name)
 	}
 	return &diffScope{Selection: found.prefix(), from: from.Header(), to: to.Header()}, nil
 }

@@ -4,7 +4,6 @@
 package snapshotcmd
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/archiveview"
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -72,7 +72,7 @@ func extract(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, ref hawser.V
 	}
 	wanted := func(*snapshot.Version) bool { return true }
 	if !c.Bool(flagAll) {
-		v, state, err := pickVersion(c.Context, h, ref.Number, "")
+		v, state, err := archiveview.Rebuild(c.Context, h, ref.Number, "")
 		if err != nil {
 			return err
 		}
@@ -91,19 +91,7 @@ func extract(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, ref hawser.V
 // openHistory opens an agent's history. If the history is damaged, it prints a warning and returns
 // the readable part.
 func openHistory(env *cmdutil.Env, a *snapshot.Archive, id hawser.AgentID) (*snapshot.History, error) {
-	e, err := a.Agent(id)
-	if err != nil {
-		return nil, err
-	}
-	if e.Live == 0 {
-		return nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "was deleted before the archive was created"}
-	}
-	h, err := a.History(e)
-	if h != nil && err != nil {
-		cmdutil.Notef(env.Stderr, "hawser: continuing with the readable versions: %s\n", cmdutil.EscapeLines(err.Error()))
-		err = nil
-	}
-	return h, err
+	return archiveview.Of(a).ReadableHistory(id, func(text string) { cmdutil.Notef(env.Stderr, "hawser: %s\n", cmdutil.EscapeLines(text)) })
 }
 
 func extractFile(env *cmdutil.Env, c *cli.Context, v *snapshot.Version, state []byte) error {
@@ -200,52 +188,6 @@ func printExtracted(env *cmdutil.Env, c *cli.Context, files []extractedView) err
 		t.Add(f.File, cmdutil.FormatUint(f.Version), strconv.FormatInt(f.Size, 10), f.SHA256[:12])
 	}
 	return env.ResultTable(c, append([]extractedView{}, files...), t)
-}
-
-// pickVersion returns the version of h with the given number, and its verified content. The number
-// 0 selects the newest version. If the version cannot be rebuilt, the error suggests command-line
-// flags that select the newest intact version. The argument flags holds the flags that select the
-// agent, and the suggestion begins with them.
-func pickVersion(ctx context.Context, h *snapshot.History, number uint64, flags string) (*snapshot.Version, []byte, error) {
-	v, err := h.Version(number)
-	if err == nil {
-		var state []byte
-		if state, err = h.Materialise(v); err == nil {
-			return v, state, nil
-		}
-		if v.State == hawser.VersionBad {
-			err = fmt.Errorf("marked as bad in the cluster: %w", err)
-		}
-	}
-	if code := hawser.CodeOf(err); code != hawser.CodeCorrupt && code != hawser.CodeTooLarge {
-		return nil, nil, err
-	}
-	good, goodErr := newestGood(ctx, h)
-	switch {
-	case goodErr != nil:
-		return nil, nil, errors.Join(err, goodErr)
-	case good == 0:
-		return nil, nil, cmdutil.WithHint(err, "the archive contains no intact version of this agent")
-	}
-	return nil, nil, cmdutil.WithHint(err, "the newest intact version in the archive is %d; use %s--%s %d", good, flags, cmdutil.FlagVersion, good)
-}
-
-// newestGood returns the number of the newest version that can be rebuilt, or 0 if there is none.
-// It rebuilds the whole history, mostly one delta after another.
-func newestGood(ctx context.Context, h *snapshot.History) (uint64, error) {
-	good := uint64(0)
-	for v, err := range h.Versions() {
-		if err != nil {
-			break // versions after the damage are unreadable too
-		}
-		if err := ctx.Err(); err != nil {
-			return 0, err
-		}
-		if _, err := h.Materialise(v); err == nil {
-			good = v.Number
-		}
-	}
-	return good, nil
 }
 
 // maxStem is the max length of the encoded agent name in a file name. It keeps file names within

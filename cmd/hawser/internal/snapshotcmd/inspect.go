@@ -82,7 +82,7 @@ func (r backupReader) inspect(o opened, s archiveview.Selection, limit int) erro
 		err = inspectTable(r.env, o.Archive, totals, key, entries)
 	}
 	if err == nil && !found {
-		return noAgentsError(s.Namespace, s.Prefix)
+		return archiveview.NoAgentsError(s.Namespace, s.Prefix)
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/archivethread"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
@@ -54,7 +55,7 @@ Examples:
 				}
 				names = append(names, id.Name)
 			}
-			set := newPurgeSet(cmp.Or(c.String(cmdutil.FlagNamespace), hawser.DefaultNamespace), names)
+			set := archivethread.NewSet(cmp.Or(c.String(cmdutil.FlagNamespace), hawser.DefaultNamespace), names)
 			secrets, err := cmdutil.ReadKeys(c)
 			if err != nil {
 				return err
@@ -86,15 +87,15 @@ Examples:
 			}
 			defer closeFile()
 			left := a.Summary()
-			set.warnAboutRemains(env)
+			warnAboutRemains(set, env)
 			err = env.Result(c, struct {
 				File       string   `json:"file"`
 				Purged     int      `json:"purged"`
 				Agents     uint64   `json:"agents"`
 				Unfinished []string `json:"unfinished,omitempty"`
 				thread.Remains
-			}{file, len(set.purged), left.Agents, unfinished, set.remains()}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
-			return cmp.Or(err, set.incomplete(file))
+			}{file, set.Purged(), left.Agents, unfinished, set.Remains()}, "purged %s; %s now contains %s\n", cmdutil.Plural(set.Purged(), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
+			return cmp.Or(err, incompletePurge(set, file))
 		},
 	}
 }
@@ -111,8 +112,8 @@ func warnAboutIncrements(ctx context.Context, env *cmdutil.Env, store backupstor
 
 // purgeLocation removes agents from the archives and increments of a cluster, or of all clusters if
 // cluster is empty. It continues after a file that it cannot rewrite.
-func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cluster string, secrets encryption.Secrets, set *purgeSet) error {
-	if err := set.inspectLocation(c.Context, store, cluster, secrets); err != nil {
+func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cluster string, secrets encryption.Secrets, set *archivethread.Set) error {
+	if err := set.InspectLocation(c.Context, store, cluster, secrets); err != nil {
 		return err
 	}
 	result, err := purgeOf(set, secrets).All(c.Context, store, cluster)
@@ -121,17 +122,17 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 	}
 	unfinished, err := unfinishedIn(c.Context, store, cluster)
 	warnAboutUnfinished(env, unfinished, err)
-	set.warnAboutRemains(env)
+	warnAboutRemains(set, env)
 	if err := result.Failed; err != nil {
 		return cmdutil.WithHint(err, "these files may still contain the agents: fix the errors and repeat the command, or remove the files;\n"+
 			"all other backups in %s are purged", store)
 	}
-	if name := set.missing(); name != "" {
+	if name := set.Missing(); name != "" {
 		msg := "no backup in " + store.String() + " contains the agent"
-		if len(set.purged) > 0 {
-			msg += "; purged only " + cmdutil.Plural(len(set.purged), "agent")
+		if set.Purged() > 0 {
+			msg += "; purged only " + cmdutil.Plural(set.Purged(), "agent")
 		}
-		return set.withRest(&hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: hawser.AgentID{Namespace: set.namespace, Name: name}.String(), Msg: msg})
+		return withRest(set, &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: hawser.AgentID{Namespace: set.Namespace(), Name: name}.String(), Msg: msg})
 	}
 	err = env.Result(c, struct {
 		File       string   `json:"file"`
@@ -139,33 +140,33 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 		Rewritten  int      `json:"rewritten"`
 		Unfinished []string `json:"unfinished,omitempty"`
 		thread.Remains
-	}{store.String(), len(set.purged), result.Rewritten, unfinished, set.remains()}, "purged %s from %s in %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
-	return cmp.Or(err, set.incomplete(store.String()))
+	}{store.String(), set.Purged(), result.Rewritten, unfinished, set.Remains()}, "purged %s from %s in %s\n", cmdutil.Plural(set.Purged(), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
+	return cmp.Or(err, incompletePurge(set, store.String()))
 }
 
 // purgeOf returns the purge of a set from the files of a location.
-func purgeOf(set *purgeSet, secrets encryption.Secrets) backupstore.Purge {
-	return backupstore.Purge{Secrets: secrets, KeepPlain: true, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return set.isPurged(id), nil }}
+func purgeOf(set *archivethread.Set, secrets encryption.Secrets) backupstore.Purge {
+	return backupstore.Purge{Secrets: secrets, KeepPlain: true, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return set.IsPurged(id), nil }}
 }
 
 // purgeArchive removes agents from an archive, and returns the archive's new path.
-func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets encryption.Secrets, set *purgeSet) (string, error) {
+func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets encryption.Secrets, set *archivethread.Set) (string, error) {
 	a, closeFile, err := OpenArchive(ctx, path, secrets)
 	if err != nil {
 		return "", err
 	}
 	defer closeFile()
-	set.inspect(a)
-	for e, err := range a.Agents(set.namespace, "") {
+	set.Inspect(a)
+	for e, err := range a.Agents(set.Namespace(), "") {
 		if err != nil {
 			return "", inFile(path, err)
 		}
-		set.isPurged(e.ID)
+		set.IsPurged(e.ID)
 	}
-	if name := set.missing(); name != "" {
-		set.warnAboutRemains(env)
-		_, err := a.Agent(hawser.AgentID{Namespace: set.namespace, Name: name})
-		return "", set.withRest(inFile(path, err))
+	if name := set.Missing(); name != "" {
+		warnAboutRemains(set, env)
+		_, err := a.Agent(hawser.AgentID{Namespace: set.Namespace(), Name: name})
+		return "", withRest(set, inFile(path, err))
 	}
 	if strings.HasPrefix(path, s3.Scheme) {
 		return purgeInBucket(ctx, path, purgeOf(set, secrets))
@@ -176,7 +177,7 @@ func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets en
 	}
 	err = f.KeepOwner() // keep the old file's owner and mode, because the nodes may need to read the archive
 	if err == nil {
-		err = inFile(path, writeWithout(ctx, env, a, f.File, secrets, set.isPurged))
+		err = inFile(path, writeWithout(ctx, env, a, f.File, secrets, set.IsPurged))
 	}
 	if err != nil {
 		return "", errors.Join(err, f.Discard())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/restore"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -112,7 +113,7 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if o.file.IsIncrement() && agents.Prefix != "" && isArchivedTask(c, o.Archive) { // its push configurations can have any prefix
+	if o.file.IsIncrement() && agents.Prefix != "" && restore.IsTask(o.Archive, agents.Namespace, c.String(cmdutil.FlagAgent)) { // its push configurations can have any prefix
 		o.close()
 		r.agents.Prefix = ""
 		if o, err = r.open(c.Args().First()); err != nil {

@@ -92,12 +92,6 @@ func agentCount(live, deleted uint64) string {
 	return fmt.Sprintf("%s (and %d deleted)", cmdutil.Plural(live, "agent"), deleted)
 }
 
-// noAgentsError returns the error for a selection that matches no agent in the archive.
-func noAgentsError(namespace, prefix string) error {
-	return cmdutil.WithHint(&hawser.Error{Code: hawser.CodeNotFound, Op: "agents below", Key: namespace + "/" + prefix, Msg: "none found in the archive"},
-		"\"hawser snapshot inspect FILE\" lists all agents in the archive")
-}
-
 // hashNote and hashHelp explain the hash that identifies an archive.
 const (
 	hashNote = "the hash omits the archive's trailer, so sha256sum prints a different one"

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package snapshotcmd
+package archivethread
 
 import (
 	"context"
@@ -55,9 +55,9 @@ func newEvidence(namespace string, names []string) *evidence {
 	return e
 }
 
-// inspectLocation inspects every archive and increment of a location. It skips unreadable files, which the
+// InspectLocation inspects every archive and increment of a location. It skips unreadable files, which the
 // purge itself reports. It repeats the listing if another purge has renamed a file meanwhile.
-func (e *evidence) inspectLocation(ctx context.Context, store backupstore.Place, cluster string, secrets encryption.Secrets) error {
+func (e *evidence) InspectLocation(ctx context.Context, store backupstore.Place, cluster string, secrets encryption.Secrets) error {
 	const maxListings = 6
 	isInspected := map[string]bool{}
 	for range maxListings {
@@ -87,13 +87,13 @@ func (e *evidence) inspectFile(ctx context.Context, store backupstore.Place, f b
 	if err != nil {
 		return err
 	}
-	e.inspect(a)
+	e.Inspect(a)
 	return closeFile()
 }
 
-// inspect visits the newest version of each selected agent in an archive. It skips damaged data, which the
+// Inspect visits the newest version of each selected agent in an archive. It skips damaged data, which the
 // purge itself reports.
-func (e *evidence) inspect(a *snapshot.Archive) {
+func (e *evidence) Inspect(a *snapshot.Archive) {
 	for entry, err := range a.Agents(e.namespace, "") {
 		if err != nil || entry.Live == 0 || !e.Selects(entry.ID) {
 			continue
@@ -121,23 +121,24 @@ func (e *evidence) Selects(id hawser.AgentID) bool {
 	if id.Namespace != e.namespace {
 		return false
 	}
-	if _, isSearched := e.searchOf(id.Name); isSearched || e.isTaskID[layout.TaskIDOf(id.Name)] {
+	if _, isSearched := e.SearchOf(id.Name); isSearched || e.isTaskID[layout.TaskIDOf(id.Name)] {
 		return true
 	}
 	return slices.ContainsFunc(e.names, func(name string) bool {
 		root, isPart := layout.RootOfPart(name)
 		isAbove := id.Name == layout.Parent(name) || isPart && id.Name == root
-		return id.Name == name || isAbove || strings.HasPrefix(id.Name, layout.SubgraphPrefix(name)) || thread.IsBelow(id.Name, layout.Crons) && isOfServer(name)
+		return id.Name == name || isAbove || strings.HasPrefix(id.Name, layout.SubgraphPrefix(name)) || thread.IsBelow(id.Name, layout.Crons) && IsOfServer(name)
 	})
 }
 
-func isOfServer(name string) bool {
+// IsOfServer reports whether an agent belongs to a thread of the LangGraph server.
+func IsOfServer(name string) bool {
 	t, ok := layout.Of(name)
 	return ok && t.Kind == layout.Server
 }
 
-// searchOf returns the search whose prefix contains an agent.
-func (e *evidence) searchOf(name string) (thread.RunSearch, bool) {
+// SearchOf returns the search whose prefix contains an agent.
+func (e *evidence) SearchOf(name string) (thread.RunSearch, bool) {
 	for _, search := range e.searches {
 		if thread.IsBelow(name, search.Prefix()) {
 			return search, true
@@ -148,7 +149,7 @@ func (e *evidence) searchOf(name string) (thread.RunSearch, bool) {
 
 // NeedsState reports whether only the state of a version shows its conversation.
 func (e *evidence) NeedsState(v hawser.Version) bool {
-	search, isSearched := e.searchOf(v.Agent.Name)
+	search, isSearched := e.SearchOf(v.Agent.Name)
 	return isSearched && search.NeedsState(v) || e.mayBePushConfig(v)
 }
 
@@ -172,7 +173,7 @@ func (e *evidence) Visit(v hawser.Version, state []byte) {
 		f.isUnread = true
 		return
 	}
-	search, isSearched := e.searchOf(v.Agent.Name)
+	search, isSearched := e.SearchOf(v.Agent.Name)
 	f.isRead = !isSearched || search.HasOneRun()
 	f.isOfRun = f.isOfRun || isSearched && search.Matches(v, state)
 	f.isPushConfig = f.isPushConfig || e.mayBePushConfig(v) && layout.IsPushConfig(state)

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package snapshotcmd
+package restore
 
 import (
 	"bytes"
@@ -10,25 +10,24 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
 // warnAboutResults reports the effects that are done in the archive, and have another outcome in the
 // target's journal. The restored state continues with the latter.
-func (r workRestore) warnAboutResults(one *restoredAgent) error {
-	if !r.work.HasJournal(one.from) {
+func (p *Plan) warnAboutResults(ctx context.Context, s *Step) error {
+	if !p.work.HasJournal(s.From) {
 		return nil
 	}
-	ctx, cancel := cmdutil.TransferContext(r.c)
+	ctx, cancel := p.transferContext(ctx)
 	defer cancel()
-	agent := r.conn.Agent(one.to.id.Name)
-	current, err := r.currentEffects(ctx, agent)
+	agent := p.conn.Agent(s.To.ID.Name)
+	current, err := effectsOf(ctx, agent)
 	if err != nil {
 		return err
 	}
 	var ids []string
-	for archived, err := range r.work.Effects(ctx, hawser.VersionRef{Agent: one.from, Number: one.version.Number}) {
+	for archived, err := range p.work.Effects(ctx, s.source()) {
 		if err != nil {
 			return err
 		}
@@ -46,31 +45,33 @@ func (r workRestore) warnAboutResults(one *restoredAgent) error {
 		}
 	}
 	if len(ids) > 0 {
-		r.warnf(one, "the agent keeps other outcomes than the archive has for these effects: %s; to continue with the archived results, restore under a new name with --%s", thread.List(ids), flagAs)
+		p.warnf(s, "the agent keeps other outcomes than the archive has for these effects: %s; to continue with the archived results, restore under a new name with --as", thread.List(ids))
 	}
 	return nil
 }
 
-// currentEffects returns an agent's effects by id. A dry run omits those that are not done, because
-// the restore may complete them.
-func (r workRestore) currentEffects(ctx context.Context, agent *client.Agent) (map[string]hawser.Effect, error) {
+// effectsOf returns an agent's effects by id, without their results.
+func effectsOf(ctx context.Context, agent *client.Agent) (map[string]hawser.Effect, error) {
 	effects := map[string]hawser.Effect{}
 	for e, err := range agent.Effects(ctx, client.Limit(0)) {
-		switch {
-		case errors.Is(err, hawser.ErrNotFound):
-		case err != nil:
-			return nil, err
-		case e.State == hawser.EffectDone || !r.c.Bool(cmdutil.FlagDryRun):
-			effects[e.ID] = e
+		if errors.Is(err, hawser.ErrNotFound) {
+			break
 		}
+		if err != nil {
+			return nil, err
+		}
+		effects[e.ID] = e
 	}
 	return effects, nil
 }
 
-// hasOutcome reports whether a listed effect of an agent has the outcome of an archived one.
+// hasOutcome reports whether a listed effect of an agent has the outcome of an archived one, or gets it from the restore.
 func hasOutcome(ctx context.Context, agent *client.Agent, known, archived hawser.Effect) (bool, error) {
-	if known.State != archived.State || known.Input != archived.Input {
+	if known.Input != archived.Input {
 		return false, nil
+	}
+	if known.State != hawser.EffectDone {
+		return known.Key == archived.Key && !archived.BegunAt.Before(known.BegunAt), nil
 	}
 	if known.Key == archived.Key && known.FinishedAt.Equal(archived.FinishedAt) {
 		return true, nil

@@ -1,0 +1,154 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/app/archiveview"
+	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/layout"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+)
+
+// labelFinished is the label of a version with which an agent has finished.
+const labelFinished = "hawser.finished"
+
+// maxServedAttempts is the max number of attempts to restore a record of the LangGraph server.
+const maxServedAttempts = 5
+
+// Apply restores all journals, and then the states. It fails with a conflict if an agent has saved since
+// the plan was made. After an error, the steps with a Saved version are complete.
+func (p *Plan) Apply(ctx context.Context) error {
+	if err := p.restoreJournals(ctx); err != nil {
+		return fmt.Errorf("no state was restored: %w", err)
+	}
+	isPlanned := map[string]bool{}
+	for _, name := range p.names() {
+		isPlanned[name] = true
+	}
+	var done []string
+	defer func() { thread.Wake(ctx, p.conn, done...) }()
+	for _, s := range p.Steps {
+		if s.Version.ContentType == thread.ContentType && s.To.Version != nil {
+			if err := p.emptyLaterSubgraphs(ctx, s.To.ID.Name, isPlanned); err != nil {
+				return err
+			}
+		}
+		if err := p.saveWithRetries(ctx, s); err != nil {
+			return err
+		}
+		done = append(done, s.To.ID.Name)
+	}
+	return nil
+}
+
+// saveWithRetries repeats a save after a conflict on a record of the LangGraph server. The server saves
+// its records in response to an earlier restore, and when a timer is due.
+func (p *Plan) saveWithRetries(ctx context.Context, s *Step) error {
+	for attempt := 1; ; attempt++ {
+		err := p.save(ctx, s)
+		if !errors.Is(err, hawser.ErrConflict) || !layout.HasDerivedTags(s.To.ID.Name) || attempt == maxServedAttempts {
+			return err
+		}
+		if s.To, err = p.show(ctx, s.To.ID); err != nil {
+			return err
+		}
+	}
+}
+
+func (p *Plan) save(ctx context.Context, s *Step) error {
+	head := uint64(0)
+	if s.To.Version != nil {
+		head = s.To.Version.Number
+	}
+	if s.IsUnchanged() {
+		s.Saved = head
+		return nil
+	}
+	v, state, err := p.rebuild(ctx, s.From, archiveview.Selector{Number: s.Version.Number})
+	if err != nil {
+		return err
+	}
+	options := append(p.labelOptions(s), client.ExpectVersion(head), client.ContentType(v.ContentType), client.Schema(v.Schema))
+	if s.withJournal != nil {
+		options = append(options, s.withJournal)
+	}
+	keepsTags := head != 0 && !layout.HasDerivedTags(s.To.ID.Name) // as in a rollback
+	if len(v.Tags) > 0 && !keepsTags {
+		options = append(options, thread.TagOptions(v.Tags, v.Order)...)
+	}
+	if s.To.Fenced || p.req.Force {
+		if err := p.checkOwner(ctx, s); err != nil { // check again, because the earlier steps may have taken minutes
+			return err
+		}
+		options = append(options, client.Force())
+	}
+	ctx, cancel := p.transferContext(ctx)
+	defer cancel()
+	saved, err := p.conn.Agent(s.To.ID.Name).Save(ctx, state, options...)
+	s.Saved = saved.Number
+	return err
+}
+
+// labels returns the archived labels that the restored version keeps.
+func (s *Step) labels() map[string]string {
+	v := s.Version.Version
+	labels := maps.Clone(v.Labels)
+	maps.DeleteFunc(labels, func(key, _ string) bool {
+		isOnlyCopied := key == labelFinished && !client.Finished(v) // by a rollback or fork
+		return key == wire.LabelArchive || thread.IsRunLabel(v, key) || isOnlyCopied
+	})
+	return labels
+}
+
+// labelOptions sets the labels of a step, and the label that records the archive. If that exceeds the
+// limit on labels, it drops the user's last label.
+func (p *Plan) labelOptions(s *Step) []client.SaveOption {
+	labels := s.labels()
+	if len(labels) >= hawser.MaxLabels {
+		keys := slices.Sorted(maps.Keys(labels))
+		last := keys[len(keys)-1]
+		for _, key := range keys {
+			if !strings.HasPrefix(key, "hawser.") {
+				last = key
+			}
+		}
+		delete(labels, last)
+		p.notef("%s: too many labels; dropped %q to add %s", s.source(), last, wire.LabelArchive)
+	}
+	options := []client.SaveOption{client.Label(wire.LabelArchive, archiveLabel(p.archive.SHA256(), s.source()))}
+	for key, value := range labels {
+		options = append(options, client.Label(key, value))
+	}
+	return options
+}
+
+// archiveLabel identifies the source of a restored version. It truncates a long name at a character boundary.
+func archiveLabel(sha hawser.Hash, from hawser.VersionRef) string {
+	value := sha.String()[:16] + " " + from.String()
+	return strings.ToValidUTF8(value[:min(len(value), hawser.MaxLabelValue)], "")
+}
+
+// emptyLaterSubgraphs empties the subgraphs of a restored thread that the restore does not cover,
+// because they were created later. restored holds the names of all agents that the restore covers.
+func (p *Plan) emptyLaterSubgraphs(ctx context.Context, name string, restored map[string]bool) error {
+	listCtx, cancel := context.WithTimeout(ctx, p.req.Timeout)
+	defer cancel()
+	heads, err := thread.Subgraphs(listCtx, p.conn, name)
+	for _, head := range slices.DeleteFunc(heads, func(v hawser.Version) bool { return restored[v.Agent.Name] || thread.IsEmpty(v) }) {
+		ctx, cancel := context.WithTimeout(ctx, p.req.Timeout)
+		_, failure := thread.Empty(ctx, p.conn, head)
+		cancel()
+		err = errors.Join(err, failure)
+	}
+	return err
+}

@@ -1,0 +1,141 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package restore restores selected agents from an archive into a running cluster. [NewPlan] selects
+// and checks the versions without changing anything, and [Plan.Apply] saves them.
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/app/archiveview"
+	"github.com/hawserdb/hawser/internal/layout"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// Request holds the flags of "hawser snapshot restore" that apply to a partial restore.
+type Request struct {
+	// Agent selects one agent with its conversation. If it is empty, Prefix selects the agents.
+	Agent, Prefix string
+	// As replaces Agent or Prefix in the restored names, unless it is empty.
+	As string
+	// Selector selects the versions. HasNumber is set if the user has specified a number, even 0.
+	archiveview.Selector
+	HasNumber bool
+	// Force ends the claims of owners, and accepts a restore without journals.
+	Force bool
+	// Timeout limits each short call. TransferTimeout limits each transfer, unless it is 0.
+	Timeout, TransferTimeout time.Duration
+	// Note receives the remarks about the selection, such as skipped agents.
+	Note func(string)
+}
+
+// Plan describes a partial restore. It is valid while its archive is open.
+type Plan struct {
+	Steps []*Step
+
+	req     Request
+	archive *snapshot.Archive
+	conn    *client.Client
+	work    *archiveview.Work
+	// lacksJournals is set if the cluster is too old to restore journals.
+	lacksJournals bool
+}
+
+// Step is the restore of one agent.
+type Step struct {
+	From    hawser.AgentID
+	Version *snapshot.Version
+	// To describes the receiving agent before the restore. Its Version is nil for a missing agent.
+	To hawser.Agent
+	// Saved is the number of the version that Apply has saved or found, or 0.
+	Saved uint64
+
+	// own is the version's number if it belongs to the history of To, and otherwise 0.
+	own uint64
+	// withJournal ties the save to the restored journal. It may be nil.
+	withJournal client.SaveOption
+}
+
+// IsUnchanged reports whether the step saves nothing, because the agent has the version already, or
+// because the LangGraph server must keep the agent.
+func (s *Step) IsUnchanged() bool {
+	head, v := s.To.Version, s.Version.Version
+	if head == nil {
+		return false
+	}
+	hasStaleTags := layout.HasDerivedTags(s.To.ID.Name) && len(v.Tags) > 0 && !slices.Equal(head.Tags, v.Tags)
+	continuesAlike := client.Finished(*head) == client.Finished(v) && head.Labels[hawser.LabelWake] == v.Labels[hawser.LabelWake]
+	isSame := head.SHA256 == v.SHA256 && head.Schema == v.Schema && continuesAlike && !hasStaleTags
+	return isSame || layout.IsBookkeeping(s.To.ID.Name)
+}
+
+func (s *Step) source() hawser.VersionRef {
+	return hawser.VersionRef{Agent: s.From, Number: s.Version.Number}
+}
+
+// NewPlan plans a restore into the namespace of conn. It rebuilds and verifies all versions, and
+// returns the errors that it predicts for their saves.
+func NewPlan(ctx context.Context, conn *client.Client, a *snapshot.Archive, req Request) (*Plan, error) {
+	p := &Plan{req: req, archive: a, conn: conn}
+	entries, err := p.selectEntries()
+	if err != nil {
+		return nil, err
+	}
+	if err := p.planSteps(ctx, entries); err != nil {
+		return nil, fmt.Errorf("nothing was restored: %w", err)
+	}
+	status, err := p.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkSaves(ctx, status); err != nil {
+		return nil, fmt.Errorf("nothing was restored: %w", err)
+	}
+	if err := p.planWork(ctx, status); err != nil {
+		return nil, fmt.Errorf("no state was restored: %w", err)
+	}
+	p.warnAboutErased(ctx)
+	p.warnAboutReused(ctx)
+	p.warnAboutRest(ctx)
+	return p, ctx.Err()
+}
+
+func (p *Plan) names() (names []string) {
+	for _, s := range p.Steps {
+		names = append(names, s.To.ID.Name)
+	}
+	return names
+}
+
+func (p *Plan) notef(format string, args ...any) { p.req.Note(fmt.Sprintf(format, args...)) }
+
+func (p *Plan) status(ctx context.Context) (client.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.req.Timeout)
+	defer cancel()
+	return p.conn.Cluster().Status(ctx)
+}
+
+// show describes an agent of the cluster, which may be missing.
+func (p *Plan) show(ctx context.Context, id hawser.AgentID) (hawser.Agent, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.req.Timeout)
+	defer cancel()
+	info, err := p.conn.Agent(id.Name).Show(ctx)
+	if errors.Is(err, hawser.ErrNotFound) {
+		return hawser.Agent{ID: id}, nil
+	}
+	return info, err
+}
+
+func (p *Plan) transferContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if p.req.TransferTimeout == 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, p.req.TransferTimeout)
+}

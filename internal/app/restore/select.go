@@ -1,0 +1,163 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/app/archiveview"
+	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/layout"
+	"github.com/hawserdb/hawser/internal/versiontime"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// selectEntries returns the entries that the request names. An empty selection is an error.
+func (p *Plan) selectEntries() ([]snapshot.Entry, error) {
+	if p.req.Agent != "" {
+		id, err := hawser.NewAgentID(p.conn.Namespace(), p.req.Agent)
+		if err != nil {
+			return nil, err
+		}
+		p.req.Agent = id.Name
+		e, err := archiveview.Of(p.archive).LiveEntry(id)
+		return []snapshot.Entry{e}, err
+	}
+	prefix, err := hawser.NewPrefix(p.req.Prefix)
+	if err != nil {
+		return nil, err
+	}
+	p.req.Prefix = strings.TrimSuffix(prefix, "/")
+	entries, deleted, err := p.entriesBelow(prefix)
+	if err != nil {
+		return nil, err
+	}
+	if len(deleted) > 0 && (!p.req.At.IsZero() || p.req.As != "") {
+		p.notef(`skipped agents that were deleted before the archive was created: %s; try "hawser agent undelete", or an older archive`, thread.List(deleted))
+	}
+	if len(entries) == 0 {
+		return nil, archiveview.NoAgentsError(p.conn.Namespace(), prefix)
+	}
+	return entries, nil
+}
+
+// entriesBelow returns the archive's live agents at or below a prefix, and the ids of the deleted agents.
+func (p *Plan) entriesBelow(prefix string) (live []snapshot.Entry, deleted []string, _ error) {
+	for e, err := range p.archive.Agents(p.conn.Namespace(), prefix) {
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case e.Live == 0:
+			deleted = append(deleted, e.ID.String())
+		default:
+			live = append(live, e)
+		}
+	}
+	return live, deleted, nil
+}
+
+// planSteps adds a step for each entry and each part of its conversation, unless it lacks the selected version.
+func (p *Plan) planSteps(ctx context.Context, entries []snapshot.Entry) error {
+	entries, partsAt, err := p.withConversation(ctx, entries)
+	if err != nil {
+		return err
+	}
+	targets, clusterErr := p.findTargets(ctx, entries)
+	tooNew := 0
+	for i, e := range entries {
+		which := p.req.Selector
+		if e.ID.Name != p.req.Agent {
+			which = archiveview.Selector{At: partsAt}
+		}
+		v, _, err := p.rebuild(ctx, e.ID, which)
+		switch {
+		case errors.Is(err, versiontime.ErrTooEarly) && e.ID.Name != p.req.Agent:
+			tooNew++
+		case errors.Is(err, hawser.ErrVersionGone) && p.req.Agent == "" && canSkip(p.archive, entries, e):
+			p.notef("warning: skipped %s", err)
+		case err != nil:
+			return err
+		case clusterErr == nil:
+			p.Steps = append(p.Steps, &Step{From: e.ID, Version: v, To: targets[i]})
+		}
+	}
+	if tooNew == 1 {
+		p.notef("skipped 1 agent with no archived version from that time")
+	} else if tooNew > 1 {
+		p.notef("skipped %d agents with no archived version from that time", tooNew)
+	}
+	return clusterErr // the archive's errors take precedence
+}
+
+// findTargets describes the agents that receive the entries. Call it before rebuilding the versions, which
+// can take minutes, so that a save in the meantime causes a conflict instead of being overwritten.
+func (p *Plan) findTargets(ctx context.Context, entries []snapshot.Entry) ([]hawser.Agent, error) {
+	targets := make([]hawser.Agent, len(entries))
+	for i, e := range entries {
+		id, err := hawser.NewAgentID(e.ID.Namespace, p.renamed(e.ID.Name))
+		if err != nil {
+			return nil, err
+		}
+		if targets[i], err = p.show(ctx, id); err != nil {
+			return nil, err
+		}
+	}
+	return targets, nil
+}
+
+// renamed returns the name that an archived agent gets in the cluster.
+func (p *Plan) renamed(name string) string {
+	switch {
+	case p.req.As == "":
+		return name
+	case p.req.Agent == "":
+		return strings.TrimSuffix(p.req.As, "/") + strings.TrimPrefix(name, p.req.Prefix)
+	case p.req.Agent == name:
+		return p.req.As
+	}
+	return layout.SubgraphPrefix(p.req.As) + strings.TrimPrefix(name, layout.SubgraphPrefix(p.req.Agent))
+}
+
+// rebuild returns a version of an agent and its verified content. It rejects agent names that a
+// cluster would not accept.
+func (p *Plan) rebuild(ctx context.Context, id hawser.AgentID, which archiveview.Selector) (*snapshot.Version, []byte, error) {
+	if valid, err := hawser.NewAgentID(id.Namespace, id.Name); err != nil || valid != id {
+		return nil, nil, errors.Join(fmt.Errorf("invalid agent name %q in the archive", id.String()), err)
+	}
+	h, err := archiveview.Of(p.archive).ReadableHistory(id, p.req.Note)
+	if err = cmp.Or(ctx.Err(), err); err != nil {
+		return nil, nil, err
+	}
+	number, err := which.NumberIn(h)
+	if err != nil {
+		return nil, nil, err
+	}
+	v, state, err := archiveview.Rebuild(ctx, h, number, fmt.Sprint(hawser.Suggest("--agent", nil, id.Name))+" ")
+	if err != nil && hawser.CodeOf(err) != hawser.CodeNotFound {
+		err = fmt.Errorf("agent %q: %w", id.String(), err)
+	}
+	return v, state, err
+}
+
+// canSkip reports whether a restore of several entries can omit e. A LangGraph thread and its
+// subgraphs must be restored to the same time.
+func canSkip(a *snapshot.Archive, entries []snapshot.Entry, e snapshot.Entry) bool {
+	h, err := a.History(e)
+	if err != nil {
+		return false
+	}
+	v, err := h.Version(e.Live)
+	if err != nil {
+		return false
+	}
+	return v.ContentType != thread.ContentType || !slices.ContainsFunc(entries, func(other snapshot.Entry) bool {
+		return layout.IsSubgraph(other.ID.Name, e.ID.Name) || layout.IsSubgraph(e.ID.Name, other.ID.Name)
+	})
+}
