@@ -57,6 +57,7 @@ const sampleDigest = "sha-256=:RBNvo1WzZ4oRRq0W9+hknpT7T8If536DEMBg9hyq/4o=:" //
 var samples = map[string]sample{
 	"POST /v1/append/{name}":        {query: "base=1", headers: []string{"Hawser-Base-Digest: " + sampleDigest, "Repr-Digest: " + sampleDigest}},
 	"POST /v1/states":               {body: `{"get": [{"agent": "plain"}]}`},
+	"POST /v1/rollback-plan":        {body: `{"agents": [{"agent": "plain", "version": 1}]}`},
 	"POST /v1/rollback/{name}":      {body: `{"version": 1}`},
 	"POST /v1/fork/{name}":          {body: `{"from": {"agent": "plain"}}`},
 	"POST /v1/pin/{name}":           {body: `{"version": 1, "pinned": true}`},

@@ -79,5 +79,12 @@ func (s *Server) rollbackTo(ctx context.Context, in *rollbackToRequest) (*jsonvi
 		options = append(options, client.LeaveOut())
 	}
 	r, err := in.client.RollbackTo(ctx, in.Name, options...)
-	return new(jsonview.OfRollbackReport(r)), err
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	view := jsonview.OfRollbackReport(r)
+	view.Report = checker(in.client).Cut(ctx, r)
+	return &view, nil
 }

@@ -5,10 +5,12 @@ package gateway
 
 import (
 	"context"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
@@ -39,6 +41,45 @@ func (s *Server) rollback(ctx context.Context, in *rollbackRequest) (*madeAnswer
 		})
 	})
 	return made(a, v), err
+}
+
+// reportTimeout limits a report that accompanies a change, and the reads for each agent of a plan.
+const reportTimeout = 3 * time.Second
+
+func checker(c *client.Client) rewind.Checker {
+	return rewind.Checker{Client: c, Timeout: reportTimeout}
+}
+
+type rollbackPlanRequest struct {
+	space
+	Of struct {
+		Agents []jsonview.Ref `json:"agents" required:"true" doc:"up to 250 agents of one namespace, with the versions to which they would return"`
+	} `body:"json"`
+}
+
+type rollbackPlanAnswer struct {
+	Report rewind.Report `json:"report" doc:"what happens again, and what the rollbacks cannot undo"`
+}
+
+func (s *Server) rollbackPlan(ctx context.Context, in *rollbackPlanRequest) (*rollbackPlanAnswer, error) {
+	if len(in.Of.Agents) > hawser.MaxCutAgents {
+		return nil, invalid("agents", "more than 250 agents")
+	}
+	var versions []hawser.VersionRef
+	for _, ref := range in.Of.Agents {
+		id, err := hawser.NewAgentID(in.client.Namespace(), ref.Agent)
+		if err != nil {
+			return nil, err
+		}
+		if ref.Namespace != "" && ref.Namespace != id.Namespace {
+			return nil, invalid("agents", "all agents must be in the namespace of the request")
+		}
+		if _, err := in.client.Agent(id.Name).ShowVersion(ctx, ref.Version); err != nil {
+			return nil, err
+		}
+		versions = append(versions, hawser.VersionRef{Agent: id, Number: ref.Version})
+	}
+	return &rollbackPlanAnswer{checker(in.client).Rollbacks(ctx, versions)}, nil
 }
 
 type forkRequest struct {

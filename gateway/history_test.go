@@ -46,6 +46,11 @@ func TestHistory(t *testing.T) {
 		}
 		a.call("POST", "/v1/fork/what/if", `{"from":{"agent":"x"}}`).want(t, 412, "conflict")
 		a.call("POST", "/v1/fork/other", `{"from":{"agent":"nobody"}}`).want(t, 404, "not_found")
+		if got := a.call("POST", "/v1/rollback-plan", `{"agents":[{"agent":"x","version":<v1>}]}`).want(t, 200, ""); !strings.Contains(got.body, `"report":[]`) {
+			t.Errorf("the plan for an idle agent is %s, want an empty report", got.body)
+		}
+		a.call("POST", "/v1/rollback-plan", `{"agents":[{"agent":"missing","version":1}]}`).want(t, 404, "not_found")
+		a.call("POST", "/v1/rollback-plan", `{"agents":[{"namespace":"other","agent":"x"}]}`).want(t, 400, "invalid")
 		a.call("POST", "/v1/rollback/x", `{"number":1}`).want(t, 400, "invalid")
 		if got := a.call("GET", "/v1/state/what/if", ""); got.body != `{"step":2,"x":"a"}` {
 			t.Errorf("the fork is %s", got.body)

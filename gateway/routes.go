@@ -71,6 +71,7 @@ var routes = []route{
 	on("DELETE", "/v1/agents/{name...}", "Delete", http.StatusNoContent, "Delete the agent; same as DELETE on its state", (*Server).remove, append(writes, hawser.CodeNotFound)...),
 
 	on("POST", "/v1/rollback/{name...}", "Rollback", http.StatusCreated, "Roll back to an earlier version", (*Server).rollback, slices.Concat(writes, gone)...),
+	on("POST", "/v1/rollback-plan", "Versions", http.StatusOK, "Report what would happen again if agents were rolled back", (*Server).rollbackPlan, gone...),
 	on("POST", "/v1/fork/{name...}", "Fork", http.StatusCreated, "Create this agent from a version of another agent", (*Server).fork, slices.Concat(writes, gone)...),
 	on("POST", "/v1/pin/{name...}", "Pin", http.StatusOK, "Pin a version so that retention keeps it, or unpin it", (*Server).pin,
 		hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodeRefused, hawser.CodeOutcomeUnknown),

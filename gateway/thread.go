@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/erasure"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
@@ -54,17 +55,21 @@ type newestVersion = jsonview.Version
 
 type undeleteAnswer struct {
 	newestVersion
-	Missing []string `json:"missing,omitempty" doc:"up to 1,000 agents that the conversation still lacks"`
+	Missing []string      `json:"missing,omitempty" doc:"up to 1,000 agents of the conversation, or below the name, that are still missing"`
+	Report  rewind.Report `json:"report,omitzero" doc:"the work that the undelete starts"`
 }
 
 func (s *Server) undelete(ctx context.Context, in *undeleteRequest) (*undeleteAnswer, error) {
+	reportCtx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	_, report, _ := checker(in.client).Undelete(reportCtx, in.agent(), in.Force) // the report contains the error
 	u, err := thread.Undelete(ctx, in.client, in.agent(), in.Force)
-	missing := slices.Concat(u.Lost, u.Deleted)
-	return &undeleteAnswer{jsonview.OfVersion(u.Head), missing[:min(len(missing), maxRemaining)]}, err
+	missing := u.Missing()
+	return &undeleteAnswer{jsonview.OfVersion(u.Head), missing[:min(len(missing), maxRemaining)], report}, err
 }
 
 type eraseAnswer struct {
-	Warnings []string `json:"warnings" doc:"sentences about the data that other conversations share, and about the places that the erasure cannot check or rewrite"`
+	Warnings []string `json:"warnings" doc:"sentences about the agents below the name, about the data that other conversations share, and about the places that the erasure cannot check or rewrite"`
 }
 
 // maxRemaining limits the names in the error of an incomplete erasure.
@@ -90,7 +95,7 @@ func (s *Server) erase(ctx context.Context, in *named) (*eraseAnswer, error) {
 // remaining holds the response headers that report the agents of a conversation that a purge has not
 // reached. Unlike an erasure, a purge does not fail then, because a program may purge the agents one by one.
 type remaining struct {
-	Count  string `json:"-" header:"Hawser-Remaining" doc:"after a purge of a part of a conversation: the number of its other agents, or unknown if only an erasure can list them"`
+	Count  string `json:"-" header:"Hawser-Remaining" doc:"after a purge: the number of agents of the conversation, or below the name, that remain, or unknown if only an erasure can list them"`
 	Agents string `json:"-" header:"Hawser-Remaining-Agents" doc:"the first of those agents, percent-encoded and separated by commas"`
 }
 
@@ -99,17 +104,23 @@ const maxRemainingBytes = 2048
 
 // remainingAfter returns the headers for a purge of an agent. Call it before the purge.
 func remainingAfter(ctx context.Context, c *client.Client, name string) remaining {
-	rest, err := thread.RestOf(ctx, c, name)
-	if err != nil || len(rest) == 0 && hasUnlistedParts(ctx, c, name) {
+	parts, err := thread.RestOf(ctx, c, name)
+	if err != nil || (len(parts) == 0 && hasUnlistedParts(ctx, c, name)) {
 		return remaining{Count: "unknown"}
 	}
+	below, err := thread.Below(ctx, c, name)
+	if err != nil {
+		return remaining{Count: "unknown"}
+	}
+	rest := thread.Names(parts)
+	rest = append(rest, slices.DeleteFunc(below, func(other string) bool { return slices.Contains(rest, other) })...)
 	if len(rest) == 0 {
 		return remaining{}
 	}
 	var names []string
 	size := 0
-	for _, m := range rest {
-		encoded := strings.ReplaceAll(url.PathEscape(m.Name), "%2F", "/")
+	for _, other := range rest {
+		encoded := strings.ReplaceAll(url.PathEscape(other), "%2F", "/")
 		if size += len(encoded) + len(","); size > maxRemainingBytes {
 			break
 		}

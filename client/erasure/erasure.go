@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
@@ -21,7 +22,7 @@ import (
 type Report struct {
 	// Remaining names the other agents of the conversation. It is empty if [Erase] succeeds.
 	Remaining []string
-	// Warnings describes the data that other conversations share, and the places that [Erase] cannot
+	// Warnings describes the agents below the name, shared data, and the places that [Erase] cannot
 	// check or rewrite, such as the backups of a former cluster. Each entry is a sentence for an operator.
 	Warnings []string
 }
@@ -42,17 +43,24 @@ func Erase(ctx context.Context, c *client.Client, name string) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	cuts, err := rewind.CutsWithMessagesFrom(ctx, c, []string{id.Name})
+	if err != nil {
+		return Report{}, err
+	}
 	purge := func() error { return c.Agent(id.Name).Delete(ctx, client.Purge()) }
 	if err := thread.Delete(ctx, c, id.Name, thread.Condition{}, true, purge); err != nil {
 		return Report{}, err
 	}
 	r := Report{Remaining: slices.Concat(remains.RestOfThreads, remains.RestOfRuns), Warnings: append(remains.Unchecked, checkBackups(ctx, c)...)}
-	if len(remains.SharedPrefixes) > 0 {
-		r.Warnings = append(r.Warnings, fmt.Sprintf(thread.SharedWarning, strings.Join(remains.SharedPrefixes, ", ")))
+	warn := func(format string, names []string) {
+		if len(names) > 0 {
+			r.Warnings = append(r.Warnings, fmt.Sprintf(format, strings.Join(names, ", ")))
+		}
 	}
-	if len(remains.Forks) > 0 {
-		r.Warnings = append(r.Warnings, fmt.Sprintf(thread.ForksWarning, strings.Join(remains.Forks, ", ")))
-	}
+	warn(thread.SharedWarning, remains.SharedPrefixes)
+	warn(thread.ForksWarning, remains.Forks)
+	warn(thread.BelowWarning, remains.Below)
+	warn(rewind.CutsWarning, cuts)
 	if len(r.Remaining) == 0 {
 		return r, nil
 	}

@@ -59,7 +59,7 @@ func probeInbox(s *scene) string {
 	}
 	return inWords(texts, map[string]string{
 		"": "empty", "old": "as then", "old outsider": "as then, plus messages of outsiders", "partner outsider": "current",
-	}) + s.warns("pending message")
+	}) + cmp.Or(s.warns("pending message"), s.warns("messages are lost"))
 }
 
 func probeNumbers(s *scene) string {

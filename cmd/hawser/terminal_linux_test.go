@@ -7,17 +7,25 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // onTerminal runs a command whose stdout is a terminal, and returns the terminal's output.
 func onTerminal(t *testing.T, args ...string) string {
+	t.Helper()
+	return typeOnTerminal(t, "", args...)
+}
+
+// typeOnTerminal is like onTerminal. Unless typed is empty, the terminal is also stdin, with that input.
+func typeOnTerminal(t *testing.T, typed string, args ...string) string {
 	t.Helper()
 	ours, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
@@ -35,7 +43,12 @@ func onTerminal(t *testing.T, args ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run(t.Context(), append([]string{"hawser"}, args...), strings.NewReader(""), theirs, theirs, func(string) string { return "" })
+	var stdin io.Reader = strings.NewReader("")
+	if typed != "" {
+		stdin = theirs
+		sure(ours.WriteString(typed))
+	}
+	run(t.Context(), append([]string{"hawser"}, args...), stdin, theirs, theirs, func(string) string { return "" })
 	_ = theirs.Close()
 	shown, _ := io.ReadAll(ours) // fails once the other end is closed
 	return string(shown)
@@ -76,5 +89,40 @@ func TestTerminal_StderrIsRecorded(t *testing.T) {
 	}
 	if got := command(t, nil, append(at, "agent", "decisions", "a")...); !strings.Contains(got.Stdout, "last words: no key at a terminal") {
 		t.Errorf("decisions: %+v", got)
+	}
+}
+
+// Claim: a command asks before it reopens finished work, only on a terminal and without --yes.
+func TestTerminal_AsksBeforeWorkReopens(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	c := startAtMaxLevel(t)
+	at := []string{"--endpoints", c.Endpoint(0), "--timeout", "1m"}
+	agent, file := c.Client().Agent("a"), filepath.Join(t.TempDir(), "archive")
+	first := sure(agent.Save(t.Context(), []byte("open")))
+	onTerminal(t, append(at, "snapshot", "save", file)...)
+	onTerminal(t, append(at, "cut", "create", "before", "a")...)
+	for _, line := range []string{fmt.Sprint("state rollback a ", first.Number), "cut rollback before", "snapshot restore --agent a " + file} {
+		for _, want := range []struct {
+			typed, flag string
+			asks, acts  bool
+		}{
+			{typed: "no\n", asks: true},
+			{typed: "yes\n", asks: true, acts: true},
+			{typed: "no\n", flag: " --yes", acts: true},
+			{typed: "no\n", flag: " --dry-run"},
+			{acts: true},
+		} {
+			sure(agent.Save(t.Context(), []byte("done"), client.Overwrite(), client.Force(), client.Finish()))
+			shown := typeOnTerminal(t, want.typed, append(at, strings.Fields(line+want.flag)...)...)
+			before, _, asks := strings.Cut(shown, "Type yes")
+			acts := sure(agent.ShowVersion(t.Context(), 0)).SHA256 == first.SHA256
+			if asks != want.asks || acts != want.acts {
+				t.Errorf("%s: asks %t and acts %t, want %+v: %s", line, asks, acts, want, shown)
+			}
+			if !strings.Contains(before, "warning: a: it has finished") {
+				t.Errorf("%s prints %q, want the warning first", line, shown)
+			}
+		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/fsm/txnlog"
+	"github.com/hawserdb/hawser/internal/warning"
 	"github.com/hawserdb/hawser/txn"
 )
 
@@ -58,9 +58,9 @@ func (c Cuts) addWarnings(k *cutRecord, r *hawser.RollbackReport) (err error) {
 	return err
 }
 
-func warnIf(applies bool, a *hawser.AgentRollback, warning string) {
+func warnIf(applies bool, a *hawser.AgentRollback, text string) {
 	if applies {
-		a.Warnings = append(a.Warnings, warning)
+		a.Warnings = append(a.Warnings, text)
 	}
 }
 
@@ -86,11 +86,11 @@ func (l leftovers) messages(a *hawser.AgentRollback) error {
 		return err
 	}
 	hasChanged := agent.Head > max(a.Number, a.Made) || a.Made > a.Number+1 // a save or a delete has used a number
-	warnIf(!isWhole && hasChanged && mayHaveConsumed, a, "it may have lost messages, because the cut has no copy of its inbox")
-	warnIf(l.State.Level < table.Level7 && pending.Count > 0, a, "its inbox may contain messages of the undone work, because the cluster's upgrade is not finished")
-	warnIf(kept != nil && kept.Received, a, "it has consumed later messages from outside the cut, which are not delivered again")
-	warnIf(kept != nil && kept.Sent, a, "it has sent messages to agents outside the cut, which are not recalled")
-	warnIf(hasChanged && len(l.members) < len(l.cut.agents), a, "any messages that it has exchanged with the agents that are left out are not undone")
+	warnIf(!isWhole && hasChanged && mayHaveConsumed, a, warning.InboxNotKept)
+	warnIf(l.State.Level < table.Level7 && pending.Count > 0, a, warning.InboxNotRewound)
+	warnIf(kept != nil && kept.Received, a, warning.ConsumedFromOutside)
+	warnIf(kept != nil && kept.Sent, a, warning.SentOutside)
+	warnIf(hasChanged && len(l.members) < len(l.cut.agents), a, warning.ExchangedWithLeftOut)
 	return nil
 }
 
@@ -100,9 +100,9 @@ func (l leftovers) repeats(a *hawser.AgentRollback) error {
 	if err != nil || l.State.Level < table.Level7 {
 		return err
 	}
-	warnIf(kept != nil && kept.Dropped, a, "messages that an operator has dropped since the cut return")
+	warnIf(kept != nil && kept.Dropped, a, warning.DroppedReturn)
 	hasUnattributed, err := l.Inboxes.HasUnattributed(a.Agent, l.cut.revision)
-	warnIf(hasUnattributed, a, "later messages that name no sender stay in its inbox; if an agent of the cut has sent them without a save, it may send them again")
+	warnIf(hasUnattributed, a, warning.UnattributedStay)
 	return err
 }
 
@@ -113,9 +113,9 @@ func (l leftovers) runs(a *hawser.AgentRollback) error {
 		return err
 	}
 	isRun := queue.IsUnder(a.Agent.Name, queue.Runs) && atCut.Labels["run"] != ""
-	warnIf(isRun && a.Head != a.Number, a, "it is a durable run, whose later steps run again, even those that must run only once; later answers and a cancellation are undone")
+	warnIf(isRun && a.Head != a.Number, a, warning.RunRepeats)
 	_, wasRunning := atCut.RunLease()
-	warnIf(wasRunning || atCut.Labels[hawser.LabelCrashed] != "", a, "its graph was running or had crashed at the cut, and does not resume by itself")
+	warnIf(wasRunning || atCut.Labels[hawser.LabelCrashed] != "", a, warning.GraphStops)
 	return nil
 }
 
@@ -127,7 +127,7 @@ func (l leftovers) effects(a *hawser.AgentRollback) error {
 	atCut := agent.AgentRecord
 	atCut.Live = a.Number
 	hasEffects, err := l.Journals.Unsaved(&atCut)
-	warnIf(hasEffects, a, "it has effects that its state at the cut lacks; they are not undone, and run again if the agent gives them other ids")
+	warnIf(hasEffects, a, warning.LaterEffects)
 	return err
 }
 
@@ -160,13 +160,13 @@ func (l leftovers) transactions(a *hawser.AgentRollback) error {
 	if err != nil {
 		return err
 	}
-	warnIf(len(external) > 0, a, "its work outside Hawser, such as in a database, is not undone for "+nameTxns(external))
-	warnIf(len(shared) > 0, a, "participants that are not rolled back keep their part of "+nameTxns(shared))
+	warnIf(len(external) > 0, a, warning.ExternalWork+nameTxns(external))
+	warnIf(len(shared) > 0, a, warning.OutsidersKeep+nameTxns(shared))
 	if len(blocked) > 0 {
-		a.Warnings = append(a.Warnings, twophase.BlockedWarning(a.Agent.Namespace, blocked, l.revision))
+		a.Warnings = append(a.Warnings, warning.Blocked(a.Agent.Namespace, blocked, l.revision))
 	}
 	isUnknown, err := l.mayHaveUnlogged(a, log)
-	warnIf(isUnknown || left < 0, a, "not all of its transactions could be checked; their work in a database or in agents outside the cut is not undone")
+	warnIf(isUnknown || left < 0, a, warning.TxnsUnchecked)
 	return err
 }
 

@@ -180,25 +180,6 @@ func namespaceFlags(namespace string) []string {
 	return []string{"--namespace", namespace}
 }
 
-// BlockedWarning returns the warning of a rollback that undoes commits of at-most-once IDs. ids must not
-// be empty. revision is that of the rollback, or 0 if it is not known.
-func BlockedWarning(namespace string, ids []string, revision uint64) string {
-	const maxNamed = 10
-	if len(ids) == 1 {
-		command := suggest("hawser txn permit", hawser.TxnID{Namespace: namespace, ID: ids[0]})
-		return fmt.Sprintf(`the undone transaction %s cannot commit again until all participants are rolled back and you run "%s"`, ids[0], command)
-	}
-	names := strings.Join(ids[:min(len(ids), maxNamed)], ", ")
-	if len(ids) > maxNamed {
-		names += fmt.Sprintf(" and %d more", len(ids)-maxNamed)
-	}
-	command := "hawser txn permit TXN"
-	if revision != 0 {
-		command = fmt.Sprint("hawser txn permit --rollback ", revision)
-	}
-	return fmt.Sprintf(`the undone transactions %s cannot commit again until all participants are rolled back and you run "%s"`, names, hawser.Suggest(command, nil, namespaceFlags(namespace)...))
-}
-
 // quoteParticipants lists the participants whose version is undone, or those whose version is not.
 func quoteParticipants(t hawser.TxnInfo, isUndone bool) string {
 	var names []string

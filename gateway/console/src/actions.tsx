@@ -9,6 +9,7 @@ import { fetchJSON, type Holding, isAllowed, path, type Version } from "./api";
 import { Commands, Failure, Name } from "./components";
 import { command, count, targetArgs } from "./format";
 import { useLoad } from "./hooks";
+import { RollbackReport } from "./report";
 import { change, go, href, type Place } from "./route";
 import { RestOfThreads } from "./thread-parts";
 
@@ -33,6 +34,7 @@ export function Actions({ place, version, head, next, claim }: Props) {
   }, []).data;
   const [target, setTarget] = useState("");
   const [instance, setInstance] = useState("");
+  const [isReported, setReported] = useState(false);
   if (!allowed || version.state !== "live") return null;
 
   const owner = claim?.holders[0]?.instance;
@@ -45,6 +47,7 @@ export function Actions({ place, version, head, next, claim }: Props) {
       {allowed.has("rollback") && later > 0 && (
         <Action
           title="Roll back to this version"
+          isReady={isReported}
           lines={[command("hawser", "state", "rollback", ...(owner ? ["--force"] : []), ...targetArgs(namespace, name, number))]}
           run={async () => {
             const body = { version: version.version, force: Boolean(owner) };
@@ -61,6 +64,7 @@ export function Actions({ place, version, head, next, claim }: Props) {
             The agent gets a new version {next} with the state of version {number}. The history keeps the{" "}
             {count(later, "later version")}. Effects in external systems are not undone.
           </p>
+          <RollbackReport namespace={namespace} agents={[{ agent: name, version: version.version }]} onShown={setReported} />
           <RestOfThreads namespace={namespace} agents={[name]} />
           {owner && (
             <p>

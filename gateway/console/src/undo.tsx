@@ -10,6 +10,7 @@ import { checkpointType } from "./checkpoint";
 import { AgentLink, Failure, Name } from "./components";
 import { capitalize, command, count, formatTime, targetArgs, zone } from "./format";
 import { useLoad } from "./hooks";
+import { RollbackReport } from "./report";
 import type { Place } from "./route";
 import { DeletedWith, RestOfThreads } from "./thread-parts";
 import { versionAt } from "./versions";
@@ -38,6 +39,7 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
   const [time, setTime] = useState("");
   const [status, setStatus] = useState("");
   const [newer, setNewer] = useState<readonly Step[]>([]);
+  const [isReported, setReported] = useState(false);
   const allowed = useLoad(async (signal) => {
     const [rollback, remove] = await Promise.all(
       ["rollback", "delete"].map((action) => isAllowed(action, signal, namespace, place.name)),
@@ -67,7 +69,7 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
     <div class="undo">
       <Action
         title="Roll back to a time"
-        isReady={ready.length > 0}
+        isReady={ready.length > 0 && isReported}
         lines={ready.map(({ agent, was }) =>
           command("hawser", "state", "rollback", "--force", ...targetArgs(namespace, agent, String(was?.version))),
         )}
@@ -82,6 +84,13 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
         {at > 0 && !steps && !planned.error && <p role="status">Searching for changes since that time.</p>}
         <Failure error={planned.error} />
         {steps && <Preview steps={steps} />}
+        {ready.length > 0 && (
+          <RollbackReport
+            namespace={namespace}
+            agents={ready.map(({ agent, was }) => ({ agent, version: was?.version ?? 0 }))}
+            onShown={setReported}
+          />
+        )}
         {steps && <RestOfThreads namespace={namespace} agents={ready.map(({ agent }) => agent)} prefix={place.name} />}
       </Action>
       <p role="status">{status}</p>

@@ -146,6 +146,27 @@ test("rolling back", async () => {
   assert.deepEqual(faults, []);
 });
 
+test("a rollback shows what runs again before it can be confirmed", async () => {
+  const agent = hawser.agent("reopened");
+  await agent.save("open");
+  await agent.save("done", { labels: { "hawser.finished": "true" } });
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/reopened?at=1");
+  let release = () => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  await page.route(/rollback-plan/, (route) => released.then(() => route.continue()));
+  await page.getByRole("button", { name: "Roll back to this version" }).click();
+  const dialog = page.getByRole("dialog");
+  const confirm = dialog.getByRole("button", { name: "Roll back to this version" });
+  assert.equal(await confirm.isDisabled(), true);
+  release();
+  await dialog.getByText("it has finished, and runs again").waitFor();
+  await confirm.click();
+  await page.getByRole("heading", { name: "Version 3" }).waitFor();
+  assert.deepEqual(faults, []);
+});
+
 test("an undeleted agent shows its newest version, and rolls back", async () => {
   await awaitUndelete(hawser);
   const agent = hawser.agent("back/a");
@@ -188,7 +209,7 @@ test("a crew goes back to a time", async () => {
   await dialog.getByText("hawser state rollback --force team/a 1").waitFor();
   await dialog.getByText("was created later, and remains").waitFor();
   await dialog.getByText("its versions around that time were removed").waitFor();
-  await dialog.getByRole("button", { name: "Roll back to a time" }).press("Enter");
+  await dialog.getByRole("button", { name: "Roll back to a time", disabled: false }).press("Enter");
   await page.getByText("Two agents were rolled back to").waitFor();
   await page.locator("button:focus", { hasText: "Roll back to a time" }).waitFor();
   const states = ["team/a", "team/b", "team/young"].map((name) => hawser.agent(name).load());

@@ -20,6 +20,8 @@ type Set struct {
 	// purged and kept are the agents for which IsPurged has returned true, and the other agents of their
 	// threads. isFound is set for the names that have selected an agent.
 	purged, kept, isFound map[string]bool
+	// below has the remaining agents below the names.
+	below map[string]bool
 	// sharedBy maps shared data to the names that may share it. keptShared has the prefixes of the
 	// shared data that the backups keep.
 	sharedBy   map[layout.Shared][]string
@@ -36,7 +38,7 @@ func NewSet(namespace string, names []string) *Set {
 	}
 	return &Set{
 		evidence: newEvidence(namespace, names), purged: map[string]bool{}, kept: map[string]bool{}, isFound: map[string]bool{},
-		sharedBy: sharedBy, keptShared: map[string]bool{},
+		below: map[string]bool{}, sharedBy: sharedBy, keptShared: map[string]bool{},
 	}
 }
 
@@ -55,6 +57,8 @@ func (s *Set) IsPurged(id hawser.AgentID) bool {
 	}
 	if s.of(id.Name).isOfRun || slices.ContainsFunc(s.names, func(name string) bool { return s.isPartOfThreadWith(name, id.Name) }) {
 		s.kept[id.Name] = true
+	} else if len(s.of(id.Name).types) > 0 && slices.ContainsFunc(s.names, func(name string) bool { return thread.IsBelow(id.Name, name) }) {
+		s.below[id.Name] = true
 	}
 	s.recordShared(id.Name)
 	return false
@@ -127,7 +131,7 @@ func (s *Set) recordShared(other string) {
 
 // Remains returns what the purge has left.
 func (s *Set) Remains() thread.Remains {
-	r := thread.Remains{SharedPrefixes: slices.Sorted(maps.Keys(s.keptShared))}
+	r := thread.Remains{SharedPrefixes: slices.Sorted(maps.Keys(s.keptShared)), Below: slices.Sorted(maps.Keys(s.below))}
 	for _, name := range slices.Sorted(maps.Keys(s.kept)) {
 		if s.of(name).isOfRun {
 			r.RestOfRuns = append(r.RestOfRuns, name)

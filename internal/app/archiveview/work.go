@@ -22,14 +22,7 @@ type Work struct {
 
 type agentWork struct {
 	journal, lastMessage uint64
-	pending              []PendingMessage
-}
-
-// PendingMessage identifies a message. Two clusters can use the same number for different messages.
-type PendingMessage struct {
-	Number uint64
-	// Sent is in Unix nanoseconds.
-	Sent int64
+	pending              map[uint64]int64
 }
 
 type locatedJournal struct {
@@ -41,7 +34,7 @@ type locatedJournal struct {
 func (v View) NoWork(agents []hawser.AgentID) *Work {
 	w := &Work{view: v, agents: map[hawser.AgentID]*agentWork{}, journals: map[uint64]*locatedJournal{}}
 	for _, id := range agents {
-		w.agents[id] = &agentWork{}
+		w.agents[id] = &agentWork{pending: map[uint64]int64{}}
 	}
 	return w
 }
@@ -70,7 +63,7 @@ func (w *Work) scan(ctx context.Context, withMessages bool) (isGrown bool, err e
 		switch item := found.Item.(type) {
 		case *snapshot.Message:
 			if a := w.agents[item.Agent]; a != nil && withMessages {
-				a.pending = append(a.pending, PendingMessage{item.Number, item.SentAt.UnixNano()})
+				a.pending[item.Number] = item.SentAt.UnixNano()
 			}
 		case *snapshot.Inbox:
 			if a := w.agents[item.ID]; a != nil {
@@ -97,7 +90,7 @@ func (w *Work) addJournal(j *snapshot.Journal, at snapshot.Range) (isGrown bool)
 	case !isNeeded:
 		return false
 	case !j.Owner.IsZero():
-		w.agents[j.Owner], isGrown = &agentWork{}, true
+		w.agents[j.Owner], isGrown = &agentWork{pending: map[uint64]int64{}}, true
 	}
 	w.journals[j.Number] = &locatedJournal{j, at}
 	if _, isKnown := w.journals[j.Parent]; j.Parent != 0 && !isKnown {
@@ -117,8 +110,8 @@ func (w *Work) chain(agent hawser.AgentID) (chain []*locatedJournal) {
 // HasJournal reports whether a selected agent has a journal.
 func (w *Work) HasJournal(agent hawser.AgentID) bool { return w.agents[agent].journal != 0 }
 
-// Pending returns the pending messages of a selected agent.
-func (w *Work) Pending(agent hawser.AgentID) []PendingMessage { return w.agents[agent].pending }
+// Pending maps the numbers of a selected agent's pending messages to their send times in Unix nanoseconds.
+func (w *Work) Pending(agent hawser.AgentID) map[uint64]int64 { return w.agents[agent].pending }
 
 // LastMessage returns the highest message number of a selected agent, and of the agents whose
 // effects it inherits.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 )
 
 // Cut records the versions that several agents had at one revision.
@@ -69,6 +70,7 @@ type RollbackReport struct {
 	Repeated  bool            `json:"repeated" doc:"whether an earlier attempt had already executed the rollback"`
 	Time      time.Time       `json:"time,omitzero"`
 	Newer     []string        `json:"newer,omitempty" doc:"up to 250 agents below the cut's prefix that are not in the cut, and so stay as they are"`
+	Report    rewind.Report   `json:"report,omitzero" doc:"what happens again, and what the rollback cannot undo"`
 }
 
 // AgentRollback is the result of a rollback for one agent.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/app/archiveview"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -37,7 +36,11 @@ func (p *Plan) Apply(ctx context.Context) error {
 	}
 	var done []string
 	defer func() { thread.Wake(ctx, p.conn, done...) }()
-	for _, s := range p.Steps {
+	steps := slices.Clone(p.Steps)
+	if p.req.Agent == "" { // the parts of a conversation have their own order
+		slices.SortFunc(steps, func(a, b *Step) int { return belowFirst(a.From, b.From) })
+	}
+	for _, s := range steps {
 		if s.Version.ContentType == thread.ContentType && s.To.Version != nil {
 			if err := p.emptyLaterSubgraphs(ctx, s.To.ID.Name, isPlanned); err != nil {
 				return err
@@ -50,6 +53,9 @@ func (p *Plan) Apply(ctx context.Context) error {
 	}
 	return nil
 }
+
+// belowFirst sorts the agents below a name before that name, so that no worker finds a run without its children.
+func belowFirst(a, b hawser.AgentID) int { return strings.Compare(a.Name+"/\xff", b.Name+"/\xff") }
 
 // saveWithRetries repeats a save after a conflict on a record of the LangGraph server. The server saves
 // its records in response to an earlier restore, and when a timer is due.
@@ -74,7 +80,7 @@ func (p *Plan) save(ctx context.Context, s *Step) error {
 		s.Saved = head
 		return nil
 	}
-	v, state, err := p.rebuild(ctx, s.From, archiveview.Selector{Number: s.Version.Number})
+	v, state, err := p.rebuild(ctx, s.From, Selector{Number: s.Version.Number})
 	if err != nil {
 		return err
 	}

@@ -5,14 +5,17 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/app/archivethread"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/layout"
+	"github.com/hawserdb/hawser/internal/versiontime"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -71,14 +74,14 @@ func (p *Plan) restoresConversation() bool {
 	return !isPart
 }
 
-// withConversation is like [Plan.withSubgraphs], but adds all parts of the conversation that --agent names.
+// withConversation is like [Plan.withBelow], but adds all parts of the conversation that --agent names.
 func (p *Plan) withConversation(ctx context.Context, entries []snapshot.Entry) ([]snapshot.Entry, time.Time, error) {
 	named, at := entries[0], p.req.At
 	if p.req.Agent == "" {
 		return entries, at, nil
 	}
 	if !p.restoresConversation() {
-		return p.withSubgraphs(ctx, named)
+		return p.withBelow(ctx, named)
 	}
 	own, shared, err := archivedConversation(p.archive, named.ID)
 	if err != nil {
@@ -89,14 +92,14 @@ func (p *Plan) withConversation(ctx context.Context, entries []snapshot.Entry) (
 		return entries, at, err
 	}
 	if len(own) == 0 {
-		return p.withSubgraphs(ctx, named)
+		return p.withBelow(ctx, named)
 	}
 	v, _, err := p.rebuild(ctx, named.ID, p.req.Selector)
 	if err != nil {
 		return nil, at, err
 	}
 	if v.ContentType == thread.ContentType && !archivethread.IsOfServer(named.ID.Name) {
-		return p.withSubgraphs(ctx, named)
+		return p.withBelow(ctx, named)
 	}
 	entries, err = p.withPartsOfThread(ctx, named, own)
 	return entries, at, err
@@ -109,21 +112,48 @@ func isKeptIfLive(name string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return thread.IsBelow(name, prefix) })
 }
 
-// withSubgraphs returns root, preceded by its archived subgraphs if it is a LangGraph thread. It also returns
-// the time to restore them to. The zero time selects their newest versions.
-func (p *Plan) withSubgraphs(ctx context.Context, root snapshot.Entry) ([]snapshot.Entry, time.Time, error) {
+// withBelow returns root, preceded by the subgraphs of a LangGraph thread or the missing children of a run. It
+// also returns the time to restore them to. The zero time selects their newest versions.
+func (p *Plan) withBelow(ctx context.Context, root snapshot.Entry) ([]snapshot.Entry, time.Time, error) {
 	at := p.req.At
 	below, _, err := p.entriesBelow(strings.TrimSuffix(layout.SubgraphPrefix(root.ID.Name), "/"))
-	below = slices.DeleteFunc(below, func(e snapshot.Entry) bool { return !layout.IsSubgraph(root.ID.Name, e.ID.Name) })
+	below = slices.DeleteFunc(below, func(e snapshot.Entry) bool { return e.ID == root.ID })
 	if len(below) == 0 {
 		return []snapshot.Entry{root}, at, err
 	}
 	v, _, err := p.rebuild(ctx, root.ID, p.req.Selector)
-	if err != nil || v.ContentType != thread.ContentType {
-		return []snapshot.Entry{root}, at, err
+	if err != nil {
+		return nil, at, err
+	}
+	if v.ContentType != thread.ContentType {
+		below, err = p.missingChildren(ctx, below, p.req.As == "" && rewind.IsRun(root.ID.Name, v.Version))
+		return append(below, root), at, err
 	}
 	if at.IsZero() && v.Number != root.Live {
 		at = v.CreatedAt
 	}
+	below = slices.DeleteFunc(below, func(e snapshot.Entry) bool { return !layout.IsSubgraph(root.ID.Name, e.ID.Name) })
 	return append(below, root), at, nil
+}
+
+// missingChildren returns the agents below a run that the cluster lacks. Below any other agent, it only reports them.
+func (p *Plan) missingChildren(ctx context.Context, below []snapshot.Entry, isRun bool) (children []snapshot.Entry, _ error) {
+	var left []string
+	for _, e := range slices.Backward(below) { // a name precedes the agents below it
+		to, err := p.show(ctx, hawser.AgentID{Namespace: e.ID.Namespace, Name: p.renamed(e.ID.Name)})
+		if err == nil && to.Version == nil && isRun {
+			_, err = p.wantsPartOfThread(ctx, e)
+		}
+		switch {
+		case to.Version != nil || errors.Is(err, versiontime.ErrTooEarly):
+		case !isRun || p.skips(err):
+			left = append(left, e.ID.Name)
+		case err != nil:
+			return nil, err
+		default:
+			children = append(children, e)
+		}
+	}
+	p.Report = rewind.MissingBelow(p.conn.Agent(p.renamed(p.req.Agent)).ID().Name, left, "--prefix includes them")
+	return children, nil
 }

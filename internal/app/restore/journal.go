@@ -7,6 +7,8 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -43,16 +45,26 @@ func (p *Plan) planWork(ctx context.Context, status client.Status) (err error) {
 	return p.report(ctx)
 }
 
-// relate determines whether a version belongs to its target's history. A full restore gives a cluster
+// relate determines whether the cluster continues the archived agent. A full restore gives a cluster
 // a new id, but preserves the creation times of its agents.
 func (p *Plan) relate(ctx context.Context, s *Step, clusterID string) error {
-	if s.From != s.To.ID {
+	archived, err := archiveview.Of(p.archive).Agent(ctx, s.From)
+	if err != nil {
+		return err
+	}
+	if s.From == s.To.ID {
+		header := p.archive.Header()
+		if clusterID == hex.EncodeToString(header.ClusterID[:]) || archived.CreatedAt.Equal(s.To.CreatedAt) {
+			s.own = s.Version.Number
+		}
 		return nil
 	}
-	archived, err := archiveview.Of(p.archive).Agent(ctx, s.From)
-	header := p.archive.Header()
-	if clusterID == hex.EncodeToString(header.ClusterID[:]) || archived.CreatedAt.Equal(s.To.CreatedAt) {
-		s.own = s.Version.Number
+	source, err := p.show(ctx, s.From)
+	if source.Version != nil && archived.CreatedAt.Equal(source.CreatedAt) {
+		s.sourceHead = source.Version.Number
+	}
+	if errors.Is(err, hawser.ErrPermissionDenied) {
+		return nil
 	}
 	return err
 }
@@ -61,7 +73,7 @@ func (p *Plan) relate(ctx context.Context, s *Step, clusterID string) error {
 // have created them again without their journals.
 func (p *Plan) restoreJournals(ctx context.Context) (err error) {
 	for _, s := range p.Steps {
-		if p.lacksJournals || (s.IsUnchanged() && !p.work.HasJournal(s.From)) {
+		if p.lacksJournals || (s.IsUnchanged() && !p.work.HasJournal(s.From) && s.sourceHead == 0) {
 			continue
 		}
 		s.withJournal, err = p.restoreJournal(ctx, s)
@@ -75,10 +87,29 @@ func (p *Plan) restoreJournals(ctx context.Context) (err error) {
 	return nil
 }
 
+// skippedMessages separates a copy's message numbers from those that its source has used since the
+// archive, because effects are often named after messages. No call returns the source's last number.
+const skippedMessages = 1_000_000_000
+
+// restoreJournal adds the archived effects. Like a fork, a copy also gets the later effects of its source.
 func (p *Plan) restoreJournal(ctx context.Context, s *Step) (client.SaveOption, error) {
 	ctx, cancel := p.transferContext(ctx)
 	defer cancel()
-	effects := func(yield func(client.ArchivedEffect, error) bool) {
+	later, err := p.laterEffects(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	journal := client.ArchivedJournal{Version: s.own, LastMessage: p.work.LastMessage(s.From)}
+	if len(later) > 0 {
+		journal.LastMessage += skippedMessages
+	}
+	journal.Effects = func(yield func(client.ArchivedEffect, error) bool) {
+		for _, known := range later {
+			e, err := p.conn.Agent(s.From.Name).ShowEffect(ctx, known.ID)
+			if !yield(client.ArchivedEffect{Effect: e}, err) {
+				return
+			}
+		}
 		for e, err := range p.work.Effects(ctx, s.source()) {
 			var archived client.ArchivedEffect
 			if err == nil {
@@ -89,7 +120,7 @@ func (p *Plan) restoreJournal(ctx context.Context, s *Step) (client.SaveOption, 
 			}
 		}
 	}
-	return p.conn.Agent(s.To.ID.Name).RestoreJournal(ctx, client.ArchivedJournal{Version: s.own, LastMessage: p.work.LastMessage(s.From), Effects: effects})
+	return p.conn.Agent(s.To.ID.Name).RestoreJournal(ctx, journal)
 }
 
 // omitJournals adapts the plan to a cluster that cannot restore journals. It rejects an agent that needs its journal.
@@ -97,6 +128,7 @@ func (p *Plan) omitJournals() error {
 	const danger = "the cluster cannot restore the agent's effects until all nodes are upgraded, so they may run again"
 	p.lacksJournals = true
 	for _, s := range p.Steps {
+		s.sourceHead = 0
 		hasKeptJournal := s.own != 0 && s.To.Version != nil && !s.To.CreatedAt.After(s.Version.CreatedAt)
 		if hasKeptJournal || !p.work.HasJournal(s.From) {
 			continue
@@ -108,4 +140,36 @@ func (p *Plan) omitJournals() error {
 		p.notef("warning: %s: %s", s.To.ID.Name, danger)
 	}
 	return nil
+}
+
+// effectsOf returns an agent's effects by id, without their results.
+func effectsOf(ctx context.Context, agent *client.Agent) (map[string]hawser.Effect, error) {
+	effects := map[string]hawser.Effect{}
+	for e, err := range agent.Effects(ctx, client.Limit(0)) {
+		if errors.Is(err, hawser.ErrNotFound) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		effects[e.ID] = e
+	}
+	return effects, nil
+}
+
+// laterEffects returns the effects of a copy's source that the archive lacks or has in another state, oldest first.
+func (p *Plan) laterEffects(ctx context.Context, s *Step) ([]hawser.Effect, error) {
+	if s.sourceHead == 0 {
+		return nil, nil
+	}
+	current, err := effectsOf(ctx, p.conn.Agent(s.From.Name))
+	for archived, err := range p.work.Effects(ctx, s.source()) {
+		if err != nil {
+			return nil, err
+		}
+		if archived.State == hawser.EffectDone || archived.State == current[archived.ID].State {
+			delete(current, archived.ID)
+		}
+	}
+	return slices.SortedFunc(maps.Values(current), func(a, b hawser.Effect) int { return a.BegunAt.Compare(b.BegunAt) }), err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/archiveview"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -26,7 +27,7 @@ type Request struct {
 	// As replaces Agent or Prefix in the restored names, unless it is empty.
 	As string
 	// Selector selects the versions. HasNumber is set if the user has specified a number, even 0.
-	archiveview.Selector
+	Selector
 	HasNumber bool
 	// Force ends the claims of owners, and accepts a restore without journals.
 	Force bool
@@ -36,9 +37,16 @@ type Request struct {
 	Note func(string)
 }
 
+// Selector selects a version by number or as of a time. The zero value selects the newest.
+type Selector struct {
+	Number uint64
+	At     time.Time
+}
+
 // Plan describes a partial restore. It is valid while its archive is open.
 type Plan struct {
-	Steps []*Step
+	Steps  []*Step
+	Report rewind.Report
 
 	req     Request
 	archive *snapshot.Archive
@@ -59,6 +67,8 @@ type Step struct {
 
 	// own is the version's number if it belongs to the history of To, and otherwise 0.
 	own uint64
+	// sourceHead is the newest version of a copy's source, or 0 if the copy cannot get the source's journal.
+	sourceHead uint64
 	// withJournal ties the save to the restored journal. It may be nil.
 	withJournal client.SaveOption
 }

@@ -4,116 +4,111 @@
 package restore
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/app/archiveview"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/warning"
 )
 
-// report warns about the work that the restore does not bring back.
+// report sets p.Report.
 func (p *Plan) report(ctx context.Context) error {
-	return cmp.Or(p.each(ctx, p.warnAboutMessages), p.warnAboutCommits(ctx), p.each(ctx, p.warnAboutResults))
-}
-
-func (p *Plan) warnf(s *Step, format string, args ...any) {
-	p.notef("warning: %s: %s", s.To.ID.Name, fmt.Sprintf(format, args...))
-}
-
-// each calls f for every agent, with the command's timeout.
-func (p *Plan) each(ctx context.Context, f func(context.Context, *Step) error) error {
+	commits := p.archivedCommits(ctx)
+	var targets []rewind.Target
 	for _, s := range p.Steps {
-		ctx, cancel := context.WithTimeout(ctx, p.req.Timeout)
-		err := f(ctx, s)
-		cancel()
+		v := s.Version.Version
+		v.Labels, v.Origin = s.labels(), hawser.VersionRef{}
+		facts := rewind.Archived{
+			HasWorked: v.Epoch != 0 || p.work.HasJournal(s.From) || p.work.LastMessage(s.From) > 0,
+			Pending:   p.work.Pending(s.From), Commits: commits[s.From], SourceHead: s.sourceHead,
+		}
+		if s.From != s.To.ID {
+			facts.CopyOf = s.From.Name
+		}
+		targets = append(targets, rewind.Target{Name: s.To.ID.Name, Live: s.To, Version: v, Own: s.own, IsUnchanged: s.IsUnchanged(), Archived: facts})
+		if err := p.reportResults(ctx, s); err != nil {
+			return err
+		}
+	}
+	p.Report = append(rewind.Checker{Client: p.conn, Timeout: p.req.Timeout}.Check(ctx, targets), p.Report...)
+	return nil
+}
+
+// archivedCommits returns the commits of at-most-once ids for each restored agent.
+func (p *Plan) archivedCommits(ctx context.Context) map[hawser.AgentID][]rewind.Commit {
+	commits := map[hawser.AgentID][]rewind.Commit{}
+	for _, s := range p.Steps {
+		commits[s.From] = nil
+	}
+	for txn, err := range archiveview.Of(p.archive).TxnLog(ctx, p.conn.Namespace(), archiveview.TxnFilter{}) {
+		if err != nil && !errors.Is(err, hawser.ErrNotFound) { // the archive of a prefix has no log
+			p.notef("warning: the archive's transaction log cannot be read, so its ids may commit again: %s", err)
+		}
+		isProtected := txn.State == hawser.TxnCommitted && txn.Once && !txn.Permitted
+		for _, part := range txn.Participants {
+			if earlier, isRestored := commits[part.Agent]; isRestored && isProtected {
+				commits[part.Agent] = append(earlier, rewind.Commit{ID: txn.ID.ID, DecidedAt: txn.DecidedAt})
+			}
+		}
+	}
+	return commits
+}
+
+// reportResults reports the effects that are done in the archive, and have another outcome in the
+// target's journal. The restored state continues with the latter.
+func (p *Plan) reportResults(ctx context.Context, s *Step) error {
+	if !p.work.HasJournal(s.From) {
+		return nil
+	}
+	ctx, cancel := p.transferContext(ctx)
+	defer cancel()
+	agent := p.conn.Agent(s.To.ID.Name)
+	current, err := effectsOf(ctx, agent)
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for archived, err := range p.work.Effects(ctx, s.source()) {
 		if err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// warnAboutMessages reports the archive's pending messages that the target does not have.
-func (p *Plan) warnAboutMessages(ctx context.Context, s *Step) error {
-	missing := map[archiveview.PendingMessage]bool{}
-	for _, m := range p.work.Pending(s.From) {
-		missing[m] = true
-	}
-	if len(missing) == 0 {
-		return nil
-	}
-	for m, err := range p.conn.Agent(s.To.ID.Name).Messages(ctx, client.Limit(0)) {
-		if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		known, isKnown := current[archived.ID]
+		delete(current, archived.ID) // the effect hides inherited ones with its id
+		if !isKnown || archived.State != hawser.EffectDone {
+			continue
+		}
+		isSame, err := hasOutcome(ctx, agent, known, archived.Effect.Effect)
+		if err != nil {
 			return err
 		}
-		delete(missing, archiveview.PendingMessage{Number: m.Number, Sent: m.SentAt.UnixNano()})
+		if !isSame {
+			ids = append(ids, archived.ID)
+		}
 	}
-	if len(missing) > 0 {
-		p.warnf(s, `the restore omits %d pending messages of the archive; see "hawser snapshot message list", and send again what the agent needs`, len(missing))
+	if len(ids) > 0 {
+		text := fmt.Sprintf("the agent keeps other outcomes than the archive has for these effects: %s; to continue with the archived results, restore under a new name with --as", thread.List(ids))
+		p.Report = append(p.Report, rewind.Finding{Agent: s.To.ID.Name, Kind: warning.Effects, Text: text})
 	}
 	return nil
 }
 
-// warnAboutCommits reports, for each agent, the oldest commit that the restore undoes for this agent
-// and not for all other participants, and the ids that then cannot commit again.
-func (p *Plan) warnAboutCommits(ctx context.Context) error {
-	returnsTo := map[hawser.AgentID]uint64{}
-	for _, s := range p.Steps {
-		returnsTo[s.To.ID] = s.own
+// hasOutcome reports whether a listed effect of an agent has the outcome of an archived one, or gets it from the restore.
+func hasOutcome(ctx context.Context, agent *client.Agent, known, archived hawser.Effect) (bool, error) {
+	if known.Input != archived.Input {
+		return false, nil
 	}
-	err := p.each(ctx, func(ctx context.Context, s *Step) error {
-		if s.IsUnchanged() {
-			return nil
-		}
-		filter := client.TxnFilter{Agent: s.To.ID.Name}
-		if s.own != 0 {
-			filter.Since = s.Version.CreatedAt
-		}
-		var blocked []string
-		hasWarned := false
-		for txn, err := range p.conn.TxnLog(ctx, filter, client.Limit(0)) {
-			if err != nil {
-				return err
-			}
-			undone, kept := sidesOf(txn, returnsTo)
-			if !slices.Contains(undone, s.To.ID.Name) {
-				continue
-			}
-			if txn.Once && !txn.Permitted {
-				blocked = append(blocked, txn.ID.ID)
-			}
-			if len(kept) > 0 && !hasWarned {
-				p.warnf(s, "the restore undoes the committed transaction %s and later ones for this agent, but not for %s; restore all participants to the same time", txn.ID.ID, thread.List(kept))
-				hasWarned = true
-			}
-		}
-		if len(blocked) > 0 {
-			p.warnf(s, "%s", twophase.BlockedWarning(s.To.ID.Namespace, blocked, 0))
-		}
-		return nil
-	})
-	if errors.Is(err, hawser.ErrUnimplemented) { // the cluster keeps no log
-		return nil
+	if known.State != hawser.EffectDone {
+		return known.Key == archived.Key && !archived.BegunAt.Before(known.BegunAt), nil
 	}
-	return err
-}
-
-// sidesOf returns the participants whose part of a commit a restore undoes, and those that keep it.
-func sidesOf(txn hawser.TxnInfo, returnsTo map[hawser.AgentID]uint64) (undone, kept []string) {
-	for _, p := range txn.Participants {
-		switch number, isRestored := returnsTo[p.Agent]; {
-		case p.Version == 0 || p.Undone:
-		case isRestored && number < p.Version:
-			undone = append(undone, p.Agent.Name)
-		default:
-			kept = append(kept, p.Agent.Name)
-		}
+	if known.Key == archived.Key && known.FinishedAt.Equal(archived.FinishedAt) {
+		return true, nil
 	}
-	return undone, kept
+	shown, err := agent.ShowEffect(ctx, known.ID)
+	return bytes.Equal(shown.Result, archived.Result), err
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/app/archiveview"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/snapshot"
@@ -58,7 +57,7 @@ func (p *Plan) warnAboutReused(ctx context.Context) {
 		began := thread.CreatedAt(live.State)
 		isOther := s.From == s.To.ID && s.Version.CreatedAt.Before(began)
 		if s.To.ID.Name == t.Root() {
-			_, archived, err := p.rebuild(ctx, s.From, archiveview.Selector{Number: s.Version.Number})
+			_, archived, err := p.rebuild(ctx, s.From, Selector{Number: s.Version.Number})
 			isOther = err == nil && !thread.CreatedAt(archived).Equal(began)
 		}
 		if isOther {

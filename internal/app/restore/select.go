@@ -40,7 +40,7 @@ func (p *Plan) selectEntries() ([]snapshot.Entry, error) {
 		return nil, err
 	}
 	if len(deleted) > 0 && (!p.req.At.IsZero() || p.req.As != "") {
-		p.notef(`skipped agents that were deleted before the archive was created: %s; try "hawser agent undelete", or an older archive`, thread.List(deleted))
+		p.notef(`skipped agents that were deleted before the archive was created: %s; try "hawser agent undelete", or select an earlier backup with --until`, thread.List(deleted))
 	}
 	if len(entries) == 0 {
 		return nil, archiveview.NoAgentsError(p.conn.Namespace(), prefix)
@@ -74,7 +74,7 @@ func (p *Plan) planSteps(ctx context.Context, entries []snapshot.Entry) error {
 	for i, e := range entries {
 		which := p.req.Selector
 		if e.ID.Name != p.req.Agent {
-			which = archiveview.Selector{At: partsAt}
+			which = Selector{At: partsAt}
 		}
 		v, _, err := p.rebuild(ctx, e.ID, which)
 		switch {
@@ -127,7 +127,7 @@ func (p *Plan) renamed(name string) string {
 
 // rebuild returns a version of an agent and its verified content. It rejects agent names that a
 // cluster would not accept.
-func (p *Plan) rebuild(ctx context.Context, id hawser.AgentID, which archiveview.Selector) (*snapshot.Version, []byte, error) {
+func (p *Plan) rebuild(ctx context.Context, id hawser.AgentID, which Selector) (*snapshot.Version, []byte, error) {
 	if valid, err := hawser.NewAgentID(id.Namespace, id.Name); err != nil || valid != id {
 		return nil, nil, errors.Join(fmt.Errorf("invalid agent name %q in the archive", id.String()), err)
 	}
@@ -135,11 +135,14 @@ func (p *Plan) rebuild(ctx context.Context, id hawser.AgentID, which archiveview
 	if err = cmp.Or(ctx.Err(), err); err != nil {
 		return nil, nil, err
 	}
-	number, err := which.NumberIn(h)
-	if err != nil {
-		return nil, nil, err
+	if !which.At.IsZero() {
+		v, err := archiveview.Of(p.archive).VersionAt(ctx, id, which.At)
+		if err != nil {
+			return nil, nil, err
+		}
+		which.Number = v.Number
 	}
-	v, state, err := archiveview.Rebuild(ctx, h, number, fmt.Sprint(hawser.Suggest("--agent", nil, id.Name))+" ")
+	v, state, err := archiveview.Rebuild(ctx, h, which.Number, fmt.Sprint(hawser.Suggest("--agent", nil, id.Name))+" ")
 	if err != nil && hawser.CodeOf(err) != hawser.CodeNotFound {
 		err = fmt.Errorf("agent %q: %w", id.String(), err)
 	}

@@ -150,40 +150,6 @@ func deleteAgain(ctx context.Context, c *client.Client, head hawser.Version) err
 	return err
 }
 
-// undeleteCheckpoints undeletes an agent. For a thread, it also undeletes the subgraphs that were deleted
-// after the thread's last save. If a new thread has the name, the subgraphs regain their history without
-// changing the new thread's state.
-func undeleteCheckpoints(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Version, error) {
-	self, below, err := inTrash(ctx, c, a.ID().Name)
-	if err != nil {
-		return hawser.Version{}, err
-	}
-	head, err := a.Undelete(ctx)
-	if err != nil || head.ContentType != ContentType {
-		return head, err
-	}
-	for _, d := range below {
-		if !self.Recreated && d.DeletedAt.Before(head.CreatedAt) {
-			continue
-		}
-		if last, err := c.Agent(d.ID.Name).RestoreDeleted(ctx); err == nil && last.Version.ContentType != ContentType {
-			continue
-		}
-		v, err := c.Agent(d.ID.Name).Undelete(ctx)
-		switch {
-		case err != nil || d.Recreated:
-		case v.ContentType != ContentType: // a node before 0.5.0 shows only now that the agent is not a subgraph
-			err = deleteAgain(ctx, c, v)
-		case self.Recreated:
-			_, err = Empty(ctx, c, v)
-		}
-		if err != nil {
-			return hawser.Version{}, subgraphError(d.ID.Name, err)
-		}
-	}
-	return head, nil
-}
-
 // inTrash looks up a deleted agent in the trash. self is the agent's entry, or zero if it has none.
 // below lists the deleted agents whose names extend the agent's name by one segment. inTrash
 // returns no entries if the node or the caller's role does not allow listing the trash.

@@ -5,8 +5,10 @@ package thread
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/layout"
 )
@@ -18,6 +20,8 @@ const (
 		"these prefixes are not erased: %s"
 	// ForksWarning takes the result of [Forks].
 	ForksWarning = "these forks of the thread still contain its conversation: %s; purge them by name"
+	// BelowWarning takes the result of [Below].
+	BelowWarning = "the agents below the name remain, such as the children of a run: %s; purge them by name or by prefix"
 	// OtherClustersWarning takes a backup location and the ids of clusters.
 	OtherClustersWarning = "%s also has backups of a former or other cluster (%s), which this cluster neither rewrites nor expires; " +
 		`remove them, or purge the agents from them with "hawser snapshot purge"`
@@ -46,6 +50,8 @@ type Remains struct {
 	SharedPrefixes []string `json:"shared_prefixes,omitempty"`
 	// Forks names the forks of the server's thread that a purge by name leaves.
 	Forks []string `json:"forks,omitempty"`
+	// Below names the other agents below the purged names.
+	Below []string `json:"below,omitempty"`
 	// Unchecked has one sentence for each kind of data that the erasure cannot find.
 	Unchecked []string `json:"unchecked,omitempty"`
 }
@@ -62,6 +68,10 @@ func RemainsOf(ctx context.Context, c *client.Client, name string) (r Remains, _
 		return r, err
 	}
 	r.Forks = Names(forks)
+	if r.Below, err = Below(ctx, c, name); err != nil {
+		return r, err
+	}
+	r.Below = slices.DeleteFunc(r.Below, func(name string) bool { return slices.Contains(r.RestOfThreads, name) })
 	if isUnchecked, err := mayHaveArchivedParts(ctx, c, name); err != nil {
 		return r, err
 	} else if isUnchecked && MayHaveBackups(ctx, c) {
@@ -93,6 +103,31 @@ func (r *Remains) Search(ctx context.Context, c *client.Client, names []string) 
 	}
 	r.SharedPrefixes, err = SharedPrefixes(ctx, c, names)
 	return err
+}
+
+// Below returns the live and deleted agents below the names, except for the members of their threads. It
+// reads one page for each name.
+func Below(ctx context.Context, c *client.Client, names ...string) ([]string, error) {
+	below, err := collect(ctx, names, func(ctx context.Context, name string) ([]Member, error) { return othersBelow(ctx, c, name) })
+	return slices.Compact(slices.Sorted(slices.Values(Names(below)))), err
+}
+
+func othersBelow(ctx context.Context, c *client.Client, name string) ([]Member, error) {
+	below, err := listBelow(ctx, c, name, withTrash, client.Limit(hawser.MaxPage))
+	if name == "" || isHidden(err) || errors.Is(err, hawser.ErrUnimplemented) {
+		return nil, nil
+	}
+	below = slices.DeleteFunc(below, func(m Member) bool { return m.Name == name })
+	if len(below) == 0 {
+		return nil, err
+	}
+	members, err := Members(ctx, c, name)
+	if err != nil && !isHidden(err) {
+		return nil, err
+	}
+	return slices.DeleteFunc(below, func(m Member) bool {
+		return slices.ContainsFunc(members, func(part Member) bool { return part.Name == m.Name })
+	}), nil
 }
 
 // NeedsSearch reports whether an agent is a run of the Workflow SDK or an A2A task with a custom prefix. Only

@@ -150,7 +150,8 @@ func lastCreation(ctx context.Context, c *client.Client, a hawser.Agent) (time.T
 
 // CopyDeleted saves the last state of the server's deleted thread as the checkpoints target, with the subgraphs.
 // The deleted thread stays in the trash. After an error it is safe to repeat the call.
-func CopyDeleted(ctx context.Context, c *client.Client, name, target string) (hawser.Version, error) {
+// A dry run returns the deleted version.
+func CopyDeleted(ctx context.Context, c *client.Client, name, target string, isDryRun bool) (hawser.Version, error) {
 	t, ok := layout.Of(name)
 	if !ok || t.Kind != layout.Server || !t.IsNamedBy(name) {
 		return hawser.Version{}, hawser.Errorf(hawser.CodeInvalid, "undelete", name, "only a thread of the LangGraph server can get another name; undelete the agent, and fork it")
@@ -166,6 +167,9 @@ func CopyDeleted(ctx context.Context, c *client.Client, name, target string) (ha
 		return hawser.Version{}, err
 	} else if existing.Version != nil && existing.Version.SHA256 != last.Version.SHA256 {
 		return hawser.Version{}, hawser.Errorf(hawser.CodeConflict, "undelete", target, "the target already has a state; choose another name")
+	}
+	if isDryRun {
+		return last.Version, nil
 	}
 	_, subgraphs, err := inTrash(ctx, c, t.Checkpoints())
 	if err != nil {

@@ -26,11 +26,29 @@ type Undeletion struct {
 	Deleted []string
 	// Lost names the agents that the conversation needs, and that are not even in the trash.
 	Lost []string
+	// Below names the other agents below the name that stay in the trash, such as the children of a run.
+	Below []string
+	// Agents names the undeleted agents.
+	Agents []string
+
+	isPlan bool
 }
 
 // Undelete undeletes an agent. If the agent's name means a whole conversation, Undelete includes the agents
 // that were deleted with the conversation. Without force, it fails as [CheckNotReused] does.
-func Undelete(ctx context.Context, c *client.Client, a *client.Agent, force bool) (u Undeletion, _ error) {
+func Undelete(ctx context.Context, c *client.Client, a *client.Agent, force bool) (Undeletion, error) {
+	return undelete(ctx, c, a, force, Undeletion{})
+}
+
+// PlanUndelete returns the result that [Undelete] would have, without changing anything.
+func PlanUndelete(ctx context.Context, c *client.Client, a *client.Agent, force bool) (Undeletion, error) {
+	return undelete(ctx, c, a, force, Undeletion{isPlan: true})
+}
+
+// Missing returns the agents that the conversation or the name still lacks.
+func (u *Undeletion) Missing() []string { return slices.Concat(u.Lost, u.Deleted, u.Below) }
+
+func undelete(ctx context.Context, c *client.Client, a *client.Agent, force bool, u Undeletion) (Undeletion, error) {
 	name := a.ID().Name
 	t, ok, err := resolve(ctx, c, name)
 	u.IsServed = ok && t.Kind == layout.Server
@@ -44,20 +62,67 @@ func Undelete(ctx context.Context, c *client.Client, a *client.Agent, force bool
 	switch {
 	case err != nil:
 	case isWhole:
-		u.Head, err = undeleteThread(ctx, c, t, a, force && u.IsServed)
+		u.Head, err = u.undeleteThread(ctx, c, t, a, force && u.IsServed)
 	default:
-		u.Head, err = undeleteWithCompanions(ctx, c, a)
+		u.Head, err = u.undeleteWithCompanions(ctx, c, a)
 	}
 	if err != nil {
 		return u, err
 	}
+	slices.Sort(u.Agents)
+	if u.isPlan {
+		return u, u.checkRest(ctx, c)
+	}
 	if u.IsServed {
 		Wake(ctx, c, name)
 	}
-	if err := u.check(ctx, c); err != nil && !isHidden(err) {
+	if err := u.checkRest(ctx, c); err != nil {
 		return u, fmt.Errorf("%s is undeleted, but the check of its conversation has failed; repeat the operation: %w", name, err)
 	}
 	return u, nil
+}
+
+// undeleteOne undeletes one agent, or only reads its newest version for a plan.
+func (u *Undeletion) undeleteOne(ctx context.Context, a *client.Agent) (hawser.Version, error) {
+	u.Agents = append(u.Agents, a.ID().Name)
+	if !u.isPlan {
+		return a.Undelete(ctx)
+	}
+	head, _, err := HeadAfterUndelete(ctx, a)
+	return head, err
+}
+
+// HeadAfterUndelete returns the newest version of the live agent with a name, or else of the deleted agent.
+func HeadAfterUndelete(ctx context.Context, a *client.Agent) (_ hawser.Version, isLive bool, _ error) {
+	info, err := show(ctx, a)
+	if err != nil {
+		return hawser.Version{}, false, err
+	}
+	if info.Version != nil {
+		return *info.Version, true, nil
+	}
+	for v, err := range a.DeletedVersions(ctx, client.Limit(1)) {
+		if err == nil {
+			return v, false, nil
+		}
+	}
+	last, err := a.RestoreDeleted(ctx) // an older node cannot list deleted versions
+	return last.Version, false, err
+}
+
+func (u *Undeletion) staysDeleted(m Member) bool {
+	_, isUndeleted := slices.BinarySearch(u.Agents, m.Name)
+	return m.Live == nil && !isUndeleted
+}
+
+// checkRest finds the agents that the undelete omits, as far as the caller may list them.
+func (u *Undeletion) checkRest(ctx context.Context, c *client.Client) error {
+	if err := u.check(ctx, c); err != nil && !isHidden(err) {
+		return err
+	}
+	below, err := othersBelow(ctx, c, u.Head.Agent.Name)
+	u.Below = Names(slices.DeleteFunc(below, func(m Member) bool { return !u.staysDeleted(m) || slices.Contains(u.Deleted, m.Name) }))
+	return err
 }
 
 // check finds the agents that the conversation lacks after the undelete.
@@ -70,7 +135,7 @@ func (u *Undeletion) check(ctx context.Context, c *client.Client) error {
 		members, err = neighborsOf(ctx, c, u.Head)
 	}
 	for _, m := range members {
-		if m.Live == nil && !IsBelow(m.Name, layout.Timers) { // the server renews its timers
+		if u.staysDeleted(m) && !IsBelow(m.Name, layout.Timers) { // the server renews its timers
 			u.Deleted = append(u.Deleted, m.Name)
 		}
 	}
@@ -116,12 +181,12 @@ func mayHaveNeighbors(head hawser.Version) bool {
 }
 
 // undeleteWithCompanions undeletes an agent, and the parts of its conversation that were deleted after it.
-func undeleteWithCompanions(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Version, error) {
+func (u *Undeletion) undeleteWithCompanions(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Version, error) {
 	self, _, err := inTrash(ctx, c, a.ID().Name)
 	if err != nil {
 		return hawser.Version{}, err
 	}
-	head, err := undeleteCheckpoints(ctx, c, a)
+	head, err := u.undeleteCheckpoints(ctx, c, a)
 	if _, isPart := layout.RootOfPart(a.ID().Name); err != nil || isPart || self.ID.IsZero() || self.Recreated {
 		return head, err
 	}
@@ -130,12 +195,12 @@ func undeleteWithCompanions(ctx context.Context, c *client.Client, a *client.Age
 		return head, err
 	}
 	parts = slices.DeleteFunc(parts, func(m Member) bool { return m.Live != nil || m.Deleted.DeletedAt.Before(self.DeletedAt) })
-	return head, undeleteAll(ctx, c, Names(parts))
+	return head, u.undeleteAll(ctx, c, Names(parts))
 }
 
 // undeleteThread undeletes a thread that agent a names. If the root is live, it undeletes only a, unless
 // merge is set.
-func undeleteThread(ctx context.Context, c *client.Client, t layout.Thread, a *client.Agent, merge bool) (hawser.Version, error) {
+func (u *Undeletion) undeleteThread(ctx context.Context, c *client.Client, t layout.Thread, a *client.Agent, merge bool) (hawser.Version, error) {
 	members, err := membersOf(ctx, c, t, withTrash)
 	if err != nil {
 		return hawser.Version{}, err
@@ -147,7 +212,7 @@ func undeleteThread(ctx context.Context, c *client.Client, t layout.Thread, a *c
 				return hawser.Version{}, err
 			}
 		}
-		return undeleteCheckpoints(ctx, c, a)
+		return u.undeleteCheckpoints(ctx, c, a)
 	}
 	since, err := deletionStart(ctx, c, t, *root.Deleted)
 	if err != nil {
@@ -155,7 +220,7 @@ func undeleteThread(ctx context.Context, c *client.Client, t layout.Thread, a *c
 	}
 	hasNewCheckpoints := root.Live != nil && memberNamed(members, t.Checkpoints()).Live != nil
 	if hasNewCheckpoints { // the old subgraphs must not become part of the new thread's state
-		if _, err := undeleteCheckpoints(ctx, c, c.Agent(t.Checkpoints())); err != nil {
+		if _, err := u.undeleteCheckpoints(ctx, c, c.Agent(t.Checkpoints())); err != nil {
 			return hawser.Version{}, err
 		}
 	}
@@ -176,10 +241,10 @@ func undeleteThread(ctx context.Context, c *client.Client, t layout.Thread, a *c
 			return hawser.Version{}, err
 		}
 	}
-	if err := undeleteAll(ctx, c, parts); err != nil {
+	if err := u.undeleteAll(ctx, c, parts); err != nil {
 		return hawser.Version{}, err
 	}
-	head, err := c.Agent(t.Root()).Undelete(ctx)
+	head, err := u.undeleteOne(ctx, c.Agent(t.Root()))
 	if err != nil {
 		return hawser.Version{}, err
 	}
@@ -187,11 +252,15 @@ func undeleteThread(ctx context.Context, c *client.Client, t layout.Thread, a *c
 	if named.Version != nil {
 		head = *named.Version
 	}
-	return head, errors.Join(err, undeleteAll(ctx, c, timers))
+	return head, errors.Join(err, u.undeleteAll(ctx, c, timers))
 }
 
 // undeleteAll undeletes the parts of a conversation.
-func undeleteAll(ctx context.Context, c *client.Client, parts []string) error {
+func (u *Undeletion) undeleteAll(ctx context.Context, c *client.Client, parts []string) error {
+	u.Agents = append(u.Agents, parts...)
+	if u.isPlan {
+		return nil
+	}
 	return each(ctx, parts, func(ctx context.Context, name string) error {
 		if _, err := c.Agent(name).Undelete(ctx); err != nil {
 			return fmt.Errorf("undelete the part %s: %w", name, err)
@@ -217,4 +286,38 @@ func deletionStart(ctx context.Context, c *client.Client, t layout.Thread, root 
 		return last.Version.CreatedAt, nil
 	}
 	return root.DeletedAt, err
+}
+
+// undeleteCheckpoints undeletes an agent. For a thread, it also undeletes the subgraphs that were deleted
+// after the thread's last save. If a new thread has the name, the subgraphs regain their history without
+// changing the new thread's state.
+func (u *Undeletion) undeleteCheckpoints(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Version, error) {
+	self, below, err := inTrash(ctx, c, a.ID().Name)
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	head, err := u.undeleteOne(ctx, a)
+	if err != nil || head.ContentType != ContentType {
+		return head, err
+	}
+	for _, d := range below {
+		if !self.Recreated && d.DeletedAt.Before(head.CreatedAt) {
+			continue
+		}
+		if last, err := c.Agent(d.ID.Name).RestoreDeleted(ctx); err == nil && last.Version.ContentType != ContentType {
+			continue
+		}
+		v, err := u.undeleteOne(ctx, c.Agent(d.ID.Name))
+		switch {
+		case err != nil || d.Recreated || u.isPlan:
+		case v.ContentType != ContentType: // a node before 0.5.0 shows only now that the agent is not a subgraph
+			err = deleteAgain(ctx, c, v)
+		case self.Recreated:
+			_, err = Empty(ctx, c, v)
+		}
+		if err != nil {
+			return hawser.Version{}, subgraphError(d.ID.Name, err)
+		}
+	}
+	return head, nil
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,26 +17,27 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 )
 
 // batchConcurrency is the number of agents that a command with --prefix changes concurrently.
 const batchConcurrency = 32
 
-// prefixFlags returns the flags of a command that takes either an agent or --prefix. selectors
-// names the flags that select several agents.
-func prefixFlags(selectors, force string) []cli.Flag {
+// prefixFlags returns the flags of a command that takes either an agent or --prefix. condition
+// begins the usage of --dry-run and --yes.
+func prefixFlags(condition, force string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "instead of AGENT, select all agents whose names start with the whole segments of `PREFIX`"},
-		&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "with " + selectors + ": list the selected agents without changing them"},
-		&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "with " + selectors + ": skip the confirmation prompt"},
+		&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: condition + "list the selected agents without changing them"},
+		&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: condition + "skip the confirmation prompt"},
 		&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: force},
 	}
 }
 
-// checkPrefixFlags validates the flags from prefixFlags. batchFlags names further flags that need
+// checkPrefixFlags validates the flags from prefixFlags. batchFlags names the flags that need
 // --prefix, and singleAgentFlags names the flags that cannot be combined with it.
 func checkPrefixFlags(c *cli.Context, batchFlags []string, singleAgentFlags ...string) error {
-	other, needs := append([]string{cmdutil.FlagDryRun, cmdutil.FlagYes}, batchFlags...), "--"+cmdutil.FlagPrefix
+	other, needs := batchFlags, "--"+cmdutil.FlagPrefix
 	switch {
 	case !isBatch(c) && c.NArg() == 0:
 		return cmdutil.UsageErrorf("AGENT is missing")
@@ -74,6 +76,10 @@ type batch struct {
 	review func(*leftovers) error
 	// isErasure makes the batch fail if left shows that a conversation may remain.
 	isErasure bool
+	// isBelowFirst changes the agents below a name before that name, so that no worker finds a run without its children.
+	isBelowFirst bool
+	// report describes the work that an undelete starts.
+	report rewind.Report
 }
 
 // names returns the names of the items that are not skipped.
@@ -123,6 +129,7 @@ func isPerAgentError(err error) bool {
 // executeBatch asks for confirmation, applies the change and prints the outcome. It returns the
 // number of changed agents.
 func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch) (changed int, err error) {
+	env.PrintReport(b.report)
 	if !c.Bool(cmdutil.FlagDryRun) {
 		if err := confirmBatch(env, c, b); err != nil {
 			return 0, err
@@ -221,42 +228,62 @@ func runBatch(env *cmdutil.Env, call cmdutil.Caller, b batch) (changed int, err 
 	bar := env.NewProgressBar(b.done)
 	defer bar.Clear()
 	var mu sync.Mutex // guards changed and bar
-	group, failed := errgroup.WithContext(context.Background())
-	group.SetLimit(batchConcurrency)
-	for i := 0; i < len(b.items) && failed.Err() == nil; i++ {
-		item := &b.items[i]
-		if item.LeftOut != "" {
-			continue
+	apply := func(item *batchItem) error {
+		err := call(func(ctx context.Context) error { return b.change(ctx, *item) })
+		if isPerAgentError(err) {
+			item.LeftOut, item.isDenied = err.Error(), hawser.CodeOf(err) == hawser.CodePermissionDenied
+			return nil
 		}
-		group.Go(func() error {
-			err := call(func(ctx context.Context) error { return b.change(ctx, *item) })
-			if isPerAgentError(err) {
-				item.LeftOut, item.isDenied = err.Error(), hawser.CodeOf(err) == hawser.CodePermissionDenied
-				return nil
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if item.Changed = err == nil; item.Changed {
-				changed++
-			}
-			bar.Show(int64(changed), int64(len(b.items)), cmdutil.Plural(changed, "agent"))
-			return err
-		})
+		mu.Lock()
+		defer mu.Unlock()
+		if item.Changed = err == nil; item.Changed {
+			changed++
+		}
+		bar.Show(int64(changed), int64(len(b.items)), cmdutil.Plural(changed, "agent"))
+		return err
 	}
-	err = group.Wait()
-	return changed, err
+	for _, stage := range b.stages() {
+		group, failed := errgroup.WithContext(context.Background())
+		group.SetLimit(batchConcurrency)
+		for i := 0; i < len(stage) && failed.Err() == nil; i++ {
+			group.Go(func() error { return apply(stage[i]) })
+		}
+		if err := group.Wait(); err != nil {
+			return changed, err
+		}
+	}
+	return changed, nil
+}
+
+// stages groups the items that are not skipped. Each group must be complete before the next begins.
+func (b batch) stages() (stages [][]*batchItem) {
+	for i, item := range b.items {
+		depth := 0
+		if b.isBelowFirst {
+			depth = strings.Count(item.Agent, "/")
+		}
+		for len(stages) <= depth {
+			stages = append(stages, nil)
+		}
+		if item.LeftOut == "" {
+			stages[depth] = append(stages[depth], &b.items[i])
+		}
+	}
+	slices.Reverse(stages)
+	return stages
 }
 
 func printBatch(env *cmdutil.Env, c *cli.Context, b batch, changed int) error {
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(struct {
-			Namespace string      `json:"namespace"`
-			Prefix    string      `json:"prefix"`
-			Tags      []string    `json:"tags,omitempty"`
-			DryRun    bool        `json:"dry_run"`
-			Agents    []batchItem `json:"agents"`
+			Namespace string        `json:"namespace"`
+			Prefix    string        `json:"prefix"`
+			Tags      []string      `json:"tags,omitempty"`
+			DryRun    bool          `json:"dry_run"`
+			Agents    []batchItem   `json:"agents"`
+			Report    rewind.Report `json:"report,omitzero"`
 			leftovers
-		}{c.String(cmdutil.FlagNamespace), c.String(cmdutil.FlagPrefix), c.StringSlice(cmdutil.FlagTag), c.Bool(cmdutil.FlagDryRun), append([]batchItem{}, b.items...), b.left})
+		}{c.String(cmdutil.FlagNamespace), c.String(cmdutil.FlagPrefix), c.StringSlice(cmdutil.FlagTag), c.Bool(cmdutil.FlagDryRun), append([]batchItem{}, b.items...), b.report, b.left})
 	}
 	if c.Bool(cmdutil.FlagDryRun) {
 		t := cmdutil.NewTable("AGENT", "VERSIONS", "STORED", "DELETED", "LEFT OUT")

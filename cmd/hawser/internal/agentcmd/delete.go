@@ -11,10 +11,12 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/app/thread"
 )
 
@@ -66,13 +68,13 @@ Examples:
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the delete that printed this request `ID`, with the same arguments"},
 			cmdutil.TagFlag("instead of AGENT, select the agents that have `TAG`"),
 			&cli.BoolFlag{Name: flagOrphans, Usage: "with --purge, instead of AGENT: select the LangGraph server's threads whose record no longer exists"},
-		}, prefixFlags("--prefix or --tag", "with --prefix or --tag: also delete agents that have an owner or were saved after being listed")...),
+		}, prefixFlags("with --prefix or --tag: ", "with --prefix or --tag: also delete agents that have an owner or were saved after being listed")...),
 		Action: func(c *cli.Context) error {
 			hasSelection := c.NArg() > 0 || c.IsSet(cmdutil.FlagPrefix) || c.IsSet(cmdutil.FlagTag)
 			if c.Bool(flagOrphans) && (hasSelection || !c.Bool(flagPurge)) {
 				return cmdutil.UsageErrorf("--%s needs --%s, and excludes AGENT, --%s and --%s", flagOrphans, flagPurge, cmdutil.FlagPrefix, cmdutil.FlagTag)
 			}
-			if err := checkPrefixFlags(c, []string{cmdutil.FlagForce}, cmdutil.FlagExpectVersion, cmdutil.FlagRequestID); err != nil {
+			if err := checkPrefixFlags(c, []string{cmdutil.FlagDryRun, cmdutil.FlagYes, cmdutil.FlagForce}, cmdutil.FlagExpectVersion, cmdutil.FlagRequestID); err != nil {
 				return err
 			}
 			switch {
@@ -117,6 +119,9 @@ func purgeAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cli
 		return err
 	}
 	left := leftovers{Remains: remains}
+	if left.Cuts, err = rewind.CutsWithMessagesFrom(ctx, conn, []string{agent.ID().Name}); err != nil {
+		return err
+	}
 	if err := deleteAgent(ctx, env, c, conn, &left); err != nil {
 		return err
 	}
@@ -124,7 +129,6 @@ func purgeAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cli
 		cmdutil.Notef(env.Stderr, "hawser: %s was not found in the cluster; if the name is correct, only archives or another cluster can still contain the agent\n", cmdutil.Escape(agent.ID().String()))
 	}
 	printArchiveNotice(ctx, env, conn)
-	warnAboutAgentsBelow(ctx, env, conn, agent.ID().Name)
 	left.print(env)
 	return left.incomplete(agent.ID().String())
 }
@@ -215,7 +219,28 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 		return executePurge(env, c, conn, call, b)
 	}
 	b.left.RestOfThreads = thread.Names(thread.Live(rest))
-	_, err = executeBatch(env, c, call, b)
+	return executeDelete(env, c, conn, call, b)
+}
+
+// executeDelete is like [executeBatch], but first names the agents whose pending messages it discards.
+func executeDelete(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller, b batch) error {
+	names := b.names()
+	var group errgroup.Group
+	group.SetLimit(batchConcurrency)
+	for i, name := range names {
+		group.Go(func() error {
+			return call(func(ctx context.Context) error {
+				if !hasMessages(ctx, conn.Agent(name)) {
+					names[i] = ""
+				}
+				return nil
+			})
+		})
+	}
+	_ = group.Wait() // no call returns an error
+	b.left.DiscardedInboxes = slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	warnAbout(env, b.left.DiscardedInboxes, "warning: the pending messages of these agents are discarded, and an undelete does not restore them: %s")
+	_, err := executeBatch(env, c, call, b)
 	return err
 }
 

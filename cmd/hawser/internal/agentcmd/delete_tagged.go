@@ -73,7 +73,7 @@ func deleteTagged(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cm
 		b.review = d.review
 		err = executePurge(env, c, conn, call, b)
 	} else {
-		_, err = executeBatch(env, c, call, b)
+		err = executeDelete(env, c, conn, call, b)
 	}
 	if err != nil || c.Bool(cmdutil.FlagDryRun) {
 		return err

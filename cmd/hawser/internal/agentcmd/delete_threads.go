@@ -24,20 +24,6 @@ func restOfPrefix(c *cli.Context, conn *client.Client, b batch) ([]thread.Member
 	return rest, cmdutil.Explain(err, cmdutil.Endpoints(c))
 }
 
-// warnAboutAgentsBelow names the agents that a purge has left below a name. An adapter with a custom
-// prefix may store parts of a conversation there.
-func warnAboutAgentsBelow(ctx context.Context, env *cmdutil.Env, conn *client.Client, name string) {
-	var below []string
-	for a, err := range conn.Agents(ctx, name, client.Limit(cmdutil.MaxNamesShown)) {
-		if err == nil && a.Version != nil && a.ID.Name != name {
-			below = append(below, a.ID.Name)
-		}
-	}
-	if len(below) > 0 {
-		cmdutil.Notef(env.Stderr, "hawser: the agents below the name remain, such as %s; --%s includes them\n", cmdutil.Escape(thread.List(below)), cmdutil.FlagPrefix)
-	}
-}
-
 // threadOfTagged returns the served thread to which an agent belongs. It reports whether a delete by that
 // agent's tag takes the whole thread, which holds for every part except a timer.
 func threadOfTagged(name string) (layout.Thread, bool) {

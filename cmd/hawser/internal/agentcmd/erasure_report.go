@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/layout"
 )
@@ -28,6 +29,10 @@ type leftovers struct {
 	Unattributed []string `json:"unattributed,omitempty"`
 	// PurgedForks names the forks that a purge by tag removes with their threads.
 	PurgedForks []string `json:"purged_forks,omitempty"`
+	// Cuts names the cuts that may keep messages from the purged agents.
+	Cuts []string `json:"cuts,omitempty"`
+	// DiscardedInboxes names the agents whose pending messages a delete of several agents discards.
+	DiscardedInboxes []string `json:"discarded_inboxes,omitempty"`
 	// OtherClusters names the clusters whose backups in BackupLocation the purge does not rewrite.
 	BackupLocation string   `json:"backup_location,omitempty"`
 	OtherClusters  []string `json:"other_clusters,omitempty"`
@@ -67,7 +72,15 @@ func (l *leftovers) checkSelection(ctx context.Context, conn *client.Client, nam
 	l.SharedPrefixes = slices.DeleteFunc(l.SharedPrefixes, func(prefix string) bool {
 		return isSelected(prefix) || purgedPrefix != "" && thread.IsBelow(prefix, purgedPrefix)
 	})
-	return nil
+	if purgedPrefix == "" {
+		below, err := thread.Below(ctx, conn, names...)
+		if err != nil {
+			return err
+		}
+		l.Below = slices.DeleteFunc(below, isPurged)
+	}
+	l.Cuts, err = rewind.CutsWithMessagesFrom(ctx, conn, names)
+	return err
 }
 
 // warnAbout prints a warning whose format takes a list of names, unless the list is empty.
@@ -85,6 +98,8 @@ func (l *leftovers) print(env *cmdutil.Env) {
 	warnAbout(env, l.Orphans, "these threads of the LangGraph server have lost their record, but still have their conversation, which may be this person's: %s; "+
 		`purge them with "hawser agent delete --orphans --purge"`)
 	warnAbout(env, l.Unread, "these deleted records of the LangGraph server may be this person's, but reading them needs the role write and nodes of 0.5.0 or later: %s")
+	warnAbout(env, l.Below, thread.BelowWarning)
+	warnAbout(env, l.Cuts, rewind.CutsWarning)
 	warnAbout(env, l.Forks, thread.ForksWarning)
 	warnAbout(env, l.PurgedForks, "the purge includes these forks of the threads: %s")
 	warnAbout(env, l.Unattributed, "these conversations, store items, crons and assistants cannot be attributed to a person, and are not erased ("+

@@ -4,10 +4,10 @@
 package agentcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -16,8 +16,10 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/layout"
+	"github.com/hawserdb/hawser/internal/warning"
 )
 
 const flagAs = "as"
@@ -29,8 +31,9 @@ func UndeleteCommand(env *cmdutil.Env) *cli.Command {
 		Description: `Restores an agent that was deleted in the last 7 days, with all its versions,
 pins and effects. Its pending messages and its owner's claim are not restored. A thread is
 restored with all agents that were deleted with it, such as its subgraphs and runs. The
-command then names the agents that the thread still lacks. Retention spares the restored
-versions for 7 days.
+command names the work that starts, and the agents of the thread or below the name that
+stay deleted. --prefix includes the children of a durable run. Retention spares the
+restored versions for 7 days.
 
 If a program has created a new agent with that name, the deleted versions are inserted before
 the new versions, and the head does not change. The command prints how to continue from
@@ -48,7 +51,7 @@ To resume after an interruption, repeat the command.
 Examples:
    hawser agent undelete researcher-7
    hawser agent undelete --prefix crew --dry-run`,
-		Flags: append(prefixFlags("--prefix", "also undelete threads whose ids are in use, and with --prefix all agents whose names are in use"),
+		Flags: append(prefixFlags("", "also undelete threads whose ids are in use, and with --prefix all agents whose names are in use"),
 			&cli.StringFlag{Name: flagAs, Usage: "copy a deleted thread of the LangGraph server to the checkpoints `NAME`, and leave the thread deleted"}),
 		Action: func(c *cli.Context) error {
 			if err := checkPrefixFlags(c, nil, flagAs); err != nil {
@@ -57,24 +60,58 @@ Examples:
 			if c.IsSet(cmdutil.FlagPrefix) {
 				return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return undeleteBatch(env, c, conn, call) })
 			}
-			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error { return undeleteAgent(ctx, env, c, conn) })
+			return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return undeleteAgent(env, c, conn, call) })
 		},
 	}
 }
 
-// undeleteAgent undeletes AGENT with its conversation, and names the agents that are still missing.
-func undeleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client) (err error) {
-	var u thread.Undeletion
+// undeletedView is the JSON result of the undelete of one name.
+type undeletedView struct {
+	cmdutil.VersionView
+	BeforeDeletes []uint64      `json:"before_deletes"`
+	Missing       []string      `json:"missing,omitempty"`
+	DryRun        bool          `json:"dry_run"`
+	Report        rewind.Report `json:"report"`
+}
+
+// undeleteOrCopy plans the command, and executes it unless --dry-run is set. It asks no question, because an
+// undeleted agent continues where it has stopped, and no worker starts a copy.
+func undeleteOrCopy(c *cli.Context, conn *client.Client, call cmdutil.Caller) (u thread.Undeletion, report rewind.Report, err error) {
+	name, isDryRun, force := c.Args().First(), c.Bool(cmdutil.FlagDryRun), c.Bool(cmdutil.FlagForce)
 	if c.IsSet(flagAs) {
-		u.Head, err = thread.CopyDeleted(ctx, conn, c.Args().First(), c.String(flagAs))
-	} else {
-		u, err = thread.Undelete(ctx, conn, conn.Agent(c.Args().First()), c.Bool(cmdutil.FlagForce))
+		err = call(func(ctx context.Context) (err error) {
+			u.Head, err = thread.CopyDeleted(ctx, conn, name, c.String(flagAs), isDryRun)
+			return err
+		})
+		const text = "the copy has no journal, so the deleted thread's effects may happen again if a run repeats their steps"
+		return u, rewind.Report{{Agent: c.String(flagAs), Kind: warning.Unknown, Text: text}}, err
 	}
+	u, report, err = cmdutil.Checker(c, conn).Undelete(c.Context, conn.Agent(name), force)
+	if isDryRun || errors.Is(err, hawser.ErrUnavailable) {
+		return u, report, cmdutil.Explain(err, cmdutil.Endpoints(c))
+	}
+	err = call(func(ctx context.Context) (err error) {
+		u, err = thread.Undelete(ctx, conn, conn.Agent(name), force)
+		return err
+	})
+	return u, report, err
+}
+
+// undeleteAgent undeletes AGENT with its conversation, and names the agents that are still missing.
+func undeleteAgent(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
+	u, report, err := undeleteOrCopy(c, conn, call)
 	if err != nil {
 		return err
 	}
+	env.PrintReport(report)
 	warnAbout(env, u.Deleted, "these agents of the conversation are still deleted: %s; if you need them, undelete them by name")
 	warnAbout(env, u.Lost, "these agents of the conversation are no longer in the trash: %s; restore the thread from an archive")
+	view := undeletedView{cmdutil.NewVersionView(u.Head), []uint64{}, u.Missing(), c.Bool(cmdutil.FlagDryRun), report}
+	if view.DryRun {
+		return env.Result(c, view, "dry run: %s would exist with the state of version %d\n", cmdutil.Escape(cmp.Or(c.String(flagAs), u.Head.Agent.String())), u.Head.Number)
+	}
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagTimeout))
+	defer cancel()
 	search := func(name string) []uint64 {
 		before, err := lastBeforeDeletes(ctx, conn.Agent(name))
 		if err != nil && !errors.Is(err, hawser.ErrNotFound) { // only warn: the undelete has succeeded, and listing a long history can time out
@@ -83,27 +120,23 @@ func undeleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *
 		return before
 	}
 	name := u.Head.Agent.Name
-	before := search(name)
+	view.BeforeDeletes = search(name)
 	lines := []string{fmt.Sprintf("%s exists; its newest version is %d\n", cmdutil.Escape(u.Head.Agent.String()), u.Head.Number)}
 	if t, _ := layout.Of(name); u.IsServed {
 		for _, number := range search(t.Checkpoints()) {
 			lines = append(lines, copyAdvice(c, t, number))
 		}
 	} else {
-		for _, number := range before {
+		for _, number := range view.BeforeDeletes {
 			lines = append(lines, continueAdvice(c, name, number))
 		}
 	}
-	return env.Result(c, struct {
-		cmdutil.VersionView
-		BeforeDeletes []uint64 `json:"before_deletes"`
-		Missing       []string `json:"missing,omitempty"`
-	}{cmdutil.NewVersionView(u.Head), before, slices.Concat(u.Lost, u.Deleted)}, "%s", strings.Join(lines, ""))
+	return env.Result(c, view, "%s", strings.Join(lines, ""))
 }
 
 // undeleteBatch undeletes the deleted agents below --prefix.
 func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
-	b := batch{verb: "undelete", done: "undeleted", warning: "Their pending messages are not restored."}
+	b := batch{verb: "undelete", done: "undeleted", isBelowFirst: true, warning: "Their pending messages are not restored."}
 	check := func(ctx context.Context, name string) error {
 		if c.Bool(cmdutil.FlagForce) {
 			return nil
@@ -134,6 +167,7 @@ func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 		return err
 	}
 	b.left.RestOfThreads = deletedNames(rest)
+	b.report = cmdutil.Checker(c, conn).Undeletes(c.Context, b.names())
 	b.change = func(ctx context.Context, item batchItem) error {
 		if !c.Bool(cmdutil.FlagForce) { // the thread may have changed during the confirmation
 			if err := thread.CheckPart(ctx, conn, item.Agent); err != nil {

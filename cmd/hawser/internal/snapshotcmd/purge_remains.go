@@ -16,6 +16,9 @@ func warnAboutRemains(s *archivethread.Set, env *cmdutil.Env) {
 	if len(r.SharedPrefixes) > 0 {
 		cmdutil.Notef(env.Stderr, "hawser: "+thread.SharedWarning+"\n", cmdutil.Escape(thread.List(r.SharedPrefixes)))
 	}
+	if len(r.Below) > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: "+thread.BelowWarning+"\n", cmdutil.Escape(thread.List(r.Below)))
+	}
 	for _, sentence := range r.Unchecked {
 		cmdutil.Notef(env.Stderr, "hawser: %s\n", cmdutil.Escape(sentence))
 	}

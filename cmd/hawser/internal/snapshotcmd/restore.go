@@ -29,21 +29,18 @@ clients switch over. --continues also accepts the ID that "hawser cluster status
 You can add the flag later, by repeating the command with the same archive. For a test
 copy, omit the flag.
 
-With --agent or --prefix, the command restores agents into a running cluster. The
-archive's newest version (or --version N) becomes each agent's new head, with the label
-hawser.archive. Missing agents are created. Each agent first gets the archived effects
-that its journal lacks. The cluster's history, messages and cuts do not change. An
-agent whose head already has the same state gets no new version. A
-concurrent save causes a conflict (exit code 4). If a process owns one of the agents,
-nothing is restored: stop the process, or add --force.
+With --agent or --prefix, the command brings back states in a running cluster, and does
+not undo work. Warnings name what happens again; on a terminal, the command asks before
+finished work reopens. The archive's newest version (or --version N) becomes each agent's
+new head, unless the agent has that state. Each agent first gets the archived effects
+that its journal lacks. If a process owns one of the agents, nothing is restored. A
+concurrent save causes a conflict (exit code 4). To resume, repeat the command.
 
-If --agent names a conversation, the command includes its other agents, such as the
-checkpoints, crons and runs of a thread. With --version or --as it includes only subgraphs.
-It names the agents that it leaves out, and those that the cluster has purged.
+--agent includes the missing children of a durable run, and the other agents of a
+conversation (with --version or --as, only its subgraphs). It names those that it omits.
 
-With --prefix, --as replaces the prefix in each name. If that would change existing
-agents, the command lists them and asks for confirmation. To resume after an
-interruption, repeat the command.
+--as makes a copy, which workers execute if they serve its name. To look at an old state,
+use "hawser snapshot extract". With --prefix, --as asks before it changes existing agents.
 
 With --at, each agent gets the version that it had at that time. Choose the agents with
 --agent or --prefix; the default is all agents of --namespace. Agents that had no version
@@ -55,17 +52,16 @@ Examples:
    hawser snapshot restore backup.hawser --continues archive
    hawser snapshot restore /var/backups/hawser --until 14:05
    hawser snapshot restore backup.hawser --agent researcher-7 --version 12
-   hawser snapshot restore backup.hawser --agent researcher-7 \
-      --as researcher-7-old
+   hawser snapshot extract backup.hawser researcher-7 -f -
    hawser snapshot restore backup.hawser --prefix crew --dry-run
-   hawser snapshot restore backup.hawser --prefix crew --as crew-old
+   hawser snapshot restore backup.hawser --prefix crew --as archived/crew
    hawser snapshot restore backup.hawser --prefix crew --at 14:05`,
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: cmdutil.FlagAgent, Usage: "restore only this `AGENT` of --namespace"},
 			&cli.Uint64Flag{Name: cmdutil.FlagVersion, Usage: "with --agent: restore version `N`", DefaultText: "the newest"},
 			cmdutil.AtFlag("restore the agents' versions as of this"),
 			&cli.StringFlag{Name: flagAs, Usage: "restore the agent, or the prefix, under another `NAME`"},
-			&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "with --prefix and --as: do not ask for confirmation"},
+			&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "do not ask for confirmation"},
 			&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "restore only agents of --namespace whose names start with the segments of `PREFIX`"},
 			&cli.StringFlag{Name: flagContinues, Usage: "make the clients of `CLUSTER` switch to this cluster: a cluster ID, or \"archive\" for the archive's source cluster"},
 			&cli.BoolFlag{Name: flagWithoutAccess, Usage: "restore everything except tokens and access rules"},

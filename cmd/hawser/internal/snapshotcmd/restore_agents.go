@@ -13,8 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/app/archiveview"
 	"github.com/hawserdb/hawser/internal/app/restore"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -25,13 +25,14 @@ type RestoredView struct {
 	// FromAgent and FromVersion identify the version in the archive. Version is the number of the
 	// new version, or of the existing head if the agent already had this content. Version is 0 if a
 	// dry run skipped the save.
-	FromAgent   string `json:"from_agent"`
-	FromVersion uint64 `json:"from_version"`
-	Version     uint64 `json:"version"`
-	Size        int64  `json:"size"`
-	SHA256      string `json:"sha256"`
-	Action      string `json:"action"`
-	DryRun      bool   `json:"dry_run"`
+	FromAgent   string        `json:"from_agent"`
+	FromVersion uint64        `json:"from_version"`
+	Version     uint64        `json:"version"`
+	Size        int64         `json:"size"`
+	SHA256      string        `json:"sha256"`
+	Action      string        `json:"action"`
+	DryRun      bool          `json:"dry_run"`
+	Report      rewind.Report `json:"report"`
 }
 
 // restoreAgents plans a partial restore, and applies the plan unless --dry-run is set.
@@ -51,6 +52,7 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 		return err
 	}
 	if c.Bool(cmdutil.FlagDryRun) {
+		env.PrintReport(plan.Report)
 		return printRestored(env, c, viewRestored(plan, true))
 	}
 	if err := confirmRestore(env, c, req, plan); err != nil {
@@ -64,7 +66,7 @@ func restoreRequest(env *cmdutil.Env, c *cli.Context, conn *client.Client) (rest
 	at, err := cmdutil.AtFromFlag(c.Context, c, conn)
 	req := restore.Request{
 		Agent: c.String(cmdutil.FlagAgent), Prefix: c.String(cmdutil.FlagPrefix), As: c.String(flagAs),
-		Selector: archiveview.Selector{Number: c.Uint64(cmdutil.FlagVersion), At: at}, HasNumber: c.IsSet(cmdutil.FlagVersion),
+		Selector: restore.Selector{Number: c.Uint64(cmdutil.FlagVersion), At: at}, HasNumber: c.IsSet(cmdutil.FlagVersion),
 		Force: c.Bool(cmdutil.FlagForce), Timeout: c.Duration(cmdutil.FlagTimeout),
 		Note: func(text string) { cmdutil.Notef(env.Stderr, "hawser: %s\n", cmdutil.Escape(text)) },
 	}
@@ -74,13 +76,14 @@ func restoreRequest(env *cmdutil.Env, c *cli.Context, conn *client.Client) (rest
 	return req, err
 }
 
-// confirmRestore asks for confirmation if --prefix with --as would change existing agents.
+// confirmRestore prints the report. Even without a terminal, it asks if --prefix with --as would change existing agents.
 func confirmRestore(env *cmdutil.Env, c *cli.Context, req restore.Request, plan *restore.Plan) error {
 	existing := slices.DeleteFunc(slices.Clone(plan.Steps), func(s *restore.Step) bool { return s.To.Version == nil || s.IsUnchanged() })
 	overwritesOthers := req.Prefix != "" && req.As != "" && len(existing) > 0
 	if !overwritesOthers || c.Bool(cmdutil.FlagYes) {
-		return nil
+		return env.ConfirmReport(c, plan.Report)
 	}
+	env.PrintReport(plan.Report)
 	for _, s := range existing[:min(len(existing), cmdutil.MaxNamesShown)] {
 		cmdutil.Notef(env.Stderr, "   %s\n", cmdutil.Escape(s.To.ID.Name))
 	}
@@ -89,11 +92,12 @@ func confirmRestore(env *cmdutil.Env, c *cli.Context, req restore.Request, plan 
 
 // viewRestored describes the completed steps of a plan, or all steps in a dry run.
 func viewRestored(plan *restore.Plan, isDryRun bool) []RestoredView {
-	views := []RestoredView{}
+	views, reports := []RestoredView{}, plan.Report.ByAgent()
 	for _, s := range plan.Steps {
 		view := RestoredView{
 			Namespace: s.To.ID.Namespace, Agent: s.To.ID.Name, FromAgent: s.From.String(), FromVersion: s.Version.Number,
 			Version: s.Saved, Size: s.Version.Size, SHA256: s.Version.SHA256.String(), Action: "append", DryRun: isDryRun,
+			Report: append(rewind.Report{}, reports[s.To.ID.Name]...),
 		}
 		switch {
 		case s.Saved == 0 && !isDryRun:

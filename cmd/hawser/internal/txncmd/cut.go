@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 )
 
 // CutCommand returns the "hawser cut" command.
@@ -140,8 +141,9 @@ func cutRollbackCommand(env *cmdutil.Env) *cli.Command {
 		Description: `Each agent gets a new version with the content of its version in the cut. The agent's
 undecided transactions are aborted, its claim ends and its epoch increases, so that no earlier
 worker can write. Messages that were pending at the cut return, and those that the agents have
-sent to each other since disappear. Warnings name the work that cannot be undone. If any agent
-cannot be rolled back, nothing changes. Try --dry-run first.
+sent to each other since disappear. If any agent cannot be rolled back, nothing changes.
+Warnings name what happens again, and what cannot be undone. On a terminal, the command asks
+before finished work reopens.
 
 Examples:
    hawser cut rollback before-upgrade --dry-run
@@ -152,37 +154,61 @@ Examples:
 			&cli.BoolFlag{Name: "leave-out", Usage: "skip agents that cannot be rolled back"},
 			&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` that the agents receive as the reason"},
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the rollback that printed this request `ID`, with the same arguments"},
+			cmdutil.YesFlag(),
 		},
-		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
-			options := []client.RollbackOption{client.BecauseOf(c.String(cmdutil.FlagReason))}
-			if c.IsSet(cmdutil.FlagRequestID) {
-				id, err := cmdutil.ParseRequestID(c, hawser.RequestCutRollback)
-				if err != nil {
-					return err
-				}
-				options = append(options, client.RepeatOf(id))
-			}
-			if c.Bool("leave-out") {
-				options = append(options, client.LeaveOut())
-			}
-			if c.Bool(cmdutil.FlagDryRun) {
-				options = append(options, client.DryRun())
-			}
-			report, err := conn.RollbackTo(ctx, c.Args().First(), options...)
-			switch {
-			case errors.Is(err, hawser.ErrRefused):
-				return cmdutil.WithHint(err, "%s shows the state of each agent; --leave-out rolls back only the agents that can be restored", cmdutil.Suggest(c, "hawser cut rollback", c.Args().First(), "--"+cmdutil.FlagDryRun))
-			case err != nil:
-				return err
-			}
-			return printRollback(env, c, report)
-		}),
+		Action: func(c *cli.Context) error {
+			return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return rollbackToCut(env, c, conn, call) })
+		},
 	}
 }
 
-func printRollback(env *cmdutil.Env, c *cli.Context, r hawser.RollbackReport) error {
+func rollbackToCut(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
+	options := []client.RollbackOption{client.BecauseOf(c.String(cmdutil.FlagReason))}
+	if c.IsSet(cmdutil.FlagRequestID) {
+		id, err := cmdutil.ParseRequestID(c, hawser.RequestCutRollback)
+		if err != nil {
+			return err
+		}
+		options = append(options, client.RepeatOf(id))
+	}
+	if c.Bool("leave-out") {
+		options = append(options, client.LeaveOut())
+	}
+	if c.Bool(cmdutil.FlagDryRun) {
+		options = append(options, client.DryRun())
+	}
+	var result hawser.RollbackReport
+	run := func(options ...client.RollbackOption) error {
+		return call(func(ctx context.Context) (err error) {
+			result, err = conn.RollbackTo(ctx, c.Args().First(), options...)
+			if errors.Is(err, hawser.ErrRefused) {
+				return cmdutil.WithHint(err, "%s shows the state of each agent; --leave-out rolls back only the agents that can be restored", cmdutil.Suggest(c, "hawser cut rollback", c.Args().First(), "--"+cmdutil.FlagDryRun))
+			}
+			return err
+		})
+	}
+	checker := cmdutil.Checker(c, conn)
+	if env.MayAsk(c) && !c.IsSet(cmdutil.FlagRequestID) {
+		if err := run(append(options, client.DryRun())...); err != nil {
+			return err
+		}
+		if report := checker.Cut(c.Context, result); report.Repeats() {
+			if err := env.ConfirmReport(c, report); err != nil {
+				return err
+			}
+		}
+	}
+	if err := run(options...); err != nil {
+		return err
+	}
+	return printRollback(env, c, result, checker.Cut(c.Context, result))
+}
+
+func printRollback(env *cmdutil.Env, c *cli.Context, r hawser.RollbackReport, report rewind.Report) error {
 	if cmdutil.WantsJSON(c) {
-		return env.WriteJSON(cmdutil.NewRollbackView(r))
+		view := cmdutil.NewRollbackView(r)
+		view.Report = report
+		return env.WriteJSON(view)
 	}
 	t := cmdutil.NewTable("AGENT", "HEAD", "CUT", "NEW VERSION", "EPOCH", "CLAIM ENDED OF", "TRANSACTIONS ABORTED", "PROBLEM")
 	done := 0
@@ -195,7 +221,7 @@ func printRollback(env *cmdutil.Env, c *cli.Context, r hawser.RollbackReport) er
 	if err := t.Write(env.Stdout); err != nil {
 		return err
 	}
-	for _, line := range rollbackNotes(r) {
+	for _, line := range rollbackNotes(r, report) {
 		if err := env.Printf("%s\n", cmdutil.Escape(line)); err != nil {
 			return err
 		}
@@ -215,16 +241,14 @@ func printRollback(env *cmdutil.Env, c *cli.Context, r hawser.RollbackReport) er
 }
 
 // rollbackNotes describes the changes of inboxes, and then the work that the rollback cannot undo.
-func rollbackNotes(r hawser.RollbackReport) (lines []string) {
+func rollbackNotes(r hawser.RollbackReport, report rewind.Report) (lines []string) {
 	for _, a := range r.Agents {
 		if a.Returned+a.Withdrawn > 0 {
 			lines = append(lines, fmt.Sprintf("inbox of %s: %d returned, %d withdrawn", a.Agent.Name, a.Returned, a.Withdrawn))
 		}
 	}
-	for _, a := range r.Agents {
-		for _, warning := range a.Warnings {
-			lines = append(lines, fmt.Sprintf("warning: %s: %s", a.Agent.Name, warning))
-		}
+	for _, f := range report {
+		lines = append(lines, fmt.Sprintf("warning: %s: %s", f.Agent, f.Text))
 	}
 	for _, id := range r.Newer {
 		lines = append(lines, fmt.Sprintf("warning: %s: it did not exist at the cut, and stays as it is", id.Name))

@@ -7,49 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sort"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/app/hint"
-	"github.com/hawserdb/hawser/internal/versiontime"
 	"github.com/hawserdb/hawser/snapshot"
 )
-
-// Selector selects a version of an agent: by number, as of a time, or the newest if both fields are
-// zero.
-type Selector struct {
-	Number uint64
-	At     time.Time
-}
-
-// NumberIn returns the number of the selected version in h, or 0 for the newest.
-func (w Selector) NumberIn(h *snapshot.History) (uint64, error) {
-	if w.At.IsZero() {
-		return w.Number, nil
-	}
-	var numbers []uint64
-	history := versiontime.History{Agent: h.Agent().ID, Created: time.Unix(0, h.Agent().Created)}
-	for v, err := range h.Versions() {
-		if err != nil {
-			return 0, err
-		}
-		numbers, history.Newest = append(numbers, v.Number), v.Version
-	}
-	history.UpTo = func(number uint64) (hawser.Version, error) {
-		count := sort.Search(len(numbers), func(i int) bool { return numbers[i] > number })
-		if count == 0 {
-			return hawser.Version{}, nil
-		}
-		v, err := h.Version(numbers[count-1])
-		if err != nil {
-			return hawser.Version{}, err
-		}
-		return v.Version, nil
-	}
-	v, err := history.Find(versiontime.Moment{Time: w.At})
-	return v.Number, err
-}
 
 // Rebuild returns the version of h with the given number, and its verified content. The number
 // 0 selects the newest version. If the version cannot be rebuilt, the error suggests command-line
@@ -107,7 +69,8 @@ func NoAgentsError(namespace, prefix string) error {
 func (v View) LiveEntry(id hawser.AgentID) (snapshot.Entry, error) {
 	e, err := v.archive.Agent(id)
 	if err == nil && e.Live == 0 {
-		err = &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "was deleted before the archive was created"}
+		err = hint.Addf(hawser.Errorf(hawser.CodeNotFound, "agent", id.String(), "was deleted before the archive was created"),
+			`select an earlier backup with --until, or try "hawser agent undelete"`)
 	}
 	return e, err
 }

@@ -1,0 +1,196 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package statecmd
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/app/rewind"
+	"github.com/hawserdb/hawser/internal/app/thread"
+)
+
+// RollbackCommand returns the "hawser state rollback" command.
+func RollbackCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "rollback", Usage: "append a new version with the content of an older version", ArgsUsage: "AGENT [VERSION]",
+		Description: `Nothing is removed: the agent's head becomes a new version with the content of
+the old one. The command rolls back only if the head has not changed since the command
+started, or is the version in --expect-version. Instead of VERSION, --at chooses the
+version that the agent had at a given time. A LangGraph thread is rolled back with its subgraphs.
+
+A rollback brings back a state, and does not undo work. Warnings name what happens again.
+On a terminal, the command asks before finished work reopens.
+
+Examples:
+   hawser state rollback researcher-7 1 --dry-run
+   hawser state rollback researcher-7 1
+   hawser state rollback researcher-7 2 --force
+   hawser state rollback researcher-7 --at 14:05`,
+		Flags: []cli.Flag{
+			cmdutil.AtFlag("roll back to the version that the agent had at this"),
+			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "roll back only if the head is version `N`", DefaultText: "the head when the command starts"},
+			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "roll back even if a process owns the agent: its claim ends, and the next owner resumes from the new head"},
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the rollback that printed this request `ID`, with the same arguments"},
+			&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "print what would happen, without changing anything"},
+			cmdutil.YesFlag(),
+		},
+		Action: func(c *cli.Context) error {
+			return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return rollback(env, c, conn, call) })
+		},
+	}
+}
+
+// rollbackPlan describes the rollback of one agent.
+type rollbackPlan struct {
+	conn      *client.Client
+	agent     *client.Agent
+	number    uint64
+	options   []client.WriteOption
+	condition thread.Condition
+}
+
+// rollbackView is the JSON result of a rollback. In a dry run, it describes the older version.
+type rollbackView struct {
+	cmdutil.VersionView
+	DryRun bool          `json:"dry_run"`
+	Report rewind.Report `json:"report"`
+}
+
+func rollback(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
+	p := rollbackPlan{conn: conn, agent: conn.Agent(c.Args().First())}
+	if err := call(func(ctx context.Context) error { return p.parse(ctx, c) }); err != nil {
+		return err
+	}
+	report := cmdutil.Checker(c, conn).Rollbacks(c.Context, []hawser.VersionRef{{Agent: p.agent.ID(), Number: p.number}})
+	var v hawser.Version
+	run := func(step func(context.Context) (hawser.Version, error)) error {
+		return call(func(ctx context.Context) (err error) {
+			v, err = step(ctx)
+			return explainRollback(err)
+		})
+	}
+	isDryRun := c.Bool(cmdutil.FlagDryRun)
+	asks := report.Repeats() && env.MayAsk(c) && !c.IsSet(cmdutil.FlagRequestID)
+	if isDryRun || asks {
+		if err := run(p.check); err != nil {
+			return err
+		}
+		if err := env.ConfirmReport(c, report); err != nil {
+			return err
+		}
+	}
+	if isDryRun {
+		warnAboutRestOfThread(env, conn, call, v.Agent.Name)
+		return env.Result(c, rollbackView{cmdutil.NewVersionView(v), true, report}, "dry run: %s would return to version %d\n", cmdutil.Escape(v.Agent.String()), v.Number)
+	}
+	if err := run(p.apply); err != nil {
+		return err
+	}
+	report.SetRollback(v.Agent.Namespace, v.Revision)
+	if !asks {
+		env.PrintReport(report)
+	}
+	warnAboutRestOfThread(env, conn, call, v.Agent.Name)
+	return env.Result(c, rollbackView{cmdutil.NewVersionView(v), false, report}, "version %d of %s is version %d again: %d bytes, sha256 %s\n",
+		v.Number, cmdutil.Escape(v.Agent.String()), p.number, v.Size, v.SHA256)
+}
+
+// parse completes the plan from the command line.
+func (p *rollbackPlan) parse(ctx context.Context, c *cli.Context) (err error) {
+	if p.number, err = p.selectVersion(ctx, c); err != nil {
+		return err
+	}
+	option, expect, err := rollbackCondition(ctx, c, p.agent)
+	p.options = []client.WriteOption{option}
+	p.condition = thread.Condition{Expect: expect, Force: c.Bool(cmdutil.FlagForce)}
+	if p.condition.Force {
+		p.options = append(p.options, client.Force())
+	}
+	return err
+}
+
+func (p *rollbackPlan) selectVersion(ctx context.Context, c *cli.Context) (uint64, error) {
+	at, err := cmdutil.AtFromFlag(ctx, c, p.conn)
+	switch {
+	case err != nil:
+		return 0, err
+	case at.IsZero() == (c.NArg() < 2):
+		return 0, cmdutil.UsageErrorf("specify either a version number or --%s", cmdutil.FlagAt)
+	case at.IsZero():
+		return versionArgument(c, 1)
+	}
+	v, err := p.agent.VersionAt(ctx, at)
+	return v.Number, err
+}
+
+// check returns the older version, or the error that it predicts for apply.
+func (p *rollbackPlan) check(ctx context.Context) (hawser.Version, error) {
+	v, err := p.agent.ShowVersion(ctx, p.number)
+	if err != nil {
+		return v, err
+	}
+	info, err := p.agent.Show(ctx)
+	switch expect := p.condition.Expect; {
+	case err != nil:
+		return v, err
+	case info.Fenced && !p.condition.Force:
+		return v, &hawser.FencedError{Agent: info.ID, Epoch: info.Epoch, Owner: info.Owner}
+	case expect != nil && (info.Version == nil || info.Version.Number != *expect):
+		return v, hawser.Errorf(hawser.CodeConflict, "rollback", info.ID.String(), "the head is not version %d", *expect)
+	}
+	return v, nil
+}
+
+func (p *rollbackPlan) apply(ctx context.Context) (v hawser.Version, err error) {
+	err = thread.Rollback(ctx, p.conn, p.agent.ID().Name, p.number, p.condition, func() (err error) {
+		v, err = p.agent.Rollback(ctx, p.number, p.options...)
+		return err
+	})
+	return v, err
+}
+
+func explainRollback(err error) error {
+	switch {
+	case errors.Is(err, hawser.ErrFenced):
+		return cmdutil.WithHint(err, "--%s ends the claim: the next owner resumes from the old version", cmdutil.FlagForce)
+	case errors.Is(err, hawser.ErrConflict):
+		return cmdutil.WithHint(err, "another writer has saved in the meantime; check the new head before you retry")
+	}
+	return err
+}
+
+// warnAboutRestOfThread warns if a rollback changes only a part of a thread.
+func warnAboutRestOfThread(env *cmdutil.Env, conn *client.Client, call cmdutil.Caller, name string) {
+	var members []thread.Member
+	_ = call(func(ctx context.Context) (err error) { // the warning is optional
+		members, err = thread.Members(ctx, conn, name)
+		return err
+	})
+	rest := thread.Names(slices.DeleteFunc(thread.Live(members), func(m thread.Member) bool { return m.IsRolledBackWith(name) }))
+	if len(rest) > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: warning: the rollback covers only a part of a thread, which also has these agents: %s\n", cmdutil.Escape(thread.List(rest)))
+	}
+}
+
+// rollbackCondition returns the precondition of the rollback, and the head version that it expects.
+func rollbackCondition(ctx context.Context, c *cli.Context, agent *client.Agent) (client.WriteOption, *uint64, error) {
+	switch {
+	case c.IsSet(cmdutil.FlagRequestID) && c.IsSet(cmdutil.FlagExpectVersion):
+		return nil, nil, cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
+	case c.IsSet(cmdutil.FlagRequestID):
+		id, err := cmdutil.ParseRequestID(c, hawser.RequestRollback)
+		return client.WithRequestID(id), id.Expect, err
+	case c.IsSet(cmdutil.FlagExpectVersion):
+		return client.ExpectVersion(c.Uint64(cmdutil.FlagExpectVersion)), new(c.Uint64(cmdutil.FlagExpectVersion)), nil
+	}
+	head, err := headNumber(ctx, agent)
+	return client.ExpectVersion(head), &head, err
+}
