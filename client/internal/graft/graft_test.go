@@ -35,6 +35,7 @@ type state struct {
 	At      time.Time
 	Handler func() string `json:"-"`
 	index   map[string]*item
+	recent  struct{ item any }
 }
 
 func newState() *state {
@@ -116,6 +117,9 @@ func TestKeep_SavesOrReports(t *testing.T) {
 		"an index that Prepare builds": {
 			func(s *state) { s.index = map[string]*item{"one": s.ByKey[1]} }, func(s *state) { s.ByKey[1].Name = mark }, "/ByKey/1",
 		},
+		"an index inside a struct": {
+			func(s *state) { s.recent.item = s.ByKey[1] }, func(s *state) { s.ByKey[1].Name = mark }, "/ByKey/1",
+		},
 		"a type that encodes itself": {func(s *state) { s.Big.SetInt64(2) }, func(s *state) { s.Big.SetInt64(3) }, "/Big"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -137,8 +141,8 @@ func TestKeep_SavesOrReports(t *testing.T) {
 			if got := encode(t, s); strings.Contains(got, mark) != (want == nil) {
 				t.Errorf("got the state %s, want the mark: %t", got, want == nil)
 			}
-			if s.Handler != nil || s.session != "" {
-				t.Error("a field that JSON omits has survived")
+			if s.Handler == nil || s.session == "" {
+				t.Error("a field that JSON omits is gone")
 			}
 		})
 	}

@@ -22,11 +22,7 @@ type record struct {
 }
 
 // cache holds the data that a program derives from a shop on first use.
-type cache struct {
-	isBuilt bool
-	total   int
-	index   struct{ records []*record }
-}
+type cache struct{ index []*record }
 
 // shop is a generated state. Its records have few values, so many are equal.
 type shop struct {
@@ -38,7 +34,8 @@ type shop struct {
 	ByKey     map[int]*record
 	Rows      []record
 	Plan      map[string]any
-	positions map[int]int // of each amount in Queue; built on first use
+	positions map[int]int // of each amount in Queue; only Prepare builds it
+	session   string      // only the step sets it
 }
 
 // pointers returns the records outside Rows, in a fixed order.
@@ -55,32 +52,23 @@ func (s *shop) records() []*record {
 }
 
 func (s *shop) buildCache() {
-	if s.isBuilt {
-		return
-	}
-	s.isBuilt = true
-	s.index.records = s.records()
-	for _, r := range s.records() {
-		s.total += r.Amount
+	if s.index == nil {
+		s.index = s.records()
 	}
 }
 
 func (s *shop) buildPositions() {
-	if s.positions != nil {
-		return
-	}
 	s.positions = map[int]int{}
 	for i, r := range s.Queue {
 		s.positions[r.Amount] = i
 	}
 }
 
-// finishStep makes a stale cache, or two records that share memory, visible in the stored state.
+// finishStep makes a stale index, or two records that share memory, visible in the stored state.
 func (s *shop) finishStep() {
 	s.buildCache()
-	s.buildPositions()
-	s.Credits += s.total + 100*s.positions[1]
-	for i, r := range s.index.records {
+	s.Credits += s.positions[1]
+	for i, r := range s.index {
 		r.Amount += 10 * i
 		r.Tags["place"] = i
 	}
@@ -190,7 +178,7 @@ func checkResult(t *testing.T, seed, stream uint64) {
 	g = newGenerator(seed, stream)
 	s := g.shop()
 	s.buildCache()
-	s.buildPositions()
+	s.session = "open"
 	var shared parts
 	var reader sync.WaitGroup
 	commit(t, &Overlap{}, s, func(next *shop) {
@@ -199,6 +187,9 @@ func checkResult(t *testing.T, seed, stream uint64) {
 		reader.Go(func() { leavesOf(g.shared) }) // the race detector also finds a write of an equal value
 	})
 	reader.Wait()
+	if s.session == "" {
+		t.Error("a field that JSON omits is gone")
+	}
 	for id, p := range partsOf(&g.shared) {
 		if shared[id].path != p.path {
 			t.Errorf("the shared value has a new part at %s", p.path)
@@ -222,7 +213,7 @@ func checkReferences(t *testing.T, g *generator) {
 		twin := next.records()[place]
 		twinTags := reflect.ValueOf(twin.Tags).Pointer()
 		g.prepare(next)
-		if next.isBuilt { // the index needs the copy's records
+		if next.index != nil { // the index needs the copy's records
 			return
 		}
 		keepsRecord = slices.Contains(next.pointers(), twin) && twin.Amount == held.Amount

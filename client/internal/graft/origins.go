@@ -104,10 +104,7 @@ func (t *Origins) trace(v reflect.Value, o origin) {
 }
 
 // Keep puts the step's parts into next, the result of the transaction, wherever their stored value is
-// unchanged. That includes a part that has moved.
-//
-// A field that JSON omits survives only inside such a part. Elsewhere it may cache a value that the
-// transaction has changed, and nothing distinguishes a cache from other data.
+// unchanged. That includes a part that has moved. Keep also copies the root's fields that JSON omits.
 func (t *Origins) Keep(next any) {
 	v := reflect.ValueOf(next).Elem()
 	if !t.root.fits(v) {
@@ -121,6 +118,9 @@ func (t *Origins) Keep(next any) {
 		}
 	}
 	t.keep(v, t.root, true)
+	if v.Kind() == reflect.Struct {
+		t.keepOmitted(v, t.root)
+	}
 }
 
 // keep replaces the variable v with the step's value if v is unchanged, and otherwise examines the values
@@ -141,11 +141,7 @@ func (t *Origins) keep(v reflect.Value, o origin, isSame bool) {
 		isSame = true
 	}
 	if o.equals(v) && !t.hasMoved(o, v) {
-		if isPlain(v) && !t.hasIndex(v) {
-			t.keepInside(v, o)
-		} else {
-			v.Set(o.held)
-		}
+		v.Set(o.held)
 		return
 	}
 	if isPart && t.visited[id] {
@@ -188,6 +184,10 @@ func (t *Origins) keepInside(v reflect.Value, o origin) {
 	case kind == reflect.Struct && !t.hasIndex(v):
 		for _, f := range layoutOf(v.Type()).stored {
 			child := fieldOf(v, f.index)
+			if f.segment == "" && child.Kind() == reflect.Struct { // its omitted fields may index all of v
+				t.keepInside(child, o.field(f.index))
+				continue
+			}
 			isCollection := child.Kind() == reflect.Map || isList(child.Kind())
 			t.keep(child, o.field(f.index), isCollection || f.segment == "")
 		}
@@ -245,12 +245,37 @@ func (t *Origins) mayLeadToPart(v reflect.Value) bool {
 	return isReference(v.Kind())
 }
 
-// isPlain reports whether v is an array, or a struct in which a decoder has set no omitted field.
-func isPlain(v reflect.Value) bool {
-	if v.Kind() != reflect.Struct {
-		return v.Kind() == reflect.Array
+// keepOmitted copies the omitted fields of a struct that neither a decoder nor the transaction has set.
+// It drops an index, which may lead to replaced parts, so that the program builds it again.
+func (t *Origins) keepOmitted(v reflect.Value, o origin) {
+	l := layoutOf(v.Type())
+	for _, i := range l.omitted {
+		if v.Field(i).IsZero() && o.base.Field(i).IsZero() && !t.isIndex(v.Field(i).Type()) {
+			fieldOf(v, i).Set(fieldOf(o.held, i))
+		}
 	}
-	return !slices.ContainsFunc(layoutOf(v.Type()).omitted, func(i int) bool { return !v.Field(i).IsZero() })
+	for _, f := range l.stored {
+		if f.segment == "" && v.Field(f.index).Kind() == reflect.Struct {
+			t.keepOmitted(fieldOf(v, f.index), o.field(f.index))
+		}
+	}
+}
+
+// isIndex reports whether kind is the type of a stored pointer, or of a pointer into a stored slice,
+// or a map or slice of such pointers.
+func (t *Origins) isIndex(kind reflect.Type) bool {
+	if kind.Kind() == reflect.Map || kind.Kind() == reflect.Slice {
+		kind = kind.Elem()
+	}
+	if kind.Kind() != reflect.Pointer {
+		return false
+	}
+	for id := range t.byCopy {
+		if id.kind.Kind() != reflect.Map && id.kind.Elem() == kind.Elem() {
+			return true
+		}
+	}
+	return false
 }
 
 // hasMoved reports whether the transaction has moved a part of o out of v, or another part into v.
