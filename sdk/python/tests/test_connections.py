@@ -16,7 +16,7 @@ from nat import Nat
 from wait import until
 
 from hawserdb import Hawser, HawserError
-from hawserdb._transport import host, http
+from hawserdb._transport import dial, host, http
 
 
 def test_a_call_tries_only_one_dead_connection(hawser, agent, monkeypatch):
@@ -71,6 +71,55 @@ def test_a_slow_request_stays_open_during_its_retry(monkeypatch, write, response
         except HawserError as error:
             got = error.code
         assert got == want
+
+
+def test_a_late_response_ends_the_retry(monkeypatch):
+    monkeypatch.setattr(http, "_sole_attempt", lambda *_: 0.1)
+    with (
+        ThreadPoolExecutor() as pool,
+        socket.create_server(("127.0.0.1", 0)) as server,
+        Hawser(f"127.0.0.1:{server.getsockname()[1]}", timeout=240) as client,
+    ):
+        server.settimeout(120)
+        call = pool.submit(client._transport.call, "GET", "slow")
+        with accept_request(server) as first, accept_request(server) as retry:
+            first.sendall(SUCCESS % 1)
+            assert retry.recv(1) == b""
+        assert call.result().headers["Request"] == "1"
+
+
+def test_only_a_waiting_call_has_keep_alive_probes(hawser, monkeypatch):
+    probed, send = [], http._Exchange._send
+
+    def recorded(exchange, sock, head, body):
+        if head.startswith(b"HEAD"):
+            probed.append(bool(sock.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE)))
+        return send(exchange, sock, head, body)
+
+    monkeypatch.setattr(http._Exchange, "_send", recorded)
+    with Hawser(hawser.url, timeout=600) as client:
+        for wait in (1, 0):
+            client._transport.call("HEAD", "openapi.json", wait=wait)
+    assert probed == [True, False]
+
+
+def test_an_answered_call_closes_its_own_dials_and_expired_ones(hawser, monkeypatch):
+    monkeypatch.setattr(dial, "CONNECT_TIMEOUT", 600)
+    with (
+        socket.create_server(("127.0.0.1", 0)) as silent,
+        Hawser(f"https://127.0.0.1:{silent.getsockname()[1]},{hawser.url}", timeout=600) as client,
+    ):
+        transport = client._transport
+        endpoint = transport._endpoints[0]
+        transport.call("GET", "cluster", attempt=0.1)
+        assert not endpoint._unfinished
+        with pytest.raises(TimeoutError):
+            endpoint.acquire(0.05)
+        transport.call("GET", "cluster", attempt=120)
+        assert endpoint._unfinished
+        monkeypatch.setattr(dial, "CONNECT_TIMEOUT", 0)
+        transport.call("GET", "cluster", attempt=120)
+        assert not endpoint._unfinished
 
 
 def test_a_connection_outlasts_its_attempt_but_not_its_client():

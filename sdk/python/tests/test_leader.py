@@ -87,13 +87,13 @@ def save(agent, times):
         await_search()
 
 
-def test_loads_and_small_saves_move_to_the_leader(relays):
+def test_only_small_saves_move_to_the_leader(relays):
     with new_agent(urls_of(relays)) as agent:
         save(agent, 5)
         assert counts(relays) == [1, 0, 4]
         assert agent.load() == aged.version(4)
         agent.save(bytes(100_000))
-        assert (counts(relays), counts(relays, "openapi")) == ([2, 0, 5], [0, 1, 1])
+        assert (counts(relays), counts(relays, "openapi")) == ([3, 0, 4], [0, 1, 1])
 
 
 def test_async_saves_move_to_the_leader(relays):

@@ -34,7 +34,7 @@ async function connect(t: TestContext, urls: string[]) {
     assert.equal(agent.head, head === 0 ? aged.version(1) : head + 1);
     return relays.flatMap((relay, i) => (saves(relay) === before[i] ? [] : [i]));
   }
-  return { relays, save };
+  return { relays, save, agent };
 }
 
 for (const fault of ["lose", "page"] as const) {
@@ -45,10 +45,13 @@ for (const fault of ["lose", "page"] as const) {
       schedule(run, ms > 10 ? 100 * ms : ms, ...args),
     );
     t.mock.method(performance, "now", () => 0);
-    const { relays, save } = await connect(t, [node.url, node.url, node.url]);
+    const { relays, save, agent } = await connect(t, [node.url, node.url, node.url]);
     for (const [i, relay] of relays.entries()) relay.role = i ? `leader; term=${i}` : "follower; term=2";
     await until(async () => (await save()).includes(2), 120);
     assert.deepEqual(await save(), [2]);
+    const atLeader = relays.map(saves)[2];
+    await agent.load();
+    assert.equal(relays.map(saves)[2], atLeader, "a load got the short attempt at the leader");
     relays[2]?.faults.push(fault);
     assert.deepEqual(await save(), [0, 2]);
     for (let i = 0; i < 3; i++) assert.deepEqual(await save(), [0]);

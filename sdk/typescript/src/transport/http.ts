@@ -156,8 +156,8 @@ export class Transport {
     const restores = path === "states" || (method === "GET" && /^(state|diff)\//.test(path));
     const carries = restores || (call.body?.length ?? 0) > piece;
     const isSave = call.write && call.body !== undefined && /^(state\/|append\/|save-)/.test(path);
-    const isLoad = method === "GET" && path.startsWith("state/") && !headers["Hawser-Consistency"];
-    const seeksLeader = ((isSave && !carries) || isLoad) && this.#urls.length > 1 && !call.wait;
+    // A load of unknown size could outlast the short attempt at the leader.
+    const seeksLeader = isSave && !carries && this.#urls.length > 1 && !call.wait;
     const hasTime = Math.min(timeout, call.attempt ?? firstAttempt) > 2 * leaderAttempt;
     // The leader gets one short attempt, with the number 0, before the usual node.
     const leader = seeksLeader && hasTime && this.#leader.index !== this.#best ? this.#leader.index : undefined;

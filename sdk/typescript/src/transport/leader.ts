@@ -17,7 +17,7 @@ export class Leader {
   #pause = minPause;
   #searchAt = 0;
 
-  /** Handles the role in a node's response to a save or a load, and reports whether the caller should search for the leader. */
+  /** Handles the role in a node's response to a save, and reports whether the caller should search for the leader. */
   observe(index: number, role: string): boolean {
     const match = /^(leader|follower); term=(\d{1,15})$/.exec(role);
     if (match?.[1] === "leader") this.index = index;

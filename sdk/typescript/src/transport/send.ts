@@ -4,6 +4,7 @@
 // Sends one HTTP request, with node:http or fetch.
 
 import type { Agent, ClientRequestArgs } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type Bytes, join } from "../base/bytes.js";
 import { builtin, isNode } from "../base/runtime.js";
@@ -72,12 +73,18 @@ export function closeIdle(url: string, tls: Tls | undefined): void {
 /** The options of a request, which Node.js passes on to its agent. */
 type Options = ClientRequestArgs & { opener?: Pick<Request, "dial" | "signal"> };
 
+/**
+ * The ms of silence after which the system probes a connection, so that a long poll or a watch notices
+ * a dead one. An agent enables the probes of a TLS connection only after its first response.
+ */
+const keepAliveDelay = 1000;
+
 /** Makes an agent open its connections with the dial of each request. */
 function withDials(agent: Agent): Agent {
   if (!isNode) return agent;
   const connect = (agent as Agent & { createConnection(options: Options): Duplex }).createConnection.bind(agent);
   function createConnection({ opener, ...options }: Options, done: Parameters<Dial["run"]>[2]): Duplex | undefined {
-    const open = () => connect({ ...options, lookup }) as Duplex;
+    const open = () => (connect({ ...options, lookup }) as Socket).setKeepAlive(true, keepAliveDelay);
     if (!opener?.dial) return open();
     opener.dial.run(open, opener.signal, done);
     return undefined;

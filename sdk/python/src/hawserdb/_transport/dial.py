@@ -110,6 +110,11 @@ class Dial:
             return bool(self._openings and self._select(0))
         return False
 
+    def has_expired(self) -> bool:
+        """Close the sockets that have been connecting for too long, and report if none is left."""
+        self._expire()
+        return not self._openings
+
     def close(self) -> None:
         """Close the sockets that are still connecting."""
         while self._openings:

@@ -29,6 +29,9 @@ MAX_IDLE = 128
 RECEIVE_SIZE = 64 << 10  # bytes per read from a socket
 REDIAL_INTERVAL = 2.0  # seconds after which a connection that hangs gets a competitor
 MAX_UNFINISHED = 16  # the max number of dials to one node that wait for a later attempt
+# The TCP options that end a connection after 6 s without an acknowledgement. No system has all.
+_KEEP_ALIVE = {"TCP_KEEPIDLE": 2, "TCP_KEEPALIVE": 2, "TCP_KEEPINTVL": 1, "TCP_KEEPCNT": 4}
+_USER_TIMEOUT_MS = 6000
 
 
 class Endpoint:
@@ -119,6 +122,20 @@ class Endpoint:
         finally:
             self._keep_unfinished(dial)
 
+    def close_one_dial(self) -> None:
+        """Close an unfinished dial, because one call fewer needs a connection."""
+        self._take_unfinished().close()
+
+    def close_expired_dials(self) -> None:
+        """Close the unfinished dials that no call has continued in time."""
+        for _ in range(len(self._unfinished)):
+            try:
+                dial = self._unfinished.popleft()
+            except IndexError:  # another thread took the last one
+                return
+            if not dial.has_expired():
+                self._keep_unfinished(dial)
+
     def _take_unfinished(self) -> Dial:
         try:
             return self._unfinished.pop()
@@ -133,7 +150,7 @@ class Endpoint:
 
     def _close_unfinished(self) -> None:
         while self._unfinished:
-            self._take_unfinished().close()
+            self.close_one_dial()
 
     def release(self, sock: socket.socket, generation: int) -> None:
         """Put a connection into the pool, or close it if it is from an earlier ``generation``.
@@ -170,6 +187,21 @@ class Endpoint:
         """Close the idle connections, and every connection that is released later."""
         self._is_retired = True
         self.close()
+
+
+def set_keep_alive(sock: socket.socket, is_on: bool) -> None:
+    """Start or stop the probes with which the system detects that a silent connection is dead.
+
+    They must be off during an upload, which they would end if the node paused reading.
+    """
+    options = {"TCP_USER_TIMEOUT": 0}
+    if is_on:
+        options = {**_KEEP_ALIVE, "TCP_USER_TIMEOUT": _USER_TIMEOUT_MS}
+    with contextlib.suppress(OSError):  # the request's timeout still applies
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, is_on)
+        for name, value in options.items():
+            if hasattr(socket, name):
+                sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
 
 def shut_down(sock: socket.socket, how: int = socket.SHUT_RDWR) -> None:

@@ -17,7 +17,7 @@ import ssl
 import threading
 import time
 import weakref
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import quote, quote_plus, urlencode
@@ -33,7 +33,7 @@ from . import pin as _pin
 from .clock import TEST_CLOCK, ClusterClock
 from .credentials import Credentials
 from .endpoint import DEFAULT_URL as DEFAULT_URL
-from .endpoint import Endpoint, receive, shut_down
+from .endpoint import Endpoint, receive, set_keep_alive, shut_down
 from .folder import Folder, Node
 from .host import Address
 from .http1 import Response, message_of, request_head
@@ -43,6 +43,7 @@ from .transfer import CHUNK_SIZE, Transfer
 FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds
 MIN_SOLE_ATTEMPT = 1.0  # its lower bound for a client with one endpoint
 LATE_READ_TIMEOUT = 0.25  # seconds for each read of a late response that has begun to arrive
+LATE_POLL_INTERVAL = 0.05  # seconds between two checks for a late response
 # Throughput of a slow node; determines how long the transfer of a large state may stall.
 BYTES_PER_SECOND = 10e6
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
@@ -280,12 +281,8 @@ class Transport:
         restores = path == "states" or (method == "GET" and path.startswith(("state/", "diff/")))
         is_transfer = not stream and (restores or len(body or b"") > CHUNK_SIZE)
         is_small_save = write and path.startswith(_SAVES) and body is not None and not is_transfer
-        is_load = (
-            method == "GET"
-            and path.startswith("state/")
-            and "Hawser-Consistency" not in all_headers
-        )
-        seeks_leader = len(self._endpoints) > 1 and (is_small_save or is_load) and not wait
+        # A load of unknown size could outlast the short attempt at the leader.
+        seeks_leader = len(self._endpoints) > 1 and is_small_save and not wait
         # The leader gets one short attempt before the usual endpoint.
         leader = self._leader.index if seeks_leader else None
         # The seconds of that attempt, which shorten the next attempt so that failover takes no
@@ -297,6 +294,7 @@ class Transport:
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
         foreign: set[int] = set()  # the endpoints that belong to another cluster
+        dialing: set[int] = set()  # the endpoints at which this call has left an unfinished dial
         # The last error that explains more than a later timeout would.
         refusal: HawserError | None = None
         while True:
@@ -347,6 +345,9 @@ class Transport:
             )
             exchange.asks_progress = not is_shortcut
             exchange.stays_open = stays_open
+            exchange.waits = bool(wait or stream) and not is_transfer
+            if overdue and not is_transfer:
+                exchange.is_needless = functools.partial(overdue.late_result, write, latest)
             try:
                 error = await exchange.run(
                     method, target, body, all_headers, max(limit - wait, min(limit, attempt))
@@ -358,6 +359,12 @@ class Transport:
                 if overdue:
                     overdue.close()
             overdue = exchange if exchange.is_open else None
+            if exchange.has_left_dial:
+                dialing.add(index)
+            else:
+                dialing.discard(index)
+            if isinstance(error, Answer) or error.retry == "never":
+                self._close_dials(dialing)
             if closes != self._closes:  # a call that began before close leaves nothing open
                 self.disconnect()
             self._pin.update(pin, exchange.cluster)
@@ -424,6 +431,16 @@ class Transport:
             if not overdue and await _sleep(sleep, interrupt):
                 raise error
 
+    def _close_dials(self, dialing: set[int]) -> None:
+        """Close the dials that an answered call has left at some endpoints, and the expired ones.
+
+        A call that times out keeps its dials, so that calls with short timeouts can connect too.
+        """
+        for index in dialing:
+            self._endpoints[index].close_one_dial()
+        for endpoint in self._endpoints:
+            endpoint.close_expired_dials()
+
     def _search_leader(self, follower: int, role: str, closes: int) -> None:
         """Ask the other endpoints for their roles.
 
@@ -446,6 +463,8 @@ class Transport:
                     block(
                         probe.run("HEAD", "/v1/openapi.json", None, headers, _leader.PROBE_TIMEOUT)
                     )
+                    if probe.has_left_dial:
+                        self._close_dials({index})
                     if probe.role == wanted:
                         self._leader.index = index
                         return
@@ -607,6 +626,11 @@ class _Exchange:
         self._transfer: Transfer | None = None
         self._unanswered: tuple[socket.socket, Response] | None = None
         self.stays_open = False  # whether a timeout leaves the request open, until close is called
+        self._late: Answer | HawserError | None = None
+        # Returns a true value once an earlier attempt has decided the call.
+        self.is_needless: Callable[[], Awaitable[object]] | None = None
+        self.waits = False  # whether the node may stay silent for long
+        self.has_left_dial = False  # whether the attempt timed out while it was connecting
         self.sent = False
         self.asks_progress = True  # false if the attempt is too short for a second request
         self.cluster: str | None = None  # the cluster that the response names
@@ -634,6 +658,7 @@ class _Exchange:
         except (OSError, http.client.HTTPException, UnicodeError) as cause:
             # A host name such as "a..b" causes UnicodeError.
             kind = OutcomeUnknown if self.sent else Unavailable
+            self.has_left_dial = isinstance(cause, TimeoutError) and not self.sent
             error = kind(
                 f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}"
             )
@@ -652,7 +677,7 @@ class _Exchange:
         The rejection of a write decides nothing, because its retry may have been executed.
         """
         if not self._unanswered:
-            return None
+            return self._late
         sock, response = self._unanswered
         try:
             while not response.is_complete:
@@ -661,12 +686,17 @@ class _Exchange:
                 limit = LATE_READ_TIMEOUT if response.status else 0
                 sock.settimeout(limit)
                 response.feed(await receive(sock, limit))
-        except (OSError, http.client.HTTPException):
+        except (BlockingIOError, TimeoutError, ssl.SSLWantReadError):
             return None
+        except (OSError, http.client.HTTPException):
+            self.close()
+            return None
+        self.close()
         answer = Answer(response.status, response.lines, response.fields, response.take())
         result = self._result_of(answer)
         is_final = isinstance(result, Answer) or (result.retry == "never" and not write)
-        return result if is_final else None
+        self._late = result if is_final else None
+        return self._late
 
     def close(self) -> None:
         """End the request, if it is still open."""
@@ -693,6 +723,8 @@ class _Exchange:
         is_sent = False
         try:
             sock.settimeout(self._limit)
+            if self.waits:
+                set_keep_alive(sock, True)
             self.sent = True
             if "Progress-Id" in headers:
                 self._transfer = Transfer(
@@ -700,6 +732,8 @@ class _Exchange:
                 )
             with self._interrupt.attempt(sock) if self._interrupt else _UNGUARDED:
                 is_sent = self._send(sock, head, body)
+                if self.is_needless:
+                    response.feed(await self._receive_unless(sock, self.is_needless))
                 while not response.status:
                     response.feed(
                         self._transfer.receive()
@@ -731,10 +765,28 @@ class _Exchange:
                 self.duration, self._transfer = self._transfer.duration, None
         is_interrupted = self._interrupt and self._interrupt.fired.is_set()
         if is_sent and response.keeps_alive and not is_interrupted:
+            if self.waits:
+                set_keep_alive(sock, False)
             self._endpoint.release(sock, self._generation)
         else:
             sock.close()
         return Answer(response.status, response.lines, response.fields, response.take())
+
+    async def _receive_unless(
+        self, sock: socket.socket, is_needless: Callable[[], Awaitable[object]]
+    ) -> bytes:
+        """Return the first bytes of the response, or fail as soon as it is needless."""
+        end = time.monotonic() + self._limit
+        sock.settimeout(LATE_POLL_INTERVAL)
+        try:
+            while True:
+                try:
+                    return await receive(sock, LATE_POLL_INTERVAL)
+                except TimeoutError:
+                    if time.monotonic() >= end or await is_needless():
+                        raise
+        finally:
+            sock.settimeout(self._limit)
 
     def _send(self, sock: socket.socket, head: bytes, body: bytes) -> bool:
         """Send a request, and report whether all of it was sent."""

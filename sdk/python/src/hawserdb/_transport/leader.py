@@ -33,7 +33,7 @@ class Leader:
         self._pause, self._search_at = MIN_PAUSE, 0.0
 
     def observe(self, index: int, role: str) -> bool:
-        """Handle the role in an endpoint's response to a save or a load.
+        """Handle the role in an endpoint's response to a save.
 
         Report whether the caller should search for the leader.
         """
