@@ -70,6 +70,8 @@ func TestSnapshot_QueriesEqualLive(t *testing.T) {
 		"txn list": "pay-a", "txn list --log": aged.Expand("b@<v2>"), "txn list --agent b": "undone", "txn list --log --limit 1": "pay-a",
 		"txn list --until " + decided: "pay-a", "txn list --since " + decided: "pay-a", "txn list --since " + after: "pay-b",
 		"txn show pay-a": "at most once", "txn show pay-b": "(undone)",
+		"txn show default/pay-a --diff": "(bytes)", "txn list --agent default/b --diff": "pay-b",
+		"state get default/a --at " + decided: "paid", aged.Expand("state diff a <v1> <v2>"): "OLD BYTES",
 		"agent list": "crew/fork", "agent show a": "head sha256", "state versions a": "pinned", aged.Expand("state show a@<v2>"): "default/a",
 		"message list a": "text", "effect list a": "later", "effect list crew/fork": "inherited", "effect show crew/fork mail -f -": "sent",
 		"cut list": "before", "cut show before": "deleted after", "retention show": "the default", "retention show crew/fork": "policy of crew",
