@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -91,7 +92,7 @@ func (r backupReader) openStream(in io.Reader, path string) (opened, error) {
 		return readArchive(f, path, r.query.Secrets)
 	case r.c.Err() != nil:
 		return opened{}, r.c.Err()
-	case errors.Is(err, io.ErrUnexpectedEOF):
+	case err == io.ErrUnexpectedEOF: //nolint:errorlint // a wrapped error comes from a failed read, not from package gzip
 		return opened{}, fmt.Errorf("%s: the gzip data is truncated; copy the archive again", sourceName(path))
 	}
 	return opened{}, fmt.Errorf("%s: %w", sourceName(path), err)
@@ -108,7 +109,7 @@ func copyArchive(stream io.Reader, secrets encryption.Secrets) (*spool, error) {
 		in = bufio.NewReader(unzipped)
 	}
 	head, err := in.Peek(in.Size())
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil && !iofault.IsEnd(err) {
 		return nil, err
 	}
 	if err := checkHead(head, secrets); err != nil {

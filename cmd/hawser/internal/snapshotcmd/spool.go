@@ -44,7 +44,8 @@ func newSpool(in io.Reader, space spaceFunc) (*spool, error) {
 	}
 	s := &spool{File: f, isUnlinked: os.Remove(f.Name()) == nil}
 	if err := s.fill(in, space); err != nil {
-		return nil, errors.Join(err, s.Close())
+		_ = s.Close() // report the copy's error, not the cleanup's
+		return nil, err
 	}
 	return s, nil
 }
