@@ -35,6 +35,10 @@ func TestFullNames_KeepLiteralMeaning(t *testing.T) {
 		{line: "cut show default/before", output: "before"},
 		{line: "agent fork crew/a b --namespace crew", output: "of crew/b is crew/a@"},
 		{line: "snapshot save --all-namespaces " + file},
+		{line: "snapshot restore " + file + " --namespace crew --agent crew/a --as crew/copy"},
+		{line: "state get copy --namespace crew", output: "foreign"},
+		{line: "snapshot restore " + file + " --agent default/a --as copy"},
+		{line: "state get copy", output: "literal"},
 		{line: "snapshot cut show " + file + " default/before", output: "before"},
 		{line: "snapshot state get " + file + " default/a", output: "literalhawser: the name is ambiguous"},
 	} {

@@ -136,3 +136,37 @@ func resolve(env *cmdutil.Env, a *snapshot.Archive, readings []reading, has matc
 	}
 	return readings[0], false, nil
 }
+
+// restoredFullName returns the flag of a partial restore whose value begins with the restore's namespace,
+// and the rest of that value. Both are empty if there is no such flag.
+func restoredFullName(c *cli.Context) (flag, short string) {
+	for _, flag := range []string{cmdutil.FlagAgent, cmdutil.FlagPrefix} {
+		if short, ok := strings.CutPrefix(c.String(flag), c.String(cmdutil.FlagNamespace)+"/"); ok && short != "" {
+			return flag, short
+		}
+	}
+	return "", ""
+}
+
+// shortenRestoredName removes the namespace from --agent or --prefix, and then also from --as, if only the
+// short name is in the archive. A restore never changes its namespace.
+func shortenRestoredName(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive) error {
+	flag, short := restoredFullName(c)
+	if flag == "" {
+		return nil
+	}
+	readings, err := prefixReadings(c, c.String(flag))
+	if err != nil {
+		return err
+	}
+	found, _, err := resolve(env, a, readings, hasHistoryBelow)
+	if err != nil || found == readings[0] {
+		return err
+	}
+	if target, ok := strings.CutPrefix(c.String(flagAs), found.namespace+"/"); ok && target != "" {
+		if err := c.Set(flagAs, target); err != nil {
+			return err
+		}
+	}
+	return c.Set(flag, short)
+}

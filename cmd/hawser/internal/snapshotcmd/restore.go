@@ -96,6 +96,9 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	if flag, _ := restoredFullName(c); flag != "" { // a chain must contain the agents of both readings
+		agents.Prefix = ""
+	}
 	r, err := newBackupReader(env, c, agents)
 	if err != nil {
 		return err
@@ -117,6 +120,9 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 		}
 	}
 	defer o.close()
+	if err := shortenRestoredName(env, c, o.Archive); err != nil {
+		return err
+	}
 	warnIfEmpty(env, o.Archive)
 	return inFile(c.Args().First(), cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
 		if !isPartial {
