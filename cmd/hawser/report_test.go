@@ -151,6 +151,7 @@ func TestReport_Findings(t *testing.T) {
 				s.wantReport(way, "")
 			}
 			s.newCluster()
+			s.wantReport(ways[2]+" --as copy", "")
 			s.wantReport(ways[2], "")
 		},
 		"a run that was waiting": func(s *scene) {
@@ -163,6 +164,14 @@ func TestReport_Findings(t *testing.T) {
 			}
 			s.wantReport(ways[2]+" --as runs/copy", "runs/copy work_repeats")
 			s.wantReport(ways[2]+" --as archived/r", "")
+		},
+		"an answered question": func(s *scene) {
+			s.save(s.name, client.Label(hawser.LabelAsks, "Pay?"))
+			s.markAll()
+			for _, way := range ways {
+				s.save(s.name)
+				s.wantReport(way, "crew/a work_repeats")
+			}
 		},
 		"messages": func(s *scene) {
 			number := s.send("good")
@@ -210,6 +219,7 @@ func TestReport_Findings(t *testing.T) {
 // numbers. It gets no effects from another agent with the source's name.
 func TestRestore_CopyHasLaterEffects(t *testing.T) {
 	withScene(t, func(s *scene) {
+		s.pay("archived", []byte("first"))
 		s.markAll()
 		used := s.send("order")
 		s.pay("later", []byte("receipt"))

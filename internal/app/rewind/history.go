@@ -111,7 +111,7 @@ func (a *agentCheck) checkUndone() {
 	mayWork := a.Archived.HasWorked || a.Version.Txn != "" || a.Live.Fenced || a.next.listens || a.next.wake != never
 	isForeign := a.Own == 0 || a.Own > a.lastSaved()
 	switch source := a.Archived.CopyOf; {
-	case source != "" && a.Archived.SourceHead == 0:
+	case source != "" && a.Archived.SourceHead == 0 && mayWork && !a.next.isFinished:
 		a.add(warning.Unknown, "the copy has only archived effects, because "+source+" is gone, is another agent, or its journal cannot be copied; "+
 			"any later effects happen again if the copy runs")
 	case source != "":

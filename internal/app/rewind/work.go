@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/warning"
 )
 
@@ -19,6 +20,7 @@ func (a *agentCheck) checkWork() {
 		isSame = head.SHA256 == a.Version.SHA256 && current == a.next
 	}
 	trigger := a.trigger(current)
+	_, asks := a.Version.Labels[hawser.LabelAsks]
 	wasFinished := current.isFinished || a.undone.hasFinished
 	switch {
 	case a.next.isFinished:
@@ -36,6 +38,8 @@ func (a *agentCheck) checkWork() {
 		a.add(warning.WorkStarts, trigger+", so work that "+a.Archived.CopyOf+" has not recorded yet happens twice")
 	case trigger != "":
 		a.add(warning.WorkStarts, trigger)
+	case asks && a.isOutdated():
+		a.add(warning.WorkRepeats, "its question is open again, and an answer repeats any work that followed this version, except for the effects in its journal")
 	case wasFinished:
 		a.add(warning.WorkRepeats, "it has finished, and runs again from this version when a program or a message starts it")
 	case a.Live.Owner != "" && a.isOutdated():
