@@ -303,7 +303,7 @@ func TestProcesses_EverySnapshotExampleRuns(t *testing.T) {
 		t.Errorf("%d examples ran", ran)
 	}
 	cmdtest.WantFile(t, filepath.Join(dir, "state.json"), "step 11", 0o600)
-	if got := target.Want(t, cmdutil.ExitOK, "", "state", "restore", "researcher-7-old", "-f", "-").Stdout; got != "step 11" {
+	if got := target.Want(t, cmdutil.ExitOK, "", "state", "restore", "archived/crew/planner", "-f", "-").Stdout; got != "a better plan" {
 		t.Errorf("restored under another name: %q", got)
 	}
 }
