@@ -178,7 +178,7 @@ var conditions = []rule{
 	{condition.Kind{
 		Name: MemberSilent, After: 10 * time.Second,
 		Help:    "A member does not respond to the leader.",
-		Follows: "The cluster tolerates one failure fewer. If there is a standby, it replaces the member after a while.",
+		Follows: "The leader replaces a silent voter if a standby is available, and removes a silent standby after an hour.",
 		Do:      "systemctl status hawser   # on its machine\njournalctl -u hawser -e",
 		More:    "operations.md#replace-a-node",
 	}, true, memberSilent},

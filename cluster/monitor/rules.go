@@ -204,7 +204,10 @@ func memberSilent(s *Snapshot) []condition.Finding {
 		if m.Responsive {
 			return ""
 		}
-		return "does not answer the leader: restart it, look at the network between them, or replace it"
+		if !m.Voter {
+			return "does not answer the leader, but is a standby, so the quorum is unaffected: restart it, or check its network"
+		}
+		return "does not answer the leader, so the cluster tolerates one failure fewer: restart it, check its network, or replace it"
 	})
 }
 
