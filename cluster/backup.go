@@ -112,7 +112,7 @@ func (n *Node) startBackup() {
 	})
 }
 
-// describeBackups adds the backup schedule and its lag to a status.
+// describeBackups adds the backup schedule, its lag and the age of the last backup to a status.
 func (n *Node) describeBackups(status *hawserv1.StatusResponse) {
 	cfg := n.cfg.Backup
 	if cfg.To == nil {
@@ -126,6 +126,9 @@ func (n *Node) describeBackups(status *hawserv1.StatusResponse) {
 	}
 	status.BackupEvery, status.BackupKeep = optional(cfg.Every), optional(cfg.Keep)
 	status.BackupIncrementalEvery, status.BackupLag = optional(cfg.IncrementalEvery), optional(n.backupLag())
+	if n.built.Load() {
+		status.BackupAge = optional(n.backups.Age())
+	}
 }
 
 // backupLag calls [backup.Schedule.Lag]. It returns 0 while the node starts.

@@ -35,6 +35,7 @@ func (n *Node) status() *hawserv1.StatusResponse {
 		resp.Leaderless = durationpb.New(leaderless)
 	}
 	n.describeBackups(resp)
+	resp.Responsive = n.responsiveMembers()
 	if !resp.GetReady() {
 		resp.Reason = "this node has not caught up with the leader yet"
 		if leader == "" {
@@ -57,6 +58,21 @@ func (n *Node) status() *hawserv1.StatusResponse {
 		resp.Self.Role = hawserv1.Role_ROLE_UNSPECIFIED
 	}
 	return resp
+}
+
+// responsiveMembers returns the IDs of this node and of the members that answer it. It returns nil
+// unless this node is the leader.
+func (n *Node) responsiveMembers() []string {
+	if !n.Leads() {
+		return nil
+	}
+	ids := []string{n.id}
+	for _, m := range n.followers() {
+		if m.Responsive {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 func (n *Node) statusNotes() []string {

@@ -247,7 +247,8 @@ func (l *ledgers) check() {
 	}
 }
 
-// loggedTxns lists the log of the default namespace, or only the entries of an agent.
+// loggedTxns lists the log of the default namespace, or only the entries of an agent. It checks
+// that a backward search for aborts agrees with that list.
 func loggedTxns(t *testing.T, v *fsm.View, agent string) (listed []hawser.TxnInfo) {
 	t.Helper()
 	if err := v.Txns().ScanLog("default", txnlog.Query{Before: txnlog.PositionAt(math.MaxInt64), Agent: agent}, func(_ txnlog.Position, t hawser.TxnInfo) bool {
@@ -255,6 +256,19 @@ func loggedTxns(t *testing.T, v *fsm.View, agent string) (listed []hawser.TxnInf
 		return true
 	}); err != nil {
 		t.Fatal(err)
+	}
+	var aborts []hawser.TxnInfo
+	search := txnlog.Query{Before: txnlog.PositionAt(math.MaxInt64), Agent: agent, NewestFirst: true, Outcome: hawser.TxnAborted}
+	if err := v.Txns().ScanLog("default", search, func(_ txnlog.Position, t hawser.TxnInfo) bool {
+		aborts = append(aborts, t)
+		return true
+	}); err != nil {
+		t.Fatal(err)
+	}
+	slices.Reverse(aborts)
+	want := slices.DeleteFunc(slices.Clone(listed), func(t hawser.TxnInfo) bool { return t.State != hawser.TxnAborted })
+	if !slices.EqualFunc(aborts, want, func(a, b hawser.TxnInfo) bool { return a.ID == b.ID && a.Revision == b.Revision }) {
+		t.Fatalf("the backward search found %+v, want %+v", aborts, want)
 	}
 	return listed
 }

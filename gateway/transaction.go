@@ -90,7 +90,22 @@ type txnsAnswer struct {
 	Next         string                 `json:"next" doc:"token for the next page; empty on the last page"`
 }
 
-func (s *Server) txns(ctx context.Context, in *listRequest) (*txnsAnswer, error) {
+func viewTxn(t *hawserv1.Transaction) jsonview.Transaction {
+	return jsonview.OfTransaction(wire.TxnFromProto(t))
+}
+
+type txnsRequest struct {
+	listRequest
+	Open bool `query:"open" doc:"only transactions that wait for a vote, a decision or an acknowledgement"`
+}
+
+func (s *Server) txns(ctx context.Context, in *txnsRequest) (*txnsAnswer, error) {
+	if in.Open {
+		resp, err := callNode(ctx, s.transactions.ListTransactions, &hawserv1.ListTransactionsRequest{
+			Namespace: in.client.Namespace(), Limit: uint32(in.size()), PageToken: in.Page, Read: in.Consistency.proto(), Open: true,
+		})
+		return &txnsAnswer{jsonview.All(resp.GetTransactions(), viewTxn), resp.GetNextPageToken()}, err
+	}
 	next := in.Page
 	found, err := collect(in.client.Txns(ctx, in.listOptions(in.paged, &next)...), jsonview.OfTransaction)
 	return &txnsAnswer{found, next}, err
@@ -145,9 +160,7 @@ func (s *Server) awaitDuties(ctx, waiting context.Context, id hawser.AgentID) (*
 }
 
 func viewDuties(m *hawserv1.ParticipateResponse, id hawser.AgentID) *dutiesAnswer {
-	out := &dutiesAnswer{Head: m.GetHead().GetNumber(), Decided: jsonview.All(m.GetOpen(), func(t *hawserv1.Transaction) jsonview.Transaction {
-		return jsonview.OfTransaction(wire.TxnFromProto(t))
-	})}
+	out := &dutiesAnswer{Head: m.GetHead().GetNumber(), Decided: jsonview.All(m.GetOpen(), viewTxn)}
 	turn := wire.TxnFromProto(m.GetTurn())
 	voted := slices.ContainsFunc(turn.Participants, func(p hawser.TxnParticipant) bool { return p.Agent == id && p.Vote != hawser.VoteNone })
 	if m.GetTurn() != nil && !turn.State.Decided() && !voted {

@@ -31,6 +31,11 @@ func TestTransactionLog(t *testing.T) {
 			{"POST", "/v1/transactions", order, `"repeated":true`},
 			{"GET", "/v1/transaction-log/entries?agent=alice", "", `"txn":"order"`},
 			{"GET", "/v1/transaction-log/entries?since=2200-01-01T00:00:00Z", "", `"transactions":[]`},
+			{"GET", "/v1/transaction-log/entries?newest_first=true&outcome=COMMITTED&id_contains=rde&agent=alice", "", `"txn":"order"`},
+			{"GET", "/v1/transaction-log/entries?outcome=ABORTED", "", `"transactions":[]`},
+			{"GET", "/v1/transaction-log/entries?id_contains=refund", "", `"transactions":[]`},
+			{"GET", "/v1/transactions", "", `"txn":"order"`},
+			{"GET", "/v1/transactions?open=true", "", `"transactions":[]`},
 			{"PUT", "/v1/transaction-log", `{"max_bytes":5000}`, `"keep_ms":604800000,"max_bytes":5000`},
 			{"PUT", "/v1/transaction-log", `{"keep_ms":60000}`, `"keep_ms":60000,"max_bytes":5000`},
 			{"GET", "/v1/transaction-log", "", `"entries":1`},
@@ -40,6 +45,7 @@ func TestTransactionLog(t *testing.T) {
 			}
 		}
 		a.call("POST", "/v1/transactions", `{"once":true,"participants":[{"agent":"alice"}]}`).want(t, 400, "invalid")
+		a.call("GET", "/v1/transaction-log/entries?outcome=PENDING", "").want(t, 400, "invalid")
 		a.call("PUT", "/v1/transaction-log", `{"keep_ms":18446744073709551615}`).want(t, 400, "invalid")
 	})
 }

@@ -20,6 +20,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 )
 
@@ -209,6 +210,14 @@ func (c consistency) options() []client.ReadOption {
 		return []client.ReadOption{client.Stale()}
 	}
 	return nil
+}
+
+// proto is like options, for a call that bypasses package client.
+func (c consistency) proto() *hawserv1.ReadOptions {
+	if c == (consistency{}) {
+		return &hawserv1.ReadOptions{}
+	}
+	return &hawserv1.ReadOptions{Consistency: hawserv1.Consistency_CONSISTENCY_STALE, MinRevision: uint64(c.revision)}
 }
 
 // MarshalText implements encoding.TextMarshaler.

@@ -292,6 +292,7 @@ func (e *redactor) status(m *hawserv1.StatusResponse) {
 	m.Agents, m.Notes, m.Conditions = 0, nil, nil
 	if len(e.policy.rules.Of(e.identity)) == 0 {
 		m.Members, m.BackupEvery, m.BackupKeep, m.BackupIncrementalEvery, m.BackupLag = nil, nil, nil, nil, nil
+		m.BackupAge, m.Responsive = nil, nil
 		m.Self = &hawserv1.Member{Id: m.GetSelf().GetId(), Name: m.GetSelf().GetName()}
 	}
 }

@@ -56,6 +56,21 @@ func (s *Schedule) Lag() time.Duration {
 	return max(min(now.Sub(cmp.Or(unsaved.First, tip.Last.At)), now.Sub(current)), minLag)
 }
 
+// Age returns the age of the newest archive or increment that the node has seen. It returns 0 only if
+// there is none.
+func (s *Schedule) Age() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	newest := s.status.Newest.At
+	if s.tip.Last.At.After(newest) {
+		newest = s.tip.Last.At
+	}
+	if newest.IsZero() {
+		return 0
+	}
+	return max(time.Since(newest)+s.skew, minLag)
+}
+
 // incrementsOverdue describes the problem if the increments are far behind their schedule.
 func (s *Schedule) incrementsOverdue() string {
 	if s.cfg.Incremental == 0 {

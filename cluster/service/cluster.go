@@ -4,6 +4,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"sort"
 	"time"
@@ -31,12 +32,7 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 	resp.ReasonCode = new("")
 	resp.Header, resp.RetentionPausedUntil = b.nodeHeader(), pausedUntil(b.Machine.Info())
 	if !r.GetAlone() && !isForwarded(ctx) {
-		conditions, silent := b.conditionsOfOthers(ctx, resp.GetMembers(), resp.GetHeader())
-		resp.Conditions = append(resp.Conditions, conditions...)
-		resp.Unreported = silent
-		for _, node := range silent {
-			resp.Notes = append(resp.Notes, node+noStatusNote)
-		}
+		mergeStatuses(resp, b.Self, b.statusOfOthers(ctx, resp.GetMembers()))
 	}
 	for _, held := range resp.GetConditions() { // add each condition as a note too, because older clients show only notes
 		resp.Notes = append(resp.Notes, condition.Finding{Node: held.GetNode(), Text: held.GetText()}.String())
@@ -52,35 +48,52 @@ const peerStatusTimeout = 500 * time.Millisecond
 // its status.
 const noStatusNote = " did not report its status to this node, so its conditions are unknown"
 
-// conditionsOfOthers returns the conditions of the other members, and the IDs of the members that
-// did not respond. Nodes of release 0.0.1 report no conditions. It also sets the header's time to
-// the leader's, because a follower in an idle cluster knows only the time of the last entry.
-func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Member, header *hawserv1.Header) (conditions []*hawserv1.Condition, silent []string) {
+// statusOfOthers returns the status of each other member that responds, by its ID.
+func (b *Backend) statusOfOthers(ctx context.Context, members []*hawserv1.Member) map[string]*hawserv1.StatusResponse {
 	var others []string
 	for _, m := range members {
 		if m.GetId() != b.Self && m.GetLiveness() == hawserv1.Liveness_LIVENESS_ALIVE {
 			others = append(others, m.GetId())
 		}
 	}
-	responses := async.PollAll(ctx, peerStatusTimeout, others, func(ctx context.Context, node string) (*hawserv1.StatusResponse, error) {
+	return async.PollAll(ctx, peerStatusTimeout, others, func(ctx context.Context, node string) (*hawserv1.StatusResponse, error) {
 		conn, err := b.Conn(node)
 		if err != nil {
 			return nil, err
 		}
 		return hawserv1.NewClusterClient(conn).Status(ctx, &hawserv1.StatusRequest{})
 	})
-	if at := responses[header.GetLeader()].GetHeader().GetMachineTime(); at != nil {
-		header.MachineTime = at
+}
+
+// mergeStatuses adds the knowledge of the other members to resp, the status of the node self. It takes
+// the time from the leader, because a follower in an idle cluster knows only the time of the last entry.
+func mergeStatuses(resp *hawserv1.StatusResponse, self string, others map[string]*hawserv1.StatusResponse) {
+	if leader := others[resp.GetHeader().GetLeader()]; leader != nil {
+		resp.Header.MachineTime = cmp.Or(leader.GetHeader().GetMachineTime(), resp.GetHeader().GetMachineTime())
+		resp.Responsive = leader.GetResponsive()
 	}
-	for _, node := range others {
-		conditions = append(conditions, responses[node].GetConditions()...)
-	}
-	for _, m := range members {
-		if m.GetId() != b.Self && responses[m.GetId()] == nil {
-			silent = append(silent, m.GetId())
+	for _, m := range resp.GetMembers() {
+		if m.GetId() == self {
+			continue
 		}
+		other := others[m.GetId()]
+		if other == nil {
+			resp.Unreported = append(resp.Unreported, m.GetId())
+			resp.Notes = append(resp.Notes, m.GetId()+noStatusNote)
+			continue
+		}
+		resp.Conditions = append(resp.Conditions, other.GetConditions()...)
+		m.AppliedIndex = max(m.GetAppliedIndex(), other.GetAppliedIndex()) // the index in gossip is older
+		resp.BackupAge = minAge(resp.GetBackupAge(), other.GetBackupAge()) // a backup's writer sees it first
 	}
-	return conditions, silent
+}
+
+// minAge returns the smaller of two optional ages.
+func minAge(a, b *durationpb.Duration) *durationpb.Duration {
+	if a == nil || (b != nil && b.AsDuration() < a.AsDuration()) {
+		return b
+	}
+	return a
 }
 
 // Members implements hawserv1.ClusterServer. Like Status, it returns this node's view.

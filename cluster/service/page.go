@@ -54,6 +54,7 @@ const (
 	pageTagged
 	pageDecisions
 	pageUndone
+	pageNewestDecisions
 )
 
 const (

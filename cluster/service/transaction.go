@@ -375,8 +375,9 @@ func (s *Service) ListTransactions(ctx context.Context, r *hawserv1.ListTransact
 	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.ListTransactionsResponse, error) {
 		list := page{kind: pageTransactions, generation: q.Info().Generation, scope: namespace}
 		isVisible, name := q.seesTxn(ctx), func(x hawser.TxnInfo) string { return x.ID.ID }
+		isListed := func(x hawser.TxnInfo) bool { return isVisible(x) && (!r.GetOpen() || !x.Done) }
 		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.TxnInfo, error) {
-			return filterPage(after, limit, func(after string) ([]hawser.TxnInfo, error) { return q.Txns().List(namespace, after, limit) }, name, isVisible)
+			return filterPage(after, limit, func(after string) ([]hawser.TxnInfo, error) { return q.Txns().List(namespace, after, limit) }, name, isListed)
 		}, wire.TxnToProto, name)
 		return &hawserv1.ListTransactionsResponse{Header: q.header, Transactions: items, NextPageToken: next}, err
 	})

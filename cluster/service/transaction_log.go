@@ -42,24 +42,33 @@ func (s *Service) ListDecisions(ctx context.Context, r *hawserv1.ListDecisionsRe
 			return nil, err
 		}
 		list := page{kind: pageDecisions, generation: q.Info().Generation, scope: namespace + "/" + selected.Agent}
+		resume := &selected.After
+		if selected.NewestFirst {
+			list.kind = pageNewestDecisions
+			resume = &selected.Before
+		}
 		last, err := list.parse(r.GetPageToken())
 		if err != nil {
 			return nil, err
 		}
-		copy(selected.After[:], last)
+		copy(resume[:], last)
 		resp := &hawserv1.ListDecisionsResponse{Header: q.header}
 		isVisible, start, size := q.seesTxn(ctx), time.Now(), 0
+		continuesAfter := func(at txnlog.Position) bool {
+			if len(resp.GetTransactions()) < pageLimit(r.GetLimit()) && size < maxPageBytes && time.Since(start) < maxDecisionScan {
+				return true
+			}
+			resp.NextPageToken = list.token(string(at[:]))
+			return false
+		}
+		selected.OnSkip = continuesAfter
 		return resp, q.Txns().ScanLog(namespace, selected, func(at txnlog.Position, t hawser.TxnInfo) bool {
 			if isVisible(t) {
 				m := wire.TxnToProto(t)
 				resp.Transactions = append(resp.Transactions, m)
 				size += proto.Size(m)
 			}
-			if len(resp.GetTransactions()) < pageLimit(r.GetLimit()) && size < maxPageBytes && time.Since(start) < maxDecisionScan {
-				return true
-			}
-			resp.NextPageToken = list.token(string(at[:]))
-			return false
+			return continuesAfter(at)
 		})
 	})
 }
@@ -73,6 +82,16 @@ func decisionQuery(r *hawserv1.ListDecisionsRequest) (namespace string, q txnlog
 		return txnlog.PositionAt(int64(max(t.Sub(time.Unix(0, 0)), 0))) // Sub saturates, whereas UnixNano overflows
 	}
 	q = txnlog.Query{After: positionAt(r.GetSince().AsTime()), Before: txnlog.PositionAt(math.MaxInt64)}
+	q.NewestFirst, q.IDContains = r.GetNewestFirst(), r.GetIdContains()
+	switch r.GetOutcome() { //nolint:exhaustive // the other states are not outcomes
+	case hawserv1.TransactionState_TRANSACTION_STATE_UNSPECIFIED:
+	case hawserv1.TransactionState_TRANSACTION_STATE_COMMITTED:
+		q.Outcome = hawser.TxnCommitted
+	case hawserv1.TransactionState_TRANSACTION_STATE_ABORTED:
+		q.Outcome = hawser.TxnAborted
+	default:
+		return "", q, hawser.Errorf(hawser.CodeInvalid, "list the transaction log", namespace, "the outcome must be COMMITTED or ABORTED")
+	}
 	if r.GetUntil() != nil {
 		q.Before = positionAt(r.GetUntil().AsTime().Add(time.Nanosecond))
 	}

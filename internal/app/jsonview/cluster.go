@@ -33,6 +33,10 @@ type Status struct {
 	Conditions    []Condition `json:"conditions"`
 
 	RetentionPausedUntil time.Time `json:"retention_paused_until,omitzero" doc:"when retention resumes after a restore; omitted if it is not paused"`
+
+	Responsive    []string `json:"responsive,omitempty" doc:"the leader, and the members that have answered it in the last five seconds; omitted if the leader did not report them"`
+	BackupEveryMS int64    `json:"backup_every_ms,omitempty" doc:"the interval between this node's scheduled archives; omitted without a schedule"`
+	BackupAgeMS   int64    `json:"backup_age_ms,omitempty" doc:"the age of the newest scheduled archive or increment; omitted if no node knows of one"`
 }
 
 // OfStatus returns the JSON form of a node's status. In each condition, it leaves the fields
@@ -44,6 +48,7 @@ func OfStatus(s client.Status) Status {
 		Term: s.Term, CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex, FeatureLevel: s.FeatureLevel,
 		StartedAt: s.StartedAt.UTC(), Agents: s.Agents, Members: All(s.Members, OfMember), Notes: append([]string{}, s.Notes...),
 		RetentionPausedUntil: s.RetentionPausedUntil, ReasonCode: string(s.ReasonCode), Unreported: append([]string{}, s.Unreported...),
+		Responsive: s.Responsive, BackupEveryMS: s.BackupEvery.Milliseconds(), BackupAgeMS: s.BackupAge.Milliseconds(),
 		Conditions: All(s.Conditions, func(c client.Condition) Condition {
 			return Condition{Name: c.Name, Critical: c.Critical, Node: c.Node, Text: c.Text, Since: c.Since.UTC()}
 		}),
