@@ -31,6 +31,7 @@ job_screenshots() { # the manual's pictures (needs Node.js and Chromium)
 	for package in gateway/console sdk/python/page; do
 		(cd $package && node build.mjs --tests dist && node dist/screenshots.run.js)
 	done
+	(cd gateway/console && node dist/store-screenshots.run.js)
 }
 
 job_version() { # the version in all manifests, from cmd/hawser/version.go

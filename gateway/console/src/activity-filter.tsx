@@ -19,11 +19,13 @@ export function filtersIn(query: Query): Query {
   };
 }
 
-function timeIn(text = ""): string | undefined {
+/** Returns a time of an address in the format of the API, or undefined if it is invalid. */
+export function timeIn(text = ""): string | undefined {
   return Number.isNaN(Date.parse(text)) ? undefined : new Date(text).toISOString();
 }
 
-function select(filter: Query): void {
+/** Changes filters in the address, and returns to the first page. */
+export function select(filter: Query): void {
   go(change(here(), { ...filter, page: undefined }), true);
 }
 
@@ -54,7 +56,8 @@ export function ActivityFilter({ query }: { query: Query }) {
   );
 }
 
-function TimeField({ label, name, time }: { label: string; name: string; time: string | undefined }) {
+/** A field for the time in the query parameter `name`. */
+export function TimeField({ label, name, time }: { label: string; name: string; time: string | undefined }) {
   const input = useRef<HTMLInputElement>(null);
   // A partly typed time has no value, so setting the value at each render would erase it.
   useLayoutEffect(() => {

@@ -5,6 +5,7 @@
 // to the page, so that a reverse proxy can serve the console below any path.
 
 const requestTimeout = 30_000; // request timeout in ms
+const localRoutes = ["cluster", "cluster/trend"]; // a node serves these without a leader
 
 /**
  * Returns the storage key of this tab's token. It includes the path, because a reverse proxy's
@@ -56,6 +57,20 @@ export function setIdentity(identity: string): void {
   self = /^[\x21-\x7e]{1,100}$/.test(identity) ? `${identity}@console` : "console";
 }
 
+let isLeaderless = false;
+
+/**
+ * Records whether the node lacks a leader. Reads that need one then fail immediately. Otherwise they
+ * would occupy the browser's few connections, and delay the status that reports the new leader.
+ */
+export function setLeaderless(value: boolean): void {
+  isLeaderless = value;
+}
+
+function noLeader(): Problem {
+  return new Problem(503, "unavailable", "The cluster is electing a leader.");
+}
+
 /** Returns the API path for a route, with the name appended. */
 export function path(route: string, name: string): string {
   return `${route}/${name.split("/").map(encodeURIComponent).join("/")}`;
@@ -70,6 +85,8 @@ export async function request(route: string, call: Call = {}): Promise<Response>
   for (const [name, value] of Object.entries(call.query ?? {}))
     if (value !== undefined && value !== "") search.set(name, String(value));
   const headers = new Headers(call.headers);
+  const isLeaderRead = !call.method && !headers.has("Hawser-Consistency") && !localRoutes.includes(route);
+  if (isLeaderRead && isLeaderless) throw noLeader();
   const token = sessionStorage.getItem(tokenKey());
   if (token) headers.set("Authorization", `Bearer ${token}`);
   if (call.method) headers.set("Hawser-Instance", self);
@@ -88,6 +105,7 @@ export async function request(route: string, call: Call = {}): Promise<Response>
   if (answer.ok) return answer;
   const problem = await answer.json().catch(() => ({}));
   if (answer.status === 401) broadcast("hawser-unauthenticated", true);
+  if (!call.method && problem.reason_code === "no_leader") throw noLeader();
   throw new Problem(
     answer.status,
     String(problem.code ?? ""),
@@ -137,6 +155,9 @@ export interface Member {
   leader: boolean;
   liveness: "alive" | "suspect" | "dead" | "left" | "unknown";
   http_address: string;
+  client_address: string;
+  peer_address: string;
+  gossip_address: string;
   zone?: string;
   never_vote?: boolean;
   applied_index: number;
@@ -167,6 +188,10 @@ export interface Cluster {
   /** Nodes before 0.4.0 omit it. */
   unreported?: string[];
   conditions: Condition[];
+  /** The leader and the members that answer it, if the leader has reported them. */
+  responsive?: string[];
+  backup_every_ms?: number;
+  backup_age_ms?: number;
 }
 
 export type HealthState = "unknown" | "unhealthy" | "degrading" | "healthy";
@@ -258,7 +283,9 @@ export interface Message {
 
 export interface Holding {
   holders: { instance: string; since: string; health: string }[];
+  /** The first 100 of the `waiting` processes. */
   waiters: { instance: string }[];
+  waiting: number;
 }
 
 export interface Difference {

@@ -3,11 +3,13 @@
 
 // The app shell: navigation and sign-in.
 
-import { useEffect, useRef, useState } from "preact/hooks";
-import { type Cluster, fetchJSON, hasToken, type Member, Problem, setIdentity, signIn } from "./api";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
+import { fetchJSON, hasToken, Problem, setIdentity, signIn } from "./api";
+import { ClusterProvider, ClusterStatus, Leaderless } from "./cluster-status";
 import { Commands, ErrorBoundary, Failure, Name, Pending } from "./components";
 import { command } from "./format";
 import { useLoad } from "./hooks";
+import { nodesSentence } from "./nodes";
 import { go, href, type Place, usePlace } from "./route";
 import { type Screen, screens } from "./screens";
 
@@ -19,15 +21,8 @@ interface Caller {
   enforced: boolean;
 }
 
-/** Data for the app shell, which changes rarely. */
-interface ShellData {
-  nodes: Member[];
-  namespaces: string[];
-}
-
 /** The whole console. */
 export function App() {
-  const place = usePlace();
   const [caller, setCaller] = useState<Caller | Error>();
   const [attempt, setAttempt] = useState(0);
   useEffect(() => {
@@ -49,42 +44,51 @@ export function App() {
     return () => removeEventListener("hawser-unauthenticated", refuse);
   }, []);
 
-  const isSignedIn = caller !== undefined && !(caller instanceof Error);
-  const shell = useLoad<ShellData | undefined>(
-    async (signal) => {
-      if (!isSignedIn) return undefined;
-      const [{ members }, { namespaces }] = await Promise.all([
-        fetchJSON<Cluster>("cluster", { signal }),
-        fetchJSON<{ namespaces: string[] }>("namespaces", { signal }),
-      ]);
-      return { nodes: members, namespaces };
-    },
-    [isSignedIn],
-    60_000,
-  ).data;
+  if (caller instanceof Error && isRefused(caller)) return <SignIn again={() => setAttempt(attempt + 1)} />;
+  return (
+    <ClusterProvider>
+      <Shell caller={caller} />
+    </ClusterProvider>
+  );
+}
 
-  if (!caller) {
+function Shell({ caller }: { caller: Caller | Error | undefined }) {
+  const place = usePlace();
+  const known = caller instanceof Error ? undefined : caller;
+  const listed = useLoad(
+    async (signal) => known && fetchJSON<{ namespaces: string[] }>("namespaces", { signal }),
+    [known],
+    60_000,
+  );
+  // Without a leader, the node cannot identify the user, but it can show the cluster.
+  const isLeaderless = useContext(Leaderless);
+  const isOpen = useRef(false);
+  isOpen.current ||= known !== undefined || isLeaderless;
+  if (!isOpen.current) {
     return (
       <main>
-        <Pending error={undefined} />
-      </main>
-    );
-  }
-  if (caller instanceof Error) {
-    if (isRefused(caller)) return <SignIn again={() => setAttempt(attempt + 1)} />;
-    return (
-      <main>
-        <Failure error={caller} />
+        <Pending error={caller instanceof Error ? caller : undefined} />
       </main>
     );
   }
   const screen = screens.find(({ id }) => id === place.screen);
   return (
     <>
-      <Header place={place} caller={caller} namespaces={shell?.namespaces ?? []} />
-      <OtherNodes nodes={shell?.nodes ?? []} />
+      <Header place={place} identity={known?.identity} namespaces={listed.data?.namespaces ?? []} />
+      <OtherNodes />
+      {isLeaderless && place.screen !== "" && <Election />}
       <main id="main">{screen ? <ScreenView key={key(place)} screen={screen} place={place} /> : <NotFound />}</main>
     </>
+  );
+}
+
+/** Explains why a screen is not being updated. The first screen has this sentence as its headline. */
+function Election() {
+  const { data } = useContext(ClusterStatus);
+  return (
+    <p class="failure" role="alert">
+      {data && nodesSentence(data)}
+    </p>
   );
 }
 
@@ -101,7 +105,8 @@ function isRefused(error: Error): boolean {
 }
 
 /** Links to the same page on other nodes while this node is unreachable. */
-function OtherNodes({ nodes }: { nodes: readonly Member[] }) {
+function OtherNodes() {
+  const nodes = useContext(ClusterStatus).data?.members ?? [];
   const [isNeeded, setNeeded] = useState(false);
   useEffect(() => {
     const onChange = (event: Event) => setNeeded((event as CustomEvent<boolean>).detail);
@@ -126,11 +131,11 @@ function OtherNodes({ nodes }: { nodes: readonly Member[] }) {
 
 interface HeaderProps {
   place: Place;
-  caller: Caller;
+  identity: string | undefined;
   namespaces: readonly string[];
 }
 
-function Header({ place, caller, namespaces }: HeaderProps) {
+function Header({ place, identity, namespaces }: HeaderProps) {
   const current = screens.find(({ id }) => id === place.screen)?.below ?? place.screen;
   const signOut = () => {
     signIn("");
@@ -163,9 +168,9 @@ function Header({ place, caller, namespaces }: HeaderProps) {
           </select>
         </label>
       )}
-      {caller.identity && (
+      {identity && (
         <p class="caller">
-          <Name>{caller.identity}</Name>
+          <Name>{identity}</Name>
           {hasToken() && (
             <button type="button" onClick={signOut}>
               Sign out

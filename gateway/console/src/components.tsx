@@ -119,6 +119,8 @@ export interface Alert {
   cause: ComponentChildren;
   /** The consequence of the problem. */
   follows?: string | undefined;
+  /** Long reports, which are collapsed at first. */
+  details?: readonly string[];
   /** Commands that help to fix the problem. */
   commands?: readonly string[] | undefined;
   /** The URL of the runbook for this problem. */
@@ -146,6 +148,16 @@ export function AlertList({ needs }: { needs: readonly Alert[] }) {
               </a>
             )}
           </p>
+          {need.details && (
+            <details>
+              <summary>Details</summary>
+              {need.details.map((text) => (
+                <p key={text}>
+                  <Name>{text}</Name>
+                </p>
+              ))}
+            </details>
+          )}
           {need.commands && need.commands.length > 0 && <Commands lines={need.commands} />}
         </li>
       ))}

@@ -3,8 +3,9 @@
 
 // Hooks that load data for screens.
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import { isForbidden, isTransient } from "./api";
+import { Leaderless } from "./cluster-status";
 import { follow, type Interest, type LiveEvent, shown } from "./events";
 
 const rest = 500; // minimum ms between reloads that events trigger
@@ -31,6 +32,7 @@ export interface Loaded<T> {
  * Loads data when the screen mounts, when a value in `needs` changes, and every `every` ms if that
  * is given. Slow loads repeat less often, so that open consoles do not slow down the node. The old
  * data stays until the new data arrives. A load is retried while the node is unavailable.
+ * During an election, such errors are omitted, because the page explains the election once.
  */
 export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, needs: readonly unknown[], every = 0): Loaded<T> {
   const [state, setState] = useState<{ data?: T; error?: Error }>({});
@@ -74,7 +76,16 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, needs: rea
       clearTimeout(timer);
     };
   }, needs);
-  return { data: state.data, error: state.error, reload: () => reload.current() };
+
+  const isLeaderless = useContext(Leaderless);
+  const hasTransientError = state.error !== undefined && isTransient(state.error);
+  const explained = useRef<Error>(undefined);
+  if (isLeaderless && hasTransientError) explained.current = state.error;
+  useEffect(() => {
+    if (!isLeaderless && hasTransientError) reload.current();
+  }, [isLeaderless]);
+  const error = state.error === explained.current ? undefined : state.error;
+  return { data: state.data, error, reload: () => reload.current() };
 }
 
 /**

@@ -10,6 +10,8 @@ import { AgentScreen } from "./screens/agent";
 import { Agents } from "./screens/agents";
 import { History } from "./screens/history";
 import { Now } from "./screens/now";
+import { TransactionScreen } from "./screens/transaction";
+import { Transactions } from "./screens/transactions";
 import { Waiting } from "./screens/waiting";
 
 /** A screen of the console. */
@@ -31,4 +33,6 @@ export const screens: readonly Screen[] = [
   { id: "history", title: "What happened", view: History },
   { id: "agents", title: "Agents", view: Agents },
   { id: "agent", title: "Agent", below: "agents", view: AgentScreen },
+  { id: "transactions", title: "Transactions", view: Transactions },
+  { id: "transaction", title: "Transaction", below: "transactions", view: TransactionScreen },
 ];

@@ -8,6 +8,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { Effect, Version } from "./api";
 import { bytes, capitalize, count, duration, escapeBidi, formatTime } from "./format";
 import { barHeight, columnOf, owners, pauses } from "./lanes";
+import { transactionHref } from "./transactions";
 
 const columnWidth = 19; // minimum width in pixels
 const labels = 90;
@@ -76,7 +77,7 @@ export function Timeline({ versions, effects, waiting, at, from, pick }: Props) 
     const text = exchange(version);
     return text ? [{ column, text }] : [];
   });
-  const txns = versions.flatMap(({ txn }, column) => (txn ? [{ column, txn }] : []));
+  const txns = versions.flatMap(({ txn, created_at: time }, column) => (txn ? [{ column, txn, time }] : []));
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: the handler receives key events from the buttons inside
     <div ref={box} class="timeline" style={{ "--columns": String(now + 1) }} onKeyDown={move}>
@@ -149,10 +150,10 @@ export function Timeline({ versions, effects, waiting, at, from, pick }: Props) 
         ) : null}
       </Lane>
       <Lane name="Transactions" isShown={txns.length > 0}>
-        {txns.map(({ column, txn }) => (
-          <span key={column} class="mark" style={cell(column)} title={txn}>
-            <span class="hidden">{txn}</span>
-          </span>
+        {txns.map(({ column, txn, time }) => (
+          <a key={column} class="mark" style={cell(column)} title={txn} href={transactionHref(txn, time)}>
+            <span class="hidden">Transaction {txn}</span>
+          </a>
         ))}
       </Lane>
       <Lane name="" isShown>

@@ -18,6 +18,7 @@ import type { Preview } from "./preview";
 import { change, href, type Place } from "./route";
 import { Speech } from "./speech";
 import { Steps } from "./steps";
+import { transactionHref } from "./transactions";
 import { Value } from "./value";
 import { hasSteps, type Reading, read } from "./version-data";
 import { WorkflowRun } from "./workflow-run";
@@ -210,7 +211,11 @@ function Facts({ version }: { version: Version }) {
         {version.txn && (
           <>
             {" "}
-            Transaction <Name>{version.txn}</Name> created it.
+            Transaction{" "}
+            <a href={transactionHref(version.txn, version.created_at)}>
+              <Name>{version.txn}</Name>
+            </a>{" "}
+            created it.
           </>
         )}
       </p>
@@ -276,7 +281,8 @@ function Source({ of, isOwn }: { of: Ref; isOwn?: boolean }) {
   );
 }
 
-function Changes({ reading, compare }: { reading: Reading; compare: () => void }) {
+/** Lists the differences between a version and an earlier one. */
+export function Changes({ reading, compare }: { reading: Reading; compare: () => void }) {
   const { version, before, difference: data, writers = [] } = reading;
   if (before === 0) return <p>This is the first version.</p>;
   if (!data) {

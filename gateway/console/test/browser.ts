@@ -91,3 +91,11 @@ async function watch(context: BrowserContext, url: string, address: string): Pro
   await page.goto(`${url}/${address}`);
   return { page, faults };
 }
+
+/** Waits until the transaction log on the page has exactly these ids. */
+export async function showsLog(page: Page, ids: string[]): Promise<void> {
+  await page.waitForFunction((wanted) => {
+    const cells = document.querySelectorAll("[aria-labelledby=log] tbody th");
+    return Array.from(cells, (cell) => cell.textContent).join() === wanted;
+  }, ids.join());
+}

@@ -8,6 +8,7 @@ import { randomBytes } from "node:crypto";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { type Server, startServer } from "../../../sdk/typescript/src/testing";
+import { begin, claim as claimAgent, voteNo, voteYes } from "./bank";
 import { openBrowser, openConsole } from "./browser";
 import { saveThread } from "./crew";
 
@@ -73,6 +74,21 @@ async function make(name: string, text: string): Promise<void> {
   await hawser.call("DELETE", `leases/${lease}`, { query: { namespace: undefined } });
 }
 
+/** Creates a commit, an abort, an open transaction and passive processes with hostile text. Returns their addresses. */
+async function makeTransactions(): Promise<string[]> {
+  const agents = names.map((name) => `t/${name}`);
+  const ids = ["W".repeat(64), "no", "open"] as const;
+  for (const agent of agents) await hawser.agent(agent).save({});
+  await begin(hawser, ids[0], agents);
+  for (const agent of agents) await voteYes(hawser, ids[0], agent, { ...texts, [texts.markup]: 1 });
+  await begin(hawser, ids[1], agents);
+  await voteNo(hawser, ids[1], agents[0] as string, texts.markup + texts.reversed);
+  await begin(hawser, ids[2], agents);
+  await hawser.agent("passive").save({});
+  for (const text of ["owner", ...Object.values(texts)]) await claimAgent(hawser, "passive", short(text));
+  return ["#/agent/passive", "#/transactions", ...ids.map((id) => `#/transaction/${id}`)];
+}
+
 /** Returns the damage that untrusted text has done to a page. */
 function harm(page: Page): Promise<string[]> {
   return page.evaluate(() => {
@@ -118,6 +134,7 @@ test("strangers' text does no harm", async () => {
     places.push(`#/agents/${path}`, `#/history/${path}`);
   }
   places.push(...kinds.map((_, i) => `#/agent/runs/${i}`));
+  places.push(...(await makeTransactions()));
   const found: string[] = [];
   for (const viewport of [
     { width: 1280, height: 800 },

@@ -46,7 +46,7 @@ try {
   const { version } = (await hawser.call("GET", "agents/runs/refund-9")).json() as Agent;
   const recordedAt = Date.parse(version?.created_at ?? "");
   const shots = [
-    { name: "now", address: "", ready: ".activity", viewport: { width: 1180, height: 1400 } },
+    { name: "now", address: "", ready: ".activity", viewport: { width: 1180, height: 1540 } },
     { name: "activity", address: "#/activity", ready: "text=Hello, ADK", viewport: { width: 1180, height: 1000 } },
     { name: "agents", address: "#/agents", ready: ".agents tbody th" },
     { name: "agent", address: "#/agent/crew/writer?at=14", ready: ".conversation .new", viewport: { width: 1180, height: 1120 } },

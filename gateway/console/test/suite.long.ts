@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 // Claim: without a working Chromium, each test file fails and exits. A node that was left running
 // would prevent the exit.
 test("tests end if Chromium does not start", () => {
-  for (const name of ["events", "graphs", "hostile", "now", "screens"]) {
+  for (const name of ["events", "graphs", "hostile", "now", "screens", "transactions"]) {
     const file = fileURLToPath(new URL(`${name}.test.js`, import.meta.url));
     const env = { ...process.env, CHROMIUM: "/bin/false", NODE_TEST_CONTEXT: undefined };
     const { status, stdout } = spawnSync(process.execPath, [file], { env, encoding: "utf8", timeout: 120_000 });

@@ -7,8 +7,8 @@ import { test } from "node:test";
 import type { LiveEvent } from "../src/events";
 import { Batches } from "../src/events";
 import { bytes, command, duration, escapeBidi, targetArgs } from "../src/format";
+import { nodesSentence } from "../src/nodes";
 import { parse } from "../src/route";
-import { nodesSentence } from "../src/screens/now";
 
 // Claim: any name pasted into a shell is one word. Method: a shell prints its argument.
 test("commands quote strangers' names", () => {
@@ -79,22 +79,22 @@ test("sizes and durations", () => {
 });
 
 test("the sentence about nodes", () => {
-  const nodes = (states: string, leader = "n1") =>
+  const nodes = (states: string, leader = "n1", responsive: string[] = []) =>
     nodesSentence({
       leader,
-      members: Array.from(states, (state) => ({
-        id: "",
-        name: "",
+      responsive,
+      members: Array.from(states, (state, i) => ({
+        id: `n${i + 1}`,
         role: state === "s" ? "standby" : "voter",
-        leader: false,
         liveness: state === "d" ? "dead" : "alive",
-        http_address: "",
-        applied_index: 0,
-        free_bytes: 0,
-        version: "",
       })),
     });
-  assert.equal(nodes("aaas"), "Three nodes are up, and one may fail.");
+  assert.equal(nodes("aaas"), "Four nodes are up, including one standby, and one voter may fail.");
+  assert.equal(nodes("as"), "Two nodes are up, including one standby; if the voter fails, agents wait.");
+  assert.equal(nodes("adds"), "Two of four nodes are up, including one standby, but too few voters for a quorum.");
+  assert.equal(nodes("aad", "n1", ["n1", "n2", "n3"]), "Three nodes are up, and one may fail."); // gossip is blocked
+  assert.equal(nodes("aaa", "n1", ["n1"]), "Three nodes are up, and one may fail."); // the leader is new
+  assert.equal(nodes("aaa", "n1", ["n1", "n2"]), "Two of three nodes are up, and another failure would lose the quorum.");
   assert.equal(nodes("aad"), "Two of three nodes are up, and another failure would lose the quorum.");
   assert.equal(nodes("add"), "One of three nodes is up, too few for a quorum.");
   assert.equal(nodes("aaa", ""), "Three nodes are up, and a leader election is in progress.");

@@ -3,11 +3,13 @@
 
 // The screen of one agent: its versions, and the differences between any two.
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { Fragment } from "preact";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import { Actions } from "../actions";
 import { AnomalyList, useAnomalies } from "../anomalies";
 import { type Agent, type Effect, fetchJSON, type Holding, type Message, path, type Version } from "../api";
 import { load as loadPast } from "../audit";
+import { Leaderless } from "../cluster-status";
 import { Ago, Breadcrumbs, Elapsed, Failure, Name, Pending } from "../components";
 import { capitalize, count, countItems, digits, formatTime } from "../format";
 import { useEvents, useLoad } from "../hooks";
@@ -24,6 +26,8 @@ import { type Known, useWaiting } from "../waiting";
 
 const maxRecent = 3; // recent events that are listed
 const maxTitleLength = 80; // the longest name that is shown in a large font
+const claimInterval = 3000; // ms between loads of the claim, because no event reports a passive process
+const maxPassive = 5; // passive processes that are named
 const listed = 100; // inbox messages that are listed
 const lineLength = 300; // characters shown per message
 
@@ -38,7 +42,7 @@ export function AgentScreen({ place }: { place: Place }) {
   const { ns: namespace, when } = place.query;
   const query = { namespace };
   const agent = useLoad((signal) => fetchJSON<Agent>(path("agents", name), { query, signal }), []);
-  const claim = useLoad((signal) => fetchJSON<Holding>(path("claims", name), { query, signal }), []);
+  const claim = useLoad((signal) => fetchJSON<Holding>(path("claims", name), { query, signal }), [], claimInterval);
   const inbox = useLoad((signal) => fetchJSON<{ messages: Message[] }>(path("messages", name), { query, signal }), []);
   const anomalies = useAnomalies(namespace, name);
   const showsWaiting = agent.data ? !agent.data.version || isThread(agent.data) : Boolean(agent.error);
@@ -71,17 +75,18 @@ export function AgentScreen({ place }: { place: Place }) {
   };
   useEvents({ namespace, prefix: name }, (events) => events.some((event) => event.name === name) && reload(), reload);
 
+  const isLeaderless = useContext(Leaderless);
   const [timeError, setTimeError] = useState<Error>();
   useEffect(() => {
     setTimeError(undefined);
-    if (!when || head === 0) return;
+    if (!when || head === 0 || isLeaderless) return;
     const end = new AbortController();
     versionAt(namespace, name, Date.parse(when), end.signal).then(
       (at) => go(change(place, { at: String(at.version), when: undefined, end: undefined }), true),
       (error: Error) => end.signal.aborted || setTimeError(error),
     );
     return () => end.abort();
-  }, [when, head > 0]);
+  }, [when, head > 0, isLeaderless]);
 
   // Keep the selected version on screen, even if it leaves the timeline or retention removes it.
   const held = useRef<Chosen>(undefined);
@@ -92,6 +97,11 @@ export function AgentScreen({ place }: { place: Place }) {
     return (
       <>
         <Title name={name} />
+        {agent.error && claim.data?.holders[0] && (
+          <p class="lead">
+            <Owner claim={claim.data} /> <Passive claim={claim.data} />
+          </p>
+        )}
         <Pending error={agent.error} />
         {showsWaiting && <Blocked name={name} known={waiting.known} />}
       </>
@@ -128,7 +138,7 @@ export function AgentScreen({ place }: { place: Place }) {
   const kind = newest ? contentKind(newest) : "";
   const owner = (
     <p class={kind ? "" : "lead"}>
-      <Owner claim={claim.data} />{" "}
+      <Owner claim={claim.data} /> <Passive claim={claim.data} />{" "}
       {newest && (
         <>
           Version {newest.version} was saved <Ago at={newest.created_at} />.
@@ -243,6 +253,24 @@ function Owner({ claim }: { claim: Holding | undefined }) {
   return (
     <>
       <Name>{owner.instance}</Name> has owned the agent for <Elapsed since={owner.since} />.
+    </>
+  );
+}
+
+/** Names the processes that wait for the agent's claim. */
+function Passive({ claim }: { claim: Holding | undefined }) {
+  if (!claim) return null;
+  if (claim.waiting === 0) return claim.holders.length > 0 ? <>No passive process is waiting.</> : null;
+  return (
+    <>
+      {capitalize(count(claim.waiting, "passive process is", "passive processes are"))} waiting to take over:{" "}
+      {claim.waiters.slice(0, maxPassive).map((waiter, i) => (
+        <Fragment key={i}>
+          {i > 0 && ", "}
+          <Name>{waiter.instance || "an unnamed process"}</Name>
+        </Fragment>
+      ))}
+      {claim.waiting > maxPassive && ` and ${digits(claim.waiting - maxPassive)} more`}.
     </>
   );
 }

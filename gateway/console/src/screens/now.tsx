@@ -4,17 +4,20 @@
 // The overview: a one-sentence status, and the problems that need attention.
 
 import { Fragment } from "preact";
-import { useEffect } from "preact/hooks";
+import { useContext, useEffect } from "preact/hooks";
 import { type Activity, countActivity, loadActivity } from "../activity";
 import { ActivityTable } from "../activity-table";
 import { AnomalyList, useAnomalies } from "../anomalies";
-import { type Cluster, fetchJSON, type Health, type HealthAnswer, type Member } from "../api";
+import { type Agent, type Cluster, type Condition, fetchJSON, type Health, type HealthAnswer, path } from "../api";
 import { Charts } from "../charts";
+import { ClusterView } from "../cluster";
+import { ClusterStatus } from "../cluster-status";
 import { AgentLink, type Alert, AlertList, LoadNotice, Name, Pending, useCanReadAll } from "../components";
-import { bytes, capitalize, command, count, countItems, digits, inWords, targetArgs } from "../format";
+import { capitalize, command, count, countItems, digits, inWords, targetArgs } from "../format";
 import { useEvents, useLoad } from "../hooks";
 import { around, load as loadPast, type Moment, orphans, summarize } from "../moments";
 import { Namespaces } from "../namespaces";
+import { nodesSentence } from "../nodes";
 import { oldUnreported } from "../old-texts";
 import { Queues } from "../queues";
 import { href, type Place } from "../route";
@@ -25,12 +28,11 @@ const maxNames = 5; // max agents that are named for each process that lost its 
 const maxFailed = 5; // failed conversations and runs that are listed
 const day = 86_400_000; // ms
 const stalledReason = "service-unavailable"; // prefix of the health reason of an owner that has waited long for a service
-const maxLag = 1000; // log entries that a node may lag and still show as up to date
 
 /** The first screen. */
 export function Now({ place }: { place: Place }) {
   const namespace = place.query.ns;
-  const cluster = useLoad((signal) => fetchJSON<Cluster>("cluster", { signal }), [], 2000);
+  const cluster = useContext(ClusterStatus);
   const health = useLoad(
     (signal) => fetchJSON<HealthAnswer>("health", { query: { namespace, state: "unhealthy,degrading" }, signal }),
     [namespace],
@@ -47,12 +49,13 @@ export function Now({ place }: { place: Place }) {
   const past = useLoad(lastDay, [], 30_000);
   useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // reload, because a new leader or condition adds an entry to the history
   useEvents({ namespace, kinds: ["HEALTH_CHANGED"] }, health.reload, health.reload);
+  const lost = orphans(past.data?.moments ?? []).filter((moment) => moment.namespace === (namespace ?? "default"));
+  const left = useLoad((signal) => stillAbandoned(lost, signal), [past.data], 5000).data ?? [];
   if (!cluster.data) return <Pending error={cluster.error} />;
 
-  const left = orphans(past.data?.moments ?? []).filter((moment) => moment.namespace === (namespace ?? "default"));
   const owned = (health.data?.instances ?? []).filter((instance) => instance.role === "owner");
   const problems = [
-    ...conditions(cluster.data),
+    ...(cluster.error ? [] : conditions(cluster.data)),
     ...unhealthy(owned, namespace),
     ...stalled(owned, namespace),
     ...abandoned(left),
@@ -65,13 +68,18 @@ export function Now({ place }: { place: Place }) {
   const error = cluster.error ?? health.error ?? waiting.error ?? failed.error;
   const isLoaded = waiting.known && health.data && failed.data && !error;
   const isKnown = canReadAll && isLoaded && isComplete && isFullyReported(cluster.data); // without full read access and complete data, some problems may be hidden
+  const isServing = !cluster.error && cluster.data.leader !== "";
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
   return (
     <>
       <h1 class="sentence" tabIndex={-1}>
-        {nodesSentence(cluster.data)}{" "}
-        <Contents activity={failed.data} agents={failed.data || failed.error ? cluster.data.agents : 0} owners={owners} />{" "}
-        {(total > 0 || isKnown) && <em class={total > 0 ? "needed" : ""}>{needsSentence(total, isComplete)}</em>}
+        {cluster.error ? "The state of the cluster is unknown." : nodesSentence(cluster.data)}{" "}
+        {isServing && (
+          <>
+            <Contents activity={failed.data} agents={failed.data || failed.error ? cluster.data.agents : 0} owners={owners} />{" "}
+            {(total > 0 || isKnown) && <em class={total > 0 ? "needed" : ""}>{needsSentence(total, isComplete)}</em>}
+          </>
+        )}
       </h1>
       <LoadNotice error={error} canReadAll={canReadAll} />
       {needs.length > 0 && (
@@ -91,8 +99,8 @@ export function Now({ place }: { place: Place }) {
       )}
       <AnomalyList found={anomalies.data} withNames />
       <section aria-labelledby="nodes">
-        <h2 id="nodes">Nodes</h2>
-        {cluster.data.members.length > 0 && <Nodes cluster={cluster.data} />}
+        <h2 id="nodes">{cluster.error ? "The cluster, as last reported" : "The cluster"}</h2>
+        {cluster.data.members.length > 0 && <ClusterView cluster={cluster.data} />}
         {past.data && (
           <p>
             In the last day: <a href={href("history", "", { last: "day" })}>{summarize(past.data.moments)}</a>.
@@ -113,6 +121,20 @@ function isFullyReported({ ready, members, notes, unreported = oldUnreported(not
 
 function lastDay(signal: AbortSignal) {
   return loadPast({ namespace: undefined, agent: "", from: Date.now() - day, to: Date.now() }, signal);
+}
+
+/** Omits the lost agents that were deleted or have an owner again. It checks only the first `maxAgents`. */
+async function stillAbandoned(lost: readonly Moment[], signal: AbortSignal): Promise<Moment[]> {
+  const left: Moment[] = [];
+  for (const moment of lost.slice(0, maxAgents)) {
+    const { namespace, agent = "" } = moment;
+    const isSettled = await fetchJSON<Agent>(path("agents", agent), { query: { namespace }, signal }).then(
+      ({ owner, head, versions }) => owner !== "" || (head > 0 && versions === 0),
+      () => false, // an agent that was lost before its first save is not found
+    );
+    if (!isSettled) left.push(moment);
+  }
+  return [...left, ...lost.slice(maxAgents)];
 }
 
 /**
@@ -170,66 +192,6 @@ function waits(known: Known | undefined): Alert[] {
   return alerts;
 }
 
-function Nodes({ cluster }: { cluster: Cluster }) {
-  const versions = new Set(cluster.members.map((member) => member.version));
-  const hasZones = cluster.members.some((member) => member.zone);
-  return (
-    <table class="nodes">
-      <thead>
-        <tr>
-          <th scope="col">Node</th>
-          <th scope="col">Role</th>
-          {hasZones && <th scope="col">Zone</th>}
-          <th scope="col">Log</th>
-          <th scope="col">Free disk</th>
-          {versions.size > 1 && <th scope="col">Version</th>}
-        </tr>
-      </thead>
-      <tbody>
-        {cluster.members.map((member) => (
-          <tr key={member.id} class={member.liveness === "alive" ? "" : "away"}>
-            <th scope="row">
-              <Name>{member.name || member.id}</Name>
-            </th>
-            <td>{roleOf(member)}</td>
-            {hasZones && <td>{member.zone}</td>}
-            <td>{member.liveness === "alive" ? lag(cluster.commit_index - member.applied_index) : "unknown"}</td>
-            <td>{member.liveness === "alive" && member.free_bytes > 0 ? bytes(member.free_bytes) : "unknown"}</td>
-            {versions.size > 1 && <td>{member.version}</td>}
-          </tr>
-        ))}
-      </tbody>
-    </table>
-  );
-}
-
-function roleOf(member: Member): string {
-  if (member.liveness !== "alive") return member.liveness === "suspect" ? "possibly down" : "down";
-  if (member.leader) return "leader";
-  if (member.role === "voter") return "follower";
-  return member.never_vote ? "standby, never votes" : "standby";
-}
-
-function lag(entries: number): string {
-  return entries < maxLag ? "up to date" : `${digits(entries)} entries behind`;
-}
-
-/** Describes how many nodes work, and how many more may fail. */
-export function nodesSentence({ members, leader }: Pick<Cluster, "members" | "leader">): string {
-  const voters = members.filter((member) => member.role === "voter");
-  const alive = voters.filter((member) => member.liveness === "alive").length;
-  const spare = alive - Math.floor(voters.length / 2) - 1;
-  if (voters.length === 0) return "This node did not report the members of its cluster.";
-  const working =
-    alive === voters.length
-      ? `${capitalize(count(alive, "node"))} ${alive === 1 ? "is" : "are"} up`
-      : `${capitalize(inWords(alive))} of ${count(voters.length, "node")} ${alive === 1 ? "is" : "are"} up`;
-  if (spare < 0) return `${working}, too few for a quorum.`;
-  if (!leader) return `${working}, and a leader election is in progress.`;
-  if (voters.length === 1) return `${working}; if it fails, agents wait.`;
-  return spare === 0 ? `${working}, and another failure would lose the quorum.` : `${working}, and ${inWords(spare)} may fail.`;
-}
-
 /** Counts the conversations and runs, or else the agents. */
 function Contents({ activity, agents, owners }: { activity: Activity | undefined; agents: number; owners: number }) {
   const counts = activity && countActivity(activity);
@@ -256,11 +218,12 @@ function needsSentence(needs: number, isComplete: boolean): string {
 
 function conditions(cluster: Cluster): Alert[] {
   const names = new Map(cluster.members.map((member) => [member.id, member.name]));
-  return cluster.conditions.map((condition) => ({
+  const nameOf = ({ node }: Condition) => names.get(node) || node;
+  const alertOf = (condition: Condition): Alert => ({
     id: `${condition.name} ${condition.node}`,
     cause: (
       <>
-        {condition.node && <Name>{`${names.get(condition.node) || condition.node}: `}</Name>}
+        {condition.node && <Name>{`${nameOf(condition)}: `}</Name>}
         <Name>{condition.text}</Name>
       </>
     ),
@@ -269,7 +232,18 @@ function conditions(cluster: Cluster): Alert[] {
     runbook: condition.runbook,
     since: condition.since,
     isCritical: condition.critical,
-  }));
+  });
+  // Every node reports a missing leader, so these reports share one alert.
+  const leaderless = cluster.conditions.filter(({ name }) => name === "leader-missing");
+  const alerts = cluster.conditions.filter((condition) => !leaderless.includes(condition)).map(alertOf);
+  if (leaderless[0]) {
+    alerts.unshift({
+      ...alertOf(leaderless[0]),
+      cause: <Name>{`${leaderless.map(nameOf).join(", ")} cannot find a leader`}</Name>,
+      details: leaderless.map((condition) => `${nameOf(condition)}: ${condition.text}`),
+    });
+  }
+  return alerts;
 }
 
 function unhealthy(instances: readonly Health[], namespace: string | undefined): Alert[] {
