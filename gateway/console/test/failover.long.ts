@@ -25,7 +25,7 @@ let db: Hawser;
 
 before(async () => {
   browser = await openBrowser();
-  const cwd = fileURLToPath(new URL("../test/longlog", import.meta.url));
+  const cwd = fileURLToPath(new URL("../../../internal/testutil/longlog", import.meta.url));
   const { stdout } = await run(process.env.GO ?? "go", ["run", "."], { cwd, encoding: "buffer", maxBuffer: 1 << 28 });
   const archive = join(cluster.folder, "log.hawser");
   writeFileSync(archive, stdout);
