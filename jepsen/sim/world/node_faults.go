@@ -251,7 +251,8 @@ func (h *injection) lose(ctx context.Context, harm func(*node)) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.Duration+runner.RecoverTime) // other faults may delay the replacement
 	defer cancel()
 	h.operate(func(c *client.Cluster) error {
-		return retry(ctx, func(ctx context.Context) error { return h.reconcile(ctx, c) })
+		limit := attemptTime * time.Duration(len(h.nodes)) // an attempt reads at each node in turn
+		return retryWithin(ctx, limit, func(ctx context.Context) error { return h.reconcile(ctx, c) })
 	})
 }
 
