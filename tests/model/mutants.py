@@ -1,10 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Mutants: deliberate faults in an SDK, which a case must catch. README.md describes their files.
+"""Mutants: deliberate faults, which a case must catch. README.md describes their files.
 
 The tree is never changed. Each mutant's case is played by a process that imports a copy of the
-Python package, and that builds the Go worker and the TypeScript package with an overlay.
+Python package, and that builds the Go programs and the TypeScript package with an overlay.
 """
 # ruff: noqa: T201
 
@@ -30,7 +30,8 @@ from model.stage import TEST_FOLDERS
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 PYTHON = "sdk/python/src/"
-SOURCES = (PYTHON, "sdk/typescript/src/", "client/")
+PROGRAM = ("cmd/hawser/", "internal/app/")  # a mutant in these folders needs its own `hawser`
+SOURCES = (PYTHON, "sdk/typescript/src/", "client/", *PROGRAM)
 OVERLAY = "TEST_OVERLAY"  # the variable that names the folder with a mutant's files
 ATTEMPTS = 3  # real processes do not repeat their timing
 
@@ -140,15 +141,19 @@ def _start(mutant: Mutant) -> subprocess.CompletedProcess[str]:
             "GOFLAGS": f"{os.environ.get('GOFLAGS', '')} -overlay={folder / 'overlay.json'}",
             OVERLAY: temporary,
         }
-        command = [sys.executable, "-m", "model.mutants", str(mutant.case), mutant.check]
-        return subprocess.run(
-            command,
-            env=env,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            check=False,
-        )
+        if any(name.startswith(PROGRAM) for name in mutant.files):
+            env["HAWSER_BINARY"] = str(folder / "hawser")
+            build = [env.get("GO", "go"), "build", "-C", str(ROOT), "-ldflags=-s -w"]
+            built = _run([*build, "-o", env["HAWSER_BINARY"], "./cmd/hawser"], env)
+            if built.returncode:
+                return built
+        return _run([sys.executable, "-m", "model.mutants", str(mutant.case), mutant.check], env)
+
+
+def _run(command: list[str], env: dict[str, str]) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+    )
 
 
 def _catch(case: pathlib.Path, check: str) -> int:
