@@ -27,6 +27,7 @@ class Invariant(enum.Enum):
     TURNS = 14
     ERASURE = 15
     BOOKS = 16
+    REPORTS = 17
 
 
 class Violation(Exception):

@@ -119,15 +119,19 @@ class Node:
         self.cli("snapshot", "save", archive, "--all-namespaces")
         return archive
 
+    def replace(self, *flags: str) -> None:
+        """Lose the cluster, and start an empty one with the same addresses and time."""
+        self.kill()
+        shutil.rmtree(self._data)
+        self._start(*flags)
+        self._advance(self._offset_ms)
+
     def restore(self, archive: str | os.PathLike[str]) -> None:
         """Lose the cluster, and restore ``archive`` into a node with the same addresses and time.
 
         The new cluster continues the archive's cluster, so running clients switch to it.
         """
-        self.kill()
-        shutil.rmtree(self._data)
-        self._start("--await-archive")
-        self._advance(self._offset_ms)
+        self.replace("--await-archive")
         self.cli("snapshot", "restore", archive, "--continues", "archive")
 
     def cli(self, *args: str | os.PathLike[str]) -> str:
@@ -136,6 +140,10 @@ class Node:
         Raise RuntimeError if it fails.
         """
         return _cli(self.endpoint, *args)
+
+    def run(self, *args: str | os.PathLike[str]) -> subprocess.CompletedProcess[str]:
+        """Run a command of ``hawser`` that may fail."""
+        return _run(self.endpoint, *args)
 
     def findings(self) -> list[dict[str, Any]]:
         """Return the findings of ``hawser doctor``, whatever their severity."""
@@ -204,12 +212,12 @@ def age(endpoint: str) -> None:
     _cli(endpoint, "retention", "resume")
 
 
-def _cli(endpoint: str, *args: str | os.PathLike[str], may_fail: bool = False) -> str:
+def _run(endpoint: str, *args: str | os.PathLike[str]) -> subprocess.CompletedProcess[str]:
     environment = _environment() | {
         "HAWSER_ENDPOINTS": endpoint,
         "HAWSER_TIMEOUT": f"{TIMEOUT // 2}s",
     }
-    done = subprocess.run(
+    return subprocess.run(
         [dev.binary(), *args],
         env=environment,
         input="",
@@ -218,6 +226,10 @@ def _cli(endpoint: str, *args: str | os.PathLike[str], may_fail: bool = False) -
         timeout=TIMEOUT,
         check=False,
     )
+
+
+def _cli(endpoint: str, *args: str | os.PathLike[str], may_fail: bool = False) -> str:
+    done = _run(endpoint, *args)
     if done.returncode and not (may_fail and done.stdout):
         raise RuntimeError(
             f"hawser {' '.join(map(str, args))} exited with {done.returncode}: "
