@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/warning"
 )
 
@@ -32,6 +34,8 @@ func (a *agentCheck) checkWork() {
 	case a.cut != nil && a.cut.Returned > 0:
 		a.add(warning.WorkRepeats, fmt.Sprintf("it handles the messages that return to its inbox again (%d)", a.cut.Returned))
 	case isSame:
+	case a.reopensServerRun():
+		a.add(warning.WorkRepeats, "the run has continued after this version, and the server may execute it again if its thread goes back too")
 	case trigger != "" && (a.isOutdated() || wasFinished):
 		a.add(warning.WorkRepeats, trigger+", and any work that followed this version runs again, except for the effects in its journal")
 	case trigger != "" && a.Archived.CopyOf != "":
@@ -45,6 +49,13 @@ func (a *agentCheck) checkWork() {
 	case a.Live.Owner != "" && a.isOutdated():
 		a.add(warning.WorkRepeats, "it is running, and its next owner may run the steps after this version again, except for the effects in its journal")
 	}
+}
+
+// reopensServerRun reports whether the record of a LangGraph server's run returns to an outdated version.
+// No schedule shows that work, because a restore keeps the thread's served agent and only sends it a message.
+func (a *agentCheck) reopensServerRun() bool {
+	isKnown := a.Own != 0 || a.Live.Version != nil
+	return thread.IsBelow(a.Name, layout.Runs) && isKnown && a.isOutdated()
 }
 
 // trigger describes why a worker starts the agent. It returns "" if the command adds no reason to

@@ -188,7 +188,9 @@ class Operator:
         """Return an unused name, and record the effects that the copy must not repeat."""
         number = next(self._numbers)
         if THREAD_ID.search(source):
-            return THREAD_ID.sub(thread_id(str(number)), source)
+            name = THREAD_ID.sub(thread_id(str(number)), source)
+            self._shop.oracle.note_activity(name)  # no customer answers the copy's question
+            return name
         name = f"{source}-copy{number}"
         ledger, live = self._shop.ledger, self._shop.agents().get(source)
         if live and live["created_at"] == mark.agents[source]["created_at"]:

@@ -106,7 +106,8 @@ class Oracle:
         if self.has_lost_history:
             justified.add(UNKNOWN)
         for entry in self._entries:
-            if entry.kind in UNDONE and family(entry.agent) in self._rewound:
+            is_of_undone_work = entry.kind in UNDONE or is_below(entry.agent, "server/runs")
+            if is_of_undone_work and family(entry.agent) in self._rewound:
                 continue
             if entry.kind not in justified and family(entry.agent) not in self._active:
                 raise Violation(
