@@ -127,7 +127,7 @@ func PromoteCommand(env *cmdutil.Env) *cli.Command {
 			"With several nodes, the command first waits until all have caught up, for at\nmost --timeout. A node with --never-vote is refused.\n\n" +
 			"The cluster maintains its current number of voters, and replaces voters that fail.\nIf that number is even, the cluster maintains one voter fewer. With zones, it\n" +
 			"demotes that voter after 30 s, so promote two nodes in one command.\n\n" +
-			"Examples:\n   hawser cluster promote n3\n   hawser cluster promote n4 n5",
+			"Examples:\n   hawser cluster promote n3\n   hawser cluster promote n2 n3",
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if nodes := c.Args().Slice(); len(nodes) > 1 {
 				if err := conn.Cluster().PromoteAll(ctx, nodes...); err != nil {
