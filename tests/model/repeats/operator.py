@@ -206,6 +206,7 @@ class Operator:
         if event["prefix"] == "bank":  # a running owner would create its account again
             raise Inapplicable
         shop.interrupt()
+        shop.oracle.supersede()
         pending = {agent: shop.pending(agent) for agent in before}
         shop.expect_messages()
         named = self._run_delete(name, event)
@@ -280,6 +281,7 @@ class Operator:
     def _change_cluster(self) -> None:
         del self._stage.hawser  # a client refuses another cluster
         self._trash.clear()
+        self._shop.oracle.supersede()
         self._shop.oracle.has_lost_history = True
 
     def _go_back(self, event: Event, words: list[object]) -> Output:

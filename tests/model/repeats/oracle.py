@@ -72,8 +72,13 @@ class Oracle:
 
     def announce(self, entries: Iterable[Entry], existing: Iterable[str]) -> None:
         """Record a dry run's report, and the agents that exist at that time."""
+        self.supersede()
         self._entries += entries
         self._existing = set(existing)
+
+    def supersede(self) -> None:
+        """Record another command, which may prevent the work that earlier reports have named."""
+        self._active.update(family(entry.agent) for entry in self._entries)
 
     def note_activity(self, agent: str) -> None:
         self._active.add(family(agent))
