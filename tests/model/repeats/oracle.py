@@ -20,6 +20,8 @@ UNKNOWN = "unknown"
 UNCLASSIFIED = "unclassified"  # a warning of a release that has no report
 BELOW = "agents_below"
 UNDONE = ("messages_lost", "effects")  # true of undone work, even if it does not repeat
+# The server may end a reopened run without calling a node, so the world cannot observe that work.
+SERVER_RUNS = ("server/runs/", "server/work/")
 THREAD_ID = re.compile(r"00000000-0000-4000-8000-\w{12}")
 
 
@@ -111,7 +113,7 @@ class Oracle:
         if self.has_lost_history:
             justified.add(UNKNOWN)
         for entry in self._entries:
-            is_of_undone_work = entry.kind in UNDONE or is_below(entry.agent, "server/runs")
+            is_of_undone_work = entry.kind in UNDONE or entry.agent.startswith(SERVER_RUNS)
             if is_of_undone_work and family(entry.agent) in self._rewound:
                 continue
             if entry.kind not in justified and family(entry.agent) not in self._active:
