@@ -42,7 +42,7 @@ func (a *agentCheck) checkCommits(ctx context.Context) error {
 	if a.Own != 0 {
 		filter.Since = a.Version.CreatedAt
 	}
-	var partly, blocked []string
+	var partly, wholly, blocked []string
 	keepers := map[string]bool{}
 	unlogged := maps.Clone(a.undone.txns)
 	err := a.eachCommit(ctx, filter, func(txn hawser.TxnInfo) {
@@ -56,6 +56,8 @@ func (a *agentCheck) checkCommits(ctx context.Context) error {
 		}
 		if len(kept) > 0 {
 			partly = append(partly, txn.ID.ID)
+		} else {
+			wholly = append(wholly, txn.ID.ID)
 		}
 		for _, name := range kept {
 			keepers[name] = true
@@ -66,6 +68,9 @@ func (a *agentCheck) checkCommits(ctx context.Context) error {
 			thread.List(partly), thread.List(slices.Sorted(maps.Keys(keepers))))
 		a.add(warning.TxnUndone, text).Txns = limited(partly)
 	}
+	if len(wholly) > 0 && a.cut == nil {
+		err = cmp.Or(err, a.checkHiddenParticipants(ctx, wholly))
+	}
 	if len(blocked) > 0 {
 		a.add(warning.TxnBlocked, warning.Blocked(a.Client.Namespace(), blocked, uint64(a.rollback))).Txns = limited(blocked)
 	}
@@ -74,6 +79,18 @@ func (a *agentCheck) checkCommits(ctx context.Context) error {
 		a.add(warning.Unknown, text).Txns = limited(ids)
 	}
 	return err
+}
+
+// checkHiddenParticipants reports the commits that are undone for all listed participants, if the
+// caller's role can hide further participants.
+func (a *agentCheck) checkHiddenParticipants(ctx context.Context, ids []string) error {
+	readAll, err := a.Client.Access().Explain(ctx, "", "verify", "") // verify needs every agent of the namespace
+	if err != nil || readAll.Allowed || !readAll.Enforced {
+		return err
+	}
+	text := "these undone transactions may have participants that your role cannot read, which would keep their part: " + thread.List(ids)
+	a.add(warning.Unknown, text).Txns = limited(ids)
+	return nil
 }
 
 // sidesOf reports whether the target version lacks a commit, and returns the participants that keep it.
