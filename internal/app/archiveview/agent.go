@@ -141,11 +141,11 @@ func (v View) Tagged(ctx context.Context, namespace, prefix string, tags []strin
 			return err
 		}
 		s := sorter[taggedAgent]{window: sortWindow, compare: compareTagged}
-		for found, err := range s.sorted(v.findTagged(ctx, namespace, prefix, tags)) {
+		for found, err := range s.sorted(ctx, v.findTagged(ctx, namespace, prefix, tags)) {
 			if err != nil {
 				return err
 			}
-			if err := emit(v.describe(ctx, found.section, floors[namespace])); err != nil {
+			if err := emit(v.describe(ctx, found.Section, floors[namespace])); err != nil {
 				return err
 			}
 		}
@@ -155,13 +155,13 @@ func (v View) Tagged(ctx context.Context, namespace, prefix string, tags []strin
 
 // taggedAgent is an agent's position in a list by tag. The digest of the name sorts agents of equal order.
 type taggedAgent struct {
-	order   uint64
-	digest  hawser.Hash
-	section snapshot.Range
+	Order   uint64
+	Digest  hawser.Hash
+	Section snapshot.Range
 }
 
 func compareTagged(a, b taggedAgent) int {
-	return cmp.Or(cmp.Compare(b.order, a.order), bytes.Compare(a.digest[:], b.digest[:]))
+	return cmp.Or(cmp.Compare(b.Order, a.Order), bytes.Compare(a.Digest[:], b.Digest[:]))
 }
 
 func (v View) findTagged(ctx context.Context, namespace, prefix string, tags []string) iter.Seq2[taggedAgent, error] {

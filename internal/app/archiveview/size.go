@@ -76,19 +76,20 @@ func (v View) Sizes(ctx context.Context, namespace, prefix string, depth int) it
 	})
 }
 
-// Largest sorts the result of [View.Sizes] by total size, descending. It is fastest if the caller reads at
-// most expected+1 groups. 0 means that the caller reads all.
-func Largest(sizes iter.Seq2[Size, error], expected int) iter.Seq2[Size, error] {
+// Largest sorts the result of [View.Sizes] by total size, descending. Unless limit is 0, the caller must
+// read at most limit+1 groups.
+func Largest(ctx context.Context, sizes iter.Seq2[Size, error], limit int) iter.Seq2[Size, error] {
 	s := sorter[Size]{window: sortWindow, compare: func(a, b Size) int {
 		if a.TotalBytes != b.TotalBytes {
 			return cmp.Compare(b.TotalBytes, a.TotalBytes)
 		}
 		return compareGroups(a.group(), b.group())
 	}}
-	if expected > 0 && expected < sortWindow/2 {
-		s.window = 2 * (expected + 1)
+	if limit > 0 && limit < sortWindow/2 {
+		s.needed = limit + 1
+		s.window = 2 * s.needed
 	}
-	return s.sorted(sizes)
+	return s.sorted(ctx, sizes)
 }
 
 // groupOf returns the first depth segments of an agent's name.
@@ -151,19 +152,19 @@ func (s Size) withAgent(e snapshot.Entry, indexBytes int64) Size {
 // groupWork holds the bytes of a group's work items, by kind.
 type groupWork struct {
 	Selection
-	bytes [kindIndex]int64
+	Bytes [kindIndex]int64
 }
 
 func (g groupWork) plus(other groupWork) groupWork {
-	for k, bytes := range other.bytes {
-		g.bytes[k] += bytes
+	for k, bytes := range other.Bytes {
+		g.Bytes[k] += bytes
 	}
 	return g
 }
 
 func (s Size) withWork(g groupWork) Size {
-	s.WorkSize = WorkSize{g.bytes[kindMessages], g.bytes[kindEffects], g.bytes[kindTransactions], g.bytes[kindCuts], g.bytes[kindSessions]}
-	for _, bytes := range g.bytes {
+	s.WorkSize = WorkSize{g.Bytes[kindMessages], g.Bytes[kindEffects], g.Bytes[kindTransactions], g.Bytes[kindCuts], g.Bytes[kindSessions]}
+	for _, bytes := range g.Bytes {
 		s.TotalBytes += bytes
 	}
 	return s
@@ -177,10 +178,10 @@ func (v View) workSizes(ctx context.Context, s Selection, depth int) iter.Seq2[g
 				return nil
 			}
 			share := groupWork{Selection: groupOf(owner, depth)}
-			share.bytes[k] = bytes
+			share.Bytes[k] = bytes
 			return emit(share, nil)
 		})
 	})
 	compare := func(a, b groupWork) int { return compareGroups(a.Selection, b.Selection) }
-	return sorter[groupWork]{window: sortWindow, compare: compare, merge: groupWork.plus}.sorted(shares)
+	return sorter[groupWork]{window: sortWindow, compare: compare, merge: groupWork.plus}.sorted(ctx, shares)
 }

@@ -51,7 +51,7 @@ func TestSizes_CountCompressedBytes(t *testing.T) {
 		&snapshot.Journal{Number: 2, Owner: id("fork"), Parent: 1, Position: 2},
 	)
 	var got []string
-	for _, s := range collect(t, Largest(Of(a).Sizes(t.Context(), "", "", 1), 1)) {
+	for _, s := range collect(t, Largest(t.Context(), Of(a).Sizes(t.Context(), "", "", 1), 3)) {
 		got = append(got, fmt.Sprintf("%s %d %.0f %.0f", s.Prefix, s.Deleted, float64(s.MessageBytes)/1000, float64(s.EffectBytes)/1000))
 	}
 	slices.Sort(got[2:])

@@ -90,7 +90,7 @@ func printPrefixSizes(env *cmdutil.Env, c *cli.Context, v archiveview.View, s ar
 	}
 	sizes := v.Sizes(c.Context, s.Namespace, s.Prefix, depth)
 	if c.String(flagSort) == sortBySize {
-		sizes = archiveview.Largest(sizes, c.Int(cmdutil.FlagLimit))
+		sizes = archiveview.Largest(c.Context, sizes, c.Int(cmdutil.FlagLimit))
 	}
 	return cmdutil.PrintList(env, c, sizes, func(s archiveview.Size) archiveview.Size { return s }, sizeColumns)
 }
