@@ -111,6 +111,7 @@ func (r *chainReader) open(ctx context.Context, c *Chain, s increment.Selection)
 	// A location can hold the increments of many chains, and each step searches the list.
 	start := full.Header().Position.Offset
 	r.listing.Increments = slices.DeleteFunc(r.listing.Increments, func(f File) bool { return f.To <= start || f.To > r.last.To })
+	removeAbandonedStores()
 	if err := r.checkSpace(ctx, start, s); err != nil {
 		return err
 	}
@@ -159,18 +160,18 @@ const storeMemory = 16 << 20
 
 // withStore calls use with an empty store in a temporary directory, which it then removes.
 func withStore(secrets encryption.Secrets, use func(*engine.DB) error) (err error) {
-	dir, err := os.MkdirTemp("", tempPattern)
+	dir, remove, err := makeStoreDir()
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() { err = errors.Join(err, remove()) }()
 	opts := engine.Options{CacheBytes: storeMemory, MemTableBytes: storeMemory}
 	if len(secrets) > 0 {
 		if opts.Keys, err = encryption.Create(disk.OS, dir, secrets, false); err != nil {
 			return err
 		}
 	}
-	db, err := engine.Open(filepath.Join(dir, "records"), opts)
+	db, err := engine.Open(filepath.Join(dir, storeName), opts)
 	if err != nil {
 		return err
 	}
