@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/statecmd"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/config/contexts"
 )
@@ -51,6 +52,10 @@ func normalizeArgs(app *cli.App, args []string, getenv func(string) string) ([]s
 	}
 	if slices.Equal(a.path, []string{"lock"}) && slices.Equal(a.arguments, []string{"list"}) {
 		a.path, a.arguments, a.flags = []string{"agent", "claims"}, nil, append(a.flags, "--locks")
+	}
+	var err error
+	if a.arguments, err = statecmd.ExpandVersionPair(a.leaf.ArgsUsage, a.arguments); err != nil {
+		return nil, cmdutil.WithCommand(strings.Join(a.path, " "), err)
 	}
 	if len(a.arguments) > 0 && strings.HasPrefix(strings.TrimPrefix(a.leaf.ArgsUsage, "["), "AGENT") && !a.set[cmdutil.FlagNamespace] {
 		a.arguments[0] = trimOwnNamespace(a.arguments[0], getenv)

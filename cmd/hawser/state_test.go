@@ -59,6 +59,7 @@ func TestProcesses_History(t *testing.T) {
 		}
 	}
 	f.Want(t, 1, "", "state", "diff", "planner", "1", "2", "--exit-code")
+	f.Want(t, 1, "", "state", "diff", "default/planner@1", "default/planner@2", "--exit-code")
 	f.Want(t, 0, "", "state", "diff", "planner", "2", "2", "--exit-code")
 	f.Want(t, 3, "", "state", "diff", "planner", "1", "9")
 	f.Want(t, 2, "", "state", "diff", "planner", "1", "x")

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrTooEarly is wrapped by the error for a time before the agent was created.
-var ErrTooEarly = errors.New("has no version from before that time")
+var ErrTooEarly = errors.New("the agent had no version yet")
 
 // Moment is a point in a cluster's history.
 type Moment struct {
@@ -57,8 +57,8 @@ func (h History) Find(at Moment) (hawser.Version, error) {
 	isFirst := after.Number == 1 || after.Parent == 0 && after.CreatedAt.Equal(h.Created)
 	if before.Number == 0 && (isFirst || h.Created.After(at.Time)) {
 		return hawser.Version{}, &hawser.Error{
-			Code: hawser.CodeNotFound, Op: "agent", Key: h.Agent.String(), Msg: "as of " + format(at.Time),
-			Err: fmt.Errorf("%w; the oldest retained version is %s", ErrTooEarly, describe(after)),
+			Code: hawser.CodeNotFound, Op: "agent", Key: h.Agent.String(),
+			Err: fmt.Errorf("%w at %s; the oldest retained version is %s", ErrTooEarly, format(at.Time), describe(after)),
 		}
 	}
 	nearest := "the oldest retained version is " + describe(after)

@@ -68,6 +68,7 @@ func runHistory(env *cmdutil.Env, c *cli.Context) error {
 	if !q.Before.IsZero() && q.Before.Before(q.Since) {
 		return cmdutil.UsageErrorf("--%s %s is before --%s %s", flagUntil, cmdutil.FormatTime(q.Before), cmdutil.FlagSince, cmdutil.FormatTime(q.Since))
 	}
+	cmdutil.NoteOpenEnd(c, flagUntil, q.Before)
 	return cmdutil.WithStreamingClient(c, func(ctx context.Context, conn *client.Client) error {
 		if err := printHistory(env, c, conn.Cluster().History(ctx, q), q); err != nil {
 			return err

@@ -64,21 +64,29 @@ func PrintList[T, V any](env *Env, c *cli.Context, items iter.Seq2[T, error], vi
 	if err != nil {
 		return err
 	}
-	items = Truncate(env, limit, items)
+	items, noteOmitted := Truncate(env, limit, items)
+	defer noteOmitted()
 	if WantsJSON(c) {
 		return streamList(env, items, view)
 	}
 	return StreamTable(env, items, table)
 }
 
-// Truncate yields at most limit items, or all items if limit is 0, and stops after an error. It
-// reports omitted items on stderr, so that a partial list is not mistaken for the whole.
-func Truncate[T any](env *Env, limit int, items iter.Seq2[T, error]) iter.Seq2[T, error] {
+// Truncate yields at most limit items, or all items if limit is 0, and stops after an error. Call
+// noteOmitted after printing the list. It reports omitted items on stderr, so that a partial list is not
+// mistaken for the whole.
+func Truncate[T any](env *Env, limit int, items iter.Seq2[T, error]) (_ iter.Seq2[T, error], noteOmitted func()) {
+	isTruncated := false
+	noteOmitted = func() {
+		if isTruncated {
+			Notef(env.Stderr, "hawser: showing only the first %d (--%s 0 lists all)\n", limit, FlagLimit)
+		}
+	}
 	return func(yield func(T, error) bool) {
 		n := 0
 		for item, err := range items {
 			if err == nil && limit > 0 && n == limit {
-				Notef(env.Stderr, "hawser: showing only the first %d (--%s 0 lists all)\n", limit, FlagLimit)
+				isTruncated = true
 				return
 			}
 			n++
@@ -86,7 +94,7 @@ func Truncate[T any](env *Env, limit int, items iter.Seq2[T, error]) iter.Seq2[T
 				return
 			}
 		}
-	}
+	}, noteOmitted
 }
 
 // streamList writes the same output as [Env.WriteJSON] for a list, but item by item, so that the

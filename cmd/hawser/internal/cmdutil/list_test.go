@@ -45,11 +45,16 @@ func TestTruncate_ReportsOmittedItems(t *testing.T) {
 	for _, c := range []struct{ items, limit, want int }{{5, 0, 5}, {5, 5, 5}, {5, 6, 5}, {5, 4, 4}} {
 		var told bytes.Buffer
 		got := 0
-		for _, err := range Truncate(&Env{Stderr: &told}, c.limit, cmdtest.Seq(nil, make([]int, c.items)...)) {
+		items, noteOmitted := Truncate(&Env{Stderr: &told}, c.limit, cmdtest.Seq(nil, make([]int, c.items)...))
+		for _, err := range items {
 			if got++; err != nil {
 				t.Fatal(err)
 			}
 		}
+		if told.Len() > 0 {
+			t.Errorf("the notice %q precedes the end of the output", &told)
+		}
+		noteOmitted()
 		if got != c.want || (told.Len() > 0) != (c.want < c.items) {
 			t.Errorf("%d of %d: %d items, told %q", c.limit, c.items, got, told.String())
 		}

@@ -201,6 +201,14 @@ func ParseEnd(flag, text string, since, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
+// NoteOpenEnd warns if [ParseEnd] has returned no end although flag is set, which also happens if the user
+// swaps two times without dates.
+func NoteOpenEnd(c *cli.Context, flag string, end time.Time) {
+	if text := c.String(flag); text != "" && end.IsZero() {
+		Notef(c.App.ErrWriter, "hawser: warning: --%s excludes nothing, because the first %s after --%s is in the future\n", flag, text, FlagSince)
+	}
+}
+
 // isTimeOfDay reports whether text is a time without a date, such as 14:05.
 func isTimeOfDay(text string) bool {
 	return strings.Contains(text, ":") && !strings.Contains(text, "-")

@@ -55,7 +55,7 @@ func withHistory(env *cmdutil.Env, c *cli.Context, acceptsVersion bool, f func(*
 	if err != nil {
 		return err
 	}
-	return r.withResolved(readings, hasHistory, func(o opened, found reading) error {
+	err = r.withResolved(readings, hasHistory, func(o opened, found reading) error {
 		number, err := statecmd.SelectVersion(c, found.version, o.Header().StateTime, func(at time.Time) (hawser.Version, error) {
 			if end := o.Header().StateTime(); at.After(end) {
 				r.notef("warning: the archive ends at %s, before --%s, and does not contain later saves", cmdutil.FormatTime(end), cmdutil.FlagAt)
@@ -67,6 +67,10 @@ func withHistory(env *cmdutil.Env, c *cli.Context, acceptsVersion bool, f func(*
 		}
 		return f(o.Archive, hawser.VersionRef{Agent: found.agent(), Number: number})
 	})
+	if acceptsVersion {
+		return statecmd.ExplainVersionSuffix(err, c.Args().Get(1))
+	}
+	return err
 }
 
 // historyQuery returns an action that calls f with the history of the agent in the second argument.
@@ -112,9 +116,12 @@ func prefixQuery(env *cmdutil.Env, f func(*cli.Context, archiveview.View, archiv
 			return err
 		}
 		return withArchive(env, c, increment.Selection{}, func(a *snapshot.Archive) error {
-			found, _, err := resolve(env, a, readings, orWork(c.Context, hasHistoryBelow, isBelow))
+			found, ok, err := resolve(env, a, readings, orWork(c.Context, hasHistoryBelow, isBelow))
 			if err != nil {
 				return err
+			}
+			if !ok && found.namespace != "" {
+				cmdutil.Notef(env.Stderr, "hawser: the archive contains no agents below %q\n", found.namespace+"/"+found.name)
 			}
 			return f(c, archiveview.Of(a), found.prefix())
 		})

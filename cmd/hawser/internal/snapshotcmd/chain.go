@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -114,9 +115,10 @@ func (r backupReader) open(path string) (o opened, err error) {
 	switch {
 	case err != nil:
 		return o, err
-	case store == nil && (!r.query.Until.IsZero() || r.query.Cluster != ""):
-		return o, cmdutil.UsageErrorf("--%s and --%s cannot be used with %s: specify the directory or bucket of the backups, or a file that \"hawser backup list\" shows",
-			flagUntil, flagFromCluster, path)
+	case store == nil && !r.query.Until.IsZero():
+		return o, r.needsLocation(flagUntil, path)
+	case store == nil && r.query.Cluster != "":
+		return o, r.needsLocation(flagFromCluster, path)
 	case store == nil:
 		return r.openSingle(path)
 	case f.Name == "":
@@ -131,6 +133,16 @@ func (r backupReader) open(path string) (o opened, err error) {
 		r.noteLater(&o)
 	}
 	return o, err
+}
+
+// needsLocation returns the error for a flag that chooses among backups, although path is a single archive.
+func (r backupReader) needsLocation(flag, path string) error {
+	advice := `specify the directory or bucket of the backups, or a file that "hawser backup list" shows`
+	isAt := func(f cli.Flag) bool { return slices.Contains(f.Names(), cmdutil.FlagAt) }
+	if flag == flagUntil && slices.ContainsFunc(r.c.Command.Flags, isAt) {
+		advice = "use --at for an agent's version at that time; to choose a backup, " + advice
+	}
+	return cmdutil.UsageErrorf("--%s cannot be used with %s: %s", flag, sourceName(path), advice)
 }
 
 // openNewest opens the backup that r.query selects.

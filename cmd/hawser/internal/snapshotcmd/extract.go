@@ -28,8 +28,9 @@ func extractCommand(env *cmdutil.Env) *cli.Command {
 		Description: `Writes the newest version, one by number or by time, or all versions. Each version is
 checked against its SHA-256 first. With --dir, the files are named AGENT@NUMBER, and all
 characters of AGENT except letters, digits, - and _ are percent-encoded. Existing files
-are replaced only with --force. If the archive is damaged, the command writes the
-versions that it can rebuild. AGENT may begin with its namespace, and end with @VERSION.
+are replaced only with --force. If the agent's history is damaged, the command writes the
+versions that it can rebuild. It cannot read a truncated archive, because the index is at
+the end. AGENT may begin with its namespace, and end with @VERSION.
 
 ` + chainHelp + `
 

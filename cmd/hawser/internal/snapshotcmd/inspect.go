@@ -30,6 +30,9 @@ all namespaces, or of --namespace if that flag is set. The exit code is 3 if no 
 matches. The ratio is the size of the contents divided by the size of the file. The
 figures come from the archive and are not checked; "hawser snapshot verify" checks them.
 
+STORED counts an agent's bytes in the file, including the metadata of its versions. In
+"agent list", it counts only the states, as the cluster stores them.
+
 ` + hashHelp + "\n\n" + chainHelp + `
 
 Examples:
@@ -70,7 +73,8 @@ func (r backupReader) inspect(o opened, s archiveview.Selection, limit int) erro
 		return err
 	}
 	found := s.Namespace == "" // finding no agents is an error only if the user has selected a namespace or prefix
-	listed := cmdutil.Truncate(r.env, limit, cmdutil.Filter(o.Agents(s.Namespace, s.Prefix), isLive))
+	listed, noteOmitted := cmdutil.Truncate(r.env, limit, cmdutil.Filter(o.Agents(s.Namespace, s.Prefix), isLive))
+	defer noteOmitted()
 	entries := cmdutil.Map(listed, func(e snapshot.Entry) (snapshot.Entry, error) {
 		found = true
 		e, err := o.ExactTimes(e)
@@ -235,6 +239,10 @@ func inspectTable(env *cmdutil.Env, a *snapshot.Archive, s snapshot.Summary, key
 	if h.TxnLog {
 		decisions = cmdutil.FormatUint(s.Decisions)
 	}
+	transactions := cmdutil.FormatUint(s.Transactions)
+	if s.Decisions > 0 {
+		transactions += " unfinished"
+	}
 	work := cmdutil.FormatNonZero
 	if h.Work {
 		work = cmdutil.FormatUint
@@ -245,7 +253,7 @@ func inspectTable(env *cmdutil.Env, a *snapshot.Archive, s snapshot.Summary, key
 		"agents", cmdutil.FormatUint(s.Agents), "deleted agents", cmdutil.FormatNonZero(s.Deleted), "versions", cmdutil.FormatUint(s.Versions), "bad versions", cmdutil.FormatNonZero(s.BadVersions),
 		"content bytes", strconv.FormatInt(s.ContentBytes, 10), "stored bytes", strconv.FormatInt(s.StoredBytes, 10), "ratio", ratioText(s.ContentBytes, s.StoredBytes),
 		"oldest", cmdutil.FormatTime(s.Oldest), "newest", cmdutil.FormatTime(s.Newest), "policies", cmdutil.FormatNonZero(s.Policies),
-		"messages", work(s.Messages), "effects", work(s.Effects), "cuts", work(s.Cuts), "transactions", cmdutil.FormatUint(s.Transactions),
+		"messages", work(s.Messages), "effects", work(s.Effects), "cuts", work(s.Cuts), "transactions", transactions,
 		"logged decisions", decisions,
 		"locks", cmdutil.FormatUint(s.Locks), "leases", cmdutil.FormatUint(s.Leases), "tokens", cmdutil.FormatNonZero(s.Tokens), "rules", cmdutil.FormatNonZero(s.Rules))
 	if err != nil {

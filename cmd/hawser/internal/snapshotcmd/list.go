@@ -21,7 +21,8 @@ func backupListCommand(env *cmdutil.Env) *cli.Command {
 		Name: "list", Usage: "list the archives and increments, newest first",
 		Description: `Needs no key and no cluster. Shows the ID of the key that each encrypted archive
 needs; an increment needs the key of its archive. Marks recent unencrypted archives that are
-empty, and increments that follow a gap.
+empty, and increments that follow a gap. BEGUN is the time in the name, in whole seconds.
+To read exactly one backup, specify its file instead of --until.
 
 Examples:
    hawser backup list --backup-to /var/backups/hawser

@@ -22,8 +22,9 @@ const flagDeleted = "deleted"
 func agentCommands(env *cmdutil.Env) *cli.Command {
 	return queryGroup("agent", "list and show the agents in an archive", &cli.Command{
 		Name: "list", Usage: "list the live or the deleted agents in an archive", ArgsUsage: "FILE [PREFIX]",
-		Description: queryHelp("agent list", " An archive contains the names of deleted agents, but not their versions.", " crew --deleted"),
-		Flags:       listFlags(&cli.BoolFlag{Name: flagDeleted, Usage: "list the deleted agents"}, cmdutil.TagFlag("list only agents that have `TAG`")),
+		Description: queryHelp("agent list", " An archive contains the names of deleted agents, but not their versions. "+
+			`STORED counts the states as the cluster stored them; "hawser snapshot sizes" shows the bytes in the file.`, " crew --deleted"),
+		Flags: listFlags(&cli.BoolFlag{Name: flagDeleted, Usage: "list the deleted agents"}, cmdutil.TagFlag("list only agents that have `TAG`")),
 		Action: prefixQuery(env, func(c *cli.Context, v archiveview.View, s archiveview.Selection) error {
 			return listAgents(env, c, v, cmp.Or(s.Namespace, hawser.DefaultNamespace), s.Prefix)
 		}),

@@ -33,8 +33,8 @@ func stateCommands(env *cmdutil.Env) *cli.Command {
 		}),
 	}, &cli.Command{
 		Name: "diff", Usage: "show the differences between two versions in an archive", ArgsUsage: "FILE AGENT FROM TO",
-		Description: queryHelp("state diff", " FROM and TO are version numbers. For JSON states, it lists the paths that differ, "+
-			"and for other states the byte ranges.", " researcher-7 1 2"),
+		Description: queryHelp("state diff", " FROM and TO are version numbers, and AGENT@FROM AGENT@TO selects the same versions. "+
+			"For JSON states, it lists the paths that differ, and for other states the byte ranges.", " researcher-7 1 2"),
 		Flags: append(chainFlags("FILE"), cmdutil.ExitCodeFlag()),
 		Action: historyQuery(env, false, func(c *cli.Context, v archiveview.View, ref hawser.VersionRef) error {
 			return diffVersions(env, c, archivedStates(c.Context, v), ref.Agent)

@@ -6,7 +6,9 @@ package statecmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -20,7 +22,7 @@ func DiffCommand(env *cmdutil.Env) *cli.Command {
 		Name: "diff", Usage: "show the differences between two versions", ArgsUsage: "AGENT FROM TO",
 		Description: `For JSON states, lists the paths (RFC 6901) that were added, removed or changed. For
 other states, lists the byte ranges that differ. With --exit-code the exit code is 1 if the
-versions differ.
+versions differ. AGENT@FROM AGENT@TO selects the same versions.
 
 Examples:
    hawser state diff researcher-7 1 2
@@ -40,6 +42,24 @@ Examples:
 			})
 		},
 	}
+}
+
+// ExpandVersionPair rewrites AGENT@FROM AGENT@TO for a command whose usage ends in AGENT FROM TO. It
+// returns other arguments unchanged.
+func ExpandVersionPair(usage string, arguments []string) ([]string, error) {
+	n := len(arguments)
+	if !strings.HasSuffix(usage, "AGENT FROM TO") || n != len(strings.Fields(usage))-1 {
+		return arguments, nil
+	}
+	agent, from := cmdutil.CutVersion(arguments[n-2])
+	other, to := cmdutil.CutVersion(arguments[n-1])
+	if from == 0 || to == 0 {
+		return arguments, nil
+	}
+	if agent != other {
+		return nil, cmdutil.UsageErrorf("both versions must belong to one agent, but the names are %q and %q", agent, other)
+	}
+	return slices.Concat(arguments[:n-2], []string{agent, cmdutil.FormatUint(from), cmdutil.FormatUint(to)}), nil
 }
 
 // DiffArguments parses the last two arguments as version numbers.
@@ -62,7 +82,11 @@ func ShowDiff(env *cmdutil.Env, c *cli.Context, d client.Diff) error {
 // versionArgument parses argument i as a version number.
 func versionArgument(c *cli.Context, i int) (uint64, error) {
 	n, err := strconv.ParseUint(c.Args().Get(i), 10, 64)
-	if err != nil || n == 0 {
+	if err != nil {
+		return 0, cmdutil.UsageErrorf("invalid version number %q: FROM and TO are numbers; \"state show\" with --%s prints the number for a time",
+			c.Args().Get(i), cmdutil.FlagAt)
+	}
+	if n == 0 {
 		return 0, cmdutil.UsageErrorf("invalid version number %q: version numbers start at 1", c.Args().Get(i))
 	}
 	return n, nil

@@ -6,6 +6,7 @@ package statecmd
 import (
 	"context"
 	"errors"
+	"regexp"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -45,6 +46,20 @@ func SelectVersion(c *cli.Context, number uint64, clock cmdutil.Clock, versionAt
 	return v.Number, nil
 }
 
+// wrongVersion matches a suffix that was probably meant to select a version: 0, a negative number, a word
+// for the head, or a time.
+var wrongVersion = regexp.MustCompile(`@(0*|-\d+|(?i:head|latest)|\d[\dT-]*:[\d:.Z+-]+)$`)
+
+// ExplainVersionSuffix adds a hint if an agent was not found, and its name ends in an invalid @VERSION.
+func ExplainVersionSuffix(err error, name string) error {
+	suffix := wrongVersion.FindString(name)
+	if suffix == "" || !errors.Is(err, hawser.ErrNotFound) {
+		return err
+	}
+	return cmdutil.WithHint(err, "%q was read as part of the name, because versions are numbers from 1; omit it for the newest version, or use --%s TIME",
+		suffix, cmdutil.FlagAt)
+}
+
 // atVersion calls f with the agent and version from AGENT[@VERSION], --version and --at. An argument such
 // as "a@2" is ambiguous: if an agent has exactly that name, atVersion uses that agent.
 func atVersion[T any](ctx context.Context, c *cli.Context, conn *client.Client, f func(name string, version uint64) (T, error)) (T, error) {
@@ -64,7 +79,7 @@ func atVersion[T any](ctx context.Context, c *cli.Context, conn *client.Client, 
 	}
 	ref, notRef := cmdutil.ParseVersionRef(c, name)
 	if notRef != nil {
-		return found, err
+		return found, ExplainVersionSuffix(err, name)
 	}
 	return try(ref.Agent.Name, ref.Number)
 }

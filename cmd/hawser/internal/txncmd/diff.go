@@ -215,7 +215,9 @@ func PrintLog(env *cmdutil.Env, c *cli.Context, log iter.Seq2[hawser.TxnInfo, er
 		return err
 	}
 	d := differ{read: read}
-	views := cmdutil.Map(cmdutil.Truncate(env, limit, log), d.ofTxn)
+	log, noteOmitted := cmdutil.Truncate(env, limit, log)
+	defer noteOmitted()
+	views := cmdutil.Map(log, d.ofTxn)
 	if cmdutil.WantsJSON(c) {
 		err = cmdutil.PrintList(env, c, views, func(v DiffView) DiffView { return v }, cmdutil.Columns[DiffView]{})
 	} else {

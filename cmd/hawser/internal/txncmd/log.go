@@ -44,7 +44,11 @@ func SelectsLog(c *cli.Context) bool {
 
 // LogFilter returns the decisions that the flags of [LogFilterFlags] select.
 func LogFilter(c *cli.Context, clock cmdutil.Clock) (client.TxnFilter, error) {
-	return cmdutil.ByEitherClock(clock, func(now time.Time) (client.TxnFilter, error) { return parseLogFilter(c, now) })
+	filter, err := cmdutil.ByEitherClock(clock, func(now time.Time) (client.TxnFilter, error) { return parseLogFilter(c, now) })
+	if err == nil {
+		cmdutil.NoteOpenEnd(c, flagUntil, filter.Until)
+	}
+	return filter, err
 }
 
 func parseLogFilter(c *cli.Context, now time.Time) (filter client.TxnFilter, err error) {
