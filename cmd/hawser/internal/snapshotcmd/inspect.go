@@ -239,10 +239,6 @@ func inspectTable(env *cmdutil.Env, a *snapshot.Archive, s snapshot.Summary, key
 	if h.TxnLog {
 		decisions = cmdutil.FormatUint(s.Decisions)
 	}
-	transactions := cmdutil.FormatUint(s.Transactions)
-	if s.Decisions > 0 {
-		transactions += " unfinished"
-	}
 	work := cmdutil.FormatNonZero
 	if h.Work {
 		work = cmdutil.FormatUint
@@ -253,7 +249,7 @@ func inspectTable(env *cmdutil.Env, a *snapshot.Archive, s snapshot.Summary, key
 		"agents", cmdutil.FormatUint(s.Agents), "deleted agents", cmdutil.FormatNonZero(s.Deleted), "versions", cmdutil.FormatUint(s.Versions), "bad versions", cmdutil.FormatNonZero(s.BadVersions),
 		"content bytes", strconv.FormatInt(s.ContentBytes, 10), "stored bytes", strconv.FormatInt(s.StoredBytes, 10), "ratio", ratioText(s.ContentBytes, s.StoredBytes),
 		"oldest", cmdutil.FormatTime(s.Oldest), "newest", cmdutil.FormatTime(s.Newest), "policies", cmdutil.FormatNonZero(s.Policies),
-		"messages", work(s.Messages), "effects", work(s.Effects), "cuts", work(s.Cuts), "transactions", transactions,
+		"messages", work(s.Messages), "effects", work(s.Effects), "cuts", work(s.Cuts), "transactions", cmdutil.FormatUint(s.Transactions),
 		"logged decisions", decisions,
 		"locks", cmdutil.FormatUint(s.Locks), "leases", cmdutil.FormatUint(s.Leases), "tokens", cmdutil.FormatNonZero(s.Tokens), "rules", cmdutil.FormatNonZero(s.Rules))
 	if err != nil {
