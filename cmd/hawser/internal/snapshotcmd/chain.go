@@ -71,6 +71,9 @@ type backupReader struct {
 	// agents selects the agents that are read when increments are applied to an archive. It has no
 	// effect on an archive that is opened without increments.
 	agents increment.Selection
+	// needsWork is set if the command uses journals, inboxes and transactions. A selection omits those, so
+	// it then applies only if the whole chain cannot be opened.
+	needsWork bool
 }
 
 func newBackupReader(env *cmdutil.Env, c *cli.Context, agents increment.Selection) (r backupReader, err error) {
@@ -218,7 +221,7 @@ func (r backupReader) openFile(store backupstore.Place, f backupstore.File) (ope
 		a, done, err := backupstore.Open(r.c.Context, store, f.Name, r.query.Secrets)
 		return opened{Archive: a, close: func() { _ = done() }, store: store, file: f}, err
 	}
-	chain, err := backupstore.OpenChain(r.c.Context, store, f, r.query.Secrets, r.agents)
+	chain, err := r.openChain(store, f)
 	if broken, ok := errors.AsType[*backupstore.BrokenChainError](err); ok {
 		address := addressOf(store, broken.LastGood)
 		if strings.HasPrefix(address, s3.Scheme) {
@@ -232,6 +235,26 @@ func (r backupReader) openFile(store backupstore.Place, f backupstore.File) (ope
 	}
 	r.notef("applied %s to %s", cmdutil.Plural(len(chain.Files)-1, "increment"), chain.Files[0].Name)
 	return opened{Archive: chain.Archive, close: func() { _ = chain.Close() }, store: store, file: f}, nil
+}
+
+// openChain applies the increments up to f. Damage to other agents, or a lack of space for them, does not
+// prevent it from opening the selected agents.
+func (r backupReader) openChain(store backupstore.Place, f backupstore.File) (*backupstore.Chain, error) {
+	open := func(s increment.Selection) (*backupstore.Chain, error) {
+		return backupstore.OpenChain(r.c.Context, store, f, r.query.Secrets, s)
+	}
+	if !r.needsWork {
+		return open(r.agents)
+	}
+	chain, wholeErr := open(increment.Selection{})
+	if wholeErr == nil {
+		return chain, nil
+	}
+	chain, err := open(r.agents)
+	if err == nil {
+		r.notef("warning: only the states can be read, so archived effects may run again, and messages and transactions are not checked: %s", cmdutil.Escape(wholeErr.Error()))
+	}
+	return chain, err
 }
 
 // addressOf returns the path or the bucket address of the backup f in store. A bucket address omits

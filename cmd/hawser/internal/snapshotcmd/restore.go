@@ -105,6 +105,7 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 	}
 	if isPartial {
 		r.query.Running = targetCluster(c)
+		r.needsWork = true
 	} else {
 		r.query.Except = targetCluster(c)
 	}
@@ -112,7 +113,7 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if o.file.IsIncrement() && agents.Prefix != "" && restore.IsTask(o.Archive, agents.Namespace, c.String(cmdutil.FlagAgent)) { // its push configurations can have any prefix
+	if o.file.IsIncrement() && o.Header().Prefix != "" && restore.IsTask(o.Archive, agents.Namespace, c.String(cmdutil.FlagAgent)) { // its push configurations can have any prefix
 		o.close()
 		r.agents.Prefix = ""
 		if o, err = r.open(c.Args().First()); err != nil {
