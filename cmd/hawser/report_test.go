@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -135,6 +136,73 @@ func TestReport_AgreesWithTheQueues(t *testing.T) {
 	}
 }
 
+// Claim: for any mix of labels, messages and rollbacks, the report predicts which agents a node hands to workers.
+func TestReport_PredictsDueAgents(t *testing.T) {
+	testutil.Medium(t)
+	choices := []struct {
+		label  string
+		values []string
+	}{
+		{hawser.LabelQueue, []string{"", "", "", "", "runs", "served/", "other", "/"}},
+		{hawser.LabelWake, []string{"", "", "0", "-1", "5.5", "soon", "1e30"}},
+		{hawser.LabelListen, []string{"", "true", "false"}},
+		{hawser.LabelLease, []string{"", "", strings.Repeat("a", 2*len(hawser.LeaseID{}))}},
+		{"hawser.finished", []string{"", "", "true"}},
+		{"due", []string{"", "5"}},
+		{"run", []string{"", "open", "sleeping", "waiting", "done", "cancelled", "other"}},
+		{"workflow", []string{"w", "v2:w", "v3:w", "v4:w"}},
+		{"wake", []string{"", "1.5", "inf"}},
+		{"cleaned", []string{"", "true"}},
+	}
+	withScene(t, func(s *scene) {
+		ctx, random := s.t.Context(), rand.New(rand.NewPCG(1, 1))
+		prefixes := []string{"runs", "served"}
+		var targets []rewind.Target
+		for _, prefix := range prefixes {
+			sure(s.conn.ClaimDue(ctx, client.DueRequest{Prefix: prefix + "/all", Serve: true, WakeLabel: "due", Max: 1}))
+		}
+		for i := range 500 {
+			s.name = fmt.Sprint(prefixes[i%len(prefixes)], "/all/", i)
+			var labels []client.SaveOption
+			for _, c := range choices {
+				if value := c.values[random.IntN(len(c.values))]; value != "" {
+					labels = append(labels, client.Label(c.label, value))
+				}
+			}
+			if random.IntN(3) == 0 {
+				s.save(s.name)
+				s.send("pending")
+			}
+			v := s.save(s.name, labels...)
+			if random.IntN(3) == 0 {
+				v = sure(s.agent().Rollback(ctx, v.Number, client.ExpectVersion(v.Number)))
+			}
+			targets = append(targets, rewind.Target{Name: s.name, Live: hawser.Agent{Head: v.Number + 1}, Version: v, Own: v.Number})
+		}
+		findings := rewind.Checker{Client: s.conn, Timeout: time.Minute}.Check(ctx, targets).ByAgent()
+		isDue := s.claimAll()
+		for _, target := range targets {
+			if got := findings[target.Name]; (len(got) > 0) != isDue[target.Name] {
+				s.t.Errorf("%s with the labels %v has the findings %v, but is due: %t", target.Name, target.Version.Labels, got, isDue[target.Name])
+			}
+		}
+	})
+}
+
+// claimAll claims all due agents, and returns their names.
+func (s *scene) claimAll() map[string]bool {
+	names := map[string]bool{}
+	for _, q := range sure(s.conn.Queues(s.t.Context(), "")) {
+		request := client.DueRequest{Prefix: q.Prefix, Topics: []client.Topic{{Name: q.Topic}}, Max: 1}
+		for range q.Due {
+			for _, claim := range sure(s.conn.ClaimDue(s.t.Context(), request)) {
+				names[claim.Checkpoint.Version.Agent.Name] = true
+			}
+		}
+	}
+	return names
+}
+
 // Claim: the reports name exactly these findings.
 func TestReport_Findings(t *testing.T) {
 	testutil.Medium(t)
@@ -164,6 +232,12 @@ func TestReport_Findings(t *testing.T) {
 			}
 			s.wantReport(ways[2]+" --as runs/copy", "runs/copy work_repeats")
 			s.wantReport(ways[2]+" --as archived/r", "")
+		},
+		"a job in a new cluster": func(s *scene) {
+			s.save(s.name, client.Label("due", "0"))
+			s.markAll()
+			s.newCluster()
+			s.wantReport(ways[2], "crew/a unknown")
 		},
 		"an answered question": func(s *scene) {
 			s.save(s.name, client.Label(hawser.LabelAsks, "Pay?"))
@@ -242,6 +316,30 @@ func TestRestore_CopyHasLaterEffects(t *testing.T) {
 	})
 }
 
+// Claim: a partial restore from increments has the journal, the inbox and the log, as one from a single archive has.
+func TestRestore_ChainHasWork(t *testing.T) {
+	dir := t.TempDir()
+	withScene(t, func(s *scene) {
+		stop := participateAs(s.t, s.agent(), "paid", func(hawser.TxnID, hawser.TxnState) error { return nil })
+		sure(s.conn.Transact(s.t.Context(), client.Txn{ID: "fee", Once: true, Participants: []client.TxnTask{{Agent: subjectName}}}))
+		stop()
+		for _, id := range []string{"archive", "increment"} {
+			s.pay(id, []byte("receipt"))
+			s.hawser("backup", "now", "--incremental", "--backup-to", dir)
+		}
+		s.send("pending")
+		s.hawser("backup", "now", "--incremental", "--backup-to", dir)
+		s.newCluster()
+		s.archive = dir
+		s.wantReport("snapshot restore FILE --agent NAME", "crew/a messages_lost, crew/a txn_unprotected fee, crew/a unknown")
+		for _, id := range []string{"archive", "increment"} {
+			if !s.pay(id, []byte("receipt")) {
+				s.t.Errorf("the effect from the %s runs again", id)
+			}
+		}
+	})
+}
+
 // Claim: a run returns after the agents below it, or the operation names them.
 func TestRun_ChildrenAreNotForgotten(t *testing.T) {
 	withScene(t, func(s *scene) {
@@ -249,8 +347,9 @@ func TestRun_ChildrenAreNotForgotten(t *testing.T) {
 		for _, name := range want {
 			s.saveRun(name, "done")
 		}
+		byNumber := fmt.Sprint("snapshot restore FILE --agent runs/r --version ", s.saveRun(runName, "done").Number)
 		s.markAll()
-		for _, line := range []string{"agent undelete --prefix runs", "snapshot restore FILE --prefix runs", "snapshot restore FILE --agent runs/r"} {
+		for _, line := range []string{"agent undelete --prefix runs", "snapshot restore FILE --prefix runs", "snapshot restore FILE --agent runs/r", byNumber} {
 			s.hawser("agent", "delete", "--prefix", "runs", "--yes")
 			if got := s.savedBy(line); !slices.Equal(got, want) {
 				s.t.Errorf("%s returns the agents %q, want %q", line, got, want)
@@ -269,6 +368,24 @@ func TestRun_ChildrenAreNotForgotten(t *testing.T) {
 			}
 		}
 		s.hawser("state", "get", want[0])
+	})
+}
+
+// Claim: a queued job returns after the idle agents that it may need, and before the names above it.
+func TestRestore_JobsReturnLast(t *testing.T) {
+	withScene(t, func(s *scene) {
+		sure(s.conn.ClaimDue(s.t.Context(), client.DueRequest{Prefix: "world/queue", Serve: true, WakeLabel: "due", Max: 1}))
+		want := []string{"world/run", "world/queue/job", "world"}
+		s.save(want[0])
+		s.save(want[1], client.Label("due", "0"))
+		s.save(want[2])
+		s.markAll()
+		for _, line := range []string{"agent undelete --prefix world", "snapshot restore FILE --prefix world"} {
+			s.hawser("agent", "delete", "--prefix", "world", "--yes")
+			if got := s.savedBy(line); !slices.Equal(got, want) {
+				s.t.Errorf("%s returns the agents %q, want %q", line, got, want)
+			}
+		}
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -38,7 +39,13 @@ func (p *Plan) Apply(ctx context.Context) error {
 	defer func() { thread.Wake(ctx, p.conn, done...) }()
 	steps := slices.Clone(p.Steps)
 	if p.req.Agent == "" { // the parts of a conversation have their own order
-		slices.SortFunc(steps, func(a, b *Step) int { return belowFirst(a.From, b.From) })
+		order := rewind.Order{}
+		for _, s := range steps {
+			if rewind.HasWakeTime(s.To.ID.Name, s.labels()) {
+				order.Postpone(s.To.ID.Name)
+			}
+		}
+		slices.SortFunc(steps, func(a, b *Step) int { return order.Compare(a.To.ID.Name, b.To.ID.Name) })
 	}
 	for _, s := range steps {
 		if s.Version.ContentType == thread.ContentType && s.To.Version != nil {
@@ -53,9 +60,6 @@ func (p *Plan) Apply(ctx context.Context) error {
 	}
 	return nil
 }
-
-// belowFirst sorts the agents below a name before that name, so that no worker finds a run without its children.
-func belowFirst(a, b hawser.AgentID) int { return strings.Compare(a.Name+"/\xff", b.Name+"/\xff") }
 
 // saveWithRetries repeats a save after a conflict on a record of the LangGraph server. The server saves
 // its records in response to an earlier restore, and when a timer is due.

@@ -54,7 +54,7 @@ func (p *Plan) wantsPartOfThread(ctx context.Context, e snapshot.Entry) (bool, e
 	if err != nil || (to.Version != nil && isKeptIfLive(e.ID.Name)) {
 		return false, err
 	}
-	v, _, err := p.rebuild(ctx, e.ID, p.req.Selector)
+	v, _, err := p.rebuild(ctx, e.ID, Selector{At: p.req.At}) // a number applies only to the named agent
 	if v == nil {
 		return false, err
 	}

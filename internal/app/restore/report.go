@@ -27,6 +27,7 @@ func (p *Plan) report(ctx context.Context) error {
 		facts := rewind.Archived{
 			HasWorked: v.Epoch != 0 || p.work.HasJournal(s.From) || p.work.LastMessage(s.From) > 0,
 			Pending:   p.work.Pending(s.From), Commits: commits[s.From], SourceHead: s.sourceHead,
+			LacksLog: p.archive.Header().Prefix != "",
 		}
 		if s.From != s.To.ID {
 			facts.CopyOf = s.From.Name

@@ -46,6 +46,8 @@ type Archived struct {
 	Pending map[uint64]int64
 	// Commits lists the agent's commits of at-most-once ids, oldest first.
 	Commits []Commit
+	// LacksLog is set if Commits is unknown, because the archive covers only a prefix.
+	LacksLog bool
 }
 
 // Commit identifies a committed transaction.

@@ -108,7 +108,8 @@ func (a *agentCheck) checkUndone() {
 	if a.undone.hasMovedMessages {
 		a.add(warning.MessagesLost, "it has consumed or sent messages after this version; consumed messages are lost, and sent messages stay with their recipients and may be sent again")
 	}
-	mayWork := a.Archived.HasWorked || a.Version.Txn != "" || a.Live.Fenced || a.next.listens || a.next.wake != never
+	mayBeJob := parseWake(a.Version.Labels[labelDue], 1) != never // a new cluster does not know the job's queue yet
+	mayWork := mayBeJob || a.Archived.HasWorked || a.Version.Txn != "" || a.Live.Fenced || a.next.listens || a.next.wake != never
 	isForeign := a.Own == 0 || a.Own > a.lastSaved()
 	switch source := a.Archived.CopyOf; {
 	case source != "" && a.Archived.SourceHead == 0 && mayWork && !a.next.isFinished:
@@ -116,7 +117,11 @@ func (a *agentCheck) checkUndone() {
 			"any later effects happen again if the copy runs")
 	case source != "":
 	case isForeign && mayWork && !a.next.isFinished:
-		a.add(warning.Unknown, "this cluster has no record of its work after this version; messages may be lost, and effects and transactions that followed the archive may happen again")
+		text := "this cluster has no record of its work after this version; messages may be lost, and effects and transactions that followed the archive may happen again"
+		if a.Archived.LacksLog {
+			text += "; its earlier transactions can commit again too, and the archive of a prefix does not list them"
+		}
+		a.add(warning.Unknown, text)
 	case a.undone.hasGap && a.Live.Version == nil:
 		a.add(warning.Unknown, "not all of its later versions can be checked; messages may be lost, and effects that followed the archive may happen again")
 	case a.undone.hasMovedMessages:

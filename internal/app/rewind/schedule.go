@@ -39,17 +39,23 @@ func IsRun(name string, v hawser.Version) bool {
 	return strings.HasPrefix(name, "runs/") && v.Labels["run"] != "" && v.Labels["workflow"] != ""
 }
 
+// HasWakeTime reports whether a save with these labels gives an agent a wake time, if its name is served.
+func HasWakeTime(name string, labels map[string]string) bool {
+	return scheduleOf(name, hawser.Version{Labels: labels}, true).wake != never
+}
+
 // scheduleOf returns the schedule of an agent whose newest version is head.
 func scheduleOf(name string, head hawser.Version, isServed bool) schedule {
 	labels := head.Labels
-	queue := labels[hawser.LabelQueue]
+	queue := strings.TrimSuffix(labels[hawser.LabelQueue], "/")
 	isQueued := queue != "" && thread.IsBelow(name, queue)
+	isRun := IsRun(name, head) && !isQueued
 	listens := labels[hawser.LabelListen] != "false"
 	switch {
-	case IsRun(name, head):
+	case client.Finished(head) && !needsCleanup(labels):
+		return schedule{wake: never, isRun: isRun, isFinished: true}
+	case isRun:
 		return scheduleOfRun(labels)
-	case client.Finished(head):
-		return schedule{wake: never, isFinished: true}
 	case isQueued && labels[hawser.LabelLease] != "":
 		if head.Origin.IsZero() {
 			return schedule{wake: 0}
@@ -65,18 +71,25 @@ func scheduleOf(name string, head hawser.Version, isServed bool) schedule {
 }
 
 func scheduleOfRun(labels map[string]string) schedule {
-	s := schedule{wake: never, isRun: true}
-	needsCleanup := labels["run"] == "cancelled" && labels["cleaned"] == "" && strings.Contains(labels["workflow"], ":")
-	switch {
-	case needsCleanup || labels["run"] == "open":
+	s := schedule{wake: never, isRun: true, listens: labels[hawser.LabelListen] == "true"}
+	switch status := labels["run"]; {
+	case needsCleanup(labels) || status == "open":
 		s.wake = 0
-	case labels["run"] == "done" || labels["run"] == "cancelled":
-		s.isFinished = true
-	default:
+	case status == "done" || status == "cancelled":
+		s.isFinished = !s.listens
+	case status == "sleeping" || status == "waiting":
 		s.wake = parseWake(labels["wake"], 1000)
-		s.listens = labels[hawser.LabelListen] == "true"
+		if s.wake == never && status == "waiting" && !strings.Contains(labels["workflow"], ":") {
+			s.wake = 0 // a worker checks whether a run of release 0.1.0 waits for a change of code
+		}
 	}
 	return s
+}
+
+// needsCleanup reports whether a cancelled run still needs a worker.
+func needsCleanup(labels map[string]string) bool {
+	hasCleanup := strings.HasPrefix(labels["workflow"], "v3:") || strings.HasPrefix(labels["workflow"], "v4:")
+	return labels["run"] == "cancelled" && hasCleanup && labels["cleaned"] == ""
 }
 
 // parseWake converts a label to Unix milliseconds. millis is the label's unit.

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -76,8 +75,8 @@ type batch struct {
 	review func(*leftovers) error
 	// isErasure makes the batch fail if left shows that a conversation may remain.
 	isErasure bool
-	// isBelowFirst changes the agents below a name before that name, so that no worker finds a run without its children.
-	isBelowFirst bool
+	// order divides an undelete into stages. It is nil for other commands.
+	order rewind.Order
 	// report describes the work that an undelete starts.
 	report rewind.Report
 }
@@ -257,20 +256,25 @@ func runBatch(env *cmdutil.Env, call cmdutil.Caller, b batch) (changed int, err 
 
 // stages groups the items that are not skipped. Each group must be complete before the next begins.
 func (b batch) stages() (stages [][]*batchItem) {
+	var items []*batchItem
 	for i, item := range b.items {
-		depth := 0
-		if b.isBelowFirst {
-			depth = strings.Count(item.Agent, "/")
-		}
-		for len(stages) <= depth {
-			stages = append(stages, nil)
-		}
 		if item.LeftOut == "" {
-			stages[depth] = append(stages[depth], &b.items[i])
+			items = append(items, &b.items[i])
 		}
 	}
-	slices.Reverse(stages)
-	return stages
+	if b.order == nil {
+		return [][]*batchItem{items}
+	}
+	compare := func(x, y *batchItem) int { return b.order.CompareStages(x.Agent, y.Agent) }
+	slices.SortStableFunc(items, compare)
+	start := 0
+	for i, item := range items {
+		if compare(items[start], item) != 0 {
+			stages = append(stages, items[start:i])
+			start = i
+		}
+	}
+	return append(stages, items[start:])
 }
 
 func printBatch(env *cmdutil.Env, c *cli.Context, b batch, changed int) error {

@@ -136,7 +136,7 @@ func undeleteAgent(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 
 // undeleteBatch undeletes the deleted agents below --prefix.
 func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
-	b := batch{verb: "undelete", done: "undeleted", isBelowFirst: true, warning: "Their pending messages are not restored."}
+	b := batch{verb: "undelete", done: "undeleted", warning: "Their pending messages are not restored."}
 	check := func(ctx context.Context, name string) error {
 		if c.Bool(cmdutil.FlagForce) {
 			return nil
@@ -168,6 +168,7 @@ func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 	}
 	b.left.RestOfThreads = deletedNames(rest)
 	b.report = cmdutil.Checker(c, conn).Undeletes(c.Context, b.names())
+	b.order = b.report.Order()
 	b.change = func(ctx context.Context, item batchItem) error {
 		if !c.Bool(cmdutil.FlagForce) { // the thread may have changed during the confirmation
 			if err := thread.CheckPart(ctx, conn, item.Agent); err != nil {
