@@ -239,6 +239,13 @@ func TestReport_Findings(t *testing.T) {
 			s.newCluster()
 			s.wantReport(ways[2], "crew/a unknown")
 		},
+		"a copy that has worked": func(s *scene) {
+			s.save(s.name, client.Label(hawser.LabelQueue, "crew"), client.Label(hawser.LabelWake, "0"))
+			s.markAll()
+			s.wantReport(ways[2]+" --as crew/copy", "crew/copy work_starts")
+			s.save("crew/copy")
+			s.wantReport(ways[2]+" --as crew/copy", "crew/copy work_repeats")
+		},
 		"an answered question": func(s *scene) {
 			s.save(s.name, client.Label(hawser.LabelAsks, "Pay?"))
 			s.markAll()

@@ -75,7 +75,8 @@ func (a *agentCheck) trigger(current schedule) string {
 // isOutdated reports whether the version's agent may have continued after that version.
 func (a *agentCheck) isOutdated() bool {
 	if a.Archived.CopyOf != "" {
-		return a.Archived.SourceHead != a.Version.Number
+		isReplaced := a.Live.Version != nil // an earlier copy may have continued
+		return isReplaced || a.Archived.SourceHead != a.Version.Number
 	}
 	return a.Own == 0 || a.Own != a.lastSaved()
 }
