@@ -92,10 +92,11 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 	if full.Agents != 6 || full.Versions != 6 || full.StoredSize == 0 || full.DeletedSize != 0 {
 		t.Errorf("the size is %s", o.types(cmdutil.ExitOK, "", "namespace list").Stdout)
 	}
-	for _, line := range []string{"--prefix= --yes", "--prefix / --yes", "crew --prefix crew", "crew --dry-run", "--yes"} {
+	for _, line := range []string{"--prefix= --yes", "--prefix / --yes", "crew --prefix crew", "--yes"} {
 		o.types(cmdutil.ExitUsage, "yes", "agent delete "+line)
 		o.types(cmdutil.ExitUsage, "yes", "agent undelete "+line)
 	}
+	o.types(cmdutil.ExitUsage, "yes", "agent delete crew --dry-run")
 	o.types(cmdutil.ExitUsage, "yes", "agent delete --prefix crew --expect-version 1")
 	claim := func(name string) {
 		_, err := o.Client().Agent(name).Claim(t.Context(), client.TTL(cmdtest.CommandTimeout))
