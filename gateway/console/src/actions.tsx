@@ -159,15 +159,18 @@ export function Action({ title, lines, isReady = true, run, children }: ActionPr
     try {
       await run();
       dialog.current?.close(); // closing the dialog restores the focus
-      setError(undefined);
     } catch (cause) {
       setError(cause as Error);
     }
     setRunning(false);
   };
+  const open = () => {
+    setError(undefined);
+    setOpen(true);
+  };
   return (
     <>
-      <button type="button" onClick={() => setOpen(true)}>
+      <button type="button" onClick={open}>
         {title}
       </button>
       {isOpen && (

@@ -4,7 +4,7 @@
 // The app shell: navigation and sign-in.
 
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
-import { fetchJSON, hasToken, Problem, setIdentity, signIn } from "./api";
+import { fetchJSON, hasToken, isTransient, Problem, setIdentity, signIn } from "./api";
 import { ClusterProvider, ClusterStatus, Leaderless } from "./cluster-status";
 import { Commands, ErrorBoundary, Failure, Name, Pending } from "./components";
 import { command } from "./format";
@@ -44,7 +44,11 @@ export function App() {
     return () => removeEventListener("hawser-unauthenticated", refuse);
   }, []);
 
-  if (caller instanceof Error && isRefused(caller)) return <SignIn again={() => setAttempt(attempt + 1)} />;
+  const again = () => {
+    setCaller(undefined);
+    setAttempt(attempt + 1);
+  };
+  if (caller instanceof Error && isRefused(caller)) return <SignIn again={again} />;
   return (
     <ClusterProvider>
       <Shell caller={caller} />
@@ -225,6 +229,7 @@ function SignIn({ again }: { again: () => void }) {
       await fetchJSON("access/explain", { query: { action: "agents" } });
       again();
     } catch (refused) {
+      if (isTransient(refused as Error)) return again(); // without a leader, the token can still open the cluster's picture
       signIn("");
       setError(refused as Error);
     }

@@ -9,7 +9,8 @@ import { Leaderless } from "./cluster-status";
 import { follow, type Interest, type LiveEvent, shown } from "./events";
 
 const rest = 500; // minimum ms between reloads that events trigger
-const retryInterval = 3000; // ms
+/** The ms before a load is repeated while the node is unavailable. */
+export const retryInterval = 3000;
 const share = 20; // the pause between periodic loads, as a multiple of the last load's duration
 const longest = 15_000; // max ms between periodic loads, so that one slow response, as during an election, does not stop updates; only a scan of a million agents takes longer
 

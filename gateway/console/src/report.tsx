@@ -8,7 +8,9 @@ import { fetchJSON } from "./api";
 import { Name } from "./components";
 import { useLoad } from "./hooks";
 
-export interface Finding {
+const refreshInterval = 2000; // min ms between loads, because the agents can work while the dialog is open
+
+interface Finding {
   agent: string;
   kind: string;
   text: string;
@@ -32,19 +34,20 @@ function Loaded({ namespace, agents, onShown }: Props) {
     (signal) =>
       fetchJSON<{ report: Finding[] }>("rollback-plan", { method: "POST", query: { namespace }, body: { agents }, signal }),
     [],
+    refreshInterval,
   );
   const isShown = Boolean(data ?? error);
   useEffect(() => {
     onShown(isShown);
     return () => onShown(false);
   }, [isShown]);
-  if (data) return <Findings report={data.report} />;
   if (error) return <p role="alert">It is unknown what happens again, because the check has failed: {error.message}</p>;
+  if (data) return <Findings report={data.report} />;
   return <p class="muted">Checking what happens again.</p>;
 }
 
 /** Lists the findings of a report. */
-export function Findings({ report }: { report: readonly Finding[] }) {
+function Findings({ report }: { report: readonly Finding[] }) {
   if (report.length === 0) return null;
   const repeats = report.some(({ kind }) => kind === "work_repeats");
   return (

@@ -29,24 +29,15 @@ before(async () => {
   const { stdout } = await run(process.env.GO ?? "go", ["run", "."], { cwd, encoding: "buffer", maxBuffer: 1 << 28 });
   const archive = join(cluster.folder, "log.hawser");
   writeFileSync(archive, stdout);
-  await cluster.start();
-  await restore(archive);
+  await cluster.start(() =>
+    run(findProgram(), ["snapshot", "restore", archive, "--endpoints", cluster.address("n1", "client"), "--timeout", "10m"]),
+  );
   db = new Hawser({ url: cluster.url });
 });
 after(async () => {
   await browser?.close();
   await cluster.stop();
 });
-
-/** Restores an archive. On a busy machine an election can interrupt the command, which a repeat resumes. */
-async function restore(archive: string, retries = 5): Promise<void> {
-  const exitUnavailable = 5;
-  const flags = ["--endpoints", cluster.address("n1", "client"), "--timeout", "10m"];
-  await run(findProgram(), ["snapshot", "restore", archive, ...flags]).catch((error) => {
-    if (error.code !== exitUnavailable || retries === 0) throw error;
-    return restore(archive, retries - 1);
-  });
-}
 
 /** Returns the ids of restored entries, in descending order. */
 const oldIds = (newest: number, length: number, step = 1) => Array.from({ length }, (_, i) => `old-${newest - step * i}`);
@@ -92,13 +83,18 @@ test("a reused id has one screen for each use", async () => {
   await page.close();
 });
 
-test("the warning about a lost agent ends when the agent is deleted", async () => {
-  await db.agent("lost").save(1);
-  await claim(db, "lost", "host-1", 5000);
+test("the warning about lost agents omits each one that is deleted or purged", async () => {
+  const names = Array.from({ length: 110 }, (_, i) => `lost/${i}`); // more than the console checks at once
+  for (const name of names) {
+    await db.agent(name).save(1);
+    await claim(db, name, "host-1", 5000);
+  }
   const { page } = await openConsole(browser, cluster.url);
-  const warning = page.getByText("No process has run lost");
-  await warning.waitFor();
-  await db.agent("lost").delete();
+  const warning = page.getByText("No process has run lost/");
+  await warning.filter({ hasText: "and 105 more" }).waitFor();
+  await db.agent("lost/109").delete();
+  await warning.filter({ hasText: "and 104 more" }).waitFor();
+  for (const name of names.slice(0, -1)) await db.call("DELETE", `agents/${name}`, { query: { purge: "true" } });
   await warning.waitFor({ state: "detached" });
   await page.close();
 });
@@ -143,4 +139,20 @@ test("the console follows a kill, a promotion and the loss of the quorum", async
   await headline(/^Four nodes are up.*Nothing needs attention/);
   await list.page.getByRole("alert").waitFor({ state: "detached" });
   assert.deepEqual([...now.faults, ...list.faults], []);
+  await now.page.close();
+  await list.page.close();
+});
+
+test("a user can sign in and see the cluster without a quorum", async () => {
+  const query = { namespace: undefined };
+  const body = JSON.stringify({ identity: "root", ttl_ms: 0, admin: true });
+  const { token } = (await db.call("POST", "access/tokens", { query, body })).json() as { token: string };
+  const headers = { Authorization: `Bearer ${token}` };
+  await db.call("PUT", "access/enforced", { query, headers, body: JSON.stringify({ enforced: true }) });
+  await db.call("GET", "agents", { headers }); // after this read, n4 has applied the change
+  for (const name of ["n1", "n2", "n3"]) await cluster.kill(name);
+  const { page } = await openConsole(browser, cluster.url);
+  await page.getByLabel("Your token").fill(token);
+  await page.getByRole("button", { name: "Sign in" }).click();
+  await page.getByRole("heading", { name: "One of four nodes is up" }).waitFor();
 });

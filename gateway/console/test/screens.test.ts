@@ -149,7 +149,7 @@ test("rolling back", async () => {
 test("a rollback shows what runs again before it can be confirmed", async () => {
   const agent = hawser.agent("reopened");
   await agent.save("open");
-  await agent.save("done", { labels: { "hawser.finished": "true" } });
+  await agent.save("working");
   const { page, faults } = await openConsole(browser, hawser.url, "#/agent/reopened?at=1");
   let release = () => {};
   const released = new Promise<void>((resolve) => {
@@ -161,9 +161,12 @@ test("a rollback shows what runs again before it can be confirmed", async () => 
   const confirm = dialog.getByRole("button", { name: "Roll back to this version" });
   assert.equal(await confirm.isDisabled(), true);
   release();
+  await dialog.getByText("Checking what happens again").waitFor({ state: "detached" });
+  await agent.save("done", { labels: { "hawser.finished": "true" } }); // the report follows the agent
   await dialog.getByText("it has finished, and runs again").waitFor();
+  await dialog.getByText("a new version 4").waitFor();
   await confirm.click();
-  await page.getByRole("heading", { name: "Version 3" }).waitFor();
+  await page.getByRole("heading", { name: "Version 4" }).waitFor();
   assert.deepEqual(faults, []);
 });
 

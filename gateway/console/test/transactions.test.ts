@@ -90,6 +90,17 @@ test("a user sees only the transactions and participants of their agents", async
     await page.getByRole("heading", { name: "loan-4" }).waitFor();
     await page.getByRole("alert").waitFor();
     assert.doesNotMatch(await page.content(), /bank|committed/);
+
+    await put("access/rules", { identity: "clerk", role: "operate", namespace: "default", prefix: "shop" });
+    await visit("#/agent/shop/till?at=1");
+    await page.getByRole("button", { name: "Roll back to this version" }).click();
+    await region("Warnings")
+      .getByText(/participants that your role cannot read.*order-17/)
+      .waitFor();
+    assert.doesNotMatch(await page.content(), /bank/);
+    const agents = ["shop/till", "bank/alice", "bank/bob"].map((agent) => ({ agent, version: 1 }));
+    const plan = await hawser.call("POST", "rollback-plan", { headers, body: JSON.stringify({ agents }) });
+    assert.deepEqual(plan.json(), { report: [] }); // an administrator sees that no participant is missing
   } finally {
     await put("access/enforced", { enforced: false });
   }
@@ -130,4 +141,12 @@ test("an election takes one sentence, which ends with it", async () => {
   await page.unrouteAll({ behavior: "wait" });
   await showsLog(page, ["loan-4"]);
   assert.deepEqual(await page.getByRole("alert").allInnerTexts(), []);
+});
+
+test("the list of agents recovers from an unavailable cluster", async () => {
+  await page.route(/\/v1\/agents\?/, (route) => route.fulfill({ status: 503, json: { detail: "No leader." } }));
+  await visit("#/agents?find=till");
+  await page.getByText("No leader.").first().waitFor();
+  await page.unrouteAll({ behavior: "wait" });
+  await page.getByRole("link", { name: "shop/till" }).waitFor();
 });

@@ -40,12 +40,16 @@ export class ZonedCluster {
     );
   }
 
-  async start(): Promise<void> {
+  /** Starts the nodes. `prepare` runs while n1 is alone, so that no election can interrupt it. */
+  async start(prepare?: () => Promise<unknown>): Promise<void> {
     this.#base = await freeBase(zones.length);
     mkdirSync(join(this.folder, "backups"));
     writeFileSync(join(this.folder, "secret"), randomBytes(32).toString("hex"), { mode: 0o600 });
-    for (const name of ["n1", "n2", "n3"]) this.startNode(name);
-    await until("the voters", async () => (await this.status("n1"))?.ready === true);
+    this.startNode("n1");
+    await until("the first node", async () => (await this.status("n1"))?.ready === true);
+    await prepare?.();
+    for (const name of ["n2", "n3"]) this.startNode(name);
+    await until("the voters", async () => (await this.status("n1"))?.members.filter(({ role }) => role === "voter").length === 3);
     this.startNode("n4");
     await until("the standby", async () => (await this.status())?.ready === true);
   }
@@ -54,8 +58,7 @@ export class ZonedCluster {
     const flags = {
       name,
       zone: zones[Number(name.slice(1)) - 1],
-      join: ["n1", "n2", "n3"].map((voter) => this.address(voter, "peer")).join(),
-      ...(name !== "n4" && { "bootstrap-expect": 3 }),
+      ...(name === "n1" ? { "bootstrap-expect": 1 } : { join: this.address("n1", "peer") }),
       "data-dir": join(this.folder, name),
       "cluster-secret-file": join(this.folder, "secret"),
       "backup-to": join(this.folder, "backups"),

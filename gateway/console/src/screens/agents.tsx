@@ -3,13 +3,14 @@
 
 // The list of all agents, by name or by tag.
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import { type Status, statuses } from "../activity";
-import { type Agent, fetchJSON, type HealthAnswer, type HealthState, isForbidden } from "../api";
+import { type Agent, fetchJSON, type HealthAnswer, type HealthState, isForbidden, isTransient } from "../api";
+import { Leaderless } from "../cluster-status";
 import { AgentLink, Ago, Breadcrumbs, Commands, Failure, Find, LoadNotice, Name, Pending, useCanReadAll } from "../components";
 import type { LiveEvent } from "../events";
 import { bytes, capitalize, command, count, digits, targetArgs } from "../format";
-import { useEvents, useLoad } from "../hooks";
+import { retryInterval, useEvents, useLoad } from "../hooks";
 import { isThread, parentOf } from "../kinds";
 import { LargestNamespace } from "../namespaces";
 import { change, go, href, type Place } from "../route";
@@ -306,6 +307,12 @@ function List({ namespace, prefix, find, tag, status, states, begun }: ListProps
       now.isBusy = false;
     }
   };
+  useEffect(() => {
+    if (!error || !isTransient(error)) return;
+    const timer = setTimeout(more, retryInterval);
+    return () => clearTimeout(timer);
+  }, [error]);
+  const shownError = useContext(Leaderless) ? undefined : error; // the page explains an election once
   const again = () => {
     loading.current.end.abort();
     loading.current = { next: "", isBusy: false, end: new AbortController() };
@@ -328,9 +335,9 @@ function List({ namespace, prefix, find, tag, status, states, begun }: ListProps
   );
   return (
     <>
-      {isLoaded && <Failure error={error} />}
+      {isLoaded && <Failure error={shownError} />}
       {(shown.length > 0 || !isLoaded) && <Table rows={shown} states={states} more={more} />}
-      {!isLoaded && <Pending error={error} />}
+      {!isLoaded && <Pending error={shownError} />}
       {isLoaded && shown.length === 0 && <None namespace={namespace} prefix={prefix} find={find} tag={tag} status={status} />}
     </>
   );

@@ -5,10 +5,11 @@
 
 import { Fragment } from "preact";
 import { useContext, useEffect } from "preact/hooks";
+import { useAbandoned } from "../abandoned";
 import { type Activity, countActivity, loadActivity } from "../activity";
 import { ActivityTable } from "../activity-table";
 import { AnomalyList, useAnomalies } from "../anomalies";
-import { type Agent, type Cluster, type Condition, fetchJSON, type Health, type HealthAnswer, path } from "../api";
+import { type Cluster, type Condition, fetchJSON, type Health, type HealthAnswer } from "../api";
 import { Charts } from "../charts";
 import { ClusterView } from "../cluster";
 import { ClusterStatus } from "../cluster-status";
@@ -49,8 +50,8 @@ export function Now({ place }: { place: Place }) {
   const past = useLoad(lastDay, [], 30_000);
   useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // reload, because a new leader or condition adds an entry to the history
   useEvents({ namespace, kinds: ["HEALTH_CHANGED"] }, health.reload, health.reload);
-  const lost = orphans(past.data?.moments ?? []).filter((moment) => moment.namespace === (namespace ?? "default"));
-  const left = useLoad((signal) => stillAbandoned(lost, signal), [past.data], 5000).data ?? [];
+  const lost = past.data && orphans(past.data.moments).filter((moment) => moment.namespace === (namespace ?? "default"));
+  const left = useAbandoned(lost);
   if (!cluster.data) return <Pending error={cluster.error} />;
 
   const owned = (health.data?.instances ?? []).filter((instance) => instance.role === "owner");
@@ -58,7 +59,7 @@ export function Now({ place }: { place: Place }) {
     ...(cluster.error ? [] : conditions(cluster.data)),
     ...unhealthy(owned, namespace),
     ...stalled(owned, namespace),
-    ...abandoned(left),
+    ...abandoned(left ?? []),
   ];
   const needs = [...problems, ...waits(waiting.known)];
   const asking = new Set(waiting.known?.all.map(({ agent }) => agent)); // a failed durable run asks whether to retry
@@ -66,7 +67,7 @@ export function Now({ place }: { place: Place }) {
   const total = problems.length + (waiting.known?.all.length ?? 0) + failures.length;
   const isComplete = waiting.known?.scannedTo === undefined && !failed.data?.next && failed.data?.complete !== false;
   const error = cluster.error ?? health.error ?? waiting.error ?? failed.error;
-  const isLoaded = waiting.known && health.data && failed.data && !error;
+  const isLoaded = waiting.known && health.data && failed.data && (left || past.error) && !error;
   const isKnown = canReadAll && isLoaded && isComplete && isFullyReported(cluster.data); // without full read access and complete data, some problems may be hidden
   const isServing = !cluster.error && cluster.data.leader !== "";
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
@@ -121,20 +122,6 @@ function isFullyReported({ ready, members, notes, unreported = oldUnreported(not
 
 function lastDay(signal: AbortSignal) {
   return loadPast({ namespace: undefined, agent: "", from: Date.now() - day, to: Date.now() }, signal);
-}
-
-/** Omits the lost agents that were deleted or have an owner again. It checks only the first `maxAgents`. */
-async function stillAbandoned(lost: readonly Moment[], signal: AbortSignal): Promise<Moment[]> {
-  const left: Moment[] = [];
-  for (const moment of lost.slice(0, maxAgents)) {
-    const { namespace, agent = "" } = moment;
-    const isSettled = await fetchJSON<Agent>(path("agents", agent), { query: { namespace }, signal }).then(
-      ({ owner, head, versions }) => owner !== "" || (head > 0 && versions === 0),
-      () => false, // an agent that was lost before its first save is not found
-    );
-    if (!isSettled) left.push(moment);
-  }
-  return [...left, ...lost.slice(maxAgents)];
 }
 
 /**
