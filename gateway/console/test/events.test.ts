@@ -144,6 +144,10 @@ test("a leader is killed while somebody looks", async () => {
     .getByText(/mad was put in quarantine/)
     .first()
     .waitFor();
+  const lane = page.locator(".history-lane").first();
+  const label = await lane.locator("> span").boundingBox();
+  const marks = await lane.locator("> div").boundingBox();
+  assert.ok(label && marks && label.x + label.width <= marks.x, "the marks of a lane must be beside its label");
   const now = await openConsole(browser, other);
   await now.page.getByRole("heading", { level: 1, name: "Three nodes are up, and one may fail." }).waitFor();
   const orphan = await openConsole(browser, `http://${leader.http_address}`, "#/agents");

@@ -64,7 +64,7 @@ try {
       name: "history",
       address: "#/history?last=hour",
       ready: ".moments li:has-text('in place of n')",
-      viewport: { width: 1180, height: 1140 },
+      viewport: { width: 1180, height: 1010 },
     },
     { name: "thread", address: "#/item/langgraph/order", ready: ".nested .task", viewport: { width: 1180, height: 1100 } },
     {

@@ -202,9 +202,9 @@ function Axis({ place, moments, from, to }: ListProps) {
   const first = Date.parse(moments[0]?.since ?? moments[0]?.time ?? "");
   const begin = Math.max(from, first - (to - first) / 20);
   return (
-    <div class="axis" aria-hidden="true">
+    <div class="history-lanes" aria-hidden="true">
       {lanes(moments, begin, to).map((lane) => (
-        <div key={`${lane.isAgent} ${lane.name}`} class="track">
+        <div key={`${lane.isAgent} ${lane.name}`} class="history-lane">
           <span class="muted">
             <Name>{lane.name}</Name>
           </span>
@@ -227,7 +227,7 @@ function Axis({ place, moments, from, to }: ListProps) {
           </div>
         </div>
       ))}
-      <div class="track scale muted">
+      <div class="history-lane scale muted">
         <span />
         <div>
           <span>{formatTime(begin)}</span>
