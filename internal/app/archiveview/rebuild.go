@@ -84,7 +84,7 @@ func (v View) ReadableHistory(id hawser.AgentID, note func(string)) (*snapshot.H
 	h, err := v.archive.History(e)
 	if h != nil && err != nil {
 		note("continuing with the readable versions: " + err.Error())
-		return h, nil
+		return h, nil //nolint:nilerr // note has reported the damage
 	}
 	return h, err
 }

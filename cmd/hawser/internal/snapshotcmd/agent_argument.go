@@ -97,7 +97,7 @@ func resolveWorker(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, text s
 // workQuery returns an action that calls f with the whole archive, and with the agent in the second argument.
 func workQuery(env *cmdutil.Env, f func(*cli.Context, archiveview.View, hawser.AgentID) error) cli.ActionFunc {
 	return func(c *cli.Context) error {
-		return withArchive(env, c, increment.Selection{}, func(a *snapshot.Archive) error {
+		return withArchive(env, c, func(a *snapshot.Archive) error {
 			id, err := resolveWorker(env, c, a, c.Args().Get(1))
 			if err != nil {
 				return err
@@ -115,7 +115,7 @@ func prefixQuery(env *cmdutil.Env, f func(*cli.Context, archiveview.View, archiv
 		if err != nil {
 			return err
 		}
-		return withArchive(env, c, increment.Selection{}, func(a *snapshot.Archive) error {
+		return withArchive(env, c, func(a *snapshot.Archive) error {
 			found, ok, err := resolve(env, a, readings, orWork(c.Context, hasHistoryBelow, isBelow))
 			if err != nil {
 				return err

@@ -11,7 +11,6 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/archiveview"
-	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -34,7 +33,7 @@ func queryHelp(live, remark, example string) string {
 // query returns an action that calls f with a view of the whole archive or chain in the first argument.
 func query(env *cmdutil.Env, f func(*cli.Context, archiveview.View) error) cli.ActionFunc {
 	return func(c *cli.Context) error {
-		return withArchive(env, c, increment.Selection{}, func(a *snapshot.Archive) error { return f(c, archiveview.Of(a)) })
+		return withArchive(env, c, func(a *snapshot.Archive) error { return f(c, archiveview.Of(a)) })
 	}
 }
 

@@ -56,10 +56,9 @@ func parseBucketAddress(address string) (*s3.Bucket, string, error) {
 	return bucket, path[slash+1:], err
 }
 
-// withArchive opens the archive or chain in the first argument, and calls f with it. For a chain, the
-// archive contains only the given agents.
-func withArchive(env *cmdutil.Env, c *cli.Context, agents increment.Selection, f func(*snapshot.Archive) error) error {
-	r, err := newBackupReader(env, c, agents)
+// withArchive opens the archive or chain in the first argument, and calls f with it.
+func withArchive(env *cmdutil.Env, c *cli.Context, f func(*snapshot.Archive) error) error {
+	r, err := newBackupReader(env, c, increment.Selection{})
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/backupclient"
-	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -33,7 +32,7 @@ Examples:
    hawser snapshot verify backup.hawser -o json`,
 		Flags: chainFlags("FILE"),
 		Action: func(c *cli.Context) error {
-			return withArchive(env, c, increment.Selection{}, func(a *snapshot.Archive) error {
+			return withArchive(env, c, func(a *snapshot.Archive) error {
 				report, err := verifyArchive(c.Context, env, a)
 				if err != nil {
 					return err

@@ -76,7 +76,7 @@ func listLog(env *cmdutil.Env, c *cli.Context) error {
 		}
 		// The states use a second client, because the stall timer of conn counts a missing version as silence.
 		return cmdutil.WithCalls(c, "", func(states *client.Client, _ cmdutil.Caller) error {
-			return PrintLog(env, c, conn.TxnLog(ctx, filter, cmdutil.LimitPlusOne(limit)), liveStates(c, states))
+			return PrintLog(env, c, conn.TxnLog(ctx, filter, cmdutil.LimitPlusOne(limit)), liveStates(c, states)) //nolint:contextcheck // each state has its own timeout
 		})
 	})
 }

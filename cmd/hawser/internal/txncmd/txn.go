@@ -103,7 +103,7 @@ func showCommand(env *cmdutil.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			return ShowTxn(env, c, t, liveStates(c, conn))
+			return ShowTxn(env, c, t, liveStates(c, conn)) //nolint:contextcheck // each state has its own timeout
 		}),
 	}
 }
