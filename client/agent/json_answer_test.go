@@ -6,6 +6,7 @@ package agent_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"reflect"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -119,12 +121,13 @@ func TestAskJSON_UnusableAnswerOfAProgram(t *testing.T) {
 				return agent.Done
 			})
 		}
+		remedy := fmt.Sprint("message drop asker ", aged.Message(1))
 		for range 2 {
-			if err := run(); !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), "message drop asker 1") {
+			if err := run(); !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), remedy) {
 				t.Fatalf("got %v, want ErrInvalid with the remedy", err)
 			}
 		}
-		if err := c.Agent("asker").DropMessage(t.Context(), 1, client.Drop{Reason: "no number"}); err != nil {
+		if err := c.Agent("asker").DropMessage(t.Context(), aged.Message(1), client.Drop{Reason: "no number"}); err != nil {
 			t.Fatal(err)
 		}
 		if err := run(); !errors.Is(err, hawser.ErrRefused) {
