@@ -211,6 +211,7 @@ class Operator:
         shop.expect_messages()
         named = self._run_delete(name, event)
         deleted = before.keys() - shop.agents().keys()
+        shop.oracle.deleted |= deleted
         for agent in deleted:
             shop.ledger.forget(agent, pending[agent])
         if "purge" in event:

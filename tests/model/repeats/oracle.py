@@ -65,6 +65,8 @@ class Oracle:
         self.counts = collections.Counter[str]()
         self.has_lost_history = False
         """Whether the loss of an agent or a cluster justifies entries of the kind ``unknown``."""
+        self.deleted: set[str] = set()
+        """The agents whose delete has discarded the inboxes that cuts kept for them."""
         self.activity = collections.Counter[str]()
         """The number of orders, steps and payments of each family."""
         self._rewound: set[str] = set()  # families
@@ -115,6 +117,8 @@ class Oracle:
         for entry in self._entries:
             is_of_undone_work = entry.kind in UNDONE or entry.agent.startswith(SERVER_RUNS)
             if is_of_undone_work and family(entry.agent) in self._rewound:
+                continue
+            if entry.kind == UNKNOWN and entry.agent in self.deleted:
                 continue
             if entry.kind not in justified and family(entry.agent) not in self._active:
                 raise Violation(

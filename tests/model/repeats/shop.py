@@ -165,11 +165,18 @@ class Shop:
             if is_below(name, "runs") and not is_held:
                 has_answered |= self._answer_run(name.removeprefix("runs/"))
         if has(self._plan, "thread") and self._workers.running:
-            for thread in self._workers.user.call("/threads/search", {"status": "interrupted"}):
-                if thread["interrupts"]:
+            for thread in self._workers.user.call("/threads/search", {"limit": 100}):
+                if self._has_question(thread):
                     self._start_run(thread["thread_id"], {"command": {"resume": "yes"}})
                     has_answered = True
         return has_answered
+
+    def _has_question(self, thread: Record) -> bool:
+        if thread["status"] != "idle":
+            return thread["status"] == "interrupted" and bool(thread["interrupts"])
+        # A cut without the server's records reopens a question, and leaves the thread's status.
+        state = self._workers.user.call(f"/threads/{thread['thread_id']}/state")
+        return bool(state["interrupts"])
 
     def _answer_run(self, run: str) -> bool:
         hawser = self._stage.hawser
