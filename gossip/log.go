@@ -29,6 +29,7 @@ func newThrottled(h slog.Handler) *throttled {
 
 // Handle implements slog.Handler.
 func (t *throttled) Handle(ctx context.Context, r slog.Record) error {
+	r.Level = min(r.Level, slog.LevelWarn)
 	if isAboutOneProbe(r.Message) {
 		r.Level = slog.LevelDebug
 	}
@@ -39,7 +40,6 @@ func (t *throttled) Handle(ctx context.Context, r slog.Record) error {
 	if !ok {
 		return nil
 	}
-	r.Level = min(r.Level, slog.LevelWarn)
 	if suppressed > 0 {
 		r.AddAttrs(slog.Int("suppressed", suppressed))
 	}

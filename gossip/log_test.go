@@ -25,3 +25,15 @@ func TestGatedHandler_Close(t *testing.T) {
 		t.Errorf("logged %q", text)
 	}
 }
+
+// Claim: an error of memberlist is a warning, so the log level "error" omits it.
+func TestThrottled_RespectsTheLevel(t *testing.T) {
+	for level, want := range map[slog.Level]int{slog.LevelWarn: 1, slog.LevelError: 0} {
+		var out bytes.Buffer
+		handler := slog.NewTextHandler(&out, &slog.HandlerOptions{Level: level})
+		slog.New(newThrottled(handler)).Error("failed to receive")
+		if got := strings.Count(out.String(), "level=WARN"); got != want {
+			t.Errorf("at the level %s: got %d warnings, want %d", level, got, want)
+		}
+	}
+}
