@@ -62,6 +62,9 @@ func levelOf(level slog.Level, message string) slog.Level {
 		// The handshakes between distant nodes outlast their first election. The condition leader-missing
 		// reports elections that keep failing.
 		return slog.LevelInfo
+	case "failed to take snapshot":
+		// Raft also logs this if there is nothing to do. Replica.Snapshot returns the real failures.
+		return slog.LevelDebug
 	case "no known peers, aborting election", "initial configuration",
 		"starting snapshot up to", "compacting logs", "snapshot complete up to":
 		return slog.LevelDebug

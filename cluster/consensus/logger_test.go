@@ -49,6 +49,7 @@ func TestRaftLog_KeepsErrors(t *testing.T) {
 	for range 3 {
 		handle(t, l, time.Unix(1, 0), slog.LevelError, "failed to commit logs", "error", "disk")
 		handle(t, l, time.Unix(1, 0), slog.LevelInfo, "snapshot complete up to", "index", 7)
+		handle(t, l, time.Unix(1, 0), slog.LevelError, "failed to take snapshot", "error", "nothing new to snapshot")
 	}
 	if got := strings.Count(b.String(), "level=ERROR"); got != 3 || strings.Contains(b.String(), "snapshot") {
 		t.Errorf("logged:\n%s", b.String())
