@@ -90,6 +90,7 @@ func (n *Node) openComponents() error {
 func (n *Node) startMemberComponents() {
 	n.controller = membership.NewController(membership.ControllerConfig{
 		Self: n.id, Raft: n.replica, Progress: n.tracker, Gossip: n.liveness,
+		Size: readHint[membership.Size](n.dir, votersFile), SaveSize: n.saveSize,
 		Placement: n.cfg.placement(), Wanted: n.cfg.Voters, Stabilise: n.cfg.Tuning.Stabilise, Logger: n.componentLog("membership"),
 	})
 	n.detector = n.newDetector()

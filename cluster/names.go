@@ -5,10 +5,8 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -18,7 +16,6 @@ import (
 	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/rpc/hosts"
-	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 const (
@@ -36,38 +33,16 @@ const (
 // openHosts returns a cache that keeps its answers in hostsFile. An outdated address is safe, because the
 // peer handshake checks which node answers.
 func (n *Node) openHosts() *hosts.Cache {
-	path := filepath.Join(n.dir.Path(), hostsFile)
 	return hosts.Open(hosts.Config{
 		Lookup: n.cfg.Tuning.Resolver.LookupNetIP,
 		Wait:   lookupWait,
-		Known:  readHosts(n.dir.FS(), path),
+		Known:  readHint[hosts.Table](n.dir, hostsFile),
 		Save: func(table hosts.Table) {
-			if err := writeHosts(n.dir.FS(), path, table); err != nil {
+			if err := writeHint(n.dir, hostsFile, table); err != nil {
 				n.componentLog("peer").Warn("failed to save the addresses of host names; the next start needs the name server", "error", err)
 			}
 		},
 	})
-}
-
-// readHosts returns the table in a file, or nil if the file is missing or invalid.
-func readHosts(fs disk.FS, path string) hosts.Table {
-	text, err := disk.ReadFile(fs, path)
-	if err != nil {
-		return nil
-	}
-	var table hosts.Table
-	if err := json.Unmarshal(text, &table); err != nil {
-		return nil
-	}
-	return table
-}
-
-func writeHosts(fs disk.FS, path string, table hosts.Table) error {
-	text, err := json.Marshal(table)
-	if err != nil {
-		return err
-	}
-	return disk.WriteFile(fs, path, text)
 }
 
 // hostName returns the host of addr, or "" if the host is an IP address.

@@ -98,3 +98,17 @@ func (n *Node) refreshPlacements(ctx context.Context) {
 		p.asked[id] = gossiped[id].Meta.BootID
 	}
 }
+
+// votersFile is the file in the data directory with the last [membership.Size]. Without it, a restarted
+// leader would mistake four of five voters for a swap among three.
+const votersFile = "voters.json"
+
+// saveSize writes votersFile if the node has a zone. Only the rules for zones need the file.
+func (n *Node) saveSize(size membership.Size) {
+	if n.cfg.Zone == "" {
+		return
+	}
+	if err := writeHint(n.dir, votersFile, size); err != nil {
+		n.componentLog("membership").Warn("failed to save the number of voters; after a restart, this node may not replace a removed voter", "error", err)
+	}
+}

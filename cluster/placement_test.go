@@ -128,6 +128,32 @@ func TestZones_MoveKeepsFiveVoters(t *testing.T) {
 	})
 }
 
+// Claim: the place of a removed fifth voter stays vacant for a new node, although all nodes restart.
+func TestZones_RestartKeepsFiveVoters(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		c := startZones(t, "a", "b", "c", "b", "a")
+		admin := c.Client().Cluster()
+		if err := admin.PromoteAll(t.Context(), c.Node(3).ID(), c.Node(4).ID()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second) // until all nodes have counted five voters
+		if err := admin.Remove(t.Context(), c.Node(4).ID(), false); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		for i := range 5 {
+			c.Kill(i)
+		}
+		for i := range 4 {
+			c.StartNode(i)
+		}
+		time.Sleep(10 * time.Second)
+		c.Join()
+		awaitVoterZones(t, c, "aabbc")
+	})
+}
+
 func TestZones_InvalidSettings(t *testing.T) {
 	err := cluster.Config{DataDir: "d", Name: "n1", BootstrapExpect: 1, NeverVote: true, Zone: "a b"}.Validate()
 	for _, want := range []string{"--never-vote and --bootstrap-expect", `zone "a b"`} {

@@ -34,7 +34,17 @@ type ControllerConfig struct {
 	// Stabilise is the time for which a voter must be dead, or a standby caught up, before the
 	// controller acts (default [policy.DefaultStabilise]).
 	Stabilise time.Duration
-	Logger    *slog.Logger
+	// Size is the last size that an earlier process has passed to SaveSize.
+	Size Size
+	// SaveSize, if not nil, is called after the number of voters has changed.
+	SaveSize func(Size)
+	Logger   *slog.Logger
+}
+
+// Size is the number of voters, and the direction of its last change.
+type Size struct {
+	Voters    int  `json:"voters"`
+	HasShrunk bool `json:"has_shrunk"`
 }
 
 // Controller manages the membership automatically while its node leads. Once per second it asks
@@ -54,10 +64,8 @@ type Controller struct {
 	// changedAt is when this leader first saw the configuration with the index changedIndex.
 	changedAt    time.Time
 	changedIndex uint64
-	// voters is the last known number of voters, and hasShrunk is set if the number before it was
-	// higher. Followers update both too, so that they outlast an election.
-	voters    int
-	hasShrunk bool
+	// size is the last known size. Followers update it too, so that it outlasts an election.
+	size Size
 }
 
 // NewController starts a controller.
@@ -67,7 +75,7 @@ func NewController(cfg ControllerConfig) *Controller {
 	}
 	cfg.Stabilise = orDefault(cfg.Stabilise, policy.DefaultStabilise)
 	cfg.Logger = orDiscard(cfg.Logger)
-	c := &Controller{cfg: cfg, caughtUpSince: map[string]time.Time{}, since: map[string]time.Time{}}
+	c := &Controller{cfg: cfg, size: cfg.Size, caughtUpSince: map[string]time.Time{}, since: map[string]time.Time{}}
 	c.tasks.Go(func(ctx context.Context) { async.Every(ctx, decideInterval, func() { c.round(ctx) }) })
 	return c
 }
@@ -113,18 +121,20 @@ func (c *Controller) round(ctx context.Context) {
 
 func (c *Controller) countVoters(conf Configuration) {
 	voters := conf.voters()
-	if voters == 0 || voters == c.voters { // the configuration is empty while Raft is stopped
+	if voters == 0 || voters == c.size.Voters { // the configuration is empty while Raft is stopped
 		return
 	}
-	c.hasShrunk = voters < c.voters
-	c.voters = voters
+	c.size = Size{Voters: voters, HasShrunk: voters < c.size.Voters}
+	if c.cfg.SaveSize != nil {
+		c.cfg.SaveSize(c.size)
+	}
 }
 
 func (c *Controller) input(conf Configuration) policy.Input {
 	in := policy.Input{
 		Settled: c.cfg.Raft.CommitIndex() >= conf.Index, LeaderFor: time.Since(c.leaderSince),
 		Wanted: c.cfg.Wanted, MinVoters: c.cfg.Wanted/2 + 1, Stabilise: c.cfg.Stabilise, ForgetStandby: policy.ForgetStandby,
-		Fresh: min(maxContactAge, c.cfg.Stabilise/2), UnchangedFor: time.Since(c.changedAt), HasShrunk: c.hasShrunk,
+		Fresh: min(maxContactAge, c.cfg.Stabilise/2), UnchangedFor: time.Since(c.changedAt), HasShrunk: c.size.HasShrunk,
 	}
 	for id := range c.since {
 		if _, member := conf.Find(id); !member {

@@ -69,7 +69,7 @@ type Input struct {
 	// UnchangedFor is the time for which this leader has had the latest configuration.
 	UnchangedFor time.Duration
 	// HasShrunk is set if the number of voters fell at its last change. It is false if the node has
-	// seen no change since its start.
+	// seen no change.
 	HasShrunk bool
 	// LeaderFor is the time for which the node has led continuously.
 	LeaderFor time.Duration
