@@ -7,6 +7,8 @@ import (
 	"context"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
@@ -74,12 +76,26 @@ func (s *Server) rollbackPlan(ctx context.Context, in *rollbackPlanRequest) (*ro
 		if ref.Namespace != "" && ref.Namespace != id.Namespace {
 			return nil, invalid("agents", "all agents must be in the namespace of the request")
 		}
-		if _, err := in.client.Agent(id.Name).ShowVersion(ctx, ref.Version); err != nil {
-			return nil, err
-		}
 		versions = append(versions, hawser.VersionRef{Agent: id, Number: ref.Version})
 	}
+	if err := checkVersions(ctx, in.client, versions); err != nil {
+		return nil, err
+	}
 	return &rollbackPlanAnswer{checker(in.client).Rollbacks(ctx, versions)}, nil
+}
+
+// checkVersions returns an error unless the client can read all the versions.
+func checkVersions(ctx context.Context, c *client.Client, versions []hawser.VersionRef) error {
+	const concurrency = 16
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrency)
+	for _, ref := range versions {
+		group.Go(func() error {
+			_, err := c.Agent(ref.Agent.Name).ShowVersion(ctx, ref.Number)
+			return err
+		})
+	}
+	return group.Wait()
 }
 
 type forkRequest struct {
