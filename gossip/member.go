@@ -52,8 +52,8 @@ type Member struct {
 	Meta      Meta
 	MetaKnown bool
 	// Answered estimates how reliably the member responds, from 0 to 1. It is the fraction of this
-	// node's last ten probes that the member answered directly and in time. The estimate uses fewer
-	// probes for a member that has recently started, or returned after more than three seconds. It is
+	// node's last seven probes that the member answered directly and in time. The estimate uses fewer
+	// probes for a member that has recently started, or returned after more than two seconds. It is
 	// 1 for a new, dead or departed member and for this node itself. If this node is short of CPU,
 	// it probes less often and the value drops for all members.
 	Answered float64
@@ -64,8 +64,9 @@ type Member struct {
 }
 
 // probeWindow is the number of probes that Answered covers. minProbes is the minimum for a
-// meaningful estimate.
-const probeWindow, minProbes = 10, 5
+// meaningful estimate. With three nodes, the window spans about 4 s. A longer window delays the
+// replacement of a leader that loses packets.
+const probeWindow, minProbes = 7, 5
 
 // briefDeath is how long a member can be dead without a reset of Answered. If it returns sooner, the
 // probes that it has missed meanwhile count against it.

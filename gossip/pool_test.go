@@ -133,7 +133,7 @@ func TestPool_ConvergesAndSpreadsMetadata(t *testing.T) {
 	}
 }
 
-// Claim: Member.Answered reflects up to the last ten probes, once a member has been alive for long
+// Claim: Member.Answered reflects up to the last seven probes, once a member has been alive for long
 // enough to get an estimate. It drops for all members when the probing node is short of CPU.
 func TestTable_Answered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -159,19 +159,19 @@ func TestTable_Answered(t *testing.T) {
 		if b, c := answered(); b != 1 || c != 1 {
 			t.Errorf("at first %v and %v, want 1", b, c)
 		}
-		for i := range 30 { // with two other members, each is probed in every second interval
+		for i := range 28 { // with two other members, each is probed in every second interval
 			time.Sleep(2 * probeInterval)
 			tab.answered("b", time.Millisecond)
-			if i%5 < 2 {
+			if i%7 < 3 {
 				tab.answered("c", time.Millisecond)
 			}
 		}
-		if b, c := answered(); b != 1 || c != 0.4 {
-			t.Errorf("%v and %v, want 1 and 0.4", b, c)
+		if b, c := answered(); b != 1 || c != 3.0/7 {
+			t.Errorf("%v and %v, want 1 and 3/7", b, c)
 		}
-		time.Sleep(10 * probeInterval)
-		if b, c := answered(); b != 0.5 || c > 0.2 {
-			t.Errorf("%v and %v after half a window without a probe", b, c)
+		time.Sleep(6 * probeInterval)
+		if b, c := answered(); b != 4.0/7 || c != 0 {
+			t.Errorf("%v and %v after three omitted probes, want 4/7 and 0", b, c)
 		}
 		tab.gone(&memberlist.Node{Name: "c"})
 		if _, c := answered(); c != 1 {

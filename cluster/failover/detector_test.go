@@ -209,6 +209,13 @@ func TestDetector_Faults(t *testing.T) {
 			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.4} })
 			time.AfterFunc(700*time.Millisecond, func() { w.do(func() { w.mute = false }) })
 		}, 500 * time.Millisecond, 620 * time.Millisecond},
+		"links that become poor": {func(w *world) {
+			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.7} })
+			time.AfterFunc(time.Second, func() { w.do(func() { w.answered["n1"] = 0.5 }) })
+		}, time.Second, 1120 * time.Millisecond},
+		"links that lose a few packets": {func(w *world) {
+			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.7} })
+		}, never, 0},
 		"links so poor that gossip gives up": {func(w *world) {
 			w.do(func() { w.mute, w.gossip = true, policy.Dead })
 			time.AfterFunc(700*time.Millisecond, func() { w.do(func() { w.mute = false }) })

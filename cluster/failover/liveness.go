@@ -121,7 +121,8 @@ func (d *Detector) signal() {
 // one ping is in flight.
 func (d *Detector) pingIfDoubtful(ctx context.Context, s policy.LeaderView) {
 	to := target{s.Leader, s.Term}
-	doubtful := s.Poor() || to.leader != "" && to.leader != d.cfg.Self && (!s.Heard || s.Silent > pingAfter)
+	follows := to.leader != "" && to.leader != d.cfg.Self
+	doubtful := follows && (!s.Heard || s.Silent > pingAfter || s.MissesProbes())
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !doubtful {

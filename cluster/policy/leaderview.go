@@ -86,10 +86,15 @@ type LeaderView struct {
 	Falters bool
 }
 
-// Poor reports whether the leader answers few probes while the other voters answer well. The node
-// then pings the leader directly.
+// Poor reports whether the leader answers few probes while the other voters answer well.
 func (s LeaderView) Poor() bool {
-	return s.Leader != "" && s.Leader != s.Self && s.OthersAnswer && s.Answered <= PoorlyAnswered
+	return s.MissesProbes() && s.Answered <= PoorlyAnswered
+}
+
+// MissesProbes reports whether the other voters answer probes well and the leader does not. The node
+// then pings the leader directly, so that Falters is known by the time the leader is Poor.
+func (s LeaderView) MissesProbes() bool {
+	return s.Leader != "" && s.Leader != s.Self && s.OthersAnswer && s.Answered < WellAnswered
 }
 
 // Suspects reports whether the node considers the leader of its term dead, or has not heard from
