@@ -228,7 +228,7 @@ func find(op string, conf Configuration, node string) (Server, error) {
 	}
 	switch len(same) {
 	case 0:
-		return Server{}, &hawser.Error{Code: hawser.CodeNotFound, Op: op, Key: node, Msg: "is not a member of the cluster"}
+		return Server{}, &hawser.Error{Code: hawser.CodeNotFound, Op: op, Key: node, Msg: "the node is not a member of the cluster"}
 	case 1:
 		s, _ := conf.Find(same[0])
 		return s, nil

@@ -311,6 +311,7 @@ func printNext(env *cmdutil.Env, c *cli.Context, view recoverView) error {
 		}
 	}
 	return env.Printf("\ncreated %s for node %s of the new cluster %s\nStart this node with the old node's settings (or --bootstrap-expect 1) and %s.\n"+
+		"Omit --never-vote if the old node had it.\n"+
 		"Then start the other nodes with empty data directories, and with this node's peer address in --join.\n",
 		cmdutil.Escape(view.New.Directory), view.New.Node, view.New.Cluster,
 		cmdutil.ShellQuote(append([]string{"--name", datadir.NodeName(view.New.Node), "--data-dir", view.New.Directory}, cmdutil.KeyArguments(c)...)))
