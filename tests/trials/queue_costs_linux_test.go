@@ -196,5 +196,6 @@ func fillAgents(t *testing.T, f *cmdtest.Cluster, prefix string, n int, opts ...
 }
 
 func medianTime(times []time.Duration) time.Duration {
-	return slices.Sorted(slices.Values(times))[len(times)/2]
+	sorted := slices.Sorted(slices.Values(times))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
