@@ -203,23 +203,37 @@ func (t *table) pruneLocked(now time.Time) {
 	}
 }
 
+// roundLocked returns the interval between two probes of one member. Members are probed in turn. A member
+// that has died within the window still counts, because it has taken its share of the probes.
+func (t *table) roundLocked(now time.Time) time.Duration {
+	var round time.Duration
+	for _, r := range t.members {
+		if r.Liveness == Alive && r.ID != t.self {
+			round += probeInterval
+		}
+	}
+	window := probeWindow * round
+	for _, r := range t.members {
+		if r.Liveness != Alive && now.Sub(r.Since) < window {
+			round += probeInterval
+		}
+	}
+	return round
+}
+
 // list returns copies of all members, sorted by id.
 func (t *table) list() []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
 	t.pruneLocked(now)
-	alive := 0
-	for _, r := range t.members {
-		if r.Liveness == Alive {
-			alive++
-		}
-	}
+	interval := t.roundLocked(now)
 	members := make([]Member, 0, len(t.members))
 	for _, r := range t.members {
 		m := r.Member
-		if m.Answered = 1; m.ID != t.self { // members are probed in turn, so the interval between probes of one member grows with the number of members
-			m.Answered = r.answered(now, time.Duration(alive-1)*probeInterval)
+		m.Answered = 1
+		if m.ID != t.self {
+			m.Answered = r.answered(now, interval)
 		}
 		members = append(members, m)
 	}

@@ -180,6 +180,28 @@ func TestTable_Answered(t *testing.T) {
 	})
 }
 
+// Claim: the death of a member does not lower the estimate for another, which is then probed twice as often.
+func TestTable_AnsweredAfterAnotherDeath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tab := newTable("a")
+		for _, id := range []string{"a", "b", "c"} {
+			tab.put(&memberlist.Node{Name: id})
+		}
+		for range probeWindow {
+			time.Sleep(2 * probeInterval)
+			tab.answered("b", time.Millisecond)
+		}
+		tab.gone(&memberlist.Node{Name: "c"})
+		for i := range 2 * probeWindow {
+			if got := tab.list()[1].Answered; got != 1 {
+				t.Errorf("%d probes after the death: got %v, want 1", i, got)
+			}
+			time.Sleep(probeInterval)
+			tab.answered("b", time.Millisecond)
+		}
+	})
+}
+
 // Claim: a member keeps its missed probes only if the same process returns soon after its death.
 func TestTable_AnsweredAfterReturn(t *testing.T) {
 	for name, c := range map[string]struct {
