@@ -212,7 +212,7 @@ def main(folder: Path) -> None:
         expect("HawserCallsFail", lambda: hawser("state", "save", "a"))
     finally:
         for process in started:
-            process.send_signal(signal.SIGINT)
+            process.terminate()  # the background jobs of a shell ignore SIGINT
         for process in started:
             process.wait()
 
