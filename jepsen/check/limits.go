@@ -21,6 +21,10 @@ const ChangeRelabel = "relabel"
 // maxTurns is the number of claims that one tenant may get while another tenant waits.
 const maxTurns = 2
 
+// backfillHold is the time for which a cluster that was ever restored holds back the limited agents that
+// it finds under a newly served prefix. Their key may have owners that the cluster has not counted yet.
+const backfillHold = time.Second
+
 // Limits checks the claims of agents with a limit key, as watchers saw them. Each key is a tenant.
 //   - In log order, no more agents with one key are claimed at once than its concurrency allows.
 //   - On the cluster's clock, the claims of a key with a rate are at least its interval apart.
@@ -116,6 +120,10 @@ func newSchedule(ops []history.Op, hold time.Duration) *schedule {
 	slices.SortFunc(s.turns, func(a, b *turn) int {
 		return cmp.Or(cmp.Compare(a.granted.Revision, b.granted.Revision), cmp.Compare(capacity(a.limit), capacity(b.limit)), cmp.Compare(a.granted.Agent, b.granted.Agent))
 	})
+	isAged := s.firstVersion > 1 // an aged cluster has been restored
+	if isAged && len(s.turns) > 0 {
+		s.heldUntil = max(s.heldUntil, s.turns[0].granted.Machine+int64(backfillHold))
+	}
 	for _, one := range s.turns {
 		if t := s.tenants[one.limit.Key]; t != nil {
 			t.turns = append(t.turns, one)

@@ -115,3 +115,18 @@ func TestLimits_ChangesAndTurns(t *testing.T) {
 		}
 	}
 }
+
+// Claim: an aged cluster may hold limited agents back only in the second after its first claim.
+func TestLimits_Aged(t *testing.T) {
+	for millis, want := range map[uint64]bool{900: true, 1000: false} {
+		v := limitsOf(func(s *queueScript) {
+			s.add(history.Op{Kind: history.Aged, Version: 80})
+			s.run("first")
+			s.now += millis
+			starve(s)
+		}, 0)
+		if v.Good() != want {
+			t.Errorf("a key starves after %d ms: got the violations %q, want a good result: %t", millis, v.Violations, want)
+		}
+	}
+}
