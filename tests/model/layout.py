@@ -7,23 +7,27 @@ from __future__ import annotations
 
 import pathlib
 import secrets
+import weakref
 from collections.abc import Sequence
 
-from hawserdb import dev, testing
+from hawserdb import dev
+from model.node import reserve_ports
 
-PORT_OFFSETS = {"client": 0, "peer": 1, "gossip": 2, "http": testing.PORTS}
+PORT_OFFSETS = {"client": 0, "peer": 1, "http": 2, "gossip": 3}
 
 
 class Layout:
-    """Chooses free ports for the named nodes, and writes the cluster's secret into ``folder``.
+    """Reserves ports for the named nodes, and writes the cluster's secret into ``folder``.
 
     The data of a node is in the subfolder with the node's name.
     """
 
     def __init__(self, folder: pathlib.Path, names: Sequence[str]) -> None:
-        base = testing._free_base(len(names))
         self._folder = folder
-        self._ports = {name: base + testing.STEP * i for i, name in enumerate(names)}
+        self._ports: dict[str, int] = {}
+        for name in names:
+            self._ports[name], reservation = reserve_ports()
+            weakref.finalize(self, reservation.close)
         self._secret = folder / "secret"
         self._secret.touch(0o600)
         self._secret.write_text(secrets.token_hex(32))

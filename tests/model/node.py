@@ -50,7 +50,7 @@ class Node:
         self._process: subprocess.Popen[bytes] | None = None
         # Linux sends the parent-death signal when the *thread* that started the child ends.
         self._starter = ThreadPoolExecutor(1, "node-starter")
-        self._port, self._reservation = _reserve_ports()
+        self._port, self._reservation = reserve_ports()
         self.url = f"http://{HOST}:{self._port}"
         self.endpoint = f"{HOST}:{self._port + 1}"
         """The address for Go clients and the command line."""
@@ -243,11 +243,11 @@ def _environment() -> dict[str, str]:
     return {name: value for name, value in os.environ.items() if not name.startswith("HAWSER_")}
 
 
-def _reserve_ports() -> tuple[int, socket.socket]:
+def reserve_ports() -> tuple[int, socket.socket]:
     """Return the first of four free ports, and a socket that reserves them until it is closed.
 
     The socket is bound to the UDP port with the first number, which a node does not use. No other
-    :class:`Node` can therefore take the ports, even while this node is down.
+    caller can therefore take the ports, even while their node is down.
     """
     for port in random.SystemRandom().sample(PORTS, 200):
         reservation = socket.socket(type=socket.SOCK_DGRAM)

@@ -30,6 +30,7 @@ class Processes:
         self.exits: dict[int, float] = {}  # the time at which each process was found to have exited
         self.code = {"w1": "old", "w2": "new", "w3": "old"}  # w3 changes its code at each restart
         layout = Layout(stage.folder, NODES)
+        self._layout = layout  # keeps the ports reserved
         self.url = ",".join(map(layout.url, NODES))
         self.endpoints = ",".join(map(layout.endpoint, NODES))
         self._commands = {name: layout.command(name) for name in NODES}
