@@ -203,22 +203,22 @@ func (t *table) pruneLocked(now time.Time) {
 	}
 }
 
-// roundLocked returns the interval between two probes of one member. Members are probed in turn. A member
-// that has died within the window still counts, because it has taken its share of the probes.
-func (t *table) roundLocked(now time.Time) time.Duration {
-	var round time.Duration
+// cycleLocked returns the interval between two probes of one member. Members are probed in turn. A member
+// that has died or left within the window still counts, because it has taken its share of the probes.
+func (t *table) cycleLocked(now time.Time) time.Duration {
+	var cycle time.Duration
 	for _, r := range t.members {
 		if r.Liveness == Alive && r.ID != t.self {
-			round += probeInterval
+			cycle += probeInterval
 		}
 	}
-	window := probeWindow * round
+	window := probeWindow * cycle
 	for _, r := range t.members {
 		if r.Liveness != Alive && now.Sub(r.Since) < window {
-			round += probeInterval
+			cycle += probeInterval
 		}
 	}
-	return round
+	return cycle
 }
 
 // list returns copies of all members, sorted by id.
@@ -227,7 +227,7 @@ func (t *table) list() []Member {
 	defer t.mu.Unlock()
 	now := time.Now()
 	t.pruneLocked(now)
-	interval := t.roundLocked(now)
+	interval := t.cycleLocked(now)
 	members := make([]Member, 0, len(t.members))
 	for _, r := range t.members {
 		m := r.Member

@@ -215,7 +215,9 @@ func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
 	if e.Heard = !s.Contact.IsZero(); e.Heard {
 		e.Silent = time.Since(s.Contact)
 	}
+	faltersAfter := policy.FaltersAfter
 	if e.Leader != "" && e.Leader != e.Self {
+		faltersAfter += 2 * d.cfg.RoundTrip()
 		e.Quiet = d.cfg.Quiet(e.Leader)
 		switch e.Gossip = d.cfg.Liveness(e.Leader); e.Gossip {
 		case policy.Alive:
@@ -232,7 +234,7 @@ func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
 		if !d.mute.IsZero() {
 			e.Mute = time.Since(d.mute)
 		}
-		if e.Mute > policy.FaltersAfter {
+		if e.Mute > faltersAfter {
 			d.faltered = time.Now()
 		}
 		e.Falters = !d.faltered.IsZero() && time.Since(d.faltered) < pingDelayWindow

@@ -31,7 +31,8 @@ type world struct {
 	contact  time.Time
 	beating  bool // simulates continuous Raft heartbeats from the leader
 	mute     bool
-	isQuiet  bool // no gossip packet has arrived since contact
+	isQuiet  bool          // no gossip packet has arrived since contact
+	distance time.Duration // the round trip
 	agrees   bool
 	standing consensus.ElectionState
 	attempts []time.Time
@@ -51,7 +52,7 @@ func (l *fakeConn) Close()                { l.once.Do(func() { close(l.done) }) 
 
 func newWorld() *world {
 	return &world{
-		boot: 1, gossip: policy.Alive, beating: true, agrees: true,
+		boot: 1, gossip: policy.Alive, beating: true, agrees: true, distance: time.Millisecond,
 		standing: consensus.ElectionState{Term: 5, Leader: "n1"},
 	}
 }
@@ -127,8 +128,11 @@ func (w *world) start(t *testing.T) *Detector {
 			})
 			return quiet
 		},
-		RoundTrip: func() time.Duration { return time.Millisecond },
-		Refused:   func(err error) bool { return errors.Is(err, errRefused) },
+		RoundTrip: func() (d time.Duration) {
+			w.do(func() { d = w.distance })
+			return d
+		},
+		Refused: func(err error) bool { return errors.Is(err, errRefused) },
 		Ping: func(ctx context.Context, _ string) error {
 			mute := false
 			w.do(func() { mute = w.mute; w.pings++ })
@@ -209,6 +213,11 @@ func TestDetector_Faults(t *testing.T) {
 			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.4} })
 			time.AfterFunc(700*time.Millisecond, func() { w.do(func() { w.mute = false }) })
 		}, 500 * time.Millisecond, 620 * time.Millisecond},
+		"one retransmission between regions": {func(w *world) {
+			w.do(func() { w.distance = 200 * time.Millisecond })
+			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.5} })
+			time.AfterFunc(600*time.Millisecond, func() { w.do(func() { w.mute = false }) })
+		}, never, 0},
 		"links that become poor": {func(w *world) {
 			w.do(func() { w.mute, w.answered = true, map[string]float64{"n1": 0.7} })
 			time.AfterFunc(time.Second, func() { w.do(func() { w.answered["n1"] = 0.5 }) })

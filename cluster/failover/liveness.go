@@ -117,7 +117,7 @@ func (d *Detector) signal() {
 	}
 }
 
-// pingIfDoubtful pings a leader that has had no recent Raft contact or has a poor network. At most
+// pingIfDoubtful pings a leader that has had no recent Raft contact or misses gossip probes. At most
 // one ping is in flight.
 func (d *Detector) pingIfDoubtful(ctx context.Context, s policy.LeaderView) {
 	to := target{s.Leader, s.Term}

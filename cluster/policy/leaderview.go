@@ -29,7 +29,7 @@ const (
 	PoorlyAnswered = 0.6
 	// FaltersAfter is the ping delay that indicates a lossy network. It distinguishes packet loss
 	// from a leader that is only short of CPU. A busy leader also answers late, but faster than TCP
-	// needs for two retransmissions.
+	// needs for two retransmissions. Add two round trips, which one retransmission takes.
 	FaltersAfter = 500 * time.Millisecond
 )
 
