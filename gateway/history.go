@@ -4,6 +4,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -84,18 +85,20 @@ func (s *Server) rollbackPlan(ctx context.Context, in *rollbackPlanRequest) (*ro
 	return &rollbackPlanAnswer{checker(in.client).Rollbacks(ctx, versions)}, nil
 }
 
-// checkVersions returns an error unless the client can read all the versions.
+// checkVersions returns the error of the first version that the client cannot read.
 func checkVersions(ctx context.Context, c *client.Client, versions []hawser.VersionRef) error {
 	const concurrency = 16
-	group, ctx := errgroup.WithContext(ctx)
+	errs := make([]error, len(versions))
+	var group errgroup.Group
 	group.SetLimit(concurrency)
-	for _, ref := range versions {
+	for i, ref := range versions {
 		group.Go(func() error {
-			_, err := c.Agent(ref.Agent.Name).ShowVersion(ctx, ref.Number)
-			return err
+			_, errs[i] = c.Agent(ref.Agent.Name).ShowVersion(ctx, ref.Number)
+			return nil
 		})
 	}
-	return group.Wait()
+	_ = group.Wait() // no call returns an error
+	return cmp.Or(errs...)
 }
 
 type forkRequest struct {
