@@ -109,6 +109,6 @@ func (n *Node) saveSize(size membership.Size) {
 		return
 	}
 	if err := writeHint(n.dir, votersFile, size); err != nil {
-		n.componentLog("membership").Warn("failed to save the number of voters; after a restart, this node may not replace a removed voter", "error", err)
+		n.componentLog("membership").Warn("failed to save the number of voters; after a restart, this node might not replace a removed voter", "error", err)
 	}
 }

@@ -43,7 +43,9 @@ type ControllerConfig struct {
 
 // Size is the number of voters, and the direction of its last change.
 type Size struct {
-	Voters    int  `json:"voters"`
+	Voters int `json:"voters"`
+	// HasShrunk is not set by a fall to the wanted number, which leaves no vacancy even if an operator
+	// lowers that number later.
 	HasShrunk bool `json:"has_shrunk"`
 }
 
@@ -124,7 +126,7 @@ func (c *Controller) countVoters(conf Configuration) {
 	if voters == 0 || voters == c.size.Voters { // the configuration is empty while Raft is stopped
 		return
 	}
-	c.size = Size{Voters: voters, HasShrunk: voters < c.size.Voters}
+	c.size = Size{Voters: voters, HasShrunk: voters < c.size.Voters && voters > c.cfg.Wanted}
 	if c.cfg.SaveSize != nil {
 		c.cfg.SaveSize(c.size)
 	}

@@ -68,8 +68,8 @@ type Input struct {
 	Settled bool
 	// UnchangedFor is the time for which this leader has had the latest configuration.
 	UnchangedFor time.Duration
-	// HasShrunk is set if the number of voters fell at its last change. It is false if the node has
-	// seen no change.
+	// HasShrunk is set if the number of voters fell at its last change, and stayed above Wanted. It is
+	// false if the node has no record of a change.
 	HasShrunk bool
 	// LeaderFor is the time for which the node has led continuously.
 	LeaderFor time.Duration
