@@ -28,7 +28,7 @@
 //
 // # Goroutines and failure
 //
-// A Pool runs one goroutine that joins seeds, one that sends metadata, and one for each socket.
+// A Pool runs goroutines that join seeds, send metadata, ping the members and read each socket.
 // Close cancels their dials and waits for them to exit. memberlist's own goroutines exit soon after
 // Close, but memberlist offers no way to wait for them. Invalid traffic is dropped and logged, at
 // most a few lines per second.

@@ -51,11 +51,9 @@ type Member struct {
 	// Meta is zero.
 	Meta      Meta
 	MetaKnown bool
-	// Answered estimates how reliably the member responds, from 0 to 1. It is the fraction of this
-	// node's last seven probes that the member answered directly and in time. The estimate uses fewer
-	// probes for a member that has recently started, or returned after more than two seconds. It is
-	// 1 for a new, dead or departed member and for this node itself. If this node is short of CPU,
-	// it probes less often and the value drops for all members.
+	// Answered is the fraction of this node's last seven pings that the member answered in time. A
+	// member starts with 1, also when it returns after more than two seconds. It is 1 for a dead or
+	// departed member and for this node itself.
 	Answered float64
 	// RoundTrip is the shorter round trip of the last two answered probes, or 0 if there were fewer.
 	RoundTrip time.Duration
@@ -63,14 +61,12 @@ type Member struct {
 	Heard time.Time
 }
 
-// probeWindow is the number of probes that Answered covers. minProbes is the minimum for a
-// meaningful estimate. With three nodes, the window spans about 4 s. A longer window delays the
-// replacement of a leader that loses packets.
-const probeWindow, minProbes = 7, 5
+// pingWindow is the number of pings that Answered covers. A longer window delays the replacement of a
+// leader that loses packets.
+const pingWindow = 7
 
-// briefDeath is how long a member can be dead without a reset of Answered. If it returns sooner, the
-// probes that it has missed meanwhile count against it.
-const briefDeath = probeWindow * probeInterval
+// briefDeath is how long a member can be dead without a reset of Answered.
+const briefDeath = pingWindow * probeInterval
 
 const (
 	// The table keeps at most maxGone dead and departed members, each for the duration keepGone.
@@ -89,33 +85,25 @@ type table struct {
 type row struct {
 	Member
 	leaving bool
-	// probedSince is when the estimate of Answered began.
-	probedSince time.Time
-	// answers is a ring buffer of the times of recent probe replies. next is the index of the
-	// oldest element.
-	answers [probeWindow]time.Time
-	next    int
+	// missed is a ring buffer of the results of recent pings. next is the index of the oldest.
+	missed [pingWindow]bool
+	next   int
 	// lastRoundTrip is the round trip of the last answered probe.
 	lastRoundTrip time.Duration
 }
 
-// answered returns the fraction of recent probes that r answered, assuming one probe per interval.
-func (r *row) answered(now time.Time, interval time.Duration) float64 {
-	probes := probeWindow
-	if interval > 0 {
-		probes = int(min(now.Sub(r.probedSince)/interval, probeWindow))
-	}
-	if r.Liveness != Alive || probes < minProbes {
+// answered returns the value of [Member.Answered].
+func (r *row) answered() float64 {
+	if r.Liveness != Alive {
 		return 1
 	}
-	since := now.Add(-time.Duration(probes) * interval)
-	n := 0
-	for _, at := range r.answers {
-		if at.After(since) {
-			n++
+	answers := 0
+	for _, isMissed := range r.missed {
+		if !isMissed {
+			answers++
 		}
 	}
-	return min(1, float64(n)/float64(probes))
+	return float64(answers) / pingWindow
 }
 
 func newTable(self string) *table {
@@ -133,12 +121,12 @@ func (t *table) put(n *memberlist.Node) {
 		t.members[r.ID] = r
 	}
 	if r.Liveness != Alive {
-		// On a lossy network a process is declared dead and returns at once. Its missed probes must
+		// On a lossy network a process is declared dead and returns at once. Its missed pings must
 		// still count.
 		isRevived := r.Liveness == Dead && r.Meta.BootID == meta.BootID && time.Since(r.Since) < briefDeath
 		r.Liveness, r.Since = Alive, time.Now()
 		if !isRevived {
-			r.probedSince = r.Since
+			clear(r.missed[:])
 		}
 	}
 	r.GossipAddress, r.Meta, r.MetaKnown, r.leaving = n.Address(), meta, err == nil, leaving
@@ -159,13 +147,21 @@ func (t *table) gone(n *memberlist.Node) {
 	t.pruneLocked(r.Since)
 }
 
-// answered records a direct answer to a probe.
+// pinged records the result of a ping.
+func (t *table) pinged(id string, isAnswered bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.members[id]; r != nil {
+		r.missed[r.next] = !isAnswered
+		r.next = (r.next + 1) % pingWindow
+	}
+}
+
+// answered records the round trip of one of memberlist's probes.
 func (t *table) answered(id string, roundTrip time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r := t.members[id]; r != nil {
-		r.answers[r.next] = time.Now()
-		r.next = (r.next + 1) % probeWindow
 		r.RoundTrip = min(r.lastRoundTrip, roundTrip)
 		r.lastRoundTrip = roundTrip
 	}
@@ -203,38 +199,15 @@ func (t *table) pruneLocked(now time.Time) {
 	}
 }
 
-// cycleLocked returns the interval between two probes of one member. Members are probed in turn. A member
-// that has died or left within the window still counts, because it has taken its share of the probes.
-func (t *table) cycleLocked(now time.Time) time.Duration {
-	var cycle time.Duration
-	for _, r := range t.members {
-		if r.Liveness == Alive && r.ID != t.self {
-			cycle += probeInterval
-		}
-	}
-	window := probeWindow * cycle
-	for _, r := range t.members {
-		if r.Liveness != Alive && now.Sub(r.Since) < window {
-			cycle += probeInterval
-		}
-	}
-	return cycle
-}
-
 // list returns copies of all members, sorted by id.
 func (t *table) list() []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := time.Now()
-	t.pruneLocked(now)
-	interval := t.cycleLocked(now)
+	t.pruneLocked(time.Now())
 	members := make([]Member, 0, len(t.members))
 	for _, r := range t.members {
 		m := r.Member
-		m.Answered = 1
-		if m.ID != t.self {
-			m.Answered = r.answered(now, interval)
-		}
+		m.Answered = r.answered()
 		members = append(members, m)
 	}
 	slices.SortFunc(members, func(a, b Member) int { return strings.Compare(a.ID, b.ID) })

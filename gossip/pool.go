@@ -59,6 +59,9 @@ func Open(cfg Config) (*Pool, error) {
 	p.cancel, p.log = cancel, log
 	p.running.Go(func() { p.seeds.run(ctx) })
 	p.running.Go(func() { p.sendUpdates(ctx) })
+	if !cfg.Alone {
+		p.running.Go(func() { p.pingMembers(ctx) })
+	}
 	return p, nil
 }
 

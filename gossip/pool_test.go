@@ -122,87 +122,36 @@ func TestPool_ConvergesAndSpreadsMetadata(t *testing.T) {
 	for _, p := range []*Pool{a, b, c} {
 		within(t, time.Minute, "update spreads", func() bool { return member(p, "a").Meta == want })
 	}
-	within(t, time.Minute, "probes are answered", func() bool {
-		row := b.delegate.table.members
-		b.delegate.table.mu.Lock()
-		defer b.delegate.table.mu.Unlock()
-		return !row["a"].answers[0].IsZero()
-	})
-	if m := member(b, "a"); m.Answered != 1 {
-		t.Errorf("a has answered %v of the probes", m.Answered)
-	}
+	within(t, time.Minute, "probes are answered", func() bool { return member(b, "a").RoundTrip > 0 })
 }
 
-// Claim: Member.Answered reflects up to the last seven probes, once a member has been alive for long
-// enough to get an estimate. It drops for all members when the probing node is short of CPU.
+// Claim: Member.Answered counts the last seven pings, however long ago they were sent.
 func TestTable_Answered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tab := newTable("a")
-		for _, id := range []string{"a", "b", "c"} {
-			tab.put(&memberlist.Node{Name: id})
-		}
-		answered := func() (b, c float64) {
-			for _, m := range tab.list() {
-				switch m.ID {
-				case "a":
-					if m.Answered != 1 {
-						t.Errorf("itself: %v", m.Answered)
-					}
-				case "b":
-					b = m.Answered
-				case "c":
-					c = m.Answered
-				}
-			}
-			return b, c
-		}
-		if b, c := answered(); b != 1 || c != 1 {
-			t.Errorf("at first %v and %v, want 1", b, c)
-		}
-		for i := range 28 { // with two other members, each is probed in every second interval
-			time.Sleep(2 * probeInterval)
-			tab.answered("b", time.Millisecond)
-			if i%7 < 3 {
-				tab.answered("c", time.Millisecond)
+		tab.put(&memberlist.Node{Name: "b"})
+		expect := func(when string, want float64) {
+			t.Helper()
+			if got := tab.list()[0].Answered; got != want {
+				t.Errorf("%s: got %v, want %v", when, got, want)
 			}
 		}
-		if b, c := answered(); b != 1 || c != 3.0/7 {
-			t.Errorf("%v and %v, want 1 and 3/7", b, c)
+		expect("at first", 1)
+
+		for i := range 4 * pingWindow {
+			tab.pinged("b", i%pingWindow < 3)
 		}
-		time.Sleep(6 * probeInterval)
-		if b, c := answered(); b != 4.0/7 || c != 0 {
-			t.Errorf("%v and %v after three omitted probes, want 4/7 and 0", b, c)
-		}
-		tab.gone(&memberlist.Node{Name: "c"})
-		if _, c := answered(); c != 1 {
-			t.Errorf("dead, and %v", c)
-		}
+		expect("after losses", 3.0/7)
+
+		time.Sleep(time.Minute)
+		expect("after a pause of this node", 3.0/7)
+
+		tab.gone(&memberlist.Node{Name: "b"})
+		expect("after its death", 1)
 	})
 }
 
-// Claim: the death of a member does not lower the estimate for another, which is then probed twice as often.
-func TestTable_AnsweredAfterAnotherDeath(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		tab := newTable("a")
-		for _, id := range []string{"a", "b", "c"} {
-			tab.put(&memberlist.Node{Name: id})
-		}
-		for range probeWindow {
-			time.Sleep(2 * probeInterval)
-			tab.answered("b", time.Millisecond)
-		}
-		tab.gone(&memberlist.Node{Name: "c"})
-		for i := range 2 * probeWindow {
-			if got := tab.list()[1].Answered; got != 1 {
-				t.Errorf("%d probes after the death: got %v, want 1", i, got)
-			}
-			time.Sleep(probeInterval)
-			tab.answered("b", time.Millisecond)
-		}
-	})
-}
-
-// Claim: a member keeps its missed probes only if the same process returns soon after its death.
+// Claim: a member keeps its missed pings only if the same process returns soon after its death.
 func TestTable_AnsweredAfterReturn(t *testing.T) {
 	for name, c := range map[string]struct {
 		dead time.Duration
@@ -220,7 +169,9 @@ func TestTable_AnsweredAfterReturn(t *testing.T) {
 			}
 			tab.put(&memberlist.Node{Name: "a"})
 			tab.put(b(1))
-			time.Sleep(probeWindow * probeInterval)
+			for range pingWindow {
+				tab.pinged("b", false)
+			}
 			tab.gone(b(1))
 			time.Sleep(c.dead)
 			tab.put(b(c.boot))
