@@ -104,11 +104,9 @@ func (n *Node) refreshPlacements(ctx context.Context) {
 const votersFile = "voters.json"
 
 // saveSize writes votersFile if the node has a zone. Only the rules for zones need the file.
-func (n *Node) saveSize(size membership.Size) {
+func (n *Node) saveSize(size membership.Size) error {
 	if n.cfg.Zone == "" {
-		return
+		return nil
 	}
-	if err := writeHint(n.dir, votersFile, size); err != nil {
-		n.componentLog("membership").Warn("failed to save the number of voters; after a restart, this node might not replace a removed voter", "error", err)
-	}
+	return writeHint(n.dir, votersFile, size)
 }

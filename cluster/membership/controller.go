@@ -36,8 +36,8 @@ type ControllerConfig struct {
 	Stabilise time.Duration
 	// Size is the last size that an earlier process has passed to SaveSize.
 	Size Size
-	// SaveSize, if not nil, is called after the number of voters has changed.
-	SaveSize func(Size)
+	// SaveSize, if not nil, is called after the number of voters has changed, and again until it succeeds.
+	SaveSize func(Size) error
 	Logger   *slog.Logger
 }
 
@@ -68,6 +68,8 @@ type Controller struct {
 	changedIndex uint64
 	// size is the last known size. Followers update it too, so that it outlasts an election.
 	size Size
+	// saved is the last size that SaveSize has stored.
+	saved Size
 }
 
 // NewController starts a controller.
@@ -77,7 +79,7 @@ func NewController(cfg ControllerConfig) *Controller {
 	}
 	cfg.Stabilise = orDefault(cfg.Stabilise, policy.DefaultStabilise)
 	cfg.Logger = orDiscard(cfg.Logger)
-	c := &Controller{cfg: cfg, size: cfg.Size, caughtUpSince: map[string]time.Time{}, since: map[string]time.Time{}}
+	c := &Controller{cfg: cfg, size: cfg.Size, saved: cfg.Size, caughtUpSince: map[string]time.Time{}, since: map[string]time.Time{}}
 	c.tasks.Go(func(ctx context.Context) { async.Every(ctx, decideInterval, func() { c.round(ctx) }) })
 	return c
 }
@@ -123,13 +125,21 @@ func (c *Controller) round(ctx context.Context) {
 
 func (c *Controller) countVoters(conf Configuration) {
 	voters := conf.voters()
-	if voters == 0 || voters == c.size.Voters { // the configuration is empty while Raft is stopped
+	hasChanged := voters != 0 && voters != c.size.Voters // the configuration is empty while Raft is stopped
+	if hasChanged {
+		c.size = Size{Voters: voters, HasShrunk: voters < c.size.Voters && voters > c.cfg.Wanted}
+	}
+	if c.size == c.saved || c.cfg.SaveSize == nil {
 		return
 	}
-	c.size = Size{Voters: voters, HasShrunk: voters < c.size.Voters && voters > c.cfg.Wanted}
-	if c.cfg.SaveSize != nil {
-		c.cfg.SaveSize(c.size)
+
+	if err := c.cfg.SaveSize(c.size); err != nil {
+		if hasChanged {
+			c.cfg.Logger.Warn("failed to save the number of voters; retrying every second", "error", err)
+		}
+		return
 	}
+	c.saved = c.size
 }
 
 func (c *Controller) input(conf Configuration) policy.Input {
