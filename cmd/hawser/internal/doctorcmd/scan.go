@@ -106,7 +106,7 @@ func (s *agentScan) begin(ctx context.Context) (namespaces []string, err error) 
 	defer func() { _ = conn.Close() }()
 	advice, err := cmdutil.CheckClusterRead(ctx, conn)
 	if err != nil {
-		s.skip(severityWarning, "the permissions of this identity", err)
+		s.skip(severityWarning, "whether the doctor may read the conditions of the nodes", err)
 	}
 	if advice != "" {
 		d := newFinding("rights-missing", "", "node conditions are hidden: "+advice)
