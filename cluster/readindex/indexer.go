@@ -37,6 +37,8 @@ const (
 	hedgeDelay = 5 * time.Millisecond
 	// leaderTimeout is the timeout of one ReadIndexAtLeader call.
 	leaderTimeout = 2 * time.Second
+	// termPollInterval is the interval at which that call checks for an election.
+	termPollInterval = 100 * time.Millisecond
 	// idleRoundInterval is the interval at which a leader polls the voters even if no read is
 	// waiting.
 	idleRoundInterval = time.Second
@@ -145,10 +147,15 @@ func (x *Indexer) index(ctx context.Context) (uint64, error) {
 	return x.remote.wait(ctx)
 }
 
-// askLeader asks the leader for the read index on behalf of all waiting callers.
+// askLeader asks the leader for the read index on behalf of all waiting callers. A new term ends the
+// call, because a frozen or unreachable leader leaves its connections open.
 func (x *Indexer) askLeader(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
+	term := x.cfg.Term()
+	ctx, stop := async.WithCancelWhen(ctx, termPollInterval, func() bool { return x.cfg.Term() != term })
+	defer stop()
+
 	index, err := x.cfg.ReadIndexAtLeader(ctx)
 	if err == nil {
 		return index, nil

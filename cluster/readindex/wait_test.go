@@ -148,3 +148,23 @@ func TestWait_LeadershipMovesMeanwhile(t *testing.T) {
 		}
 	})
 }
+
+// Claim: a follower stops waiting for a silent leader once a new term begins, so that the read can be
+// retried with the successor.
+func TestWait_EndsWithTheTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b", "c")
+		defer c.Close()
+		c.set(&c.ready, 0)
+		c.atLeader = func(ctx context.Context) (uint64, error) { return 0, pause(ctx, time.Hour) }
+		const election = 750 * time.Millisecond
+		time.AfterFunc(election, func() { c.set(&c.term, 6) })
+
+		began := time.Now()
+		err := c.Indexer.Wait(t.Context())
+		took := time.Since(began)
+		if hawser.CodeOf(err) != hawser.CodeUnavailable || took < election || took > election+termPollInterval {
+			t.Errorf("got %v after %v, want an unavailable leader after %v", err, took, election)
+		}
+	})
+}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -58,20 +57,11 @@ const leaderPollInterval = 100 * time.Millisecond
 // forwarded call needs it because a frozen leader leaves its connections open. stop cancels the
 // context and joins its goroutine.
 func (b *Backend) withLeaderChange(ctx context.Context) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
 	leader := b.Leader().ID
-	var looking sync.WaitGroup
-	looking.Go(func() {
-		async.Every(ctx, leaderPollInterval, func() {
-			if now := b.Leader().ID; now != "" && now != leader {
-				cancel()
-			}
-		})
+	return async.WithCancelWhen(ctx, leaderPollInterval, func() bool {
+		now := b.Leader().ID
+		return now != "" && now != leader
 	})
-	return ctx, func() {
-		cancel()
-		looking.Wait()
-	}
 }
 
 // relayed is the result of relaying a request stream.

@@ -63,3 +63,21 @@ func Every(ctx context.Context, d time.Duration, f func()) {
 		}
 	}
 }
+
+// WithCancelWhen returns a context that is canceled once isOver returns true. It calls isOver at
+// intervals of d. stop cancels the context and joins its goroutine.
+func WithCancelWhen(ctx context.Context, d time.Duration, isOver func() bool) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var polling sync.WaitGroup
+	polling.Go(func() {
+		Every(ctx, d, func() {
+			if isOver() {
+				cancel()
+			}
+		})
+	})
+	return ctx, func() {
+		cancel()
+		polling.Wait()
+	}
+}
