@@ -103,7 +103,13 @@ test("the console follows a kill, a promotion and the loss of the quorum", async
   await makeBank(db);
   const now = await openConsole(browser, cluster.url);
   const list = await openConsole(browser, cluster.url, "#/transactions");
-  const headline = (name: string | RegExp) => now.page.getByRole("heading", { level: 1, name }).waitFor();
+  const headline = async (name: string | RegExp) => {
+    try {
+      await now.page.getByRole("heading", { level: 1, name }).waitFor();
+    } catch (cause) {
+      throw new Error(`no headline ${name} in:\n${await now.page.locator("body").innerText()}`, { cause });
+    }
+  };
   const card = (group: string, hasText: string) =>
     now.page
       .getByRole("list", { name: group })
