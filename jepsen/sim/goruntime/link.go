@@ -31,6 +31,8 @@ var changes = []struct{ file, from, to string }{
 	{"mgcscavenge.go", "func (s *scavengerState) wake() {", "func (s *scavengerState) wake() { if mainStarted { return }"},
 	{"sema.go", "func internal_sync_nanotime() int64 {\n\treturn nanotime()", "func internal_sync_nanotime() int64 {\n\treturn time_runtimeNano()"},
 	{"time.go", "return time_now()", "return 946684800, 0, 1"},
+	// Mark the heap without pauses. They depend on real time, and would change later memory addresses.
+	{"mgcpacer.go", "if debug.gcstoptheworld > 0 {", "if debug.gcstoptheworld >= 0 {"},
 	// These edits to the Go runtime give it one source of randomness, which also shuffles
 	// goroutines.
 	{"rand.go", "globalRand.state.Init(*seed)", "clear(seed[:]); globalRand.state.Init(*seed)"},
