@@ -87,6 +87,7 @@ func (m *Machine) apply(s *store, entries []Entry) ([]Applied, error) {
 			return nil, fmt.Errorf("log entry %d of term %d: %w", e.Index, e.Term, err)
 		}
 		p.Index, p.Term = e.Index, e.Term
+		m.executed.Add(1)
 	}
 	if p.Index == before.Index {
 		return out, batch.Close()

@@ -61,6 +61,8 @@ type Machine struct {
 	// modified.
 	published atomic.Pointer[progress]
 	waiters   waiters
+	// executed is the result of Executed.
+	executed atomic.Uint64
 	// failed is the error that stopped the machine.
 	failed atomic.Pointer[error]
 }
@@ -144,6 +146,10 @@ func (m *Machine) Durable() (Meta, error) {
 // Disk returns the tracker of the machine's disk writes. Other writers to the same disk record
 // their writes there too, and use it to detect a stalled disk.
 func (m *Machine) Disk() *disk.Progress { return m.home.Disk() }
+
+// Executed returns the number of entries that this process has executed. Unlike the applied index, it
+// also grows during a call of Apply.
+func (m *Machine) Executed() uint64 { return m.executed.Load() }
 
 // Flush makes everything durable that was applied before the call.
 func (m *Machine) Flush() error {

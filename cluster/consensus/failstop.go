@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
@@ -42,6 +43,9 @@ type failStop struct {
 	halt        halt.Func
 	stopped     chan struct{} // closed by the first failure
 
+	// executed counts the entries that the state machine has executed. It may be nil.
+	executed func() uint64
+
 	// running is set while raft runs. If a store call from raft fails during that time, the call
 	// blocks until the channel parked is closed.
 	running atomic.Bool
@@ -51,6 +55,14 @@ type failStop struct {
 	mu  sync.Mutex
 	err error // guarded by mu; set before stopped is closed
 }
+
+// watchedMachine is a state machine that reports its progress.
+type watchedMachine interface {
+	Disk() *disk.Progress
+	Executed() uint64
+}
+
+var _ watchedMachine = (*fsm.Machine)(nil)
 
 func newFailStop(files disk.FS, dir string, hang time.Duration, logger *slog.Logger, h halt.Func) *failStop {
 	return &failStop{files: files, dir: dir, disk: &disk.Progress{}, hangTimeout: hang, logger: logger, halt: h, stopped: make(chan struct{}), parked: make(chan struct{})}
@@ -90,12 +102,20 @@ func (l *failStop) fail(err error) error {
 func (l *failStop) watchForHang(reason halt.Reason, where, what string) (done func()) {
 	var returned atomic.Bool
 	began := time.Now()
+	work := l.workDone(reason)
 	t := time.AfterFunc(l.hangTimeout, func() {
 		if time.Since(began) > l.hangTimeout+pauseThreshold {
 			began = time.Now()
 		}
-		if !l.disk.Hangs(began, l.hangTimeout, returned.Load) {
-			return
+		for {
+			if !l.disk.Hangs(began, l.hangTimeout, returned.Load) {
+				return
+			}
+			if l.workDone(reason) == work {
+				break
+			}
+			began = time.Now()
+			work = l.workDone(reason)
 		}
 		// The file system is hung, so this path must not write to it.
 		_ = l.fail(&halt.Error{
@@ -107,6 +127,15 @@ func (l *failStop) watchForHang(reason halt.Reason, where, what string) (done fu
 		returned.Store(true)
 		t.Stop()
 	}
+}
+
+// workDone returns a number that grows while an operation advances without the disk. On a node that is
+// short of CPU, one batch of entries can take longer than the hang timeout, and write nothing.
+func (l *failStop) workDone(reason halt.Reason) uint64 {
+	if reason != halt.Engine || l.executed == nil {
+		return 0
+	}
+	return l.executed()
 }
 
 // pauseThreshold is the timer delay above which the process is assumed to have been paused.

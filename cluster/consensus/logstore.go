@@ -373,7 +373,8 @@ func openLog(c Config, l *failStop, progress logProgress) (*logStore, error) {
 	if err := catchPanic(path, "open the log", open); err != nil {
 		return nil, openError(err, path)
 	}
-	if m, ok := c.Machine.(interface{ Disk() *disk.Progress }); ok {
+	if m, ok := c.Machine.(watchedMachine); ok {
+		l.executed = m.Executed
 		l.disk = m.Disk() // all files of a node are on one disk, so share the engine's record of disk progress
 	}
 	s := &logStore{
