@@ -84,7 +84,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) { d.table.gone(n) }
 // NotifyPingComplete implements memberlist.PingDelegate. memberlist calls it when a node answers a
 // direct probe within the probe timeout.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, roundTrip time.Duration, _ []byte) {
-	d.table.answered(n.Name, roundTrip)
+	d.table.recordRoundTrip(n.Name, roundTrip)
 }
 
 // AckPayload implements memberlist.PingDelegate.

@@ -76,8 +76,6 @@ const (
 
 // table holds the members that memberlist has reported through its callbacks.
 type table struct {
-	self string
-
 	mu      sync.Mutex
 	members map[string]*row
 }
@@ -106,8 +104,8 @@ func (r *row) answered() float64 {
 	return float64(answers) / pingWindow
 }
 
-func newTable(self string) *table {
-	return &table{self: self, members: map[string]*row{}}
+func newTable() *table {
+	return &table{members: map[string]*row{}}
 }
 
 // put records that n is alive.
@@ -120,14 +118,14 @@ func (t *table) put(n *memberlist.Node) {
 		r = &row{Member: Member{ID: strings.Clone(n.Name)}}
 		t.members[r.ID] = r
 	}
+	// On a lossy network a process is declared dead and returns at once. Its missed pings must still
+	// count.
+	wasPresent := r.Liveness == Alive || r.Liveness == Dead && time.Since(r.Since) < briefDeath
+	if !wasPresent || r.Meta.BootID != meta.BootID {
+		clear(r.missed[:])
+	}
 	if r.Liveness != Alive {
-		// On a lossy network a process is declared dead and returns at once. Its missed pings must
-		// still count.
-		isRevived := r.Liveness == Dead && r.Meta.BootID == meta.BootID && time.Since(r.Since) < briefDeath
 		r.Liveness, r.Since = Alive, time.Now()
-		if !isRevived {
-			clear(r.missed[:])
-		}
 	}
 	r.GossipAddress, r.Meta, r.MetaKnown, r.leaving = n.Address(), meta, err == nil, leaving
 }
@@ -157,8 +155,8 @@ func (t *table) pinged(id string, isAnswered bool) {
 	}
 }
 
-// answered records the round trip of one of memberlist's probes.
-func (t *table) answered(id string, roundTrip time.Duration) {
+// recordRoundTrip records the round trip of one of memberlist's probes.
+func (t *table) recordRoundTrip(id string, roundTrip time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r := t.members[id]; r != nil {

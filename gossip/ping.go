@@ -12,7 +12,7 @@ import (
 
 // pingMembers pings all live members in every probeInterval, to measure [Member.Answered].
 //
-// memberlist's own probes cannot serve for that. It reports only the answered ones, and their rate
+// memberlist has its own probes, but reports only those that were answered. Their rate also
 // falls with the number of members and after each failure.
 func (p *Pool) pingMembers(ctx context.Context) {
 	ticker := time.NewTicker(probeInterval)

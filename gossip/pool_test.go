@@ -128,7 +128,7 @@ func TestPool_ConvergesAndSpreadsMetadata(t *testing.T) {
 // Claim: Member.Answered counts the last seven pings, however long ago they were sent.
 func TestTable_Answered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tab := newTable("a")
+		tab := newTable()
 		tab.put(&memberlist.Node{Name: "b"})
 		expect := func(when string, want float64) {
 			t.Helper()
@@ -160,10 +160,12 @@ func TestTable_AnsweredAfterReturn(t *testing.T) {
 	}{
 		"lossy network": {dead: probeInterval, boot: 1, want: 0},
 		"restart":       {dead: probeInterval, boot: 2, want: 1},
+		"quick restart": {boot: 2, want: 1},
+		"new metadata":  {boot: 1, want: 0},
 		"long absence":  {dead: time.Minute, boot: 1, want: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			tab := newTable("a")
+			tab := newTable()
 			b := func(boot uint64) *memberlist.Node {
 				return &memberlist.Node{Name: "b", Meta: appendMeta(nil, Meta{BootID: boot}, false)}
 			}
@@ -172,8 +174,10 @@ func TestTable_AnsweredAfterReturn(t *testing.T) {
 			for range pingWindow {
 				tab.pinged("b", false)
 			}
-			tab.gone(b(1))
-			time.Sleep(c.dead)
+			if c.dead > 0 {
+				tab.gone(b(1))
+				time.Sleep(c.dead)
+			}
 			tab.put(b(c.boot))
 			if got := tab.list()[1].Answered; got != c.want {
 				t.Errorf("%s: %v, want %v", name, got, c.want)
@@ -519,7 +523,7 @@ func TestPool_CloseLeavesNothingBehind(t *testing.T) {
 // Claim: the table limits the number of dead and departed members, and keeps the most recent ones.
 // It never drops live members.
 func TestTable_LimitsDeadMembers(t *testing.T) {
-	tab := newTable("self")
+	tab := newTable()
 	for i := range 3 * maxGone {
 		tab.members[fmt.Sprint(i)] = &row{Member: Member{ID: fmt.Sprint(i), Liveness: Dead, Since: time.Now().Add(time.Duration(i-500) * time.Second)}}
 	}
