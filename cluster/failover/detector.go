@@ -139,9 +139,24 @@ func (d *Detector) CampaignReason() string {
 // Answer returns this node's reply to a node that suspects the given leader of the given term.
 func (d *Detector) Answer(leader string, term uint64) policy.Answer {
 	e := d.electorate(d.cfg.Standing())
+	if e.Leader == leader && e.Term == term && e.Gossip == policy.Alive && e.Poor() && !e.Falters {
+		d.shareSuspicion(target{leader, term})
+		e.Falters = true
+	}
 	suspects, reason := e.Agrees(leader, term)
 	return policy.Answer{
 		Voter: d.cfg.Self, Term: e.Term, Suspects: suspects, Reason: reason, Log: d.log(), MayLead: e.MayLead(), Stands: e.Stands(),
+	}
+}
+
+// shareSuspicion counts another voter's suspicion like a delayed ping. On a lossy network, this node's
+// connection can work for seconds without a stall. It then has the longer log, so it must campaign itself.
+func (d *Detector) shareSuspicion(of target) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.of == of {
+		d.faltered = time.Now()
+		d.signal()
 	}
 }
 

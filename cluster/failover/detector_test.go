@@ -351,3 +351,38 @@ func TestDetector_CalmPeriodsDelayNoElection(t *testing.T) {
 		})
 	}
 }
+
+// Claim: a node whose own pings pass agrees with another voter's suspicion, and campaigns, only if the
+// leader of that term misses its probes and the other voters do not.
+func TestDetector_SharesSuspicion(t *testing.T) {
+	for name, c := range map[string]struct {
+		answered map[string]float64
+		term     uint64
+		want     bool
+	}{
+		"poor leader":  {answered: map[string]float64{"n1": 0.5}, term: 5, want: true},
+		"few losses":   {answered: map[string]float64{"n1": 0.7}, term: 5},
+		"all are poor": {answered: map[string]float64{"n1": 0.5, "n3": 0.5}, term: 5},
+		"earlier term": {answered: map[string]float64{"n1": 0.5}, term: 4},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld()
+			w.answered = c.answered
+			d := w.start(t)
+			campaigns := func() (n int) {
+				synctest.Wait()
+				w.do(func() { n = len(w.attempts) })
+				return n
+			}
+			time.Sleep(5 * time.Second)
+			if campaigns() > 0 {
+				t.Fatalf("%s: campaigned before any voter asked", name)
+			}
+
+			answer := d.Answer("n1", c.term)
+			if n := campaigns(); answer.Suspects != c.want || (n > 0) != c.want {
+				t.Errorf("%s: answered %+v, and campaigned %d times", name, answer, n)
+			}
+		})
+	}
+}

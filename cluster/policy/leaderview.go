@@ -82,7 +82,8 @@ type LeaderView struct {
 	// majority without the leader.
 	Answered     float64
 	OthersAnswer bool
-	// Falters is set if recent pings went unanswered for longer than [FaltersAfter].
+	// Falters is set if recent pings went unanswered for longer than [FaltersAfter], or if another voter
+	// has recently suspected a poor leader.
 	Falters bool
 }
 
@@ -146,10 +147,6 @@ func (s LeaderView) Agrees(leader string, term uint64) (agrees bool, reason stri
 		return false, "leads"
 	case leader == s.Self:
 		return true, "does not lead any more"
-	case s.Leader == leader && s.Gossip == Alive && s.Poor():
-		// The asking node has its own evidence. On a lossy network, this node's connection can be
-		// lucky for seconds.
-		return true, fmt.Sprintf("the leader has answered %.0f %% of the recent probes", 100*s.Answered)
 	case s.Leader == leader:
 		if agrees, reason = s.Suspects(); reason == "" {
 			reason = "sees nothing wrong with the leader"
