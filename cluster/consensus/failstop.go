@@ -99,6 +99,7 @@ func (l *failStop) fail(err error) error {
 // returns. The watchdog stops the replica if the operation exceeds the hang timeout and no other
 // disk write has completed in that time. The second condition is needed because a single operation
 // can be that slow on a working disk. The operation itself cannot be interrupted.
+// The timeout starts again if [failStop.workDone] has grown during it.
 func (l *failStop) watchForHang(reason halt.Reason, where, what string) (done func()) {
 	var returned atomic.Bool
 	began := time.Now()

@@ -28,6 +28,6 @@
 // While the node leads, it polls all voters every second even without readers, because the answers
 // carry the voters' wall clocks and free disk space.
 //
-// An Indexer owns one goroutine for rounds, one for requests to the leader, and at most one for
+// An Indexer owns one goroutine for rounds, two for requests to the leader, and at most one for
 // each voter that has yet to answer. Close stops all of them and waits for them.
 package readindex
