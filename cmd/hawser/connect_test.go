@@ -177,8 +177,11 @@ func TestStreaming_TimeoutPerMessage(t *testing.T) {
 			time.Sleep(time.Second) // together, these pauses exceed --timeout
 		}
 	})
-	if all := cmdtest.Decode[[]cmdutil.AgentView](t, got.Stdout); got.Code != cmdutil.ExitOK || len(all) != 250 || pieces < 4 {
-		t.Errorf("code %d, %d agents in %d pieces, %s", got.Code, len(all), pieces, got.Stderr)
+	if got.Code != cmdutil.ExitOK {
+		t.Fatalf("code %d after %d pieces: %s", got.Code, pieces, got.Stderr)
+	}
+	if all := cmdtest.Decode[[]cmdutil.AgentView](t, got.Stdout); len(all) != 250 || pieces < 4 {
+		t.Errorf("%d agents in %d pieces", len(all), pieces)
 	}
 
 	got = list("1s", func() { cluster.Freeze(0) })
