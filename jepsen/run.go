@@ -150,7 +150,9 @@ type run struct {
 
 // These timeouts cover phases of several steps, most of which may take runner.RecoverTime.
 const (
-	drainTime   = workload.DrainTime + 4*runner.RecoverTime
+	// recordTime is how long a client tries to record an effect's result, also after its context has ended.
+	recordTime  = 5 * time.Minute
+	drainTime   = max(recordTime, workload.DrainTime+4*runner.RecoverTime)
 	inspectTime = 6 * runner.RecoverTime
 )
 
