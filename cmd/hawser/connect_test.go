@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -151,6 +152,32 @@ type reader struct {
 func (r *reader) Write(p []byte) (int, error) {
 	r.read()
 	return r.Buffer.Write(p)
+}
+
+// Claim: a slow consumer gets the whole list while the client probes a node that is down.
+func TestStreaming_SlowConsumerWhileANodeIsDown(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	const agents, timeout = 150, 5 * time.Second // two pages of results
+	cluster := hawsertest.StartCluster(t, 3)
+	for i := range agents {
+		if _, err := cluster.Client().Agent(fmt.Sprintf("a%d", i)).Save(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cluster.Kill((cluster.Leader() + 1) % cluster.Size())
+
+	endpoints := strings.Join([]string{cluster.Endpoint(0), cluster.Endpoint(1), cluster.Endpoint(2)}, ",")
+	words := []string{"hawser", "agent", "list", "--limit", "0", "-o", "json", "--endpoints", endpoints, "--timeout", timeout.String()}
+	out := &reader{read: sync.OnceFunc(func() { time.Sleep(timeout + 2*time.Second) })}
+	var stderr bytes.Buffer
+	code := run(t.Context(), words, strings.NewReader(""), out, &stderr, cmdtest.NoEnv)
+	if code != cmdutil.ExitOK {
+		t.Fatalf("code %d: %s", code, &stderr)
+	}
+	if listed := cmdtest.Decode[[]cmdutil.AgentView](t, out.String()); len(listed) != agents {
+		t.Errorf("%d agents, want %d", len(listed), agents)
+	}
 }
 
 // Claim: a long response may take longer than --timeout in total. The error distinguishes a node

@@ -6,7 +6,10 @@ package cmdutil
 import (
 	"context"
 	"errors"
+	"io"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/urfave/cli/v2"
 	"google.golang.org/grpc"
@@ -30,9 +33,8 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 	if err != nil {
 		return err
 	}
-	ctx, timer := stall.WithTimeout(c.Context, c.Duration(FlagTimeout))
-	defer timer.Stop()
-	a := &responseMonitor{timer: timer}
+	ctx, a := newResponseMonitor(c.Context, c.Duration(FlagTimeout))
+	defer a.timer.Stop()
 	cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(a.unary), grpc.WithChainStreamInterceptor(a.stream))
 	conn, err := client.Dial(cfg)
 	if err != nil {
@@ -49,46 +51,88 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 	return Explain(err, Endpoints(c))
 }
 
-// responseMonitor is a gRPC interceptor that runs a stall timer while a call waits for a message.
+// responseMonitor is a gRPC interceptor that runs a stall timer while the command waits for a message.
+//
+// The client also makes calls of its own, such as probes. A response to one of them counts as
+// progress. They never start the timer, because the command may be waiting for its consumer.
 type responseMonitor struct {
 	timer    *stall.Timer
 	received atomic.Bool
+
+	mu        sync.Mutex // guards isWaiting and the changes of timer
+	isWaiting bool
 }
 
-func (a *responseMonitor) record(err error) {
-	if err == nil {
-		a.received.Store(true)
+// commandKey is the context key that marks the calls of the command.
+type commandKey struct{}
+
+// newResponseMonitor returns the context for the command's calls, and its monitor. The caller stops
+// the monitor's timer.
+func newResponseMonitor(ctx context.Context, timeout time.Duration) (context.Context, *responseMonitor) {
+	ctx, timer := stall.WithTimeout(ctx, timeout)
+	return context.WithValue(ctx, commandKey{}, true), &responseMonitor{timer: timer, isWaiting: true}
+}
+
+func isCommandCall(ctx context.Context) bool { return ctx.Value(commandKey{}) != nil }
+
+// begin records that a call starts to wait for a message.
+func (a *responseMonitor) begin(isCommand bool) {
+	if !isCommand {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.isWaiting = true
+	a.timer.Resume()
+}
+
+// end records the result of a wait. After an error the timer continues, so that it covers the retries.
+func (a *responseMonitor) end(isCommand bool, err error) {
+	if err != nil && !errors.Is(err, io.EOF) {
+		return
+	}
+	a.received.Store(true)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case isCommand:
+		a.isWaiting = false
 		a.timer.Pause()
+	case a.isWaiting:
+		a.timer.Reset()
 	}
 }
 
 func (a *responseMonitor) unary(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
-	a.timer.Resume()
+	isCommand := isCommandCall(ctx)
+	a.begin(isCommand)
 	err := invoke(ctx, method, req, reply, conn, opts...)
-	a.record(err)
+	a.end(isCommand, err)
 	return err
 }
 
 func (a *responseMonitor) stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	a.timer.Resume()
+	isCommand := isCommandCall(ctx)
+	a.begin(isCommand)
 	s, err := open(ctx, desc, conn, method, opts...)
-	return monitoredStream{s, a}, err
+	return monitoredStream{ClientStream: s, monitor: a, isCommand: isCommand}, err
 }
 
 // monitoredStream is a stream that reports each received message to a responseMonitor.
 type monitoredStream struct {
 	grpc.ClientStream
-	monitor *responseMonitor
+	monitor   *responseMonitor
+	isCommand bool
 }
 
 // RecvMsg implements grpc.ClientStream.
 func (s monitoredStream) RecvMsg(m any) error {
-	s.monitor.timer.Resume()
+	s.monitor.begin(s.isCommand)
 	err := s.ClientStream.RecvMsg(m)
-	s.monitor.record(err)
+	s.monitor.end(s.isCommand, err)
 	return err
 }
