@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/flowcontrol/stall"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // OnlineStreaming is like [Online] for a command with a long response. See [WithStreamingClient].
@@ -27,15 +29,16 @@ func OnlineStreaming(do Action) cli.ActionFunc {
 }
 
 // WithStreamingClient is like [WithClient] for a command with a long response. --timeout applies to each
-// message instead of the whole response, and excludes the time that a slow consumer takes.
+// message instead of the whole response, and excludes the time that a slow consumer takes. f makes its
+// calls one at a time, with the context that it receives.
 func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client) error) error {
 	cfg, err := ClientConfig(c, Endpoints(c))
 	if err != nil {
 		return err
 	}
-	ctx, a := newResponseMonitor(c.Context, c.Duration(FlagTimeout))
-	defer a.timer.Stop()
-	cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(a.unary), grpc.WithChainStreamInterceptor(a.stream))
+	ctx, monitor := newResponseMonitor(c.Context, c.Duration(FlagTimeout))
+	defer monitor.timer.Stop()
+	cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(monitor.unary), grpc.WithChainStreamInterceptor(monitor.stream))
 	conn, err := client.Dial(cfg)
 	if err != nil {
 		return err
@@ -45,7 +48,7 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 		err = stall.Wrap(ctx, err)
 	}
 	late := errors.Is(err, hawser.ErrUnavailable) || errors.Is(err, hawser.ErrDeadline) || errors.Is(err, context.DeadlineExceeded)
-	if late && a.received.Load() && !hasNodeReason(err) {
+	if late && monitor.received.Load() && !hasNodeReason(err) {
 		return WithHint(err, "a node responded, but then sent nothing for %s; increase --%s to wait longer", c.Duration(FlagTimeout), FlagTimeout)
 	}
 	return Explain(err, Endpoints(c))
@@ -53,13 +56,14 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 
 // responseMonitor is a gRPC interceptor that runs a stall timer while the command waits for a message.
 //
-// The client also makes calls of its own, such as probes. A response to one of them counts as
-// progress. They never start the timer, because the command may be waiting for its consumer.
+// The client also makes background calls, such as probes. A background call never starts the timer,
+// because the command may be waiting for its consumer. Its response resets a running timer, so the
+// timer detects a silent node, and not a slow request.
 type responseMonitor struct {
 	timer    *stall.Timer
 	received atomic.Bool
 
-	mu        sync.Mutex // guards isWaiting and the changes of timer
+	mu        sync.Mutex // guards isWaiting and serializes the calls to timer
 	isWaiting bool
 }
 
@@ -75,51 +79,61 @@ func newResponseMonitor(ctx context.Context, timeout time.Duration) (context.Con
 
 func isCommandCall(ctx context.Context) bool { return ctx.Value(commandKey{}) != nil }
 
-// begin records that a call starts to wait for a message.
-func (a *responseMonitor) begin(isCommand bool) {
+// begin records that a call starts to wait for a message. It ignores background calls.
+func (m *responseMonitor) begin(isCommand bool) {
 	if !isCommand {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.isWaiting = true
-	a.timer.Resume()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.isWaiting = true
+	m.timer.Resume()
 }
 
-// end records the result of a wait. After an error the timer continues, so that it covers the retries.
-func (a *responseMonitor) end(isCommand bool, err error) {
-	if err != nil && !errors.Is(err, io.EOF) {
+// isResponse reports whether a wait has ended with a message, the end of a stream, or a refusal after
+// which a command may continue.
+func isResponse(err error) bool {
+	if err == nil || errors.Is(err, io.EOF) {
+		return true
+	}
+	refusals := []hawser.Code{hawser.CodeRefused, hawser.CodeNotFound, hawser.CodePermissionDenied}
+	return slices.Contains(refusals, hawser.CodeOf(wire.FromStatus(err)))
+}
+
+// end records the result of a wait. Without a response the timer continues, so that it covers the retries.
+func (m *responseMonitor) end(isCommand bool, err error) {
+	if !isResponse(err) {
 		return
 	}
-	a.received.Store(true)
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	m.received.Store(true)
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	switch {
 	case isCommand:
-		a.isWaiting = false
-		a.timer.Pause()
-	case a.isWaiting:
-		a.timer.Reset()
+		m.isWaiting = false
+		m.timer.Pause()
+	case m.isWaiting:
+		m.timer.Reset()
 	}
 }
 
-func (a *responseMonitor) unary(
+func (m *responseMonitor) unary(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
 	isCommand := isCommandCall(ctx)
-	a.begin(isCommand)
+	m.begin(isCommand)
 	err := invoke(ctx, method, req, reply, conn, opts...)
-	a.end(isCommand, err)
+	m.end(isCommand, err)
 	return err
 }
 
-func (a *responseMonitor) stream(
+func (m *responseMonitor) stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	isCommand := isCommandCall(ctx)
-	a.begin(isCommand)
+	m.begin(isCommand)
 	s, err := open(ctx, desc, conn, method, opts...)
-	return monitoredStream{ClientStream: s, monitor: a, isCommand: isCommand}, err
+	return monitoredStream{ClientStream: s, monitor: m, isCommand: isCommand}, err
 }
 
 // monitoredStream is a stream that reports each received message to a responseMonitor.

@@ -5,15 +5,17 @@ package cmdutil
 
 import (
 	"context"
-	"errors"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -26,6 +28,26 @@ func TestResponseMonitor_Model(t *testing.T) {
 	}
 }
 
+// fakeStream is a stream whose RecvMsg calls respond.
+type fakeStream struct {
+	grpc.ClientStream
+	respond func() error
+}
+
+func (s fakeStream) RecvMsg(any) error { return s.respond() }
+
+// receiveFromStream opens a monitored stream, and waits for one message.
+func receiveFromStream(ctx context.Context, monitor *responseMonitor, respond func() error) error {
+	open := func(context.Context, *grpc.StreamDesc, *grpc.ClientConn, string, ...grpc.CallOption) (grpc.ClientStream, error) {
+		return fakeStream{respond: respond}, nil
+	}
+	stream, err := monitor.stream(ctx, nil, nil, "", open)
+	if err != nil {
+		return err
+	}
+	return stream.RecvMsg(nil)
+}
+
 // playResponses alternates between calls of a command and pauses of its consumer, until the command times out.
 func playResponses(t *testing.T, rng *rand.Rand) {
 	t.Helper()
@@ -33,18 +55,23 @@ func playResponses(t *testing.T, rng *rand.Rand) {
 	ctx, monitor := newResponseMonitor(t.Context(), timeout)
 	defer monitor.timer.Stop()
 	call := func(ctx context.Context, respond func() error) error {
+		if rng.IntN(2) == 0 {
+			return receiveFromStream(ctx, monitor, respond)
+		}
 		invoke := func(context.Context, string, any, any, *grpc.ClientConn, ...grpc.CallOption) error { return respond() }
 		return monitor.unary(ctx, "", nil, nil, nil, invoke)
 	}
-	results := []error{nil, io.EOF, context.Canceled, context.DeadlineExceeded}
+	fromNode := func(code hawser.Code) error { return wire.ToStatus(&hawser.Error{Code: code}, wire.Leader{}) }
+	responses := []error{nil, io.EOF, fromNode(hawser.CodeRefused), fromNode(hawser.CodeNotFound), fromNode(hawser.CodePermissionDenied)}
+	results := append([]error{context.Canceled, context.DeadlineExceeded, fromNode(hawser.CodeUnavailable)}, responses...)
 	respond := func() error { return results[rng.IntN(len(results))] }
 	var silence time.Duration
-	record := func(err error) (isResponse bool) {
-		isResponse = err == nil || errors.Is(err, io.EOF)
-		if isResponse {
+	record := func(err error) (hasResponse bool) {
+		hasResponse = slices.Contains(responses, err)
+		if hasResponse {
 			silence = 0
 		}
-		return isResponse
+		return hasResponse
 	}
 	passTime := func(isWaiting bool) {
 		for left := rng.IntN(8); left > 0 && silence < timeout; left-- {
@@ -56,8 +83,10 @@ func playResponses(t *testing.T, rng *rand.Rand) {
 			if isWaiting {
 				silence += time.Second
 			}
-			if hasTimedOut := ctx.Err() != nil; hasTimedOut != (silence == timeout) {
-				t.Fatalf("after a silence of %s, the context has the error %v (waiting: %t)", silence, ctx.Err(), isWaiting)
+			got := ctx.Err() != nil
+			want := silence == timeout
+			if got != want {
+				t.Fatalf("timed out: %t, want %t (silence: %s, waiting: %t)", got, want, silence, isWaiting)
 			}
 		}
 	}
@@ -67,8 +96,8 @@ func playResponses(t *testing.T, rng *rand.Rand) {
 			return respond()
 		})
 		if ctx.Err() == nil {
-			isResponse := record(err)
-			passTime(!isResponse) // after an error, the client waits for its retry
+			hasResponse := record(err)
+			passTime(!hasResponse) // after an error, the client waits for its retry
 		}
 	}
 }

@@ -4,8 +4,6 @@
 package statecmd
 
 import (
-	"context"
-
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
@@ -24,7 +22,7 @@ Examples:
    hawser state verify
    hawser state verify crew/`,
 		Action: func(c *cli.Context) error {
-			return cmdutil.WithStreamingClient(c, func(_ context.Context, conn *client.Client) error {
+			return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
 				// Verification has no timeout, because nodes of earlier releases send no progress
 				// messages while they verify an agent.
 				return verify(env, c, conn, c.Args().First())

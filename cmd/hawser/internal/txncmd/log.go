@@ -74,10 +74,7 @@ func listLog(env *cmdutil.Env, c *cli.Context) error {
 		if log, err := conn.TxnLogStatus(ctx); err == nil && log.Shortened && filter.Since.Before(log.Since) {
 			cmdutil.Notef(env.Stderr, "hawser: the size limit has dropped entries, so the list is complete only since %s\n", cmdutil.FormatTime(log.Since))
 		}
-		// The states use a second client, because the stall timer of conn counts a missing version as silence.
-		return cmdutil.WithCalls(c, "", func(states *client.Client, _ cmdutil.Caller) error {
-			return PrintLog(env, c, conn.TxnLog(ctx, filter, cmdutil.LimitPlusOne(limit)), liveStates(c, states)) //nolint:contextcheck // each state has its own timeout
-		})
+		return PrintLog(env, c, conn.TxnLog(ctx, filter, cmdutil.LimitPlusOne(limit)), liveStates(c, conn)) //nolint:contextcheck // each state has its own timeout
 	})
 }
 
