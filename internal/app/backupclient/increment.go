@@ -77,12 +77,14 @@ func whyFull(tip backupstore.Tip, secrets encryption.Secrets) string {
 // writeIncrement writes an increment with the changes since tip. The result is zero if the node can
 // provide only a full export.
 func (b *backup) writeIncrement(ctx context.Context, tip backupstore.Tip) (Saved, error) {
-	ctx, timer := b.withStall(ctx)
-	defer timer.Stop()
 	saved := Saved{Base: tip.Base, Length: tip.Length + 1}
 	next, stop := iter.Pull2(func(yield func([][]byte, error) bool) {
+		ctx, timer := b.withStall(ctx)
+		defer timer.Stop()
 		pass := func(pieces [][]byte) error {
-			if timer.Reset(); !yield(pieces, nil) {
+			timer.Pause() // the location limits the time of its own writes
+			defer timer.Resume()
+			if !yield(pieces, nil) {
 				return errStop
 			}
 			return nil
