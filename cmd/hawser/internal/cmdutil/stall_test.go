@@ -76,7 +76,7 @@ func playResponses(t *testing.T, rng *rand.Rand) {
 	passTime := func(isWaiting bool) {
 		for left := rng.IntN(8); left > 0 && silence < timeout; left-- {
 			if rng.IntN(2) == 0 {
-				record(call(t.Context(), respond))
+				record(call(t.Context(), respond)) //nolint:contextcheck // a background call does not have the command's context
 			}
 			time.Sleep(time.Second)
 			synctest.Wait()
