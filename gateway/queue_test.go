@@ -97,6 +97,18 @@ func TestQueues_MessageWakesAWaitingCall(t *testing.T) {
 	a.call("POST", "/v1/save-all", part+"\n{}").want(t, 201, "")
 	a.call("DELETE", "/v1/leases/"+due.Lease, "").want(t, 204, "")
 	awaitQueue(c, a, jsonview.Queue{Served: true, Due: 1, Sleeping: 1})
+}
+
+// Unserving a prefix removes its queue. The cluster has one node, because a follower retries if its
+// leader is slow, and cannot tell then whether its first attempt has removed the queue.
+func TestQueues_Unserve(t *testing.T) {
+	c := hawsertest.StartCluster(t, 1)
+	a := serve(t, c, 0)
+	a.claimDue(dueBody(1, `, "serve": true`), 0)
+	a.call("POST", "/v1/messages/chat/bob?create=true", "hi").want(t, 201, "")
+	wake := fmt.Sprint("Hawser-Label: hawser.wake=", time.Now().AddDate(100, 0, 0).UnixMilli())
+	a.call("PUT", "/v1/state/chat/ann", "{}", wake).want(t, 201, "")
+	awaitQueue(c, a, jsonview.Queue{Served: true, Due: 1, Sleeping: 1})
 
 	a.call("DELETE", "/v1/queues?prefix=chat", "").want(t, 204, "")
 	a.call("DELETE", "/v1/queues?prefix=chat", "").want(t, 404, "not_found")
