@@ -38,6 +38,7 @@ type releasedEntry struct {
 // This binary must reach the same state as a release after each of that release's log entries,
 // because both binaries run side by side during a rolling upgrade.
 func TestReleased_Logs(t *testing.T) {
+	testutil.Medium(t)
 	if compat.Writing() {
 		writeLogs(t)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
@@ -55,6 +56,7 @@ func agedTxn(id string) client.Txn {
 // reuses a version number or an epoch, and an undone commit stays undone. The recording has a fixed
 // date in the past, and only its tombstones expire, so today's date does not matter.
 func TestReleased_Aged(t *testing.T) {
+	testutil.Medium(t)
 	t.Parallel()
 	aged.Exempt(t, "the clusters start from recorded data")
 	for _, file := range compat.Files(t, "aged.json") {

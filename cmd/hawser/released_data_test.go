@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
@@ -32,6 +33,7 @@ type releasedAnswer struct {
 // Claim: the data directory and the archive of a release open without loss. Method: a node on the
 // directory, and a cluster restored from the archive, print the same output as the released binary.
 func TestReleased_Data(t *testing.T) {
+	testutil.Medium(t)
 	t.Parallel()
 	aged.Exempt(t, "the clusters start from recorded data")
 	if compat.Writing() {

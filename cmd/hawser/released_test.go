@@ -20,6 +20,7 @@ import (
 // Claim: scripts that were written for a release still work. Method: record a line for each
 // command, flag name, environment variable and JSON key.
 func TestReleased_CommandLine(t *testing.T) {
+	testutil.Medium(t)
 	testutil.SkipUnderRace(t)
 	t.Parallel()
 	compat.Keep(t, "cli.txt", append(listCommands(newApp(&cmdutil.Env{}).Commands), listKeys(t)...))
