@@ -100,7 +100,7 @@ func TestQueues_MessageWakesAWaitingCall(t *testing.T) {
 }
 
 // Unserving a prefix removes its queue. The cluster has one node, because a follower retries if its
-// leader is slow, and cannot tell then whether its first attempt has removed the queue.
+// leader is slow, and then does not know whether its first attempt has removed the queue.
 func TestQueues_Unserve(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	a := serve(t, c, 0)
