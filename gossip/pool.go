@@ -96,6 +96,10 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 		_ = t.Shutdown()
 		return nil, fmt.Errorf("gossip at %s: %w", bound, err)
 	}
+	// Create handles messages even before it has recorded this node. If one of them named the node's
+	// previous address, memberlist could keep that address permanently.
+	t.start()
+
 	p := &Pool{list: list, transport: t, keys: keys, delegate: d, cfg: cfg, bound: bound, address: advertise, updates: make(chan struct{}, 1), sem: make(chan struct{}, 1)}
 	p.seeds = &seeder{list: list, table: d.table, seeds: cfg.Seeds, every: cfg.RejoinEvery, log: cfg.Logger, own: []string{bound.String(), advertise.String()}}
 	return p, nil

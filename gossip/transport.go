@@ -69,10 +69,14 @@ func newTransport(s sockets, keys *keys, members *table, cfg *Config, log *log.L
 		received: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}), open: map[*stream]struct{}{},
 	}
 	t.heard.Store(new(time.Now()))
+	return t
+}
+
+// start begins to pass packets and streams to memberlist. Until then, the sockets queue them.
+func (t *transport) start() {
 	buffer := make([]byte, 64<<10)
 	t.running.Go(func() { t.repeat(func() error { return t.receive(buffer) }) })
 	t.running.Go(func() { t.repeat(t.accept) })
-	return t
 }
 
 // track registers c as an open stream and returns it wrapped. If the transport is closed or has
