@@ -1,14 +1,14 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The boundaries of the allowances in the check ``reports/needless``."""
+"""The boundaries of the allowances in the checks of reports."""
 
 import collections
 
 import pytest
 
 from model.invariants import Violation
-from model.repeats.oracle import Entry, Oracle
+from model.repeats.oracle import Entry, Harm, Oracle
 
 THREAD = "00000000-0000-4000-8000-00000000000a"
 OTHER_THREAD = "00000000-0000-4000-8000-00000000000b"
@@ -49,3 +49,22 @@ def test_a_later_command_excuses_only_the_earlier_warnings():
     oracle.announce([Entry("runs/b", "work_repeats", "")], [])
     with pytest.raises(Violation, match="runs/b"):
         oracle.end_round()
+
+
+def test_a_full_restore_brings_back_only_the_reports_that_were_open():
+    oracle = Oracle()
+    oracle.announce([Entry("runs/earlier", "work_repeats", "")], [])
+    oracle.supersede()
+    oracle.end_round()
+
+    oracle.announce([Entry("runs/open", "work_repeats", "")], [])
+    archived = oracle.open_reports()
+    oracle.announce([Entry("runs/later", "work_repeats", "")], [])
+    oracle.supersede()
+    oracle.end_round()
+
+    oracle.announce(archived.entries, archived.existing)
+    oracle.observe(Harm.PAYMENT, "o1", ["runs/open"])
+    for agent in ("runs/earlier", "runs/later"):
+        with pytest.raises(Violation, match=f"reports nothing for {agent}"):
+            oracle.observe(Harm.PAYMENT, "o1", [agent])

@@ -23,7 +23,7 @@ from model.repeats import children, commands
 from model.repeats.commands import AGENT, Output
 from model.repeats.grammar import PREFIXES, Event, has
 from model.repeats.ledger import Ledger
-from model.repeats.oracle import THREAD_ID, is_below
+from model.repeats.oracle import THREAD_ID, Reports, is_below
 from model.repeats.shop import Record, Shop, thread_id
 from model.repeats.workers import Workers
 from model.stage import Stage
@@ -45,6 +45,7 @@ class Mark:
     agents: dict[str, Record]
     ledger: Ledger
     activity: collections.Counter[str]
+    reports: Reports
 
 
 def play(plan: Plan, stage: Stage) -> None:
@@ -131,7 +132,8 @@ class Operator:
         with self._stage.lock:
             ledger = copy.deepcopy(self._shop.ledger)
             activity = self._shop.oracle.activity.copy()
-        self._marks.append(Mark(name, now, node.backup(), agents, ledger, activity))
+            reports = self._shop.oracle.open_reports()
+        self._marks.append(Mark(name, now, node.backup(), agents, ledger, activity, reports))
 
     def _choose_mark(self, event: Event) -> Mark:
         if not self._marks:
@@ -271,11 +273,12 @@ class Operator:
         self._shop.ledger.lose_cluster()
 
     def _restore_all(self, event: Event) -> None:
-        """Restore the whole cluster. Later work may repeat, so the ledger goes back too."""
+        """Restore the whole cluster. Later work may repeat, so the ledger and reports go back."""
         self._shop.drain()
         mark = self._choose_mark(event)
         self._stop(event)
         self._stage.node.restore(mark.archive)
+        self._shop.oracle.announce(mark.reports.entries, mark.reports.existing)
         self._change_cluster()
         self._shop.ledger = copy.deepcopy(mark.ledger)
 

@@ -44,6 +44,14 @@ class Entry:
     text: str
 
 
+@dataclass(frozen=True)
+class Reports:
+    """The warnings of an unfinished round, and the agents that existed at its last dry run."""
+
+    entries: tuple[Entry, ...]
+    existing: frozenset[str]
+
+
 def owner(agent: str) -> str:
     """Return the name under which an agent counts. All agents of a thread count as one."""
     thread = THREAD_ID.search(agent)
@@ -79,6 +87,10 @@ class Oracle:
         self.supersede()
         self._entries += entries
         self._existing = set(existing)
+
+    def open_reports(self) -> Reports:
+        """Return the reports whose consequences may still follow."""
+        return Reports(tuple(self._entries), frozenset(self._existing))
 
     def supersede(self) -> None:
         """Record another command, which may prevent the work that earlier reports have named."""
