@@ -21,10 +21,10 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/cmdtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: an invalid port and an invalid --tls-ca file are rejected immediately. An oversized file
@@ -157,66 +157,70 @@ func (r *reader) Write(p []byte) (int, error) {
 // Claim: a slow consumer gets the whole list while the client probes a node that is down.
 func TestStreaming_SlowConsumerWhileANodeIsDown(t *testing.T) {
 	testutil.Medium(t)
-	t.Parallel()
-	const agents, timeout = 150, 5 * time.Second // two pages of results
-	cluster := hawsertest.StartCluster(t, 3)
-	for i := range agents {
-		if _, err := cluster.Client().Agent(fmt.Sprintf("a%d", i)).Save(t.Context(), nil); err != nil {
-			t.Fatal(err)
+	simtest.Run(t, func(t *testing.T) {
+		ctx := cmdutil.WithDial(t.Context(), simtest.Client)
+		const agents, timeout = 150, 5 * time.Second // two pages of results
+		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
+		for i := range agents {
+			if _, err := cluster.Client().Agent(fmt.Sprintf("a%d", i)).Save(t.Context(), nil); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	cluster.Kill((cluster.Leader() + 1) % cluster.Size())
+		cluster.Kill((cluster.Leader() + 1) % cluster.Size())
 
-	endpoints := strings.Join([]string{cluster.Endpoint(0), cluster.Endpoint(1), cluster.Endpoint(2)}, ",")
-	words := []string{"hawser", "agent", "list", "--limit", "0", "-o", "json", "--endpoints", endpoints, "--timeout", timeout.String()}
-	out := &reader{read: sync.OnceFunc(func() { time.Sleep(timeout + 2*time.Second) })}
-	var stderr bytes.Buffer
-	code := run(t.Context(), words, strings.NewReader(""), out, &stderr, cmdtest.NoEnv)
-	if code != cmdutil.ExitOK {
-		t.Fatalf("code %d: %s", code, &stderr)
-	}
-	if listed := cmdtest.Decode[[]cmdutil.AgentView](t, out.String()); len(listed) != agents {
-		t.Errorf("%d agents, want %d", len(listed), agents)
-	}
+		endpoints := strings.Join([]string{cluster.Endpoint(0), cluster.Endpoint(1), cluster.Endpoint(2)}, ",")
+		words := []string{"hawser", "agent", "list", "--limit", "0", "-o", "json", "--endpoints", endpoints, "--timeout", timeout.String()}
+		out := &reader{read: sync.OnceFunc(func() { time.Sleep(timeout + 2*time.Second) })}
+		var stderr bytes.Buffer
+		code := run(ctx, words, strings.NewReader(""), out, &stderr, cmdtest.NoEnv)
+		if code != cmdutil.ExitOK {
+			t.Fatalf("code %d: %s", code, &stderr)
+		}
+		if listed := cmdtest.Decode[[]cmdutil.AgentView](t, out.String()); len(listed) != agents {
+			t.Errorf("%d agents, want %d", len(listed), agents)
+		}
+	})
 }
 
 // Claim: a long response may take longer than --timeout in total. The error distinguishes a node
 // that stalls during the response from a node that is down.
 func TestStreaming_TimeoutPerMessage(t *testing.T) {
 	testutil.Medium(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	for i := range 250 { // enough agents for three pages of results
-		if _, err := cluster.Client().Agent(fmt.Sprintf("a%d", i)).Save(t.Context(), nil); err != nil {
-			t.Fatal(err)
+	simtest.Run(t, func(t *testing.T) {
+		ctx := cmdutil.WithDial(t.Context(), simtest.Client)
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		for i := range 250 { // enough agents for three pages of results
+			if _, err := cluster.Client().Agent(fmt.Sprintf("a%d", i)).Save(t.Context(), nil); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	list := func(timeout string, read func()) cmdtest.Result {
-		out, stderr := &reader{read: read}, new(bytes.Buffer)
-		words := []string{"hawser", "agent", "list", "--limit", "0", "-o", "json", "--endpoints", cluster.Endpoint(0), "--timeout", timeout}
-		code := run(t.Context(), words, strings.NewReader(""), out, stderr, cmdtest.NoEnv)
-		return cmdtest.Result{Code: code, Stdout: out.String(), Stderr: stderr.String()}
-	}
+		list := func(timeout string, read func()) cmdtest.Result {
+			out, stderr := &reader{read: read}, new(bytes.Buffer)
+			words := []string{"hawser", "agent", "list", "--limit", "0", "-o", "json", "--endpoints", cluster.Endpoint(0), "--timeout", timeout}
+			code := run(ctx, words, strings.NewReader(""), out, stderr, cmdtest.NoEnv)
+			return cmdtest.Result{Code: code, Stdout: out.String(), Stderr: stderr.String()}
+		}
 
-	pieces := 0
-	got := list("3s", func() {
-		if pieces++; pieces <= 4 {
-			time.Sleep(time.Second) // together, these pauses exceed --timeout
+		pieces := 0
+		got := list("3s", func() {
+			if pieces++; pieces <= 4 {
+				time.Sleep(time.Second) // together, these pauses exceed --timeout
+			}
+		})
+		if got.Code != cmdutil.ExitOK {
+			t.Fatalf("code %d after %d pieces: %s", got.Code, pieces, got.Stderr)
+		}
+		if all := cmdtest.Decode[[]cmdutil.AgentView](t, got.Stdout); len(all) != 250 || pieces < 4 {
+			t.Errorf("%d agents in %d pieces", len(all), pieces)
+		}
+
+		got = list("1s", func() { cluster.Freeze(0) })
+		if got.Code != cmdutil.ExitUnavailable || !strings.Contains(got.Stderr, "a node responded, but then sent nothing for 1s; increase --timeout to wait longer") {
+			t.Errorf("a node that stops in between: code %d, %s", got.Code, got.Stderr)
+		}
+		got = list("1s", func() {})
+		if got.Code != cmdutil.ExitUnavailable || !strings.Contains(got.Stderr, "check that nodes are running there") {
+			t.Errorf("a node that never answers: code %d, %s", got.Code, got.Stderr)
 		}
 	})
-	if got.Code != cmdutil.ExitOK {
-		t.Fatalf("code %d after %d pieces: %s", got.Code, pieces, got.Stderr)
-	}
-	if all := cmdtest.Decode[[]cmdutil.AgentView](t, got.Stdout); len(all) != 250 || pieces < 4 {
-		t.Errorf("%d agents in %d pieces", len(all), pieces)
-	}
-
-	got = list("1s", func() { cluster.Freeze(0) })
-	if got.Code != cmdutil.ExitUnavailable || !strings.Contains(got.Stderr, "a node responded, but then sent nothing for 1s; increase --timeout to wait longer") {
-		t.Errorf("a node that stops in between: code %d, %s", got.Code, got.Stderr)
-	}
-	got = list("1s", func() {})
-	if got.Code != cmdutil.ExitUnavailable || !strings.Contains(got.Stderr, "check that nodes are running there") {
-		t.Errorf("a node that never answers: code %d, %s", got.Code, got.Stderr)
-	}
 }

@@ -32,14 +32,11 @@ func OnlineStreaming(do Action) cli.ActionFunc {
 // message instead of the whole response, and excludes the time that a slow consumer takes. f makes its
 // calls one at a time, with the context that it receives.
 func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client) error) error {
-	cfg, err := ClientConfig(c, Endpoints(c))
-	if err != nil {
-		return err
-	}
 	ctx, monitor := newResponseMonitor(c.Context, c.Duration(FlagTimeout))
 	defer monitor.timer.Stop()
-	cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(monitor.unary), grpc.WithChainStreamInterceptor(monitor.stream))
-	conn, err := client.Dial(cfg)
+	conn, err := Dial(c, Endpoints(c), func(cfg *client.Config) {
+		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(monitor.unary), grpc.WithChainStreamInterceptor(monitor.stream))
+	})
 	if err != nil {
 		return err
 	}
