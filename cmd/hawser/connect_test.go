@@ -214,8 +214,9 @@ func TestStreaming_TimeoutPerMessage(t *testing.T) {
 			t.Errorf("%d agents in %d pieces", len(all), pieces)
 		}
 
+		const stallHint = "a node responded, but then sent nothing for 1s; increase --timeout to wait longer"
 		got = list("1s", func() { cluster.Freeze(0) })
-		if got.Code != cmdutil.ExitUnavailable || !strings.Contains(got.Stderr, "a node responded, but then sent nothing for 1s; increase --timeout to wait longer") {
+		if got.Code != cmdutil.ExitUnavailable || !strings.Contains(got.Stderr, stallHint) {
 			t.Errorf("a node that stops in between: code %d, %s", got.Code, got.Stderr)
 		}
 		got = list("1s", func() {})
