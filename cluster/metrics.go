@@ -21,11 +21,12 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/scrub"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// libraryMetrics returns the metrics of the Go runtime and the HashiCorp libraries. Those libraries
-// report to one process-wide sink, so all nodes in a process share it.
+// libraryMetrics returns the metrics of the HashiCorp libraries. Those libraries report to one
+// process-wide sink, so all nodes in a process share it.
 var libraryMetrics = sync.OnceValues(func() (prometheus.Gatherer, error) {
 	registry := prometheus.NewRegistry()
 	sink := &librarySink{}
@@ -34,8 +35,16 @@ var libraryMetrics = sync.OnceValues(func() (prometheus.Gatherer, error) {
 	if _, err := gometrics.NewGlobal(config, sink); err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}
-	registry.MustRegister(sink, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(sink)
 	return registry, nil
+})
+
+// processMetrics returns the metrics of the process and its Go runtime.
+var processMetrics = sync.OnceValue(func() prometheus.Gatherer {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors.NewGoCollector())
+	registry.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return registry
 })
 
 // nodeMetric is a metric of the node that is read at each scrape.
@@ -238,6 +247,10 @@ func (n *Node) metrics() (*callMetrics, gatherers, error) {
 	library, err := libraryMetrics()
 	if err != nil {
 		return nil, gatherers{}, err
+	}
+	// Process metrics depend on the real machine, so a simulation that read them would not be repeatable.
+	if !async.VirtualTime {
+		library = prometheus.Gatherers{library, processMetrics()}
 	}
 	registry, old := prometheus.NewRegistry(), prometheus.NewRegistry()
 	for _, g := range gauges {

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -45,6 +46,43 @@ func pageOf(t *testing.T, req *http.Request) []byte {
 		t.Fatalf("%s, %v: %s", resp.Status, err, page)
 	}
 	return page
+}
+
+// lintMetrics checks a node's metrics by the rules of "promtool check metrics".
+func lintMetrics(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	problems, err := promlint.New(bytes.NewReader(metricsOf(t, n, ""))).Lint()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range problems {
+		t.Errorf("node %s: %s: %s", n.ID(), p.Metric, p.Text)
+	}
+}
+
+// Claim: a node exports the metrics of its process, except in a simulation. They would make its
+// history depend on the real machine.
+func TestMetrics_ProcessOnlyInRealTime(t *testing.T) {
+	check := func(t *testing.T, n *cluster.Node, want bool) {
+		t.Helper()
+		lintMetrics(t, n)
+		for _, query := range []string{"", "?names=old"} {
+			page := string(metricsOf(t, n, query))
+			for _, prefix := range []string{"go_", "process_"} {
+				if got := strings.Contains(page, "\n"+prefix); got != want {
+					t.Errorf("/metrics%s has %s metrics: got %t, want %t", query, prefix, got, want)
+				}
+			}
+		}
+	}
+	t.Run("virtual time", func(t *testing.T) {
+		simtest.Run(t, func(t *testing.T) {
+			check(t, simtest.StartCluster(t, 1).Node(0), false)
+		})
+	})
+	t.Run("real time", func(t *testing.T) {
+		check(t, hawsertest.StartCluster(t, 1).Node(0), true)
+	})
 }
 
 // The exported metrics follow the Prometheus conventions, by the rules of "promtool check metrics".
@@ -75,13 +113,7 @@ func TestMetrics_Conventions(t *testing.T) {
 			return nil
 		})
 		for i := range 3 {
-			problems, err := promlint.New(bytes.NewReader(metricsOf(t, c.Node(i), ""))).Lint()
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, p := range problems {
-				t.Errorf("node %d: %s: %s", i, p.Metric, p.Text)
-			}
+			lintMetrics(t, c.Node(i))
 		}
 		old := string(metricsOf(t, c.Node(c.Leader()), "?names=old"))
 		for _, name := range []string{"hawser_ready", "hawser_pruned_versions", "hawser_client_calls_refused", "hawser_raft_commitTime_count", "hawser_raft_apply"} {
