@@ -107,12 +107,13 @@ var (
 func TestHygiene_MarkdownLinks(t *testing.T) {
 	testutil.SkipUnderRace(t)
 	t.Chdir(root)
+	anchors := anchorCache{}
 	for _, file := range tree(t, ".md") {
 		for _, match := range markdownLink.FindAllStringSubmatch(codeBlock.ReplaceAllString(read(t, file), ""), -1) {
 			if strings.Contains(match[1], "://") || strings.HasPrefix(match[1], "mailto:") {
 				continue
 			}
-			if err := checkLink(file, match[1]); err != nil {
+			if err := checkLink(anchors, file, match[1]); err != nil {
 				t.Errorf("%s: link %s: %v", file, match[1], err)
 			}
 		}
@@ -122,17 +123,18 @@ func TestHygiene_MarkdownLinks(t *testing.T) {
 // Claim: checkLink detects a link to a missing file and a link to a missing heading.
 func TestHygiene_LinkCheckerFindsFaults(t *testing.T) {
 	t.Chdir(root)
+	anchors := anchorCache{}
 	for link, good := range map[string]bool{
 		"docs/decisions/README.md": true, "Makefile": true, "CONTRIBUTING.md#commits": true,
 		"no-such-file.md": false, "CONTRIBUTING.md#no-such-heading": false, "#no-such-heading": false,
 	} {
-		if err := checkLink("README.md", link); (err == nil) != good {
+		if err := checkLink(anchors, "README.md", link); (err == nil) != good {
 			t.Errorf("checkLink(%q) = %v, want it to be good: %v", link, err, good)
 		}
 	}
 }
 
-func checkLink(from, link string) error {
+func checkLink(anchors anchorCache, from, link string) error {
 	path, anchor, _ := strings.Cut(link, "#")
 	target := from
 	if path != "" {
@@ -144,17 +146,32 @@ func checkLink(from, link string) error {
 	if anchor == "" {
 		return nil
 	}
-	text, err := os.ReadFile(target)
+	known, err := anchors.of(target)
 	if err != nil {
 		return err
 	}
-	for _, match := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(string(text), ""), -1) {
-		slug := strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(match[1]), ""), " ", "-")
-		if slug == anchor {
-			return nil
-		}
+	if !slices.Contains(known, anchor) {
+		return fmt.Errorf("%s has no heading for #%s", target, anchor)
 	}
-	return fmt.Errorf("%s has no heading for #%s", target, anchor)
+	return nil
+}
+
+// anchorCache maps a document to the anchors of its headings, so that it is parsed only once.
+type anchorCache map[string][]string
+
+func (c anchorCache) of(file string) ([]string, error) {
+	if anchors, ok := c[file]; ok {
+		return anchors, nil
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	for _, match := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(string(text), ""), -1) {
+		words := notInAnchor.ReplaceAllString(strings.ToLower(match[1]), "")
+		c[file] = append(c[file], strings.ReplaceAll(words, " ", "-"))
+	}
+	return c[file], nil
 }
 
 // Claim: decision records are numbered, titled, and listed in the index. Gaps in the numbering are
