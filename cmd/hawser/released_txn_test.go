@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
@@ -43,6 +44,7 @@ var releasedTxns = []releasedTxn{
 // Claim: the transactions in a release's data directory and archive keep their decisions and can be
 // completed, and a crew with pending messages can be rolled back to the release's cut.
 func TestReleased_TransactionsAndCut(t *testing.T) {
+	testutil.Medium(t)
 	t.Parallel()
 	aged.Exempt(t, "the clusters start from recorded data")
 	if compat.Writing() {
