@@ -41,9 +41,10 @@ func guideSample(ctx context.Context, c *client.Client, llm openai.Client, model
 		*t.State = append(*t.State, openai.UserMessage(req.Text))
 		for round := range 8 {
 			id := fmt.Sprint(req.ID, "/", round)
-			resp, err := client.EffectJSON(ctx, t, id, hawser.OnUnknownRetry, func(ctx context.Context, _ string) (*openai.ChatCompletion, error) {
+			ask := func(ctx context.Context, _ string) (*openai.ChatCompletion, error) {
 				return llm.Chat.Completions.New(ctx, openai.ChatCompletionNewParams{Model: model, Messages: *t.State, Tools: tools})
-			})
+			}
+			resp, err := client.EffectJSON(ctx, t, id, hawser.OnUnknownRetry, ask)
 			if err != nil {
 				return err
 			}
@@ -53,9 +54,10 @@ func guideSample(ctx context.Context, c *client.Client, llm openai.Client, model
 				return t.Stream(ctx, reply.Content)
 			}
 			for i, call := range reply.ToolCalls {
-				result, err := client.EffectJSON(ctx, t, fmt.Sprint(id, "/", i), hawser.OnUnknownRetry, func(ctx context.Context, key string) (string, error) {
+				runTool := func(ctx context.Context, key string) (string, error) {
 					return pay(ctx, call.Function.Arguments, key) // every attempt gets the same idempotency key
-				})
+				}
+				result, err := client.EffectJSON(ctx, t, fmt.Sprint(id, "/", i), hawser.OnUnknownRetry, runTool)
 				if err != nil {
 					return err
 				}
