@@ -60,8 +60,8 @@ func lintMetrics(t *testing.T, n *cluster.Node) {
 	}
 }
 
-// Claim: a node exports the metrics of its process, except in a simulation. They would make its
-// history depend on the real machine.
+// Claim: a node exports the metrics of its process, except in a simulation. Process metrics would
+// make a simulation depend on the real machine.
 func TestMetrics_ProcessOnlyInRealTime(t *testing.T) {
 	check := func(t *testing.T, n *cluster.Node, want bool) {
 		t.Helper()
