@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -242,12 +243,29 @@ func (j *jointSave) prepare(req *hawserv1.SaveAllRequest) (size int, err error) 
 	return size, nil
 }
 
+// readHighest calls [Agent.readHighest] for all saves concurrently. One round trip per agent would
+// use up the timeout on a slow network.
+func (j *jointSave) readHighest(ctx context.Context) error {
+	errs := make([]error, len(j.parts))
+	var reads sync.WaitGroup
+	for i, p := range j.parts {
+		if !p.agent.needsHighest(hawser.RequestSave, &p.o.writeOptions) {
+			continue
+		}
+		reads.Go(func() {
+			errs[i] = p.agent.readHighest(ctx, hawser.RequestSave, &p.o.writeOptions)
+		})
+	}
+	reads.Wait()
+	return cmp.Or(errs...)
+}
+
 // send sends the saves, with retries.
 func (j *jointSave) send(ctx context.Context) ([]hawser.Version, error) {
+	if err := j.readHighest(ctx); err != nil {
+		return nil, err
+	}
 	for _, p := range j.parts {
-		if err := p.agent.readHighest(ctx, hawser.RequestSave, &p.o.writeOptions); err != nil {
-			return nil, err
-		}
 		if p.id = p.agent.newRequestID(hawser.RequestSave, &p.o.writeOptions); p.o.id != nil {
 			p.id = *p.o.id
 		}

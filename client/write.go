@@ -53,6 +53,13 @@ func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOpti
 	}
 }
 
+// needsHighest reports whether a write still lacks the number that [Agent.readHighest] provides.
+func (a *Agent) needsHighest(kind hawser.RequestKind, o *writeOptions) bool {
+	isOwner := o.fence != 0 && a.position().generation != 0 // no other process has written since the claim
+	isBlind := o.condition == conditionNone && !isOwner || kind == hawser.RequestFork
+	return isBlind && o.id == nil && o.highest == nil
+}
+
 // readHighest reads the agent's highest version number for a write whose condition does not imply
 // that number. The cluster recognizes a retry only within hawser.IdempotencyWindow versions of the
 // number in the request id.
@@ -60,9 +67,7 @@ func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOpti
 // A save skips the read if the client has just saved the agent. If that number is too old, the cluster
 // rejects the save, and the reissued save reads.
 func (a *Agent) readHighest(ctx context.Context, kind hawser.RequestKind, o *writeOptions) error {
-	isOwner := o.fence != 0 && a.position().generation != 0 // no other process has written since the claim
-	isBlind := o.condition == conditionNone && !isOwner || kind == hawser.RequestFork
-	if !isBlind || o.id != nil || o.highest != nil {
+	if !a.needsHighest(kind, o) {
 		return nil
 	}
 	if kind == hawser.RequestSave && !o.isReissued {

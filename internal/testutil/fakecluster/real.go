@@ -96,6 +96,19 @@ func requestID(request proto.Message) *hawserv1.RequestID {
 	return nil
 }
 
+// requestIDs returns the id of each save of a SaveAll. For other requests, it has the result of requestID.
+func requestIDs(request proto.Message) []*hawserv1.RequestID {
+	all, ok := request.(*hawserv1.SaveAllRequest)
+	if !ok {
+		return []*hawserv1.RequestID{requestID(request)}
+	}
+	var ids []*hawserv1.RequestID
+	for _, save := range all.GetSaves() {
+		ids = append(ids, save.GetRequest())
+	}
+	return ids
+}
+
 // withoutGenerations subtracts an offset from the cluster generation numbers in a request. The fake
 // nodes add the same offset to their response headers, to simulate a new generation. The real node
 // therefore rejects requests that were created before the last call of NewGeneration.
@@ -104,8 +117,10 @@ func withoutGenerations(request proto.Message, generations uint64) proto.Message
 		return request
 	}
 	request = proto.Clone(request)
-	if id := requestID(request); id.GetGeneration() != 0 {
-		id.Generation -= generations
+	for _, id := range requestIDs(request) {
+		if id.GetGeneration() != 0 {
+			id.Generation -= generations
+		}
 	}
 	if r, ok := request.(interface{ GetRead() *hawserv1.ReadOptions }); ok && r.GetRead().GetGeneration() != 0 {
 		r.GetRead().Generation -= generations
@@ -119,7 +134,9 @@ func (n *node) answered(request, response proto.Message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r, isWrite := response.(interface{ GetRepeated() bool }); isWrite && !r.GetRepeated() {
-		c.executions[hawser.Nonce(requestID(request).GetNonce())]++
+		for _, id := range requestIDs(request) {
+			c.executions[hawser.Nonce(id.GetNonce())]++
+		}
 	}
 	if r, ok := response.(interface{ GetHeader() *hawserv1.Header }); ok && r.GetHeader() != nil {
 		h := r.GetHeader()
