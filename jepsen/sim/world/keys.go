@@ -34,7 +34,8 @@ type keyring struct {
 }
 
 func newKeyring(nodes int) (*keyring, error) {
-	k := &keyring{current: nodes}
+	// In the largest cluster, the nodes own all keys, so the last node's key is also the current one.
+	k := &keyring{current: min(nodes, maxKeys-1)}
 	for i := range k.keys {
 		k.keys[i] = peer.NewSecret()
 	}
