@@ -55,9 +55,14 @@ func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOpti
 
 // needsHighest reports whether a write still lacks the number that [Agent.readHighest] provides.
 func (a *Agent) needsHighest(kind hawser.RequestKind, o *writeOptions) bool {
+	if o.id != nil || o.highest != nil {
+		return false
+	}
+	if kind == hawser.RequestFork {
+		return true
+	}
 	isOwner := o.fence != 0 && a.position().generation != 0 // no other process has written since the claim
-	isBlind := o.condition == conditionNone && !isOwner || kind == hawser.RequestFork
-	return isBlind && o.id == nil && o.highest == nil
+	return o.condition == conditionNone && !isOwner
 }
 
 // readHighest reads the agent's highest version number for a write whose condition does not imply
