@@ -85,26 +85,18 @@ func (n *node) execute(ctx context.Context, m method, in *requests) (responses M
 	}
 }
 
-// requestID returns the id of a write, and nil for other requests.
-func requestID(request proto.Message) *hawserv1.RequestID {
-	switch r := request.(type) {
-	case *hawserv1.SavePartsRequest:
-		return r.GetSave().GetRequest()
-	case interface{ GetRequest() *hawserv1.RequestID }:
-		return r.GetRequest()
-	}
-	return nil
-}
-
-// requestIDs returns the id of each save of a SaveAll. For other requests, it has the result of requestID.
+// requestIDs returns the ids of the writes in a request.
 func requestIDs(request proto.Message) []*hawserv1.RequestID {
-	all, ok := request.(*hawserv1.SaveAllRequest)
-	if !ok {
-		return []*hawserv1.RequestID{requestID(request)}
-	}
 	var ids []*hawserv1.RequestID
-	for _, save := range all.GetSaves() {
-		ids = append(ids, save.GetRequest())
+	switch r := request.(type) {
+	case *hawserv1.SaveAllRequest:
+		for _, save := range r.GetSaves() {
+			ids = append(ids, save.GetRequest())
+		}
+	case *hawserv1.SavePartsRequest:
+		ids = append(ids, r.GetSave().GetRequest())
+	case interface{ GetRequest() *hawserv1.RequestID }:
+		ids = append(ids, r.GetRequest())
 	}
 	return ids
 }
