@@ -116,6 +116,7 @@ var releasedLevels = map[string]uint32{
 	"4d792ae": table.Level1, "bc06c10a": table.Level2, "8fa9f673": table.Level3, "3e359e39": table.Level4, "0c0f2053": table.Level5,
 	"aa4609b9": table.Level6,
 	"0f5879d2": table.Level7,
+	"0a433c7d": table.Level8,
 }
 
 // releasedCommands returns the commands and fields that the releases up to a feature level have

@@ -13,8 +13,8 @@ import (
 	"slices"
 )
 
-// releasedCommit is the commit of the newest release, 0.6.0, from which clusters are upgraded.
-const releasedCommit = "0f5879d2"
+// releasedCommit is the commit of the newest release, 0.7.0, from which clusters are upgraded.
+const releasedCommit = "0a433c7d"
 
 // upgrades reports whether the run needs a released executable and -previous did not name one.
 func (o *options) upgrades() bool {

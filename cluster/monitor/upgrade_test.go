@@ -77,6 +77,7 @@ func TestUpgrade_ReleaseIfNew(t *testing.T) {
 		{"0c0f2053", "n1", 5, 5},
 		{"aa4609b9", "n1", 6, 6},
 		{"0f5879d2", "n1", 7, 7},
+		{"0a433c7d", "n1", 8, 8},
 	} {
 		state, _, err := datadir.Inspect(compat.Data(t, test.founder), test.name)
 		if err != nil {

@@ -104,6 +104,8 @@ const (
 	Level6 uint32 = 6
 	// Level7 is the level of release 0.6.0.
 	Level7 uint32 = 7
-	// Level8 is the level of everything added since 0.6.0.
+	// Level8 is the level of release 0.7.0.
 	Level8 uint32 = 8
+	// Level9 is the level of everything added since 0.7.0.
+	Level9 uint32 = 9
 )

@@ -18,9 +18,9 @@ from journals.replay import COMPRESSED_SOURCE, JOURNALS, SOURCE, load_journals
 from outside import python
 from released import RECORDINGS
 
-OLDER = ("3e359e39", "0c0f2053", "aa4609b9")  # the gate has time for only one release
+OLDER = ("3e359e39", "0c0f2053", "aa4609b9", "0f5879d2")  # the gate has time for only one release
 COMMITS = sorted(
-    {*OLDER, "0f5879d2", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
+    {*OLDER, "0a433c7d", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
 )
 BASIC = 131  # the first runs of a recording, which use each feature alone
 
