@@ -62,6 +62,11 @@ func startNodeAt(t *testing.T, date time.Time, program, dataDir string) *cmdtest
 func describeAged(t *testing.T, db *client.Client, name string) agedAgent {
 	t.Helper()
 	a, err := db.Agent(name).Show(t.Context())
+	if errors.Is(err, hawser.ErrNotFound) { // from level 8 on, a claim alone creates no visible agent
+		holding, err := db.Agent(name).Owner(t.Context())
+		cmdtest.NoError(t, err)
+		return agedAgent{Name: name, Epoch: holding.Epoch}
+	}
 	cmdtest.NoError(t, err)
 	return agedAgent{Name: name, Head: a.Head, Epoch: a.Epoch, Fenced: a.Fenced, Live: a.Version != nil}
 }
