@@ -103,7 +103,7 @@ func (cl *call) Invoke(ctx context.Context, method string, req, resp any, opts .
 	if cl.at != nil {
 		cl.setAttempt(req)
 		if cl.conn.cfg.Stale {
-			makeStale(req)
+			wire.MakeStale(req, 0)
 		}
 		return cl.explainUnsent(req, cl.at.endpoint.conn.Invoke(ctx, method, req, resp, append(opts, grpc.Peer(&cl.at.peer))...))
 	}
@@ -150,28 +150,11 @@ func (cl *call) setAttempt(req any) {
 	}
 }
 
-// makeStale changes a linearizable read request into a stale one. Every request that has read
-// options keeps them in a field named "read".
-func makeStale(request any) {
-	m, ok := request.(proto.Message)
-	if !ok {
-		return
-	}
-	field := m.ProtoReflect().Descriptor().Fields().ByName("read")
-	if field == nil || field.Message() == nil {
-		return
-	}
-	read, ok := m.ProtoReflect().Mutable(field).Message().Interface().(*hawserv1.ReadOptions)
-	if ok && read.GetConsistency() == hawserv1.Consistency_CONSISTENCY_LINEARIZABLE {
-		read.Consistency = hawserv1.Consistency_CONSISTENCY_STALE
-	}
-}
-
-// staleSender is a stream that applies makeStale to its requests.
+// staleSender is a stream that applies [wire.MakeStale] to its requests.
 type staleSender struct{ grpc.ClientStream }
 
 // SendMsg implements grpc.ClientStream.
 func (s staleSender) SendMsg(m any) error {
-	makeStale(m)
+	wire.MakeStale(m, 0)
 	return s.ClientStream.SendMsg(m)
 }

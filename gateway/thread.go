@@ -59,7 +59,13 @@ type undeleteAnswer struct {
 	Report  rewind.Report `json:"report,omitzero" doc:"the work that the undelete starts"`
 }
 
+// undelete makes dozens of reads that depend on each other. They are local, because clients before
+// 0.8.0 wait only 2 s for the response.
 func (s *Server) undelete(ctx context.Context, in *undeleteRequest) (*undeleteAnswer, error) {
+	ctx, err := s.withLocalReads(ctx, in.id)
+	if err != nil {
+		return nil, err
+	}
 	reportCtx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	_, report, _ := checker(in.client).Undelete(reportCtx, in.agent(), in.Force) // the report contains the error
