@@ -6,6 +6,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -219,7 +220,8 @@ func (s *Server) show(ctx context.Context, in *showRequest) (*showAnswer, error)
 type removeRequest struct {
 	named
 	writing
-	Purge bool `query:"purge" doc:"delete the agent permanently, so that it cannot be undeleted"`
+	Purge     bool `query:"purge" doc:"delete the agent permanently, so that it cannot be undeleted"`
+	IfDeleted bool `header:"If-Deleted" doc:"true: fail with conflict if the agent has a version, so that a delayed purge spares a new agent. Nodes before 0.8.0 ignore it"`
 }
 
 type removeAnswer struct {
@@ -241,6 +243,11 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 	if in.Purge {
 		rest = remainingAfter(ctx, in.client, in.named.id.Name)
 	}
+	if in.IfDeleted {
+		if err := checkDeleted(ctx, in.agent()); err != nil {
+			return nil, err
+		}
+	}
 	err := in.performExpecting(ctx, s, hawser.RequestDelete, a, func(options []client.WriteOption, expect *uint64) error {
 		deletes := make([]client.DeleteOption, len(options))
 		for i, o := range options {
@@ -253,6 +260,18 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 		return thread.DeleteForAdapter(ctx, in.client, in.Name, cond, in.Purge, func() error { return a.Delete(ctx, deletes...) })
 	})
 	return &removeAnswer{seenBy(a), rest}, err
+}
+
+// checkDeleted returns a conflict if the agent has a version.
+func checkDeleted(ctx context.Context, a *client.Agent) error {
+	found, err := a.Show(ctx)
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return err
+	}
+	if found.Version != nil {
+		return unmet(a.ID(), *found.Version)
+	}
+	return nil
 }
 
 func invalid(what, why string) error {

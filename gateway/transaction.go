@@ -5,6 +5,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -196,10 +197,25 @@ type voteStateRequest struct {
 // voteState votes yes, with the state that the agent gets if the transaction commits.
 func (s *Server) voteState(ctx context.Context, in *voteStateRequest) (*nothing, error) {
 	a := in.agent()
-	return nil, in.perform(ctx, s, hawser.RequestTxn, a, func(writes []client.WriteOption) error {
+	err := in.perform(ctx, s, hawser.RequestTxn, a, func(writes []client.WriteOption) error {
 		options := withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase(), client.TxnAttempt(in.TxnAttempt))
 		return a.VoteYes(ctx, in.Txn, in.State, !in.Acknowledges, in.withTags(options)...)
 	})
+	return nil, lateVoteError(err)
+}
+
+// lateVoteError replaces the unknown outcome of a retried vote with the rejection of the retry, if the
+// transaction has ended. No later retry could reveal whether an earlier attempt was counted, so the
+// voter must read the decision instead.
+func lateVoteError(err error) error {
+	unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err)
+	if !ok {
+		return err
+	}
+	if code := hawser.CodeOf(unknown.Err); code == hawser.CodeRefused || code == hawser.CodeNotFound {
+		return unknown.Err
+	}
+	return err
 }
 
 type voteRequest struct {
