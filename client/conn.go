@@ -19,6 +19,7 @@ import (
 type conn struct {
 	cfg    Config
 	router *router
+	token  *bearer
 	// discoverSem is a lock that is held during [conn.discoverCluster]. It guards discoverStart,
 	// the time of the first contact attempt.
 	discoverSem   chan struct{}
@@ -45,7 +46,8 @@ type conn struct {
 }
 
 func newConn(cfg Config) (*conn, error) {
-	r, err := newRouter(cfg.Endpoints, dialer(cfg))
+	token := newBearer(cfg)
+	r, err := newRouter(cfg.Endpoints, dialer(cfg, token))
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +55,7 @@ func newConn(cfg Config) (*conn, error) {
 	if id, err := wire.ParseCluster(cfg.Cluster); err == nil { // the ID was validated earlier, so parsing fails only if it is empty
 		r.setCluster(id, nil)
 	}
-	c := &conn{cfg: cfg, router: r, discoverSem: make(chan struct{}, 1), window: newWindow()}
+	c := &conn{cfg: cfg, router: r, token: token, discoverSem: make(chan struct{}, 1), window: newWindow()}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
@@ -165,6 +166,8 @@ type bearer struct {
 	mu     sync.Mutex // guards the fields below
 	token  string
 	loaded time.Time
+	// changes counts the replacements of the token.
+	changes uint64
 }
 
 func newBearer(cfg Config) *bearer {
@@ -182,14 +185,49 @@ func (b *bearer) GetRequestMetadata(context.Context, ...string) (map[string]stri
 func (b *bearer) current() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.file == "" || time.Since(b.loaded) < tokenReloadInterval {
-		return b.token
+	b.reloadLocked(tokenReloadInterval)
+	return b.token
+}
+
+// serial returns a number that increases whenever the token changes.
+func (b *bearer) serial() uint64 {
+	if b.file == "" {
+		return 0
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.reloadLocked(tokenReloadInterval)
+	return b.changes
+}
+
+// isOutdated reports whether err rejects a token that the file has replaced. serial is the result of
+// [bearer.serial] before the rejected call or stream began.
+func (b *bearer) isOutdated(serial uint64, err error) bool {
+	if b.file == "" || hawser.CodeOf(err) != hawser.CodeUnauthenticated {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.changes == serial {
+		b.reloadLocked(0)
+	}
+	return b.changes != serial
+}
+
+// reloadLocked reads the file, unless it was read within maxAge.
+func (b *bearer) reloadLocked(maxAge time.Duration) {
+	if b.file == "" || time.Since(b.loaded) < maxAge {
+		return
 	}
 	b.loaded = time.Now()
-	if token, err := readToken(b.file); err == nil { // keep the old token on error, because the file may be in the middle of a replacement
-		b.token = token
+	token, err := readToken(b.file)
+	if err != nil { // keep the old token, because the file may be in the middle of a replacement
+		return
 	}
-	return b.token
+	if token != b.token {
+		b.token = token
+		b.changes++
+	}
 }
 
 // RequireTransportSecurity implements credentials.PerRPCCredentials. It returns false because

@@ -49,6 +49,9 @@
 // itself. (Keeping the content for a retry would reveal nothing more, and would cost each handle
 // the memory of a whole state.)
 //
+// If a node rejects a token that Files.Token has since replaced, the client repeats the call, or
+// reopens the stream, with the new token.
+//
 // # Deltas and large states
 //
 // A save sends only what changed. For each agent, the client caches the newest state that it saved

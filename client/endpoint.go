@@ -159,7 +159,7 @@ const (
 )
 
 // dialer returns the function that creates connections. Connections are opened on first use.
-func dialer(cfg Config) dialFunc {
+func dialer(cfg Config, token *bearer) dialFunc {
 	creds := insecure.NewCredentials()
 	if cfg.TLS != nil || cfg.Files.CA != "" {
 		creds = newReloadingCredentials(cfg)
@@ -178,9 +178,10 @@ func dialer(cfg Config) dialFunc {
 		}),
 	}, cfg.DialOptions...)
 	if cfg.Token != "" || cfg.Files.Token != "" {
-		options = append(options, grpc.WithPerRPCCredentials(newBearer(cfg)))
+		options = append(options, grpc.WithPerRPCCredentials(token))
 	}
 	return func(address string, seen *traffic, line *mux.Client, own ...grpc.DialOption) (*grpc.ClientConn, error) {
+		line.Credentials = token.serial
 		own = append(own, grpc.WithTransportCredentials(recordingCredentials{creds, seen}))
 		own = append(append(own, options...), grpc.WithChainUnaryInterceptor(line.Unary), grpc.WithChainStreamInterceptor(line.Stream)) // these interceptors must run after the program's own
 		return grpc.NewClient("passthrough:///"+address, own...)

@@ -74,7 +74,7 @@ func TestHost_ConnectPastSilence(t *testing.T) {
 // Every address of a host name is an endpoint, and a call fails over to the next one.
 func TestRouter_AddressesOfOneName(t *testing.T) {
 	const address = "hawser.test:7420"
-	r, err := newRouter([]string{address}, dialer(Config{}))
+	r, err := newRouter([]string{address}, dialer(Config{}, &bearer{}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -142,7 +142,10 @@ func (r *keepAlive) run() {
 				for _, l := range leases {
 					l.recordAuthError(err)
 				}
-				due = time.Now().Add(pauseAfter(err, interval))
+				due = time.Now()
+				if !r.client.token.isOutdated(s.tokenSerial, err) {
+					due = due.Add(pauseAfter(err, interval))
+				}
 				break
 			}
 			leases = append(leases[n:], again...)
@@ -174,6 +177,8 @@ type keepAliveStream struct {
 	stream   grpc.BidiStreamingClient[hawserv1.KeepAliveRequest, hawserv1.KeepAliveResponse]
 	cancel   context.CancelFunc
 	sequence uint64
+	// tokenSerial identifies the token of the latest stream; see [bearer.serial].
+	tokenSerial uint64
 	// late counts the renewals that timed out since the last fast response.
 	late int
 	// reconnected is set if the last exchange ended because its connection was replaced.
@@ -300,6 +305,7 @@ func (r *keepAliveStream) open(ctx context.Context, timeout time.Duration) error
 	if err != nil {
 		return err
 	}
+	r.tokenSerial = r.client.token.serial()
 	ctx, r.cancel = context.WithCancel(ctx)
 	guard := time.AfterFunc(timeout, r.cancel)
 	defer guard.Stop()

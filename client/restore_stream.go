@@ -68,6 +68,7 @@ func (in *restoreReceiver) receive(stream grpc.ServerStreamingClient[hawserv1.Re
 		case err != nil:
 			return err
 		case in.header == nil:
+			cl.headerArrived(m.GetHeader())
 			in.begin(m)
 			cl.fromCache = in.based
 			cl.receiving(min(in.version.Size, hawser.MaxStateSize))

@@ -34,7 +34,8 @@ import (
 //	sending   send    the call succeeds, or the client is closed       ended
 //	                  the node rejects it, and the request is amended  queued, for the same node
 //	                  the node rejects it, or does not respond         failed
-//	failed    decide  another attempt would be useless or harmful      ended
+//	failed    decide  the attempt's token has been replaced            queued
+//	                  another attempt would be useless or harmful      ended
 //	                  this round has an endpoint left to try           queued
 //	                  otherwise                                        paused
 //	paused    pause   the backoff is over, or the budget ends          queued
@@ -57,6 +58,8 @@ type progress struct {
 	permit permit
 	// at is the current attempt. It is nil except in the state callSending.
 	at *attempt
+	// tokenSerial identifies the token of the latest attempt; see [bearer.serial].
+	tokenSerial uint64
 	// attempts counts the attempts that have ended. pauses counts the backoffs between them.
 	attempts, pauses uint32
 	// verdict classifies the error of the latest failed attempt.
@@ -88,6 +91,8 @@ type attempt struct {
 	// unfinished is set while a request stream lacks its last message, so the node cannot have
 	// executed it.
 	unfinished bool
+	// hasHeader is set once a stream of responses has delivered its header; see [call.headerArrived].
+	hasHeader bool
 	// countdown is the time limit of a streaming attempt, and is nil for a unary call. stallTimeout
 	// limits the time for which the stream may make no progress.
 	countdown    *countdown
@@ -153,6 +158,7 @@ func (cl *call) queue(ctx context.Context) callState {
 // check determines the client's cluster with [conn.discoverCluster]. While the client may be using
 // the wrong cluster, check delays any call that would create something.
 func (cl *call) check(ctx context.Context) callState {
+	cl.tokenSerial = cl.conn.token.serial()
 	err := cl.conn.discoverCluster(ctx, int(cl.attempts), cl.aboutNode)
 	if err == nil {
 		err = cl.checkCreate(ctx)
@@ -195,7 +201,9 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 			e.timeout.Answered(max(0, took))
 		}
 		c.updateGeneration(header)
-		c.clock.update(header)
+		if !at.hasHeader {
+			c.clock.update(header)
+		}
 		c.router.succeeded(e, header, silenced, cl.order.leader)
 		return callEnded
 	}
@@ -239,6 +247,13 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	return callFailed
 }
 
+// headerArrived sets the client's clock from the first message of a stream. When the stream ends, the
+// time in that header is outdated.
+func (cl *call) headerArrived(h *hawserv1.Header) {
+	cl.at.hasHeader = true
+	cl.conn.clock.update(h)
+}
+
 // exchange verifies that the attempt's node belongs to the client's cluster, and then calls f to
 // send the request. The request also carries the cluster ID, so that a node of another cluster
 // rejects it. The boolean result is false if nothing was sent.
@@ -279,6 +294,12 @@ func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met
 // decide chooses whether and when a failed call is retried.
 func (cl *call) decide(ctx context.Context) callState {
 	v, router := cl.verdict, cl.conn.router
+	if cl.conn.token.isOutdated(cl.tokenSerial, v.err) {
+		if cl.shape != unary && cl.kind != readOnly { // a node also ends a stream whose request it has executed
+			cl.maybeExecuted = true
+		}
+		return callQueued
+	}
 	code, isSure := hawser.CodeOf(v.err), router.unconfirmed.Load() == nil
 	cl.responded = cl.responded || v.answered
 	// Keep the earlier error if the new one is only a timeout. A node's rejection, or the warning

@@ -74,6 +74,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 				return nil, unavailableIfEOF(err)
 			}
 			header := P(m).GetHeader()
+			cl.headerArrived(header)
 			cl.listening()
 			for err == nil && !left {
 				if left = !yield(m, nil); !left {
@@ -86,15 +87,21 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 			return header, nil
 		})
 		if err == nil && broken != nil {
-			err = &hawser.Error{
-				Code: hawser.CodeOf(wire.FromStatus(broken)), Op: cl.op, Key: cl.key,
-				Msg: "the response was interrupted", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
-			}
+			err = cl.interrupted(ctx, wire.FromStatus(broken))
 		}
 		if err != nil && !left {
 			yield(nil, err)
 		}
 	}
+}
+
+// interrupted returns the error of a stream that cause has ended after its first message. The end of
+// a replaced token is temporary, because the next stream has the new token.
+func (cl *call) interrupted(ctx context.Context, cause error) error {
+	if cl.conn.token.isOutdated(cl.tokenSerial, cause) {
+		cause = &hawser.Error{Code: hawser.CodeUnavailable, Msg: "the token with which the stream began has been replaced; repeat the call"}
+	}
+	return &hawser.Error{Code: hawser.CodeOf(cause), Op: cl.op, Key: cl.key, Msg: "the response was interrupted", Err: joinCause(ctx.Err(), cause)}
 }
 
 // sleepJitter sleeps briefly before a stream is reopened, so that a stream that keeps ending

@@ -29,6 +29,11 @@ const fallbackTime = 10 * time.Second
 // Client multiplexes the calls of one client connection. The zero value is ready to use. Its
 // goroutines exit when the connection closes, and [Client.Wait] waits for them.
 type Client struct {
+	// Credentials is optional. It returns a number that increases with each change of the connection's
+	// per-call credentials. A stream keeps the credentials with which it was opened, so a change opens
+	// a new stream. Set the field before the first call.
+	Credentials func() uint64
+
 	running sync.WaitGroup
 
 	mu sync.Mutex // guards the fields below, and the marked fields of streams and calls
@@ -202,13 +207,17 @@ func (l *Client) enqueue(ctx context.Context, conn *grpc.ClientConn, c *pendingC
 		c.message.Trace = trace[0]
 		delete(headers, traceParent)
 	}
+	var credentials uint64
+	if l.Credentials != nil {
+		credentials = l.Credentials()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if at, ok := l.unknown[c.message.GetMethod()]; ok && time.Since(at) < fallbackTime {
 		return nil
 	}
 	s := l.open
-	if s != nil && !s.acceptsHeaders(headers) {
+	if s != nil && (s.credentials < credentials || !s.acceptsHeaders(headers)) {
 		s.closeLocked()
 		s = nil
 	}
@@ -216,7 +225,7 @@ func (l *Client) enqueue(ctx context.Context, conn *grpc.ClientConn, c *pendingC
 		if !l.refused.IsZero() && time.Since(l.refused) < fallbackTime {
 			return nil
 		}
-		s = newStream(l, headers)
+		s = newStream(l, headers, credentials)
 		l.open = s
 		l.running.Go(func() { s.run(conn) }) //nolint:contextcheck // the stream outlives this call
 	}

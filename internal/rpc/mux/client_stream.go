@@ -30,6 +30,8 @@ const idleTime = 10 * time.Second
 type stream struct {
 	line    *Client
 	headers metadata.MD
+	// credentials is the result of [Client.Credentials] before the stream was opened.
+	credentials uint64
 	// wake has capacity 1 and signals the sender.
 	wake chan struct{}
 
@@ -47,8 +49,8 @@ type stream struct {
 	used bool
 }
 
-func newStream(l *Client, headers metadata.MD) *stream {
-	return &stream{line: l, headers: headers, wake: make(chan struct{}, 1), calls: map[uint64]*pendingCall{}}
+func newStream(l *Client, headers metadata.MD, credentials uint64) *stream {
+	return &stream{line: l, headers: headers, credentials: credentials, wake: make(chan struct{}, 1), calls: map[uint64]*pendingCall{}}
 }
 
 // acceptsHeaders reports whether a call with these headers can use the stream. All calls on a

@@ -410,7 +410,7 @@ func TestLine_DirectCalls(t *testing.T) {
 func TestStream_Next(t *testing.T) {
 	var line Client
 	line.mu.Lock()
-	s := newStream(&line, nil)
+	s := newStream(&line, nil, 0)
 	calls := make([]*pendingCall, 10)
 	for i := range calls {
 		calls[i] = &pendingCall{message: &hawserv1.ExchangeCall{Request: make([]byte, maxMessage/4)}}
