@@ -232,6 +232,9 @@ func (h *hold) sendAcquire(ctx context.Context, o holdOptions) error {
 	cl.acquires(h.resource)
 	var err error
 	h.grant, err = hawserv1.NewCoordinationClient(cl).Acquire(ctx, req)
+	if cl.maybeExecuted && h.lease.holds != nil {
+		h.lease.holds.undoLateAcquire(h.resource)
+	}
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -176,6 +177,23 @@ func (t *holdTable) releaseLater(h *hold) {
 		t.releasing = true
 		t.lease.client.spawn(t.releaseLoop)
 	}
+}
+
+// undoLateAcquire guards against an unanswered acquire request that is executed after its retry has been
+// granted and released. The lease would then hold the resource without the client's knowledge. Once that
+// request can no longer be executed, the resource is therefore released, unless the table has it.
+func (t *holdTable) undoLateAcquire(name hawser.Resource) {
+	t.lease.client.spawn(func() {
+		if !async.Sleep(t.lease.ctx, lateAcquireWindow) {
+			return
+		}
+		h := t.lease.newHold(name)
+		if err := t.add(t.lease.ctx, h, true); err != nil {
+			h.cancel(nil)
+			return
+		}
+		h.abandon()
+	})
 }
 
 // releaseLoop processes pending releases until none is left or the lease ends.
