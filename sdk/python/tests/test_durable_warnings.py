@@ -4,6 +4,7 @@
 """The warnings about code that may break the contract of docs/reference/replay.md."""
 
 import asyncio
+import contextlib
 import linecache
 import re
 import sys
@@ -156,6 +157,19 @@ def test_the_kit_does_not_profile_steps(db):
 
     with replay_warnings():
         assert advance(db, job, "a") == [False, True]
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_the_kit_stops_profiling_when_a_workflow_returns(db, fails):
+    @durable.workflow
+    def job(run):
+        run.step("a", int)
+        assert not fails
+
+    with replay_warnings():
+        with contextlib.suppress(AssertionError):
+            job.run("a", ttl=600)
+        assert sys.getprofile() is None
 
 
 USER_TEST = """

@@ -51,6 +51,7 @@ pydantic_ai/compat watch_contexts RunContext._queue_pending
 pydantic_ai/compat wrap_history kind.process_history
 pydantic_ai/compat wrap_instrumentation Instrumentation.<hook>
 testing/_unstable_calls _on_event setprofile()
+testing/_unstable_calls unwatch_thread setprofile()
 testing/_unstable_calls watch_thread setprofile()
 """
 # The scan also finds these writes, which set data, or change an object that Hawser has created.

@@ -4,7 +4,7 @@
 """Finds the calls in a workflow's own code whose results can differ in a replay.
 
 A profile function sees those calls without a patch. It slows its thread, so it removes itself when
-a step begins, and the driver reports when the workflow's own code resumes.
+a step begins. The driver reports when the workflow's own code resumes, and when it returns.
 """
 
 from __future__ import annotations
@@ -58,6 +58,12 @@ def watch_thread() -> None:
     """Check the calls of the current thread until a step begins, unless a profiler is active."""
     if not inside.get() and sys.getprofile() is None:
         sys.setprofile(_on_event)
+
+
+def unwatch_thread() -> None:
+    """Stop checking the calls of the current thread. Another profiler stays active."""
+    if sys.getprofile() is _on_event:
+        sys.setprofile(None)
 
 
 def _on_event(frame: types.FrameType, event: str, function: Any) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from ..durable._driver import contract
 from . import ReplayWarning
-from ._unstable_calls import watch_thread
+from ._unstable_calls import unwatch_thread, watch_thread
 
 
 class _Collector:
@@ -25,6 +25,9 @@ class _Collector:
 
     def on_resume(self) -> None:
         watch_thread()
+
+    def on_return(self) -> None:
+        unwatch_thread()
 
 
 @contextlib.contextmanager

@@ -41,6 +41,9 @@ class Observer(Protocol):
     def on_resume(self) -> None:
         """Note that the current thread may be about to execute a workflow's own code."""
 
+    def on_return(self) -> None:
+        """Note that the current thread has left a workflow."""
+
 
 observers: set[Observer] = set()
 
@@ -57,6 +60,12 @@ def note_resume() -> None:
     """Notify the observers that the current thread begins or continues the code of a workflow."""
     for observer in observers.copy():
         observer.on_resume()
+
+
+def note_return() -> None:
+    """Notify the observers that a workflow has returned or raised on the current thread."""
+    for observer in observers.copy():
+        observer.on_return()
 
 
 @functools.lru_cache(maxsize=MAX_LINES)

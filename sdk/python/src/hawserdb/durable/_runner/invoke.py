@@ -50,6 +50,7 @@ def invoke(function: Callable[..., Any], execution: Execution, runner: LoopRunne
             return _call(function, run, args)
     finally:
         executing.remove(run)
+        contract.note_return()
 
 
 def _call(function: Callable[..., Any], run: Run, args: list[Any]) -> Any:
