@@ -155,4 +155,5 @@ class Dial:
             raise
         if is_open:
             self._openings.remove(opening)
+            opening.sock.setblocking(True)  # settimeout alone does not switch eventlet's TLS socket
         return is_open
