@@ -406,7 +406,7 @@ class Voter:
             self._cast("PUT", attempt, headers, state)
 
     def _cast(self, method: str, attempt: Attempt, headers: Mapping[str, str], body: bytes) -> None:
-        """Retry a vote until a node accepts it or rejects it as too late."""
+        """Retry a vote until a node accepts it, or the transaction has ended."""
         own = self._own
         while True:
             try:
@@ -418,6 +418,7 @@ class Voter:
                     headers=all_headers,
                     body=body,
                     write=method == "PUT",
+                    retries_unknown=False,  # nodes before 0.8.0 report that for a late retry
                 )
             except HawserError as error:
                 final_codes = ("refused", "not_found", "request_mismatch", "request_expired")
@@ -427,6 +428,9 @@ class Voter:
                     raise
                 if isinstance(error, OutcomeUnknown) and method == "PUT":
                     headers = {**headers, "Hawser-Attempt": "2"}
+                with contextlib.suppress(HawserError):  # the next attempt raises a lasting error
+                    if not self._is_undecided(attempt):
+                        return
                 time.sleep(MAX_POLL)
             else:
                 return

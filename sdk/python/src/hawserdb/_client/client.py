@@ -312,6 +312,9 @@ class Hawser:
 
         Args:
             prefix: The prefix that was given to :meth:`Hawser.set_retention`.
+
+        Raises:
+            OutcomeUnknown: No response arrived, and the call may still be executed.
         """
         self.call("DELETE", "retention", query={"prefix": prefix}, write=True)
 

@@ -574,7 +574,7 @@ class Agent:
                 "DELETE",
                 "state/" + self.name,
                 query={"purge": "true"},
-                headers=self._fence(),
+                headers={"If-Deleted": "true", **self._fence()},
                 write=True,
             )
         self.head, self._seen = 0, answer._fields.get("hawser-seen")
@@ -595,6 +595,7 @@ class Agent:
         Raises:
             HawserError: With the reason ``"erasure_incomplete"``, this agent is purged, and
                 ``remaining`` names the other agents. Erase them too.
+            OutcomeUnknown: No response arrived, and the call may still be executed.
         """
         answer = self._db.call("POST", "erase/" + self.name, write=True)
         self.head, self._seen = 0, None
@@ -615,6 +616,7 @@ class Agent:
 
         Raises:
             NotFound: There is no deleted agent to restore.
+            OutcomeUnknown: No response arrived, and the call may still be executed.
         """
         query = {"force": "true"} if force else None
         answer = self._db.call("POST", "undelete/" + self.name, query=query, write=True).json()
@@ -627,6 +629,9 @@ class Agent:
 
         Args:
             reason: Why the claim is ended.
+
+        Raises:
+            OutcomeUnknown: No response arrived, and the call may still be executed.
         """
         body, headers = (
             json.dumps({"reason": reason}).encode(),
@@ -931,6 +936,9 @@ class Agent:
             reason: How you found out the outcome.
             result: The result that :meth:`Agent.effect` returns after ``"done"``.
             force: Resolve the effect even though its process still owns the agent.
+
+        Raises:
+            OutcomeUnknown: No response arrived, and the call may still be executed.
         """
         body = {
             "id": id,

@@ -88,8 +88,10 @@ class SaveBatcher:
         result = save.result or {}
         if "version" in result:
             return Saved({"hawser-seen": result["seen"]}, result["version"])
-        if result and result["problem"]["retry"] == "never":
-            raise from_problem(result["problem"])
+        problem = result.get("problem")
+        # After "unauthenticated", a new request may have a new token.
+        if problem and problem["retry"] == "never" and problem["code"] != "unauthenticated":
+            raise from_problem(problem)
         try:
             return self._db.call(
                 method,

@@ -40,7 +40,10 @@ async def read_event(stream: Stream | None) -> ServerEvent:
         fields[name] = value
     data = json.loads(fields.get("data", "null"))
     if fields.get("event") == "error":
-        raise from_problem(data)
+        error = from_problem(data)
+        if error.code == "unauthenticated":  # only a rejection of the current token is final
+            raise ConnectionError("the token with which the stream began has ended")
+        raise error
     return ServerEvent(fields.get("id"), data)
 
 

@@ -132,7 +132,8 @@ def _load_some(
             error = from_problem(head["problem"])
             if isinstance(error, (NotFound, VersionGone)):
                 continue
-            if error.retry == "never" or not done:
+            is_final = error.retry == "never" or not done
+            if is_final and error.code != "unauthenticated":  # a new request may have a new token
                 raise error
             # A new request backs off and tries other nodes if it is refused.
             yield from _load_some(db, wanted[done:], wait)

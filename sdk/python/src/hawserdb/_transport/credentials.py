@@ -37,13 +37,13 @@ class FileCache:
         stats = [file.stat() for file in self._files]
         return [(info.st_mtime_ns, info.st_size, info.st_ino) for info in stats]
 
-    def get(self) -> Any:
-        """Return the current value.
+    def get(self, max_age: float = RELOAD_INTERVAL) -> Any:
+        """Return the value, after a check of the files unless one was made within ``max_age``.
 
         While the files are unreadable or invalid, as during a rotation, return the previous value.
         """
         with self._lock:
-            if self._files and time.monotonic() - self._checked_at >= RELOAD_INTERVAL:
+            if self._files and time.monotonic() - self._checked_at >= max_age:
                 self._checked_at = time.monotonic()
                 try:
                     stats = self._stat()
@@ -112,6 +112,11 @@ class Credentials:
     def headers(self) -> dict[str, str]:
         """Return the authentication headers."""
         headers: dict[str, str] = self._headers.get()
+        return headers
+
+    def reloaded_headers(self) -> dict[str, str]:
+        """Return the authentication headers after reading the token file, if it has changed."""
+        headers: dict[str, str] = self._headers.get(0)
         return headers
 
     def _make_headers(self) -> dict[str, str]:

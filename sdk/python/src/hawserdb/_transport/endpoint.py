@@ -77,10 +77,7 @@ class Endpoint:
 
         A forked process opens its own connections.
         """
-        if self._pid != os.getpid():
-            self.close_idle()
-            self._close_unfinished()
-            self._reset()
+        self._reset_after_fork()
         while self._idle:
             try:
                 since, sock = self._idle.pop()
@@ -90,6 +87,22 @@ class Endpoint:
                 return sock
             sock.close()
         return self._connect(timeout, guard)
+
+    def acquire_new(self, timeout: float, guard: Guard | None = None) -> socket.socket:
+        """Open a connection for a request that cannot be repeated, because an idle one may be dead.
+
+        It replaces an idle connection, so that such requests do not fill the pool.
+        """
+        self._reset_after_fork()
+        with contextlib.suppress(IndexError):
+            self._idle.popleft()[1].close()
+        return self._connect(timeout, guard)
+
+    def _reset_after_fork(self) -> None:
+        if self._pid != os.getpid():
+            self.close_idle()
+            self._close_unfinished()
+            self._reset()
 
     def _connect(self, timeout: float, guard: Guard | None) -> socket.socket:
         """Open a connection. After a timeout, the next call continues the same dial."""

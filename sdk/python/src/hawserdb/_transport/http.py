@@ -54,6 +54,10 @@ _NAME_MISMATCH = (62, 64)
 # Seconds for which an interrupted call waits for a response that may be on its way.
 HANG_UP_TIMEOUT = 1.0
 _SAVES = ("state/", "append/", "save-")  # the routes of saves begin like this
+# The requests whose second execution is harmful, and which no node recognizes as a retry.
+_SENT_ONCE = re.compile(r"POST (erase/|undelete/|open/|resolve/|clock/advance$)|DELETE retention$")
+# The temporary errors that do not prove that a request had no effect.
+_MAYBE_EXECUTED = ("outcome_unknown", "deadline", "canceled")
 _UNGUARDED = contextlib.nullcontext()
 # A query parameter that needs no escaping.
 _PLAIN_FIELD = re.compile(r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*")
@@ -259,6 +263,7 @@ class Transport:
         attempt: float = FIRST_ATTEMPT,
         stream: float = 0,
         interrupt: Interrupt | None = None,
+        retries_unknown: bool = True,
     ) -> Answer:
         """Send a request, and return the node's response or raise its error.
 
@@ -266,7 +271,11 @@ class Transport:
         request has an Idempotency-Key: its retries are counted in a header, and a lost response is
         an unknown outcome. ``attempt`` is the time after which the request is retried. A nonzero
         ``stream`` leaves the body unread, and is the timeout of each read by the caller. An
-        interrupted call without a response raises the error of its last attempt.
+        interrupted call without a response raises the error of its last attempt. Without
+        ``retries_unknown``, an unknown outcome that a node reports is raised at once.
+
+        A request in ``_SENT_ONCE`` gets the whole timeout, and is repeated only if no node can have
+        executed it.
 
         An explicit ``timeout`` is a deadline. Without it, time spent transferring a state does not
         count, and the timeout is extended once if this process was paused.
@@ -274,7 +283,8 @@ class Transport:
         target = _target(path, query)
         if isinstance(body, str):
             body = body.encode("latin-1")
-        all_headers = {**self._credentials.headers(), **(headers or {})}
+        is_sent_once = bool(_SENT_ONCE.match(f"{method} {path}"))
+        credentials = self._credentials.headers()  # a rejection is final if they are still current
         size = len(body or b"") / BYTES_PER_SECOND
         budget = self._timeout if timeout is None else timeout
         end = time.monotonic() + budget + wait + 2 * size
@@ -299,6 +309,7 @@ class Transport:
         refusal: HawserError | None = None
         while True:
             pin = self._pin.value
+            all_headers = {**self._credentials.headers(), **(headers or {})}
             if self._folder:
                 began = time.monotonic()
                 all_headers["Authorization"] = (
@@ -344,7 +355,8 @@ class Transport:
                 now(),
             )
             exchange.asks_progress = not is_shortcut
-            exchange.stays_open = stays_open
+            exchange.stays_open = stays_open and not is_sent_once
+            exchange.sole_until = end if is_sent_once else None
             exchange.waits = bool(wait or stream) and not is_transfer
             if overdue and not is_transfer:
                 exchange.is_needless = functools.partial(overdue.late_result, write, latest)
@@ -379,7 +391,12 @@ class Transport:
                 if seeks_leader and self._leader.observe(index, exchange.role):
                     self._search_leader(index, exchange.role, closes)
                 return replace(error, _is_retried=True) if sent else error
-            if error.retry == "never" or (interrupt and interrupt.fired.is_set()):
+            is_interrupted = interrupt and interrupt.fired.is_set()
+            if error.code == "unauthenticated" and not is_interrupted:
+                rejected, credentials = credentials, self._credentials.reloaded_headers()
+                if credentials != rejected:
+                    continue
+            if error.retry == "never" or is_interrupted:
                 try:
                     raise error
                 finally:
@@ -403,6 +420,10 @@ class Transport:
                 not_before[index] = time.monotonic() + exchange.delay
             if self._preferred == index:
                 self._preferred = self._successor(index)
+            if is_sent_once and error.code in _MAYBE_EXECUTED:
+                raise self._give_up(error, unknown=True)
+            if not retries_unknown and isinstance(error, OutcomeUnknown) and not error.__cause__:
+                raise error
             has_tried_all = attempts % len(self._endpoints) == 0 and not is_shortcut
             if has_tried_all or (error.retry == "backoff" and exchange.sent):
                 sleep = with_jitter(pause)
@@ -626,6 +647,8 @@ class _Exchange:
         self._transfer: Transfer | None = None
         self._unanswered: tuple[socket.socket, Response] | None = None
         self.stays_open = False  # whether a timeout leaves the request open, until close is called
+        # For a request that is sent only once: the time until which it waits for its response.
+        self.sole_until: float | None = None
         self._late: Answer | HawserError | None = None
         # Returns a true value once an earlier attempt has decided the call.
         self.is_needless: Callable[[], Awaitable[object]] | None = None
@@ -651,9 +674,12 @@ class _Exchange:
             method, target, self._endpoint.authority, headers, None if body is None else len(body)
         )
         try:
-            sock = self._endpoint.acquire(
-                connect_timeout, self._interrupt.attempt if self._interrupt else None
-            )
+            guard = self._interrupt.attempt if self._interrupt else None
+            if self.sole_until is None:
+                sock = self._endpoint.acquire(connect_timeout, guard)
+            else:
+                sock = self._endpoint.acquire_new(connect_timeout, guard)
+                self._limit = max(self.sole_until - time.monotonic(), LATE_READ_TIMEOUT)
             answer = await self._exchange(sock, Response(method), head, body or b"", headers)
         except (OSError, http.client.HTTPException, UnicodeError) as cause:
             # A host name such as "a..b" causes UnicodeError.
