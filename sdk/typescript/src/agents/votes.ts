@@ -337,8 +337,9 @@ export class Voter {
     }
   }
 
-  /** Sends a vote, and retries until a node accepts it or rejects it as too late. */
-  async #cast(method: string, { txn, attempt }: TxnInfo, headers: Record<string, string>, body: Bytes | string): Promise<void> {
+  /** Sends a vote, and retries until a node accepts it, or the transaction has ended. */
+  async #cast(method: string, turn: TxnInfo, headers: Record<string, string>, body: Bytes | string): Promise<void> {
+    const { txn, attempt, begun_at } = turn;
     const own = this.#own;
     const write = method === "PUT";
     for (;;) {
@@ -348,12 +349,14 @@ export class Voter {
           headers: { ...headers, ...own.fence() },
           body,
           write,
+          retriesUnknown: false, // nodes before 0.8.0 report that for a late retry
         });
         return;
       } catch (error) {
         if (hasCode(error, "conflict", "refused", "not_found", "request_mismatch", "request_expired")) return;
         if (!isTransient(error) && !hasCode(error, "txn_locked", "storage_full")) throw error;
         if (write && hasCode(error, "outcome_unknown")) headers["Hawser-Attempt"] = "2";
+        if (!(await this.#isUndecided(txn, begun_at).catch(() => true))) return; // the next attempt throws a lasting error
         await sleep(maxPollInterval, own.signal);
       }
     }

@@ -183,6 +183,7 @@ export class Hawser {
 
   /**
    * Removes the retention rules of a prefix, so that the rules of the next shorter prefix apply.
+   * It throws `outcome_unknown` if no response arrives, and may then still be executed.
    */
   async removeRetention(prefix: string): Promise<void> {
     await this.call("DELETE", "retention", { query: { prefix }, write: true });

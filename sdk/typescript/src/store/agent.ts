@@ -387,7 +387,8 @@ export class Agent {
    */
   async delete({ purge = false }: { purge?: boolean } = {}): Promise<void> {
     if (this.#head === 0) this.#adopt(purge ? ((await this.newest())?.version ?? 0) : await this.#newestNumber());
-    const condition = this.#head === 0 && purge ? {} : { ...this.#condition(), "Idempotency-Key": random(16) };
+    const isDeleted = this.#head === 0 && purge;
+    const condition = isDeleted ? { "If-Deleted": "true" } : { ...this.#condition(), "Idempotency-Key": random(16) };
     const headers = { ...condition, ...this.fence() };
     const query = { purge: purge ? "true" : undefined };
     const answer = await this.db.call("DELETE", `state/${this.name}`, { query, headers, write: true });
@@ -398,6 +399,7 @@ export class Agent {
   /**
    * Purges the conversation with this name, and returns warnings about shared data and about backups
    * that it cannot check or rewrite. It ends any claim, ignores newer versions, and is safe to repeat.
+   * It throws `outcome_unknown` if no response arrives, and may then still be executed.
    * If other agents of the conversation remain, it purges this agent and throws an error whose
    * `reasonCode` is `erasure_incomplete`, and whose `remaining` names those agents.
    */
@@ -423,6 +425,7 @@ export class Agent {
    * Restores an agent that was deleted in the last 7 days, and returns its newest version. Load the
    * agent before you save. A conversation is restored with its other agents, and a warning names those
    * that it still lacks. A thread of the LangGraph server whose id is in use again needs `force`.
+   * It throws `outcome_unknown` if no response arrives, and may then still be executed.
    */
   async undelete({ force = false }: { force?: boolean } = {}): Promise<Version> {
     const query = { force: force ? "true" : undefined };
@@ -432,7 +435,10 @@ export class Agent {
     return version;
   }
 
-  /** Revokes the owner's claim, and allows any process to write until the next claim. */
+  /**
+   * Revokes the owner's claim, and allows any process to write until the next claim.
+   * It throws `outcome_unknown` if no response arrives, and may then still be executed.
+   */
   async unclaim(reason: string): Promise<void> {
     const headers = { "Content-Type": json, "Hawser-Instance": this.db.instance };
     await this.db.call("POST", `open/${this.name}`, { headers, body: JSON.stringify({ reason }), write: true });
@@ -546,6 +552,7 @@ export class Agent {
    * Records the outcome of an effect that threw `effect_unknown`. `done`: it happened, and `effect`
    * returns `result`. `retry`: it did not happen, and the next attempt makes the call. `failed`: it
    * did not happen and must not be retried.
+   * It throws `outcome_unknown` if no response arrives, and may then still be executed.
    */
   async resolveEffect(id: string, state: "done" | "failed" | "retry", resolution: Resolution): Promise<void> {
     const body = JSON.stringify({ id, state, ...resolutionOf(state, resolution) });

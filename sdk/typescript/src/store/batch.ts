@@ -81,6 +81,8 @@ export async function loadAll(db: Connection, wanted: VersionRef[]): Promise<unk
       else states.push(...(await loadAll(db, [{ agent: found.agent, version: found.version }])));
     } else if (problem.code === "not_found" || problem.code === "version_gone") {
       states.push(undefined);
+    } else if (problem.code === "unauthenticated") {
+      return loadAll(db, wanted); // a new request has a new token, or is rejected as a whole
     } else if (problem.retry === "never" || states.length === 0 || wanted.slice(states.length).some(({ version }) => !version)) {
       // Do not request the remaining states separately, because a second request would read the
       // newest versions at a different point in time.

@@ -31,9 +31,12 @@ class ReloadingFile {
     this.#text = text ?? parse(read(this.#file));
   }
 
-  /** Returns the current contents, or the last valid contents while the file is being replaced. */
-  now(): string {
-    if (performance.now() - this.#lastRead >= reloadInterval) {
+  /**
+   * Returns the contents as of at most `maxAge` ms ago, or the last valid contents while the file is
+   * being replaced.
+   */
+  now(maxAge = reloadInterval): string {
+    if (performance.now() - this.#lastRead >= maxAge) {
       this.#lastRead = performance.now();
       try {
         this.#text = this.#parse(read(this.#file)) || this.#text;
@@ -72,7 +75,7 @@ export interface CredentialSettings {
 
 /** A token or a client certificate, and the CA certificates to trust. */
 export class Credentials {
-  readonly #token: () => string | undefined;
+  readonly #token: (maxAge?: number) => string | undefined;
   readonly #files: Partial<Record<keyof Tls, ReloadingFile>> = {};
   #tls: Tls = {};
   readonly #sources: Sources;
@@ -88,7 +91,7 @@ export class Credentials {
     const token = parseToken((given ? options.token : lookup("HAWSER_TOKEN")) || "", "the token option or $HAWSER_TOKEN");
     const tokenFile = options.tokenFile || (given ? undefined : lookup("HAWSER_TOKEN_FILE"));
     const file = !token && tokenFile ? watch(tokenFile, (text) => tokenIn(text, tokenFile)) : undefined;
-    this.#token = () => file?.now() ?? token;
+    this.#token = (maxAge) => file?.now(maxAge) ?? token;
     const names = {
       ca: options.tlsCa || lookup("HAWSER_TLS_CA"),
       cert: options.tlsClientCert || lookup("HAWSER_TLS_CLIENT_CERT"),
@@ -108,9 +111,9 @@ export class Credentials {
     };
   }
 
-  /** Returns the authorization headers. */
-  headers(): Record<string, string> {
-    const token = this.#token();
+  /** Returns the authorization headers. With a `maxAge` of 0, it reads the token file first. */
+  headers(maxAge?: number): Record<string, string> {
+    const token = this.#token(maxAge);
     return token ? { Authorization: `Bearer ${token}` } : {};
   }
 

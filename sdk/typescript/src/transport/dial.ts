@@ -21,6 +21,13 @@ export class Dial {
   /** Ends the wait of the current attempt. */
   #settle: ((error: Error | null, socket?: Duplex) => void) | undefined;
 
+  /** Whether the call avoids idle connections, which may be dead, because its request cannot be repeated. */
+  readonly avoidsIdle: boolean;
+
+  constructor(avoidsIdle = false) {
+    this.avoidsIdle = avoidsIdle;
+  }
+
   /** Whether the next attempt would get a connection at once. */
   get isReady(): boolean {
     return this.#late?.writable ?? false;

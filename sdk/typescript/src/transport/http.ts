@@ -26,6 +26,13 @@ const bytesPerMs = 10_000; // throughput of a slow node, from which the extra ti
 const slices = 4; // a timeout is counted in this many intervals, so that a blocked event loop uses up only one of them
 const minBackoff = 50;
 const maxBackoff = 1000;
+/**
+ * The requests whose second execution is harmful, and which no node recognizes as a retry. They get
+ * the whole timeout, and are repeated only if no node can have executed them.
+ */
+const sentOnce = /^(POST (erase\/|undelete\/|open\/|resolve\/|clock\/advance$)|DELETE retention$)/;
+/** The temporary errors that do not prove that a request had no effect. */
+const maybeExecuted = ["outcome_unknown", "deadline", "canceled"];
 
 /** Options for a request to the HTTP API. */
 export interface Call {
@@ -53,6 +60,8 @@ export interface Call {
    * to wait for each chunk.
    */
   silence?: number;
+  /** @internal If false, an unknown outcome that a node reports is thrown at once. */
+  retriesUnknown?: boolean;
 }
 
 /** A node's response. */
@@ -148,7 +157,9 @@ export class Transport {
       throw invalid(`${JSON.stringify(path)}: a name must not contain the segment "." or ".."`);
     }
     const target = `/v1/${segments.map(encodeURIComponent).join("/")}${search(call.query ?? {})}`;
-    const headers = { ...this.#credentials.headers(), ...encodeHeaders(call.headers) };
+    let token = this.#credentials.headers().Authorization; // a rejection is final if it is still current
+    const given = encodeHeaders(call.headers);
+    const isSentOnce = sentOnce.test(`${method} ${path}`);
     const extra = (call.wait ?? 0) + (2 * (call.body?.length ?? 0)) / bytesPerMs;
     const timeout = call.timeout ?? this.#timeout;
     let end = performance.now() + timeout + extra;
@@ -172,6 +183,7 @@ export class Transport {
     let refusal: HawserError | undefined; // the last error from a node of another cluster
     for (let attempt = leader === undefined ? 1 : 0; ; attempt++) {
       const pin = this.cluster;
+      const headers = { ...this.#credentials.headers(), ...given };
       if (this.#folder) {
         const began = performance.now();
         const node = await this.#folder.node(call.signal).catch((error) => {
@@ -197,16 +209,18 @@ export class Transport {
       } else if (isSoleAttempt) limit = Math.min(limit, soleAttempt(first, timeout) + extra);
       if (call.write && sent > 0) headers["Hawser-Attempt"] = String(sent + 1);
       call.signal?.throwIfAborted();
-      const idleTimeout = new IdleTimeout(limit, call.signal, call.timeout === undefined ? Number.POSITIVE_INFINITY : end);
+      const latest = call.timeout === undefined ? Number.POSITIVE_INFINITY : end;
+      const idleTimeout = new IdleTimeout(isSentOnce ? Math.max(end - performance.now(), limit) : limit, call.signal, latest);
       if (carries) {
         const id = random(16);
         headers["Progress-Id"] = id;
         idleTimeout.ask = (signal) => fetchIdleTime(url, id, headers.Authorization, this.#credentials, signal);
       }
-      const dial = dials.get(url) ?? new Dial();
+      const dial = dials.get(url) ?? new Dial(isSentOnce);
       dials.set(url, dial);
       let pending = exchange(url, method, target, headers, call, idleTimeout, this.#credentials, dial);
       if (overdue) pending = race(overdue, pending, idleTimeout, call);
+      else if (isSentOnce) pending = limitDial(pending, idleTimeout, dial, limit);
       else if (isSoleAttempt && !call.wait && !call.silence) {
         pending = keepOpen(pending, idleTimeout, dial, `${method} ${url}${target}`);
       }
@@ -225,6 +239,11 @@ export class Transport {
       }
       if (answer && sent > 0) answer.isRetried = true;
       if (answer) return answer;
+      if (error.code === "unauthenticated") {
+        const rejected = token;
+        token = this.#credentials.headers(0).Authorization;
+        if (token !== rejected) continue;
+      }
       if (error.retry === "never") throw error;
       this.#leader.drop(place);
       if (reached && error.cause) {
@@ -244,6 +263,8 @@ export class Transport {
       const connected = this.#urls.findIndex((one) => one !== url && dials.get(one)?.isReady);
       if (connected >= 0) this.#best = connected;
       else if (this.#best === place) this.#best = (place + 1) % this.#urls.length;
+      if (isSentOnce && maybeExecuted.includes(error.code)) throw this.#giveUp(error, true, reached);
+      if (call.retriesUnknown === false && error.code === "outcome_unknown" && !error.cause) throw error;
       let rest = 0;
       if ((attempt > 0 && attempt % this.#urls.length === 0) || (error.retry === "backoff" && reached)) {
         rest = pause * (0.5 + Math.random() / 2);
@@ -383,6 +404,12 @@ type Exchange = { cluster?: string | null; overdue?: Overdue } & (
   | { answer: Answer; error?: never; reached: true; delay?: never }
   | { answer?: never; error: HawserError; reached: boolean; delay?: number }
 );
+
+/** Returns the result of a request, but aborts the request if it has no connection after `ms`. */
+function limitDial(result: Promise<Exchange>, timeout: IdleTimeout, dial: Dial, ms: number): Promise<Exchange> {
+  const timer = setTimeout(() => dial.isUnsent && timeout.abort(), ms);
+  return result.finally(() => clearTimeout(timer));
+}
 
 /** Returns the result of a request, but leaves it open after its timeout, because the node may only be slow. */
 function keepOpen(result: Promise<Exchange>, timeout: IdleTimeout, dial: Dial, request: string): Promise<Exchange> {

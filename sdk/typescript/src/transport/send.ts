@@ -85,7 +85,8 @@ function withDials(agent: Agent): Agent {
   const connect = (agent as Agent & { createConnection(options: Options): Duplex }).createConnection.bind(agent);
   function createConnection({ opener, ...options }: Options, done: Parameters<Dial["run"]>[2]): Duplex | undefined {
     const open = () => (connect({ ...options, lookup }) as Socket).setKeepAlive(true, keepAliveDelay);
-    if (!opener?.dial) return open();
+    // Libraries such as msw 2 and nock 14 call this function from their own agent, and need its result.
+    if (!opener?.dial || options.agent !== agent) return open();
     opener.dial.run(open, opener.signal, done);
     return undefined;
   }
@@ -124,7 +125,8 @@ function overHttp(): typeof byHttp {
     new Promise((resolve, reject) => {
       const isSecure = url.startsWith("https:");
       if (tls && !secured.has(tls)) secured.set(tls, withDials(new https.Agent({ ...kept, ...tls })));
-      const agent = tls ? secured.get(tls) : common.get(isSecure ? "https:" : "http:");
+      const pool = tls ? secured.get(tls) : common.get(isSecure ? "https:" : "http:");
+      const agent = dial?.avoidsIdle ? withDials(new (isSecure ? https : http).Agent({ ...tls })) : pool;
       const options: Options = { method, headers, agent, signal, opener: { dial, signal } };
       if (dial) dial.isUnsent = false;
       const request = (isSecure ? https : http).request(url, options, (response) => {

@@ -13,7 +13,10 @@ interface ServerEvent {
   data: unknown;
 }
 
-/** Yields the events of a streamed response. It throws the error that an `error` event contains. */
+/**
+ * Yields the events of a streamed response. It throws the error that an `error` event contains. The end
+ * of the stream's token only ends the stream, because the next request may have a new token.
+ */
 export async function* serverEvents(answer: Answer): AsyncGenerator<ServerEvent> {
   const decoder = new TextDecoder();
   let text = "";
@@ -23,7 +26,11 @@ export async function* serverEvents(answer: Answer): AsyncGenerator<ServerEvent>
     for (const block of blocks) {
       const fields = new Map(block.split("\n").map((line) => line.split(/: (.*)/s, 2) as [string, string]));
       const data = parse(fields.get("data") ?? "null");
-      if (fields.get("event") === "error") throw new HawserError(data as Problem);
+      if (fields.get("event") === "error") {
+        const problem = data as Problem;
+        if (problem.code === "unauthenticated") return;
+        throw new HawserError(problem);
+      }
       yield { id: fields.get("id"), data };
     }
   }
