@@ -165,6 +165,16 @@ job_network() { # the three clients with dead connections, slow connections and 
 	bash tests/network/run.sh "$PYTHON_DIR"
 }
 
+job_interruptions() { # each call of the three clients through each interruption; MARKER=full selects the cells that CI omits (needs Node.js)
+	bash tests/interruptions/run.sh "$PYTHON_DIR" -m "${MARKER:-not full}"
+}
+
+job_interrupted-votes() { # the votes of the last release's clients on these nodes, and the reverse (needs Node.js)
+	local release=0a433c7d cells='test_cell and (yes_ or no_) and not go-'
+	CLIENTS=$release bash tests/interruptions/run.sh "$PYTHON_DIR" -k "$cells and not new_token"
+	NODES=$release bash tests/interruptions/run.sh "$PYTHON_DIR" -k "$cells"
+}
+
 job_stream-upgrade() { # streams from Python and TypeScript through a rolling upgrade from 0.4.0 (needs Node.js)
 	use_hawser
 	bash scripts/install-npm-packages.sh
@@ -191,8 +201,15 @@ job_extras() { # each extra of the Python package, with the newest releases that
 	PYTHONPATH=src "$python" -m pytest -p no:cacheprovider -m full tests/extras
 }
 
-job_libraries() { # durable runs under gunicorn, Celery and nest_asyncio, and ordinary programs against 0.5.0
+job_libraries() { # programs beside gunicorn, Celery, eventlet, nest_asyncio, msw and nock, and ordinary programs against 0.5.0
 	use_hawser
+	(
+		cd tests/libraries
+		bash ../../scripts/install-npm-packages.sh
+		npm run prepack --prefix ../../sdk/typescript
+		PATH=$PWD/../../node_modules/.bin:$PATH npm run check
+		npm test
+	)
 	use_python sdk/python/tests/libraries/requirements.txt
 	cd sdk/python
 	PYTHONPATH=src "$python" -m pytest -p no:cacheprovider -rxfE tests/libraries

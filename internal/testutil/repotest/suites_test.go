@@ -17,12 +17,12 @@ var testFile = regexp.MustCompile(`/test_[^/]*\.py$|_test\.py$|\.(test|spec|long
 
 // selectedFile matches the test files that the steps of make check and make full select.
 var selectedFile = regexp.MustCompile(`^(` + strings.Join([]string{
-	`(sdk/python/tests|tests/model|tests/network|tools/site|examples/clusters/tests)/.*\.py`,
+	`(sdk/python/tests|tests/interruptions|tests/model|tests/network|tools/site|examples/clusters/tests)/.*\.py`,
 	`deploy/kubernetes/test_(chart|cluster)\.py`,
 	`(gateway/console|sdk/python/page)/test/[^/]*\.(test|long)\.ts`,
 	`sdk/typescript(|-ai-sdk|-langgraph|-mastra|-sessions|-workflow)/test/[^/]*\.test\.ts`,
 	`tests/(langgraph-server/frontends|workflow-sdk/(runtime|next))/[^/]*\.test\.ts`,
-	`tests/(langgraph-server/clients|errors)/[^/]*\.test\.js`,
+	`tests/(langgraph-server/clients|errors|libraries)/[^/]*\.test\.js`,
 }, "|") + `)$`)
 
 // Claim: no test file has a name or a folder that the steps do not select.

@@ -42,9 +42,15 @@ class Nat(socketserver.ThreadingTCPServer):
                     if not data:
                         return
                     if client in self._known:
-                        (node if source is client else client).sendall(data)
+                        self.forward(data, client, node, is_request=source is client)
                     elif source is client:
                         self.misused.add(client)
+
+    def forward(
+        self, data: bytes, client: socket.socket, node: socket.socket, *, is_request: bool
+    ) -> None:
+        """Pass data on. A subclass raises OSError to break the connection."""
+        (node if is_request else client).sendall(data)
 
     def __enter__(self) -> Nat:
         threading.Thread(target=self.serve_forever, args=[0.05]).start()
