@@ -80,7 +80,8 @@ func FuzzIncoming(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		in := new(restoreReceiver)
 		before := bytes.Clone(base.state)
-		err := in.receive(&script{messages: unpack(b)}, &call{progress: progress{at: &attempt{countdown: newCountdown(t.Context(), forever, &traffic{})}}})
+		at := &attempt{countdown: newCountdown(t.Context(), forever, &traffic{})}
+		err := in.receive(&script{messages: unpack(b)}, &call{conn: &conn{}, progress: progress{at: at}})
 		if err != nil || in.err != nil {
 			return
 		}
