@@ -146,8 +146,12 @@ func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 
 // isRetryableVote reports whether a vote that failed with err may still be accepted before the deadline.
 func isRetryableVote(err error) bool {
-	return isRetryable(err) || errors.Is(err, hawser.ErrTxnLocked) || errors.Is(err, hawser.ErrOverloaded) || errors.Is(err, hawser.ErrStorageFull)
+	return mayResend(err) || errors.Is(err, hawser.ErrTxnLocked) || errors.Is(err, hawser.ErrOverloaded) || errors.Is(err, hawser.ErrStorageFull)
 }
+
+// mayResend reports whether the same vote is sent again after err. If a retry has been rejected as too late,
+// the outcome of the earlier attempts stays unknown, and only the decision can reveal it.
+func mayResend(err error) bool { return isRetryable(err) && !isVoteTooLate(err) }
 
 // voteNo rolls back any earlier successful Prepare, and then votes no.
 func (b *ballot) voteNo(ctx context.Context, reason string) error {
@@ -156,7 +160,7 @@ func (b *ballot) voteNo(ctx context.Context, reason string) error {
 			return err
 		}
 	}
-	return retry(ctx, isRetryable, func() error { return b.send(ctx, false, reasonOf(errors.New(reason))) })
+	return retry(ctx, mayResend, func() error { return b.send(ctx, false, reasonOf(errors.New(reason))) })
 }
 
 // quiet reports whether the participant has neither a Commit nor a Rollback callback, and therefore
@@ -172,7 +176,7 @@ func (b *ballot) quiet() bool {
 // unchanged.
 func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	if next == nil {
-		return retry(ctx, isRetryable, func() error { return b.send(ctx, true, "") })
+		return retry(ctx, mayResend, func() error { return b.send(ctx, true, "") })
 	}
 	a := b.w.agent
 	p := b.w.participant
@@ -200,7 +204,7 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	}
 	repeat := false
 	var resp *hawserv1.SaveResponse
-	err := retry(ctx, isRetryable, func() (err error) {
+	err := retry(ctx, mayResend, func() (err error) {
 		ctx, cancel := a.client.budget(ctx, len(next))
 		defer cancel()
 		resp, err = a.sendState(ctx, out, req, id, repeat)
