@@ -219,8 +219,14 @@ def set_keep_alive(sock: socket.socket, is_on: bool) -> None:
 
 def shut_down(sock: socket.socket, how: int = socket.SHUT_RDWR) -> None:
     """Shut down a connection, which wakes a thread or coroutine that waits for it."""
+    # The method of a TLS socket would stop decrypting, so use that of its base class. Under
+    # eventlet, that class is not socket.socket, and a plain socket only delegates the method.
+    bases = [base for base in type(sock).__mro__ if "shutdown" in vars(base)]
     with contextlib.suppress(OSError):
-        socket.socket.shutdown(sock, how)  # the method of a TLS socket would stop decrypting
+        if bases:
+            vars(bases[-1])["shutdown"](sock, how)
+        else:
+            sock.shutdown(how)
 
 
 async def receive(sock: socket.socket, timeout: float) -> bytes:
