@@ -49,7 +49,10 @@ class Cluster:
 
     def variables(self) -> dict[str, str]:
         """Return the environment of an administrator's commands."""
-        return {"HAWSER_ENDPOINTS": f"127.0.0.1:{self.ports('go')[-1]}", "HAWSER_TOKEN": self._admin}
+        return {
+            "HAWSER_ENDPOINTS": f"127.0.0.1:{self.ports('go')[-1]}",
+            "HAWSER_TOKEN": self._admin,
+        }
 
     def new_path(self) -> Path:
         return self._folder / secrets.token_hex(8)

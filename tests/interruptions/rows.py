@@ -116,9 +116,7 @@ PROGRAMS = {
     "send": Program(
         "send", Requests("POST messages, DELETE sessions", "OpenSession, Send, CloseSession")
     ),
-    "effect": Program(
-        "effect", Requests("POST effects, PUT effects", "BeginEffect, FinishEffect")
-    ),
+    "effect": Program("effect", Requests("POST effects, PUT effects", "BeginEffect, FinishEffect")),
     "forget_effects": Program("forget_effects", Requests(grpc="ForgetEffects")),
     "lock": Program(
         "lock",

@@ -84,9 +84,7 @@ class Scene:
         return {"txn": turn["txn"], "attempt": turn["attempt"]}
 
     def vote_yes(self, agent: str, **query: object) -> None:
-        self.post(
-            "votes/" + agent, {"yes": True, **query}, **self.await_turn(agent)
-        )
+        self.post("votes/" + agent, {"yes": True, **query}, **self.await_turn(agent))
 
     @contextlib.contextmanager
     def transaction(self, amount: int, timeout: float = HANG) -> Iterator[Future[Any]]:
