@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/jsontype"
 )
 
 // QuestionAsker sends the question of [AskJSON]. *Client, *Questions and *agent.Turn implement it.
@@ -92,7 +93,7 @@ func isIgnored[T any](data []byte, value T) bool {
 		kind := reflect.TypeFor[T]().Kind()
 		return kind != reflect.Pointer && kind != reflect.Interface && kind != reflect.Map && kind != reflect.Slice
 	}
-	if t.Kind() != reflect.Struct || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+	if t.Kind() != reflect.Struct || jsontype.HasJSONDecoder(reflect.PointerTo(t)) {
 		return false
 	}
 	if !reflect.Indirect(reflect.ValueOf(value)).IsZero() {
@@ -123,13 +124,7 @@ func nonNullMembers(object []byte) map[string]json.RawMessage {
 }
 
 // baseType returns T, or the type to which T points.
-func baseType[T any]() reflect.Type {
-	t := reflect.TypeFor[T]()
-	if t.Kind() == reflect.Pointer {
-		return t.Elem()
-	}
-	return t
-}
+func baseType[T any]() reflect.Type { return jsontype.Indirect(reflect.TypeFor[T]()) }
 
 func acceptsText[T any]() bool {
 	_, holdsString := any("").(T)

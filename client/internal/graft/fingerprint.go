@@ -4,11 +4,12 @@
 package graft
 
 import (
-	"encoding"
 	"encoding/json"
 	"hash/maphash"
 	"math"
 	"reflect"
+
+	"github.com/hawserdb/hawser/client/internal/jsontype"
 )
 
 var seed = maphash.MakeSeed()
@@ -64,11 +65,12 @@ func hashStruct(v reflect.Value) (sum uint64) {
 	if !v.CanAddr() {
 		v = variable(v)
 	}
-	switch value := v.Addr().Interface().(type) {
-	case json.Marshaler, encoding.TextMarshaler:
-		if data, err := json.Marshal(value); err == nil {
-			return maphash.Bytes(seed, data)
-		}
+	if !jsontype.HasEncoder(v.Addr().Type()) {
+		return 0
 	}
-	return 0
+	data, err := json.Marshal(v.Addr().Interface())
+	if err != nil {
+		return 0
+	}
+	return maphash.Bytes(seed, data)
 }

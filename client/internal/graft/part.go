@@ -8,9 +8,10 @@ import (
 	"fmt"
 	"reflect"
 	"strconv"
-	"strings"
 	"sync"
 	"unsafe"
+
+	"github.com/hawserdb/hawser/client/internal/jsontype"
 )
 
 // identity identifies a part, and keeps its address from being reused.
@@ -49,7 +50,7 @@ func isScalar(t reflect.Type) bool {
 // field is a field of a struct.
 type field struct {
 	index int
-	// segment is a slash and the field's JSON name. It is empty for an embedded struct.
+	// segment is a slash and the field's JSON name. It is empty for an inlined field.
 	segment string
 }
 
@@ -70,19 +71,13 @@ func layoutOf(t reflect.Type) *layout {
 	l := new(layout)
 	for i := range t.NumField() {
 		f := t.Field(i)
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		inner := f.Type
-		if inner.Kind() == reflect.Pointer {
-			inner = inner.Elem()
-		}
-		isEmbedded := f.Anonymous && inner.Kind() == reflect.Struct
-		switch {
-		case f.Tag.Get("json") == "-" || (!f.IsExported() && !isEmbedded):
-			l.omitted = append(l.omitted, i)
-		case isEmbedded && name == "":
+		switch jsontype.RoleOf(f) {
+		case jsontype.Named:
+			l.stored = append(l.stored, field{index: i, segment: "/" + jsontype.NameOf(f)})
+		case jsontype.Inlined:
 			l.stored = append(l.stored, field{index: i})
-		default:
-			l.stored = append(l.stored, field{index: i, segment: "/" + cmp.Or(name, f.Name)})
+		case jsontype.Excluded, jsontype.Unexported:
+			l.omitted = append(l.omitted, i)
 		}
 	}
 	layouts.Store(t, l)

@@ -11,6 +11,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/hawserdb/hawser/client/internal/jsontype"
 )
 
 // encode is like json.Marshal. An encoder's panic must not fail the call that is being checked.
@@ -49,7 +51,7 @@ var opaque = reflect.TypeFor[struct{}]()
 
 // diff reports the differences between two parsed encodings of the type t.
 func (w *walker) diff(t reflect.Type, before, after any) {
-	t = indirect(t)
+	t = jsontype.Indirect(t)
 	if t.Kind() == reflect.Interface || (isBlank(before) && isBlank(after)) {
 		return // inspect checks the contents of interfaces
 	}
@@ -101,13 +103,13 @@ func (w *walker) belowField(t reflect.Type, index []int, visit func(reflect.Type
 		visit(t)
 		return
 	}
-	f := indirect(t).Field(index[0])
+	f := jsontype.Indirect(t).Field(index[0])
 	w.below(segment{name: f.Name}, func() { w.belowField(f.Type, index[1:], visit) })
 }
 
 // isSet reports whether a type that is encoded as a list keeps its items in a map, so that their order is random.
 func isSet(t reflect.Type) bool {
-	isMap := func(f reflect.StructField) bool { return indirect(f.Type).Kind() == reflect.Map }
+	isMap := func(f reflect.StructField) bool { return jsontype.Indirect(f.Type).Kind() == reflect.Map }
 	return t.Kind() == reflect.Map || (t.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(t), isMap))
 }
 

@@ -4,13 +4,12 @@
 package roundtrip
 
 import (
-	"cmp"
-	"encoding"
-	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/hawserdb/hawser/client/internal/jsontype"
 )
 
 // shape describes how encoding/json treats a type.
@@ -42,7 +41,7 @@ func shapeOf(t reflect.Type) *shape {
 	s := &shape{encodesItself: encodesItself(t)}
 	if t.Kind() == reflect.Struct && !s.encodesItself {
 		s.isResponse = isResponse(t)
-		s.members = membersOf(t)
+		s.members = jsontype.Members(t)
 	}
 	s.scan(t, nil, map[reflect.Type]bool{})
 	shapes.Store(t, s)
@@ -79,76 +78,37 @@ func (s *shape) scan(t reflect.Type, at path, seen map[reflect.Type]bool) {
 	}
 }
 
-// membersOf maps the JSON names of a struct to the indexes of its fields. As in encoding/json, the least
-// nested field gets a name, and then the tagged one.
-func membersOf(t reflect.Type) map[string][]int {
-	members := map[string][]int{}
-	seen := map[reflect.Type]bool{t: true}
-	for queue := []reflect.StructField{{Type: t}}; len(queue) > 0; queue = queue[1:] {
-		for f := range indirect(queue[0].Type).Fields() {
-			f.Index = slices.Concat(queue[0].Index, f.Index)
-			tag, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-			name := cmp.Or(tag, f.Name)
-			switch inner := indirect(f.Type); {
-			case !isEncoded(f) || f.Tag.Get("json") == "-":
-			case f.Anonymous && tag == "" && inner.Kind() == reflect.Struct:
-				if !seen[inner] {
-					seen[inner] = true
-					queue = append(queue, f)
-				}
-			case members[name] == nil || (tag != "" && len(members[name]) == len(f.Index)):
-				members[name] = f.Index
-			}
-		}
-	}
-	return members
-}
-
-func encodesItself(t reflect.Type) bool { return hasEncoder(reflect.PointerTo(t)) }
-
-func hasEncoder(t reflect.Type) bool {
-	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
-}
-
-func hasDecoder(t reflect.Type) bool {
-	return t.Implements(reflect.TypeFor[json.Unmarshaler]()) || t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
-}
+func encodesItself(t reflect.Type) bool { return jsontype.HasEncoder(reflect.PointerTo(t)) }
 
 // hasMethod reports whether t, or the key of the map type t, has an encoder or a decoder.
 func hasMethod(t reflect.Type) bool {
-	return encodesItself(t) || hasDecoder(reflect.PointerTo(t)) || (t.Kind() == reflect.Map && hasMethod(t.Key()))
+	if t.Kind() == reflect.Map && hasMethod(t.Key()) {
+		return true
+	}
+	return encodesItself(t) || jsontype.HasDecoder(reflect.PointerTo(t))
 }
 
 // lacksMethod reports whether v's type encodes itself, but encoding/json finds no method in one
 // direction. It calls a method with a pointer receiver only for an addressable value.
 func lacksMethod(v reflect.Value) bool {
 	t := v.Type()
-	isCallable := v.CanAddr() || hasEncoder(t)
-	return shapeOf(t).encodesItself && (!isCallable || !hasDecoder(reflect.PointerTo(t)))
+	isCallable := v.CanAddr() || jsontype.HasEncoder(t)
+	return shapeOf(t).encodesItself && (!isCallable || !jsontype.HasDecoder(reflect.PointerTo(t)))
 }
 
-// isEncoded reports whether encoding/json can read a field.
-func isEncoded(f reflect.StructField) bool {
-	return f.IsExported() || f.Anonymous && indirect(f.Type).Kind() == reflect.Struct
-}
+// isEncoded reports whether encoding/json reads a field.
+func isEncoded(f reflect.StructField) bool { return jsontype.RoleOf(f).IsStored() }
 
 // isExempt reports whether a field of the struct t is meant to be lost, or holds no data, like a mutex
 // or the internals of a protobuf message.
 func isExempt(t reflect.Type, f reflect.StructField) bool {
 	isProto := !f.IsExported() && strings.HasPrefix(t.Field(0).Type.PkgPath(), "google.golang.org/protobuf/internal/")
-	return f.Tag.Get("json") == "-" || f.Name == "_" || f.Type.Size() == 0 || isLock(f) || isProto
+	return jsontype.RoleOf(f) == jsontype.Excluded || f.Name == "_" || f.Type.Size() == 0 || isLock(f) || isProto
 }
 
 func isLock(f reflect.StructField) bool {
-	t := indirect(f.Type)
+	t := jsontype.Indirect(f.Type)
 	return t.PkgPath() == "sync" && t != reflect.TypeFor[sync.Map]()
 }
 
 func hasLock(t reflect.Type) bool { return slices.ContainsFunc(reflect.VisibleFields(t), isLock) }
-
-func indirect(t reflect.Type) reflect.Type {
-	if t.Kind() == reflect.Pointer {
-		return t.Elem()
-	}
-	return t
-}

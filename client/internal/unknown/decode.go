@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"sync"
 	"time"
+
+	"github.com/hawserdb/hawser/client/internal/jsontype"
 )
 
 // Decode decodes data like json.Unmarshal into a new S, and returns the fields that S lacks, or nil.
@@ -32,7 +34,7 @@ func Decode[S any](data []byte) (*S, *Fields, error) {
 // selfDecoding caches the results of decodesItself.
 var selfDecoding sync.Map
 
-// decodesItself reports whether a type in t has a method UnmarshalJSON that may ignore fields.
+// decodesItself reports whether a type in t has a decoder that may ignore fields.
 func decodesItself(t reflect.Type) bool {
 	found, ok := selfDecoding.Load(t)
 	if !ok {
@@ -48,13 +50,13 @@ func hasUnmarshaler(t reflect.Type, seen map[reflect.Type]bool) bool {
 	}
 	seen[t] = true
 	switch kind := t.Kind(); {
-	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
+	case jsontype.HasJSONDecoder(reflect.PointerTo(t)):
 		return true
 	case kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map:
 		return hasUnmarshaler(t.Elem(), seen)
 	case kind == reflect.Struct:
 		for field := range t.Fields() {
-			if (field.IsExported() || field.Anonymous) && hasUnmarshaler(field.Type, seen) {
+			if jsontype.RoleOf(field).IsStored() && hasUnmarshaler(field.Type, seen) {
 				return true
 			}
 		}

@@ -5,12 +5,12 @@ package unknown
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
+
+	"github.com/hawserdb/hawser/client/internal/jsontype"
 )
 
 // node is a JSON value of an encoded state.
@@ -103,13 +103,13 @@ func parseState(data []byte, state any) (*node, error) {
 		return nil, err
 	}
 	root.path, root.slot, root.place.path = "state", "state", "state"
-	root.bind(reflect.Indirect(reflect.ValueOf(state)), map[reflect.Type]map[string][]int{})
+	root.bind(reflect.Indirect(reflect.ValueOf(state)))
 	return root, nil
 }
 
 // bind locates the node's descendants, and relates them to v, the Go value that was encoded. v is
-// invalid if a method MarshalJSON hides that value. structs caches the results of fieldsOf.
-func (n *node) bind(v reflect.Value, structs map[reflect.Type]map[string][]int) {
+// invalid if a method MarshalJSON hides that value.
+func (n *node) bind(v reflect.Value) {
 	if !n.isObject() && !n.isList() {
 		return
 	}
@@ -123,10 +123,8 @@ func (n *node) bind(v reflect.Value, structs map[reflect.Type]map[string][]int) 
 	if n.isObject() {
 		n.tree = []*node{n}
 		if v.Kind() == reflect.Struct {
-			if structs[v.Type()] == nil {
-				structs[v.Type()] = fieldsOf(v.Type())
-			}
-			n.declared, n.structType = structs[v.Type()], v.Type()
+			n.declared = jsontype.Members(v.Type())
+			n.structType = v.Type()
 		}
 	}
 	for i, child := range n.children {
@@ -139,7 +137,7 @@ func (n *node) bind(v reflect.Value, structs map[reflect.Type]map[string][]int) 
 				child.place = place{at.from, at.path + key}
 			}
 		}
-		child.bind(n.member(v, i), structs)
+		child.bind(n.member(v, i))
 		n.tree = append(n.tree, child.tree...)
 	}
 }
@@ -161,31 +159,6 @@ func (n *node) member(v reflect.Value, i int) reflect.Value {
 		}
 	}
 	return reflect.Value{}
-}
-
-// fieldsOf returns the index of each field of a struct by its JSON name. The least nested field wins.
-func fieldsOf(t reflect.Type) map[string][]int {
-	fields := map[string][]int{}
-	var add func(t reflect.Type, outer []int, seen map[reflect.Type]bool)
-	add = func(t reflect.Type, outer []int, seen map[reflect.Type]bool) {
-		seen[t] = true
-		for field := range t.Fields() {
-			tag, index, inner := field.Tag.Get("json"), append(slices.Clip(outer), field.Index...), field.Type
-			name, _, _ := strings.Cut(tag, ",")
-			if inner.Kind() == reflect.Pointer {
-				inner = inner.Elem()
-			}
-			isEmbedded := field.Anonymous && name == "" && inner.Kind() == reflect.Struct
-			switch name = cmp.Or(name, field.Name); {
-			case isEmbedded && !seen[inner]:
-				add(inner, index, seen)
-			case !isEmbedded && field.IsExported() && tag != "-" && (fields[name] == nil || len(index) < len(fields[name])):
-				fields[name] = index
-			}
-		}
-	}
-	add(t, nil, map[reflect.Type]bool{})
-	return fields
 }
 
 // source returns the member of a stored object from which the node's member was decoded, or nil.

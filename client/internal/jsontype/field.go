@@ -1,0 +1,90 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package jsontype
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Role is the way in which encoding/json treats a field of a struct.
+type Role int
+
+const (
+	// Named is a field that is stored under its name, unless another field hides that name; see [Members].
+	Named Role = iota
+	// Inlined is a field whose members are stored in the object of the enclosing struct.
+	Inlined
+	// Excluded is a field with the tag `json:"-"`.
+	Excluded
+	// Unexported is a field that encoding/json cannot access.
+	Unexported
+)
+
+// IsStored reports whether encoding/json reads a field with the role r.
+func (r Role) IsStored() bool { return r == Named || r == Inlined }
+
+// RoleOf returns the role of a field.
+func RoleOf(f reflect.StructField) Role {
+	isEmbeddedStruct := f.Anonymous && Indirect(f.Type).Kind() == reflect.Struct
+	switch {
+	case f.Tag.Get("json") == "-":
+		return Excluded
+	case !f.IsExported() && !isEmbeddedStruct:
+		return Unexported
+	case tagName(f) != "":
+		return Named
+	case isEmbeddedStruct || hasEmbedOption(f):
+		return Inlined
+	}
+	return Named
+}
+
+// NameOf returns the JSON name of a [Named] field.
+func NameOf(f reflect.StructField) string { return cmp.Or(tagName(f), f.Name) }
+
+// tagName returns the name in a field's tag. It is empty if the tag has no valid name.
+func tagName(f reflect.StructField) string {
+	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+	if isV2 {
+		return nameInV2(name)
+	}
+	isInvalid := func(r rune) bool {
+		return !isLetterOrDigit(r) && !strings.ContainsRune("!#$%&()*+-./:;<=>?@[]^_{|}~ ", r)
+	}
+	if strings.ContainsFunc(name, isInvalid) {
+		return ""
+	}
+	return name
+}
+
+// nameInV2 returns name if it has no quote or backslash, and otherwise the identifier at its start.
+func nameInV2(name string) string {
+	if !strings.ContainsAny(name, "\\'\"`") {
+		return name
+	}
+	if strings.IndexFunc(name, unicode.IsNumber) == 0 {
+		return ""
+	}
+	end := strings.IndexFunc(name, func(r rune) bool { return r != '_' && !isLetterOrDigit(r) })
+	return name[:end]
+}
+
+func isLetterOrDigit(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
+
+// hasEmbedOption reports whether the tag option "embed" applies to a field. It applies to a struct, and to
+// a map or raw JSON value that collects the unknown members.
+func hasEmbedOption(f reflect.StructField) bool {
+	options := strings.Split(f.Tag.Get("json"), ",")[1:]
+	if !isV2 || !slices.Contains(options, "embed") {
+		return false
+	}
+	t := Indirect(f.Type)
+	isObject := t.Kind() == reflect.Map && t.Key().Kind() == reflect.String
+	isRaw := t.PkgPath() == "encoding/json/jsontext" && t.Name() == "Value"
+	return t.Kind() == reflect.Struct || isObject || isRaw
+}
