@@ -15,7 +15,8 @@ import (
 // Codec encodes and decodes an agent's state. It must be safe for concurrent use.
 //
 // Config.Logger gets one warning for each field that a restore would not return, such as an unexported
-// field. The tag `json:"-"` marks a field that is meant to be lost.
+// field. The tag `json:"-"` marks a field that is meant to be lost. Do not keep a cache in such a field:
+// it survives a commit during a step's wait, and is then stale.
 type Codec interface {
 	Encode(state any) ([]byte, error)
 	// Decode decodes data into the value that state points to.

@@ -13,7 +13,7 @@ import (
 
 // keepUnchanged puts the parts of the waiting step's state that a commit has not changed into
 // changes.state. It keeps none if that would alter the stored value, as it can with a decoder that
-// reorders a list.
+// reorders a list. It warns of the omitted data that it keeps.
 func (t *ownership[S]) keepUnchanged(changes *staged[S]) (err error) {
 	want := changes.encoded
 	if changes.unknown != nil { // compare only the fields of the type
@@ -21,11 +21,15 @@ func (t *ownership[S]) keepUnchanged(changes *staged[S]) (err error) {
 			return err
 		}
 	}
-	changes.origins.Keep(changes.state)
+	carried := changes.origins.Keep(changes.state)
 	if !t.encodesAs(changes.state, want) {
+		carried = nil
 		if changes.state, err = t.decodeCopy(changes.encoded); err != nil {
 			return fmt.Errorf("agent %q: decode the state after a transaction: %w", t.cfg.Name, err)
 		}
+	}
+	for _, field := range carried {
+		t.warn(staleCache, field, t.round.first.ID)
 	}
 	if changes.unknown != nil {
 		changes.unknown, err = unknown.Find(changes.encoded, changes.state)

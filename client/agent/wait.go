@@ -26,7 +26,8 @@ import (
 // that includes only the transaction's changes.
 //
 // The maps, slices and pointers that the step took from the state stay valid, unless a commit has
-// changed their content. A later write to such a part is lost, and causes a warning.
+// changed their content. A later write to such a part is lost, and causes a warning. Fields that JSON
+// omits keep their values too, so keep caches outside the state.
 //
 // The call must not access the state, and must not use any method of the turn except Effect, Ask,
 // Stream and Progress. Wait returns the call's error, or the reason that the step cannot continue.

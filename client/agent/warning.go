@@ -21,6 +21,10 @@ var (
 		"a step has changed a field that a transaction changed during the step's wait",
 		"if the step used a value from before the wait, it has overwritten the transaction; read t.State after the wait",
 	}
+	staleCache = hazard{
+		"a field that JSON omits has kept its value across a commit, so a cache in it may be stale",
+		"keep caches and other unsaved data outside the state, and compute them again after a wait",
+	}
 	skippedCommit = hazard{
 		"a repeated step did not reach a transaction that its earlier attempt committed",
 		`the commit remains; see "Pay from a step" in the manual`,
@@ -35,7 +39,7 @@ var (
 const maxWarnedPaths = 100
 
 // warn logs a hazard, and adds it to the agent's health. It reports each path once. path is empty for a
-// hazard that concerns no part of the state.
+// hazard that concerns no part of the state. With a path, the caller must hold the state lock.
 func (r *runner[S]) warn(h hazard, path, txn string) {
 	subject := "transaction " + txn
 	attrs := []any{"agent", r.cfg.Name, "txn", txn}

@@ -105,11 +105,16 @@ func (t *Origins) trace(v reflect.Value, o origin) {
 
 // Keep puts the step's parts into next, the result of the transaction, wherever their stored value is
 // unchanged. That includes a part that has moved. Keep also copies the root's fields that JSON omits.
-func (t *Origins) Keep(next any) {
+//
+// Keep returns the names of the omitted fields whose data it has carried into a changed state. If such a
+// field is a cache, it may be stale.
+func (t *Origins) Keep(next any) (carried []string) {
 	v := reflect.ValueOf(next).Elem()
 	if !t.root.fits(v) {
-		return
+		return nil
 	}
+	isChanged := !t.root.equals(v)
+	fresh := cachesOf(v)
 	t.survivors = map[identity]identity{}
 	t.result = partsOf(next)
 	for id := range t.result {
@@ -121,6 +126,10 @@ func (t *Origins) Keep(next any) {
 	if v.Kind() == reflect.Struct {
 		t.keepOmitted(v, t.root)
 	}
+	if !isChanged {
+		return nil
+	}
+	return added(fresh, cachesOf(v))
 }
 
 // keep replaces the variable v with the step's value if v is unchanged, and otherwise examines the values

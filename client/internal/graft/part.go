@@ -58,6 +58,8 @@ type field struct {
 type layout struct {
 	stored  []field
 	omitted []int
+	// isOpaque is set if the omitted fields belong to the struct's own encoding.
+	isOpaque bool
 }
 
 // layouts caches the results of layoutOf.
@@ -68,7 +70,7 @@ func layoutOf(t reflect.Type) *layout {
 	if l, ok := cached.(*layout); ok {
 		return l
 	}
-	l := new(layout)
+	l := &layout{isOpaque: isOpaque(t)}
 	for i := range t.NumField() {
 		f := t.Field(i)
 		switch jsontype.RoleOf(f) {

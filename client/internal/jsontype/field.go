@@ -44,6 +44,12 @@ func RoleOf(f reflect.StructField) Role {
 	return Named
 }
 
+// IsProtobuf reports whether the struct t is a protobuf message, whose unexported fields hold no data of
+// the program.
+func IsProtobuf(t reflect.Type) bool {
+	return t.NumField() > 0 && strings.HasPrefix(t.Field(0).Type.PkgPath(), "google.golang.org/protobuf/internal/")
+}
+
 // NameOf returns the JSON name of a [Named] field.
 func NameOf(f reflect.StructField) string { return cmp.Or(tagName(f), f.Name) }
 

@@ -31,7 +31,7 @@ const (
 )
 
 const (
-	unexported = "the field is unexported; export it, or tag it `json:\"-\"` if it is meant to be lost"
+	unexported = "the field is unexported; export it, or tag it `json:\"-\"` if it is meant to be lost and is not a cache"
 	rounded    = "an integer in an interface is restored as a float64, which changes this value; use a typed field or a string"
 	dropped    = "the value is missing after it was encoded and decoded; check the field's name, tag and methods, or tag it `json:\"-\"` if it is meant to be lost"
 	noMethod   = "the field is unexported, and its type has no method to decode it, or encodes it only through a pointer; add UnmarshalJSON, or use a pointer"

@@ -6,7 +6,6 @@ package roundtrip
 import (
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/hawserdb/hawser/client/internal/jsontype"
@@ -102,7 +101,7 @@ func isEncoded(f reflect.StructField) bool { return jsontype.RoleOf(f).IsStored(
 // isExempt reports whether a field of the struct t is meant to be lost, or holds no data, like a mutex
 // or the internals of a protobuf message.
 func isExempt(t reflect.Type, f reflect.StructField) bool {
-	isProto := !f.IsExported() && strings.HasPrefix(t.Field(0).Type.PkgPath(), "google.golang.org/protobuf/internal/")
+	isProto := !f.IsExported() && jsontype.IsProtobuf(t)
 	return jsontype.RoleOf(f) == jsontype.Excluded || f.Name == "_" || f.Type.Size() == 0 || isLock(f) || isProto
 }
 
