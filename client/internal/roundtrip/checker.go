@@ -5,8 +5,8 @@
 //
 // Three checks complement each other. A scan of the type finds unexported fields before they have a
 // value. A walk of each saved value checks the contents of its interfaces. Now and then a saved value
-// is decoded and compared, which finds the losses of any codec. A payload is compared every time, and
-// must also have the same encoding afterwards.
+// is decoded and compared, which finds the losses of any codec. With JSON, it must also have the same
+// encoding afterwards. A payload is compared every time.
 package roundtrip
 
 import (
@@ -128,8 +128,8 @@ func (w *walker) decodeAndCompare(value reflect.Value, s State) {
 		w.compared = map[uintptr]bool{}
 	}
 	w.compare(value, restored.Elem())
-	if shape := shapeOf(value.Type()); (w.isPayload && shape.hasMethod) || (w.isJSON && shape.hasResponse) {
-		w.compareEncodings(value, restored.Elem())
+	if shape := shapeOf(value.Type()); w.isJSON && (shape.hasMethod || shape.hasResponse) {
+		w.compareEncodings(value, restored.Elem(), s.Data)
 	}
 }
 

@@ -5,6 +5,7 @@ package roundtrip
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/gob"
 	"encoding/json"
 	"errors"
@@ -73,6 +74,28 @@ func (s *sealed) UnmarshalJSON(data []byte) error {
 
 func (o oneWay) MarshalJSON() ([]byte, error) { return json.Marshal(map[string]int{"n": o.n}) }
 
+// signed encodes a member that it does not decode, like the request types of openai-go.
+type signed struct{ Text, signature string }
+
+func (s signed) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]string{"Text": s.Text, "signature": s.signature})
+}
+
+func (s *signed) UnmarshalJSON(data []byte) error {
+	type plain signed
+	return json.Unmarshal(data, (*plain)(s))
+}
+
+// defaulted has only a decoder, which replaces a zero value.
+type defaulted struct{ Limit int }
+
+func (d *defaulted) UnmarshalJSON(data []byte) error {
+	type plain defaulted
+	err := json.Unmarshal(data, (*plain)(d))
+	d.Limit = cmp.Or(d.Limit, 5)
+	return err
+}
+
 const large = 1<<53 + 1
 
 // Claim: each field that a restore would not return is named once, and no other field is named.
@@ -102,6 +125,11 @@ func TestChecker_Saved(t *testing.T) {
 		{sealed{1}, "state.n"},
 		{&map[string]sealed{"a": {1}}, "state.a.n"},
 		{&oneWay{1}, "state.n"},
+		{&[]signed{{Text: "a"}}, ""},
+		{&[]signed{{"a", "1"}, {"b", "2"}}, "state.signature"},
+		{struct{ A, B signed }{B: signed{"a", "1"}}, "state.B.signature"},
+		{&defaulted{1}, ""},
+		{&defaulted{}, "state.Limit"},
 		{struct{ Text string }{"\xff"}, "state.Text"},
 		{struct{ Err error }{errors.New("x")}, "state.Err.s state"},
 	} {

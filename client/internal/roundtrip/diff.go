@@ -35,13 +35,22 @@ func parse(data []byte) (value any) {
 	return value
 }
 
-// compareEncodings reports the fields that encoding/json encodes differently in saved and restored.
-func (w *walker) compareEncodings(saved, restored reflect.Value) {
-	before, err := encode(pointerTo(saved))
-	if err != nil {
-		return
+// compareEncodings reports the fields that encoding/json encodes differently in saved and restored. stored
+// is the data from which restored was decoded.
+func (w *walker) compareEncodings(saved, restored reflect.Value, stored []byte) {
+	before := stored
+	decoded := pointerTo(restored)
+	switch {
+	case w.isPayload: // stored may contain the original JSON of responses
+		var err error
+		before, err = encode(pointerTo(saved))
+		if err != nil {
+			return
+		}
+	case !saved.CanAddr(): // the save has called no method with a pointer receiver
+		decoded = restored.Interface()
 	}
-	if after, _ := encode(pointerTo(restored)); !bytes.Equal(before, after) { // a value without an encoding differs
+	if after, _ := encode(decoded); !bytes.Equal(before, after) { // a value without an encoding differs
 		w.diff(saved.Type(), parse(before), parse(after))
 	}
 }
@@ -81,7 +90,9 @@ func (w *walker) diff(t reflect.Type, before, after any) {
 			return
 		}
 	}
-	w.report(changed)
+	if w.isPayload || !w.hasReportedInside() {
+		w.report(changed)
+	}
 }
 
 func (w *walker) diffMembers(t reflect.Type, before, after map[string]any) {

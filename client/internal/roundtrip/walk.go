@@ -43,9 +43,24 @@ type walker struct {
 	at        path
 	// compared holds the pointers that compare has followed.
 	compared map[uintptr]bool
+	// reported holds the paths at or inside which a check other than diff has found a loss. They have no keys.
+	reported map[string]bool
 }
 
-func (w *walker) report(reason string) { w.onLoss(w.at, reason) }
+func (w *walker) report(reason string) {
+	if w.reported == nil {
+		w.reported = map[string]bool{}
+	}
+	if reason != changed {
+		for end := range len(w.at) + 1 {
+			w.reported[w.at[:end].fields()] = true
+		}
+	}
+	w.onLoss(w.at, reason)
+}
+
+// hasReportedInside reports whether another check has found a loss in the current field.
+func (w *walker) hasReportedInside() bool { return w.reported[w.at.fields()] }
 
 // below calls visit for a part of the current value.
 func (w *walker) below(s segment, visit func()) {
