@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/client/internal/deflog"
 	"github.com/hawserdb/hawser/client/internal/roundtrip"
+	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/config"
@@ -272,8 +273,10 @@ type runner[S any] struct {
 	tracker  *statusTracker
 	reporter client.Reporter
 	commits  stepCommits
-	// warned holds the subjects of the logged warnings. Only the step goroutine accesses it.
+	// warned holds the subjects of the logged warnings. The state lock guards it.
 	warned map[hazard][]string
+	// releasedFor is the last transaction for which the runner has left the agent to another build.
+	releasedFor stepping.Attempt
 	// pause is the latest backoff after an outage. stepsAtBackoff is the number of steps that had
 	// completed when that backoff began. stalled is the reason in the latest Stalled event.
 	pause          time.Duration
