@@ -245,6 +245,7 @@ func (w *participantRunner) updateVoter(m *hawserv1.ParticipateResponse, hasComm
 		Head:         m.GetHead().GetNumber(),
 		HeadTxn:      m.GetHead().GetTxn(),
 		HasCommitted: hasCommitted,
+		IsInherited:  w.agent.isInherited && w.fence == w.agent.token,
 	})
 }
 

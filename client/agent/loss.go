@@ -66,6 +66,9 @@ func (t *ownership[S]) stepFailure(ctx context.Context, err error) error {
 	if !transient.Lost(err) {
 		return failure
 	}
+	if cause := context.Cause(ctx); errors.Is(cause, hawser.ErrOwnershipLost) { // no call could confirm the claim
+		return joinCause(cause, failure)
+	}
 	if t.isOutdated(err) {
 		return errors.Join(hawser.Errorf(hawser.CodeConflict, "step", t.cfg.Name, "the agent has changed, and must be restored again"), failure)
 	}

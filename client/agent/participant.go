@@ -28,6 +28,10 @@ import (
 // A waiting step may have unsaved changes. Prepare is then called twice, and both calls must accept
 // the transaction. The first call gets the saved state and produces the next version. The second
 // gets the step's state and produces the state with which the step resumes.
+//
+// If a vote would misplace a field that this build does not know ([SchemaError]), and another process
+// waits for the agent, the agent calls Rollback, releases its claim, and waits again. It does so once
+// per transaction.
 type Participant[S any] struct {
 	// Prepare returns the state that the agent will have if the transaction commits, or nil for no
 	// change. It receives a copy of the state, which it may modify. Return [client.VoteNo] to vote
@@ -80,6 +84,9 @@ func (t *ownership[S]) prepare(ctx context.Context, req client.TxnRequest) (next
 	changes, err := t.stage(ctx, req)
 	if err != nil {
 		mayHaveVoted := t.staged != nil
+		if !mayHaveVoted && isUnreadable(t.cfg.Name, err) && t.stepAside(ctx, req.ID, err) {
+			return nil, err // the round keeps the lock, so that no further step begins
+		}
 		if !mayHaveVoted && !errors.Is(err, client.VoteNo("")) {
 			t.endRound() // steps run while Prepare is retried
 		}

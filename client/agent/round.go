@@ -18,6 +18,10 @@ type round struct {
 	first stepping.Attempt
 	// cutoff is the cluster time after the round's first decision, or zero before it.
 	cutoff time.Time
+	// canRelease is set unless the claim belongs to "hawser agent run".
+	canRelease bool
+	// blocked is the last transaction for which the agent has warned that this build cannot vote.
+	blocked stepping.Attempt
 }
 
 // IsQuiet implements stepping.Voter.
@@ -45,6 +49,7 @@ func (t *ownership[S]) Update(q stepping.Queue) error {
 		}
 	}
 	t.round.first = q.First
+	t.round.canRelease = !q.IsInherited
 	if isDecided {
 		t.staged = nil
 	}

@@ -34,6 +34,8 @@ type Queue struct {
 	HeadTxn string
 	// HasCommitted is set if Head has the state of the voter's last vote.
 	HasCommitted bool
+	// IsInherited is set if the claim belongs to "hawser agent run", so that the voter cannot release it.
+	IsInherited bool
 }
 
 // Attempt identifies a transaction, even if its id is reused.
