@@ -25,7 +25,8 @@ type QuestionAsker interface {
 // question that the recipient cannot decode.
 //
 // If T is a string type, any text is an answer: a JSON string is decoded, and other text is returned
-// without its final line break. If T is any, the same applies to text that is not JSON.
+// without its final line break. If T is any, the same applies to text that is not JSON. A program's JSON
+// object or list may be an error report, so AskJSON warns once if it returns one as a string.
 //
 // If a person's answer to an agent cannot be decoded, AskJSON logs a warning and asks again; see
 // hawser.LabelManualAnswer. For any other answer that cannot be decoded, the error matches
@@ -53,6 +54,10 @@ func AskJSON[T any](ctx context.Context, from QuestionAsker, agent string, quest
 			encoder.Logger.WarnContext(ctx, "an answer sets no part of the expected type, and becomes its zero value; correct the type, or use a pointer to accept null",
 				"agent", answer.Agent.String(), "asked", agent, "type", reflect.TypeFor[T]().String())
 		}
+		if err == nil && isStructureAsText[T](answer) && encoder.Losses.IsFirst("answer as text", reflect.TypeFor[T]()) {
+			encoder.Logger.WarnContext(ctx, "a program's answer is a JSON object or list, such as an error report, and is returned as a string; ask for a struct, or for json.RawMessage",
+				"agent", answer.Agent.String(), "asked", agent, "type", reflect.TypeFor[T]().String())
+		}
 		if err == nil || isOutsideAgent {
 			return value, err
 		}
@@ -66,6 +71,19 @@ func AskJSON[T any](ctx context.Context, from QuestionAsker, agent string, quest
 }
 
 func isManual(answer hawser.Message) bool { return answer.Labels[hawser.LabelManualAnswer] != "" }
+
+// isStructureAsText reports whether a program has answered with a JSON object or list that T accepts only
+// as text.
+func isStructureAsText[T any](answer hawser.Message) bool {
+	if isManual(answer) || !acceptsText[T]() || !json.Valid(answer.Payload) {
+		return false
+	}
+	if first := bytes.TrimSpace(answer.Payload)[0]; first != '{' && first != '[' {
+		return false
+	}
+	_, err := DecodeJSON[T](answer.Payload)
+	return err != nil
+}
 
 func decodeAnswer[T any](answer hawser.Message) (T, error) {
 	var none T

@@ -100,6 +100,8 @@ type Questions struct {
 	newest  uint64
 	// answered counts how often each question, identified by its hash, has been answered.
 	answered map[hawser.Hash]int
+	// inFlight counts the calls that wait for each question.
+	inFlight map[hawser.MessageID]int
 	taken    []uint64
 	sessions map[hawser.SessionID]struct{}
 }
@@ -109,6 +111,7 @@ func (c *Claim) Questions() *Questions {
 	return &Questions{
 		claim: c, base: c.agent.position().lastSave(), scanSem: make(chan struct{}, 1),
 		answered: make(map[hawser.Hash]int), sessions: make(map[hawser.SessionID]struct{}),
+		inFlight: make(map[hawser.MessageID]int),
 	}
 }
 
@@ -119,7 +122,8 @@ func (q *Questions) Outdated() bool { return q.base != q.claim.agent.position().
 // Ask sends a question to an agent in the same namespace, and waits for the answer until ctx ends,
 // even if the recipient changes owners. After an error, asking the same question again resumes the
 // wait without resending it. After the deadline of ctx, Ask reads the inbox once more, for up to 5 s,
-// so that it returns an answer that arrived in time.
+// so that it returns an answer that arrived in time. Equal concurrent questions to one agent share one
+// answer, and cause a warning.
 //
 // The error matches hawser.ErrNotFound if no process runs the recipient and it does not exist or
 // has finished, and hawser.ErrRefused if an operator has dropped the question. Other errors are
@@ -160,7 +164,15 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 		return hawser.Message{}, unanswered(ctx, m.to, err)
 	}
 	digest := m.digest()
-	id, answer, ok := q.find(digest)
+	q.mu.Lock()
+	id, answer, ok := q.findLocked(digest)
+	q.inFlight[id]++
+	isShared := q.inFlight[id] > 1
+	q.mu.Unlock()
+	defer q.leave(id)
+	if isShared { // separate ids would be no cure, because a repeated step could swap the answers
+		q.warnOfShared(ctx, m.to)
+	}
 	if ok {
 		return answer, nil
 	}
@@ -219,12 +231,10 @@ func (q *Questions) scanInbox(ctx context.Context) error {
 	return nil
 }
 
-// find returns the id of a question, and its answer if the inbox scan found one. The id is
+// findLocked returns the id of a question, and its answer if the inbox scan found one. The id is
 // deterministic, so any owner that asks the same question from the same version gets the same id.
 // Asking again after an answer yields a new id.
-func (q *Questions) find(digest hawser.Hash) (id hawser.MessageID, answer hawser.Message, ok bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
+func (q *Questions) findLocked(digest hawser.Hash) (id hawser.MessageID, answer hawser.Message, ok bool) {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", digest, q.base, q.answered[digest]))
 	id = hawser.MessageID{Session: hawser.SessionID(sum[:len(id.Session)]), Sequence: 1}
 	q.sessions[id.Session] = struct{}{}
@@ -232,6 +242,13 @@ func (q *Questions) find(digest hawser.Hash) (id hawser.MessageID, answer hawser
 		q.takeLocked(digest, answer)
 	}
 	return id, answer, ok
+}
+
+// leave records that a call no longer waits for a question.
+func (q *Questions) leave(id hawser.MessageID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.inFlight[id]--
 }
 
 func (q *Questions) takeLocked(digest hawser.Hash, answer hawser.Message) {

@@ -4,12 +4,15 @@
 package client
 
 import (
+	"cmp"
+	"context"
 	"sync"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/stepping"
 )
 
-// hazard describes a way in which a successful write may have lost data, and names the remedy.
+// hazard describes a way in which a successful call may have a wrong result, and names the remedy.
 type hazard string
 
 const (
@@ -22,6 +25,8 @@ const (
 		`save with client.Schema, or with client.Schema("") to remove the schema`
 	schemaDroppedByVote hazard = "the transaction's version lacks the schema of the previous one, so a migration may run again; " +
 		"set Participant.Schema"
+	sharedAnswer hazard = "a question equals one that is in flight to the same agent, so one answer counts for both; " +
+		"put an id into each question, such as that of the effect to approve"
 )
 
 // maxWarnedAgents is the number of agents for which a client logs each hazard. Further agents are
@@ -66,5 +71,14 @@ func (a *Agent) warnOfSave(before position, o *saveOptions) {
 	}
 	if before.hasState && before.schema != "" && !o.hasSchema {
 		a.warnOnce(schemaDroppedBySave, before.head)
+	}
+}
+
+// warnOfShared logs that two calls wait for one answer, once per asking agent.
+func (q *Questions) warnOfShared(ctx context.Context, asked hawser.AgentID) {
+	a := q.claim.agent
+	if a.client.warnings.add(sharedAnswer, a.id) {
+		log := cmp.Or(stepping.LoggerOf(ctx), a.client.cfg.Logger)
+		log.WarnContext(ctx, "two questions share one answer", "agent", a.id.String(), "asked", asked.String(), "reason", string(sharedAnswer))
 	}
 }

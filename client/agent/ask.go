@@ -26,6 +26,9 @@ import (
 //
 // Ask may be called concurrently with itself and with Effect, but not with other methods of the
 // turn. Transactions block until the step ends, unless the step calls Ask within [Turn.Wait].
+//
+// Equal concurrent questions to one agent share one answer, and cause a warning. Put an id into each,
+// such as that of the effect to approve.
 func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts ...client.MessageOption) (hawser.Message, error) {
 	questions, err := t.beginAsking(ctx)
 	if err != nil {
@@ -35,7 +38,7 @@ func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts .
 	if a := t.ownership.served; a != nil {
 		ctx = stepping.OnAnswerWait(ctx, func() (func(), error) { return a.slots.beginAsking(a) })
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancelCause(stepping.WithLogger(ctx, t.ownership.cfg.Logger))
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel(nil)

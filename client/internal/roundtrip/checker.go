@@ -157,6 +157,12 @@ func (c *Checker) isDue(t reflect.Type) bool {
 	return bits.OnesCount64(c.saves[t]) == 1
 }
 
+// IsFirst reports whether c gets the combination of op and t for the first time, and may log another
+// warning. It lets a caller's own check share the limits of c.
+func (c *Checker) IsFirst(op string, t reflect.Type) bool {
+	return c != nil && c.isNew(place{op: op, state: t})
+}
+
 // isNew records a loss, and reports whether to log it.
 func (c *Checker) isNew(p place) bool {
 	c.mu.Lock()

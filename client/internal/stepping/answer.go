@@ -3,7 +3,10 @@
 
 package stepping
 
-import "context"
+import (
+	"context"
+	"log/slog"
+)
 
 type answerKey struct{}
 
@@ -19,4 +22,17 @@ func BeginAnswerWait(ctx context.Context) (end func(), err error) {
 		return begin()
 	}
 	return func() {}, nil
+}
+
+type loggerKey struct{}
+
+// WithLogger returns a context in which [LoggerOf] returns the logger of an agent's runner.
+func WithLogger(ctx context.Context, log *slog.Logger) context.Context {
+	return context.WithValue(ctx, loggerKey{}, log)
+}
+
+// LoggerOf returns the logger from [WithLogger], or nil.
+func LoggerOf(ctx context.Context) *slog.Logger {
+	log, _ := ctx.Value(loggerKey{}).(*slog.Logger)
+	return log
 }

@@ -1,0 +1,115 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
+)
+
+// countWarnings runs two steps of an agent that may ask the agents a and b, which return each question
+// after a second. It returns the number of warnings.
+func countWarnings(t *testing.T, step agent.Step[tally]) (count int) {
+	t.Helper()
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
+		saveFirst(t, c, "a", "b", "asker")
+		for _, name := range []string{"a", "b"} {
+			cfg, _ := config(name)
+			start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+				q, err := turn.Message(ctx)
+				time.Sleep(time.Second)
+				turn.Answer(q, q.Payload)
+				return err
+			})
+		}
+		var log logLines
+		err := agent.Run(t.Context(), c, agent.Config[tally]{Name: "asker", Logger: log.logger()}, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			if turn.State.N == 2 {
+				return agent.Done
+			}
+			turn.State.N++
+			return step(ctx, turn)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		count = len(log.matches(`(WARN)`))
+	})
+	return count
+}
+
+// Claim: only equal questions that are in flight to one agent cause a warning, and only one.
+func TestTurn_WarnsOfEqualQuestions(t *testing.T) {
+	type question struct{ to, text string }
+	for _, each := range []struct {
+		parallel []question
+		want     int
+	}{
+		{[]question{{"a", "1"}, {"a", "1"}, {"a", "1"}}, 1},
+		{[]question{{"a", "1"}, {"a", "2"}, {"b", "1"}}, 0},
+	} {
+		got := countWarnings(t, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			errs := make([]error, len(each.parallel))
+			var calls sync.WaitGroup
+			for i, q := range each.parallel {
+				calls.Go(func() { _, errs[i] = turn.Ask(ctx, q.to, []byte(q.text)) })
+			}
+			calls.Wait()
+			return errors.Join(errs...)
+		})
+		if got != each.want {
+			t.Errorf("%v: got %d warnings, want %d", each.parallel, got, each.want)
+		}
+	}
+}
+
+// Claim: a question may be repeated after its timeout or its answer without a warning.
+func TestTurn_RepeatsAQuestionSilently(t *testing.T) {
+	got := countWarnings(t, func(ctx context.Context, turn *agent.Turn[tally]) error {
+		short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+		defer cancel()
+		if _, err := turn.Ask(short, "a", nil); err == nil {
+			return errors.New("the answer has preceded the timeout")
+		}
+		_, resumed := turn.Ask(ctx, "a", nil)
+		_, repeated := turn.Ask(ctx, "a", nil)
+		return errors.Join(resumed, repeated)
+	})
+	if got != 0 {
+		t.Errorf("got %d warnings, want none", got)
+	}
+}
+
+// checkAnswerWarnings checks the result and the warnings for a program that answers with the given JSON.
+func checkAnswerWarnings[T ~string | ~[]byte](t *testing.T, answer, want string, warnings int) {
+	t.Helper()
+	got := countWarnings(t, func(ctx context.Context, turn *agent.Turn[tally]) error {
+		value, err := client.AskJSON[T](ctx, turn, "a", json.RawMessage(answer))
+		if string(value) != want {
+			t.Errorf("%s: got %q, want %q", answer, value, want)
+		}
+		return err
+	})
+	if got != warnings {
+		t.Errorf("%s: got %d warnings, want %d", answer, got, warnings)
+	}
+}
+
+// Claim: a program's JSON object or list is returned as a string, with one warning.
+func TestAskJSON_WarnsOfStructureAsText(t *testing.T) {
+	checkAnswerWarnings[string](t, `{"error":"full"}`, `{"error":"full"}`, 1)
+	checkAnswerWarnings[string](t, `[1]`, `[1]`, 1)
+	checkAnswerWarnings[string](t, `"[1]"`, `[1]`, 0)
+	checkAnswerWarnings[string](t, `42`, `42`, 0)
+	checkAnswerWarnings[json.RawMessage](t, `[1]`, `[1]`, 0)
+}
