@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net/url"
 	"strconv"
 	"strings"
@@ -280,8 +281,12 @@ func awaitRetry(ctx context.Context, claim *client.Claim, err error, delay time.
 // failureDelay returns the time until the next attempt of an agent that has failed with err, after
 // the given number of earlier failures.
 func failureDelay(err error, failures int) time.Duration {
-	return max(min(firstRetry<<min(failures, 10), maxRetry), transient.RetryAfter(err))
+	return max(withJitter(min(firstRetry<<min(failures, 10), maxRetry)), transient.RetryAfter(err))
 }
+
+// withJitter returns a random duration between half of d and d, so that agents that fail together do not
+// retry together.
+func withJitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
 // wait blocks until the timer channel until fires, ctx ends, or the claim ends. It reports whether
 // the timer fired.

@@ -52,7 +52,7 @@ const (
 // Every save keeps the agent's queue and limit labels, such as hawser.LabelLimit.
 //
 // If a step fails, panics or hangs (see Config.StepLimit), its changes are discarded. The cluster
-// retries the agent after 1 s, with a backoff of up to a minute. Repeated crashes add the same
+// retries the agent within 1 s, with a randomized backoff of up to a minute. Repeated crashes add the same
 // delays. A step that leaves all messages unread is saved, and the next step is delayed likewise.
 //
 // When ctx ends, running steps get Config.Grace to finish, and Serve returns nil. Serve returns an
@@ -151,7 +151,7 @@ func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
 	if err != nil {
 		delay = failureDelay(err, a.Failures+max(int(a.retries.Load())-1, 0)) // both counts include the attempt that saved last
 		if _, isStep := errors.AsType[*StepError](err); !isStep && !isPermanent(err) {
-			delay = firstRetry // an outage of the cluster is not the agent's fault
+			delay = withJitter(firstRetry) // an outage of the cluster is not the agent's fault
 		}
 		name := a.Agent().ID().Name
 		s.Config.Logger.WarnContext(ctx, "serve: agent failed", "agent", name, "retry_in", delay, "error", config.RedactError(err.Error()))

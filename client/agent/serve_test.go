@@ -209,11 +209,44 @@ func TestServe_Retries(t *testing.T) {
 					t.Errorf("%d attempts and %d errors in 12 s", n, reported.Load())
 				}
 				isFixed.Store(true)
-				time.Sleep(6 * time.Second)
+				time.Sleep(20 * time.Second)
 				expectIdle(t, c, "chat/bad", 0, "one")
 			})
 		})
 	}
+}
+
+// Claim: agents that fail together are retried at different times, within the delay.
+func TestServe_RetriesWithJitter(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		simtest.AwaitLevel(t, c)
+		var log logLines
+		service := agent.Service[tally]{Prefix: "chat", Config: agent.Config[tally]{Logger: log.logger()}}
+		for i := range 20 {
+			post(t, c, fmt.Sprint("chat/", i), "one")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
+		defer cancel()
+		err := agent.Serve(ctx, c, service, func(context.Context, *agent.Turn[tally]) error { return errors.New("the model is busy") })
+		if err != nil {
+			t.Fatal(err)
+		}
+		delays := map[time.Duration]bool{}
+		for _, text := range log.matches(`retry_in=(\S+)`) {
+			delay, err := time.ParseDuration(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if delay < time.Second/2 || delay > time.Second {
+				t.Errorf("got the delay %v, want 0.5 s to 1 s", delay)
+			}
+			delays[delay] = true
+		}
+		if len(delays) < 10 {
+			t.Errorf("got %d different delays for 20 agents, want at least 10", len(delays))
+		}
+	})
 }
 
 // Claim: if a step hangs, its context is canceled and the agent is released. The agent's next step
@@ -276,7 +309,7 @@ func TestServe_RepeatedCrashes(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		serve(t, c, agent.Service[tally]{}, hear)
-		time.Sleep(500 * time.Millisecond)
+		time.Sleep(400 * time.Millisecond)
 		if a, err := c.Agent("chat/a").Show(t.Context()); err != nil || a.Head != aged.Version(1) {
 			t.Errorf("the agent has run at once: %+v, %v", a, err)
 		}
