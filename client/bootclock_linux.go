@@ -3,19 +3,6 @@
 
 package client
 
-import (
-	"time"
+import "golang.org/x/sys/unix"
 
-	"golang.org/x/sys/unix"
-
-	"github.com/hawserdb/hawser/internal/async"
-)
-
-// bootNow reads a monotonic clock that keeps running while the machine is suspended.
-func bootNow() time.Duration {
-	var t unix.Timespec
-	if async.VirtualTime || unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) != nil {
-		return monotonicNow()
-	}
-	return time.Duration(t.Nano())
-}
+const bootClock = unix.CLOCK_BOOTTIME

@@ -81,5 +81,6 @@ func BusyStatus(code int) bool {
 // unavailable matches the messages of network and overload errors that have lost their type.
 var unavailable = regexp.MustCompile(`(?i)connection (refused|reset)|no such host|name resolution|i/o timeout|timed out|deadline.?exceeded|` +
 	`network is unreachable|no route to host|econnrefused|econnreset|etimedout|code = (Unavailable|ResourceExhausted)|` +
+	`machine actively refused it|forcibly closed by the remote host|established connection was aborted|` + // the texts of Windows
 	`service.?unavailable|too.?many.?requests|bad gateway|gateway time-?out|overloaded_error|(is|are|currently|server|model|service) overloaded|` +
 	`rate.?limit(ed|.?exceeded|.?reached|.?error)|ThrottlingException`)

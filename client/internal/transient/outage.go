@@ -54,6 +54,22 @@ func OpenUntil(err error) (until time.Time, isOpen bool) {
 var reset = []error{
 	syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.ECONNABORTED, syscall.EPIPE, syscall.ETIMEDOUT,
 	syscall.ENETUNREACH, syscall.ENETDOWN, syscall.EHOSTUNREACH, syscall.EHOSTDOWN,
+
+	// On Windows, Go invents the numbers above, and sockets return those below. No other system uses them.
+	syscall.Errno(10050), // WSAENETDOWN
+	syscall.Errno(10051), // WSAENETUNREACH
+	syscall.Errno(10052), // WSAENETRESET
+	syscall.Errno(10053), // WSAECONNABORTED
+	syscall.Errno(10054), // WSAECONNRESET
+	syscall.Errno(10058), // WSAESHUTDOWN
+	syscall.Errno(10060), // WSAETIMEDOUT
+	syscall.Errno(10061), // WSAECONNREFUSED
+	syscall.Errno(10064), // WSAEHOSTDOWN
+	syscall.Errno(10065), // WSAEHOSTUNREACH
+	syscall.Errno(1225),  // ERROR_CONNECTION_REFUSED
+	syscall.Errno(1231),  // ERROR_NETWORK_UNREACHABLE
+	syscall.Errno(1232),  // ERROR_HOST_UNREACHABLE
+	syscall.Errno(1236),  // ERROR_CONNECTION_ABORTED
 }
 
 // network reports whether err is a connection error. A malformed address is not one.
