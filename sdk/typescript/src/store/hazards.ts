@@ -29,13 +29,14 @@ export class KnownVersion {
   }
 }
 
-/** Logs a hazard, unless the agent's client has already logged it for this agent. */
-export function warnOnce({ db, name }: Handle, hazard: string): void {
+/** Logs a hazard, unless the agent's client has already logged it for this agent. `log` replaces the console. */
+export function warnOnce({ db, name }: Handle, hazard: string, log?: (message: string) => void): void {
   const hazards = warned.get(db) ?? new Map<string, Set<string>>();
   const names = hazards.get(hazard) ?? new Set();
   if (names.has(name) || names.size === maxAgents) return;
   names.add(name);
   hazards.set(hazard, names);
   warned.set(db, hazards);
-  console.warn(`hawserdb: agent ${name}: ${hazard}`);
+  if (log) log(hazard);
+  else console.warn(`hawserdb: agent ${name}: ${hazard}`);
 }
