@@ -178,3 +178,38 @@ def test_coroutines_ask(hawser: testing.Server, agent: Agent) -> None:
             assert answer_to_program.json() == 2
 
     asyncio.run(run())
+
+
+@pytest.mark.parametrize(("texts", "warnings"), [(("a", "a", "a"), 1), (("a", "b"), 0)])
+def test_equal_questions_in_flight_cause_one_warning(
+    hawser: testing.Server,
+    agent: Agent,
+    caplog: pytest.LogCaptureFixture,
+    texts: tuple[str, ...],
+    warnings: int,
+) -> None:
+    """The calls are cancelled and repeated, which causes no warning by itself."""
+    manager = hawser.agent(agent.name + "/manager")
+    manager.save({})
+
+    def count() -> int:
+        return caplog.text.count("one answer counts for both")
+
+    def are_sent() -> bool:
+        return len(manager._inbox(0, 0)) == len(set(texts)) and count() >= warnings
+
+    async def step(turn: Any) -> None:
+        calls = [asyncio.create_task(turn.ask(manager.name, text)) for text in texts]
+        await asyncio.to_thread(until, are_sent)
+        for call in calls:
+            call.cancel()
+        await asyncio.wait(calls)
+        await asyncio.gather(*(turn.ask(manager.name, text, timeout=0) for text in texts))
+        raise Done
+
+    async def run() -> None:
+        async with AsyncHawser(hawser.url) as client:
+            await client.run(agent.name, step, start={})
+
+    asyncio.run(run())
+    assert count() == warnings

@@ -125,6 +125,23 @@ test("an answer to nobody leaves the others", { timeout: 60_000 }, async () => {
   assert.equal((await answer).json(), "from somebody");
 });
 
+test("equal questions in flight cause one warning", async () => {
+  await hawser.agent("equal/manager").save({});
+  const logged: string[] = [];
+  const warnings = () => logged.filter((line) => line.includes("one answer counts for both")).length;
+  const step = async (turn: Turn<object>) => {
+    const ask = (...texts: string[]) => Promise.all(texts.map((text) => turn.ask("equal/manager", text, { timeout: 0 })));
+    await ask("a", "b");
+    await ask("a", "b");
+    assert.equal(warnings(), 0);
+    await ask("a", "a", "a");
+    return done;
+  };
+  await hawser.run("equal", step, { start: {}, log: (line) => logged.push(line) });
+  assert.equal(warnings(), 1);
+  assert.equal(await waiting("equal/manager"), 2);
+});
+
 test("a load after a rollback to a cut finds the returned messages", async () => {
   const agent = hawser.agent("returned");
   await agent.save(0);

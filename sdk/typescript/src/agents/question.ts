@@ -9,12 +9,25 @@ import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { isFinished, labelHeader } from "../base/version.js";
 import { type Encoded, encode } from "../codec/state.js";
 import { Agent, type Owned, type ReceiveOptions } from "../store/agent.js";
+import { warnOnce } from "../store/hazards.js";
 import { answers, type Message } from "../store/message.js";
 
 export const answerTo = "hawser.answer-to"; // the label of a question: the agent that waits for the answer
 
 const pollInterval = 5000; // ms between checks that the recipient can still answer
 export const maxConsumed = 100; // max messages that one save can consume
+
+const sharedAnswer =
+  "a question equals one that is in flight to the same agent, so one answer counts for both; " +
+  "put an id into each question, such as that of the effect to approve";
+
+/** A question, with its digest `what` and the number of equal questions that were answered before it. */
+interface Question {
+  to: string;
+  data: Encoded["data"];
+  what: string;
+  count: number;
+}
 
 /**
  * The questions that an agent asks between two saves.
@@ -29,14 +42,18 @@ export class Questions {
   beginWait = (): (() => void) => () => {};
   readonly #own: Owned;
   readonly #ensureVersion: () => Promise<void>;
+  readonly #warn: ((message: string) => void) | undefined;
+  /** The calls that wait for an answer. */
+  readonly #inFlight = new Set<Question>();
   readonly #answered = new Map<string, number>();
   readonly #sessions = new Set<string>();
   readonly #seen = new Set<number>();
 
   /** `ensureVersion` saves the agent's first version, if it has none. */
-  constructor(own: Owned, ensureVersion: () => Promise<void> = async () => {}) {
+  constructor(own: Owned, ensureVersion: () => Promise<void> = async () => {}, warn?: (message: string) => void) {
     this.#own = own;
     this.#ensureVersion = ensureVersion;
+    this.#warn = warn;
   }
 
   /** Returns the answer, or undefined after the timeout. */
@@ -48,6 +65,21 @@ export class Questions {
     await this.#ensureVersion();
     const what = await digest(`${own.name}\n${to}\n`, data);
     const count = this.#answered.get(what) ?? 0;
+    // Separate ids for equal questions would be no cure: a repeated step could swap the answers.
+    const isShared = [...this.#inFlight].some((other) => other.what === what && other.count === count);
+    if (isShared) warnOnce(own, sharedAnswer, this.#warn);
+    const call = { to, data, what, count };
+    this.#inFlight.add(call);
+    try {
+      return await this.#getAnswer(call, options);
+    } finally {
+      this.#inFlight.delete(call);
+    }
+  }
+
+  /** Returns the answer in the inbox, or sends the question and waits for the answer. */
+  async #getAnswer({ to, data, what, count }: Question, options: ReceiveOptions): Promise<Message | undefined> {
+    const own = this.#own;
     const session = (await digest(`${what} ${own.lastSave} ${count}`)).slice(0, 32);
     const end = performance.now() + (options.timeout ?? Number.POSITIVE_INFINITY);
     let after = 0;

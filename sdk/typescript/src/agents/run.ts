@@ -170,7 +170,7 @@ export class Turn<S> {
     this.#save = save;
     this.#limit = limit;
     this.output = new TurnStream(own, warn);
-    this.questions = new Questions(own, found);
+    this.questions = new Questions(own, found, warn);
     this.progress();
   }
 

@@ -13,7 +13,8 @@ import contextlib
 import hashlib
 import math
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from typing import Any
 
 from .._base.errors import Fenced, HawserError, Invalid, NotFound
@@ -21,10 +22,24 @@ from .._base.monotonic import now
 from .._base.version import header_of, is_finished
 from .._codec import state as _state
 from .._store.agent import Owned
+from .._store.hazards import warn_once
 from .._store.message import ANSWER_TO, ANSWERS, Message
 
 POLL_INTERVAL = 5.0  # seconds between two checks that the recipient can still answer
 MAX_CONSUMED = 100  # messages per save
+SHARED_ANSWER = (
+    "a question equals one that is in flight to the same agent, so one answer counts for both; "
+    "put an id into each question, such as that of the effect to approve"
+)
+
+
+@dataclass(eq=False)
+class QuestionCall:
+    """A call that waits for an answer."""
+
+    session: str = ""
+    is_abandoned: bool = False
+    """Set as soon as the caller has left. The call itself ends at its next wait."""
 
 
 class Questions:
@@ -43,6 +58,7 @@ class Questions:
         self._answered: collections.Counter[str] = collections.Counter()
         self._sessions: set[str] = set()
         self._seen: set[int] = set()
+        self._in_flight: list[QuestionCall] = []
         self.waiting: Callable[[], contextlib.AbstractContextManager[object]] = (
             contextlib.nullcontext
         )
@@ -50,6 +66,11 @@ class Questions:
 
     async def ask(self, to: str, question: Any, timeout: float | None) -> Message | None:
         """Send a question, and return the answer, or None after the timeout."""
+        return await self._ask(QuestionCall(), to, question, timeout)
+
+    async def _ask(
+        self, call: QuestionCall, to: str, question: Any, timeout: float | None
+    ) -> Message | None:
         own = self._own
         to = own._db._name_of(to)
         if to == own.name:
@@ -62,6 +83,15 @@ class Questions:
             f"{what} {own._last_save} {self._answered[what]}".encode()
         ).hexdigest()[:32]
         self._sessions.add(session)
+        call.session = session
+        with self._tracking(call):
+            return await self._get_answer(to, payload, what, session, timeout)
+
+    async def _get_answer(
+        self, to: str, payload: bytes, what: str, session: str, timeout: float | None
+    ) -> Message | None:
+        """Return the answer in the inbox, or send the question and wait for the answer."""
+        own = self._own
         end, after = math.inf if timeout is None else now() + timeout, 0
 
         async def find(wait: float) -> Message | None:
@@ -98,6 +128,21 @@ class Questions:
             raise
         # An answer may have arrived in time while this process was paused or disconnected.
         return await find(0)
+
+    @contextlib.contextmanager
+    def _tracking(self, call: QuestionCall) -> Iterator[None]:
+        """Count a call that waits for a question, and warn if another call waits for it too.
+
+        Separate ids would be no cure: a repeated step could swap the answers.
+        """
+        self._in_flight.append(call)
+        try:
+            sessions = [each.session for each in self._in_flight.copy() if not each.is_abandoned]
+            if sessions.count(call.session) > 1:
+                warn_once(self._own, SHARED_ANSWER)
+            yield
+        finally:
+            self._in_flight.remove(call)
 
     def _keep_asked(self, to: str, payload: bytes, session: str) -> None:
         """Send a question again if its recipient has lost it. Raise if it will get no answer."""

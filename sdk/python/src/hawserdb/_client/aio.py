@@ -27,7 +27,7 @@ from collections.abc import (
 )
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast, overload
 
-from .._agents.question import Questions
+from .._agents.question import QuestionCall, Questions
 from .._agents.registry import AsyncService, Registration
 from .._agents.run import Runner, Turn, is_transient, require_functions
 from .._agents.serve import ServeTurn
@@ -595,8 +595,12 @@ class AsyncTurn(Generic[S]):
 
         See :meth:`Turn.ask` for parameters, result and errors.
         """
-        with self.sync._waiting("an answer"):
-            return await _poll(self.sync._questions.ask(agent, question, timeout))
+        call = QuestionCall()
+        try:
+            with self.sync._waiting("an answer"):
+                return await _poll(self.sync._questions._ask(call, agent, question, timeout))
+        finally:
+            call.is_abandoned = True
 
     async def stream(self, value: Any) -> None:
         """Append a value to the agent's output stream.
