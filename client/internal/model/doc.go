@@ -5,6 +5,7 @@
 //   - TestRun_Model runs generated groups of agents on real nodes, and kills and freezes their
 //     processes.
 //   - TestParticipate_Model mixes an owner's saves with transactions.
+//   - TestRollout_Model starts and stops two builds of an agent between transactions.
 //   - TestPrograms_Model runs generated programs with mistakes and outages under Run, RunPool and
 //     Serve, in virtual time.
 //
