@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,14 +21,10 @@ import (
 const (
 	instructions = "You work for a shop. Look up an order before you refund it. Answer briefly."
 	apology      = "Sorry, I cannot complete this request."
+	usage        = `A request needs a short "id" and a "text".`
 	maxRounds    = 8         // model calls per request
 	manager      = "manager" // no process runs this agent, so the console lists its questions
 )
-
-// conversation is the state of one customer's agent.
-type conversation struct {
-	Messages []openai.ChatCompletionMessageParamUnion `json:"messages"`
-}
 
 // request is a customer's message. The sender chooses a unique ID.
 type request struct {
@@ -55,9 +50,10 @@ func (a *assistant) step(ctx context.Context, t *turn) error {
 	req, err := client.DecodeJSON[request](m.Payload)
 	if err != nil || hawser.CheckEffectID(req.ID) != nil || len(req.ID) > 100 {
 		// An error would retry this message, and block the later ones.
-		return t.Stream(ctx, `A request needs a short "id" and a "text".`)
+		return t.Stream(ctx, usage)
 	}
-	t.State.Messages = append(t.State.Messages, openai.UserMessage(req.Text))
+	t.State.add(openai.UserMessage(req.Text))
+	var done progress
 	for round := range maxRounds {
 		id := fmt.Sprintf("%s/%d", req.ID, round)
 		reply, err := a.callModel(ctx, t, id)
@@ -68,64 +64,70 @@ func (a *assistant) step(ctx context.Context, t *turn) error {
 		if err != nil {
 			return err
 		}
-		t.State.Messages = append(t.State.Messages, reply.ToParam())
-		if len(reply.ToolCalls) == 0 {
+		if reply.isEmpty {
+			slog.Default().Warn("the model's reply is empty", "request", req.ID, "finish_reason", reply.finishReason, "refusal", reply.refusal)
+			// A context that is almost full cuts every reply. The request stays, so that the context overflows.
+			done.mustStay = done.mustStay || reply.finishReason == "length"
+			break
+		}
+		t.State.add(reply.message)
+		if len(reply.calls) == 0 {
 			return nil
 		}
-		for i, call := range reply.ToolCalls { // models repeat call.ID, so use the position
-			result, err := a.callTool(ctx, t, fmt.Sprintf("%s/tool-%d", id, i), call.Function.Name, call.Function.Arguments)
+		for i, call := range reply.calls { // models repeat call.id, so use the position
+			result, err := a.callTool(ctx, t, fmt.Sprintf("%s/tool-%d", id, i), call, &done)
 			if err != nil {
 				return err
 			}
-			t.State.Messages = append(t.State.Messages, openai.ToolMessage(result, call.ID))
+			t.State.add(openai.ToolMessage(result, call.id))
 		}
 	}
-	t.State.Messages = append(t.State.Messages, openai.AssistantMessage(apology))
-	return t.Stream(ctx, apology)
+	return giveUp(ctx, t, done)
 }
 
-// callModel streams the model's next message. If the call is interrupted, Hawser withdraws its text.
-func (a *assistant) callModel(ctx context.Context, t *turn, id string) (none openai.ChatCompletionMessage, err error) {
-	input, err := json.Marshal(t.State.Messages[len(t.State.Messages)-1]) // detects a reused id
-	if err != nil {
-		return none, err
+// progress describes the finished work of a request.
+type progress struct {
+	// mustStay is set if the request must remain in the history. Without its tool calls, the model would
+	// pay again.
+	mustStay bool
+	// changes holds the results of the tools that are not read-only.
+	changes []string
+}
+
+// giveUp ends a request that the model cannot complete.
+func giveUp(ctx context.Context, t *turn, done progress) error {
+	answer := apology
+	if len(done.changes) > 0 {
+		answer += " Already done: " + strings.Join(done.changes, " ")
 	}
-	messages := slices.Insert(slices.Clone(t.State.Messages), 0, openai.SystemMessage(instructions))
-	return client.EffectJSON(ctx, t, id, hawser.OnUnknownRetry, func(ctx context.Context, _ string) (openai.ChatCompletionMessage, error) {
-		stream := a.llm.Chat.Completions.NewStreaming(ctx, openai.ChatCompletionNewParams{Model: a.model, Messages: messages, Tools: a.tools.params})
-		defer func() { _ = stream.Close() }()
-		var all openai.ChatCompletionAccumulator
-		for stream.Next() {
-			chunk := stream.Current()
-			chunk.ID = id // some servers vary the id, and AddChunk would skip those chunks
-			all.AddChunk(chunk)
-			if len(chunk.Choices) > 0 && chunk.Choices[0].Delta.Content != "" {
-				if err := t.Stream(ctx, chunk.Choices[0].Delta.Content); err != nil { // the effect's ctx
-					return none, err
-				}
-			}
+	if done.mustStay {
+		t.State.add(openai.AssistantMessage(answer))
+	} else {
+		t.State.removeNewestRequest()
+	}
+	return say(ctx, t, answer)
+}
+
+// say streams a text, in parts that stay below hawser.MaxStreamValue.
+func say(ctx context.Context, t *turn, text string) error {
+	for part := range slices.Chunk([]rune(text), 8000) {
+		if err := t.Stream(ctx, string(part)); err != nil {
+			return err
 		}
-		switch err := stream.Err(); {
-		case err != nil && ctx.Err() == nil && !agent.IsTransient(err): // such as a wrong API key
-			return none, client.NotDone(errors.Join(hawser.ErrEffectFailed, err))
-		case err != nil:
-			return none, err
-		case len(all.Choices) == 0 || all.Choices[0].FinishReason == "":
-			return none, errors.New("the model's stream ended early")
-		}
-		return all.Choices[0].Message, nil
-	}, client.EffectInput(input))
+	}
+	return nil
 }
 
 // callTool returns a tool's result. The model's mistakes are results too, so that it can correct them.
-func (a *assistant) callTool(ctx context.Context, t *turn, id, name, arguments string) (string, error) {
-	tool, ok := a.tools.byName[name]
-	var args map[string]json.RawMessage
-	if !ok || json.Unmarshal([]byte(arguments), &args) != nil {
-		return "The tool does not exist, or its arguments are not a JSON object.", nil //nolint:nilerr // the model gets the error
+func (a *assistant) callTool(ctx context.Context, t *turn, id string, call toolCall, done *progress) (string, error) {
+	tool, ok := a.tools.byName[call.name]
+	args, isValid := parseArguments(call.arguments)
+	if !ok || !isValid {
+		return "The tool does not exist, or its arguments are not a JSON object.", nil
 	}
 	if !tool.isReadOnly {
-		answer, err := client.AskJSON[string](ctx, t, manager, map[string]any{"approve": name, "with": args})
+		// Calls that run in parallel would need id in the question, or equal ones would share an answer.
+		answer, err := client.AskJSON[string](ctx, t, manager, map[string]any{"approve": call.name, "with": args})
 		if err != nil {
 			return "", err
 		}
@@ -138,10 +140,17 @@ func (a *assistant) callTool(ctx context.Context, t *turn, id, name, arguments s
 		policy = hawser.OnUnknownRetry
 	}
 	result, err := client.EffectJSON(ctx, t, id, policy, func(ctx context.Context, key string) (string, error) {
-		return a.tools.call(ctx, name, args, key)
-	}, client.EffectDescription(name), client.EffectInput([]byte(name+arguments)))
+		return a.tools.call(ctx, call.name, args, key)
+	}, client.EffectDescription(call.name), client.EffectInput([]byte(call.name+call.arguments)))
 	if errors.Is(err, hawser.ErrEffectFailed) {
 		return "The tool call failed.", nil
 	}
-	return result, err
+	if err != nil {
+		return "", err
+	}
+	done.mustStay = true
+	if !tool.isReadOnly {
+		done.changes = append(done.changes, result)
+	}
+	return result, nil
 }

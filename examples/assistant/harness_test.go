@@ -61,6 +61,8 @@ type world struct {
 	customer *client.Agent
 	command  []string
 	worker   *fleet.Process
+	// invalid counts the calls of sendInvalid.
+	invalid int
 
 	mu sync.Mutex // guards the fields below
 	// events lists the model's words, and "pay" for each payment. keys has the payments' keys.
@@ -207,7 +209,11 @@ func (w *world) answer(text string) {
 }
 
 // readUntil returns the text that a reader of the stream shows, as soon as that text ends with suffix.
-func (w *world) readUntil(suffix string) (text string) {
+func (w *world) readUntil(suffix string) string {
+	return w.readWhile(func(text string) bool { return !strings.HasSuffix(text, suffix) })
+}
+
+func (w *world) readWhile(isIncomplete func(text string) bool) (text string) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), 2*time.Minute)
 	defer cancel()
 	var chunks []hawser.StreamEvent
@@ -225,12 +231,28 @@ func (w *world) readUntil(suffix string) (text string) {
 			check(w.t, err)
 			shown.WriteString(part)
 		}
-		if text = shown.String(); strings.HasSuffix(text, suffix) {
+		text = shown.String()
+		if !isIncomplete(text) {
 			return text
 		}
 	}
-	w.t.Fatalf("the stream has %q, want the end %q", text, suffix)
+	w.t.Fatalf("the stream has ended after %q", text)
 	return ""
+}
+
+// sendInvalid sends a message that is no request. The agent answers with usage.
+func (w *world) sendInvalid(value any) {
+	w.send(value)
+	w.invalid++
+}
+
+// exchange sends a request, and returns the text that a reader shows for it. The answers to invalid
+// messages enclose that text.
+func (w *world) exchange(req request) string {
+	w.send(req)
+	w.sendInvalid("end")
+	text := w.readWhile(func(text string) bool { return strings.Count(text, usage) < w.invalid })
+	return strings.Split(text, usage)[w.invalid-1]
 }
 
 // finish waits until the agent has handled its inbox, and returns its state.

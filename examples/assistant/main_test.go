@@ -34,8 +34,8 @@ func TestAssistant(t *testing.T) {
 	t.Run("both-die", func(t *testing.T) { testRefund(newWorld(t, f, example, refundScript), 3, killBoth) })
 	t.Run("declined", func(t *testing.T) { testDeclined(newWorld(t, f, example, refundScript)) })
 	t.Run("tool-without-key", func(t *testing.T) { testToolWithoutKey(newWorld(t, f, example, obeyingScript)) })
-	t.Run("guide", func(t *testing.T) { testGuide(t, f.Client()) })
 	t.Run("mistakes", func(t *testing.T) { testMistakes(newWorld(t, f, example, obeyingScript)) })
+	t.Run("loops", func(t *testing.T) { testLoops(t, f.Client()) })
 }
 
 // Claim: after a fault during streaming, approval and payment, there is one refund, one question, no
@@ -133,21 +133,21 @@ func testToolWithoutKey(w *world) {
 // Claim: no mistake of a customer, the model or the configuration blocks the agent.
 func testMistakes(w *world) {
 	expect := func(req request, want string) {
-		w.send(req)
-		history := w.finish().Messages
-		if got := history[len(history)-1].OfAssistant.Content.OfString.Value; !strings.Contains(got, want) {
+		if got := w.exchange(req); !strings.Contains(got, want) {
 			w.t.Errorf("%v: got the answer %q, want %q", req, got, want)
 		}
 	}
-	w.send("no request")
+	w.sendInvalid("no request")
 	expect(request{"unknown", "steal {}"}, "does not exist")
 	expect(request{"broken", "refund {"}, "not a JSON object")
 	expect(request{"mistyped", `get_order {"order":"x"}`}, "integer")
 	expect(request{"endless", `get_order {"order":1}`}, apology)
 	expect(request{"unknown", "a reused id"}, apology)
+	w.finish()
 	w.command[len(w.command)-1] += "-missing" // the model's server responds with 404
 	w.killWorker()
 	expect(request{"refused", "steal {}"}, apology)
+	w.finish()
 }
 
 // Claim: without flags, the program runs on a folder, continues after a kill, and accepts an answer from
