@@ -54,6 +54,20 @@ jobs:
           check-latest: true
       - run: make test
 
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 45
+    steps:
+      - run: git config --global core.autocrlf false # tests compare files byte by byte
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@44694675825211faa026b3c33043df3e48a5fa00 # v6.0.0
+        with:
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
+      - run: go test -short -timeout 30m ./client/...
+
   govulncheck:
     runs-on: ubuntu-latest
     timeout-minutes: 15

@@ -4,11 +4,12 @@
 // Command crosscheck type-checks packages and their dependencies for another platform, without cgo.
 // Unlike a build, it generates no machine code, which takes minutes with a cold cache.
 //
-//	crosscheck OS/ARCH PACKAGE...
+//	crosscheck [-tests] OS/ARCH PACKAGE...
 package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -16,8 +17,11 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
+var withTests = flag.Bool("tests", false, "also check the tests of the packages")
+
 func main() {
-	if err := run(os.Args[1:]); err != nil {
+	flag.Parse()
+	if err := run(flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "crosscheck:", err)
 		os.Exit(1)
 	}
@@ -25,13 +29,14 @@ func main() {
 
 func run(args []string) error {
 	if len(args) < 2 {
-		return errors.New("usage: crosscheck OS/ARCH PACKAGE")
+		return errors.New("usage: crosscheck [-tests] OS/ARCH PACKAGE")
 	}
 	system, processor, _ := strings.Cut(args[0], "/")
 	roots, err := packages.Load(&packages.Config{
 		Mode: packages.NeedName | packages.NeedFiles | packages.NeedCompiledGoFiles | packages.NeedImports |
 			packages.NeedDeps | packages.NeedTypes | packages.NeedTypesSizes | packages.NeedSyntax | packages.NeedModule,
-		Env: append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor),
+		Tests: *withTests,
+		Env:   append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor),
 	}, args[1:]...)
 	if err != nil {
 		return err
