@@ -54,6 +54,14 @@ job_race-modules() { # the nested modules that start goroutines, under the race 
 	bash scripts/test-race.sh ${MODULES/examples\/assistant/}
 }
 
+job_go-newest() { # the client's quick tests with the newest Go release, whose encoding/json may have new rules
+	local version
+	version=$("$GO" list -m -f '{{.Version}}' go@latest)
+	export GOTOOLCHAIN=go$version
+	"$GO" version
+	"$GO" test -short -vet=off -timeout "$TEST_TIMEOUT" ./client/...
+}
+
 job_fuzz() { # every fuzz target, for FUZZ_TIME (30s) each
 	bash scripts/fuzz.sh "${FUZZ_TIME:-30s}"
 }
@@ -73,10 +81,13 @@ job_source() { # the modules are tidy, and the generated code is current
 	echo "the generated code is up to date"
 }
 
-job_cross() { # hawser compiles for macOS and Windows
+job_cross() { # hawser and the client's tests compile for macOS and Windows
 	local target
 	"$GO" -C tools build -o "$TOOLS_DIR/crosscheck" ./crosscheck
-	for target in darwin/arm64 windows/amd64; do "$TOOLS_DIR/crosscheck" $target ./cmd/hawser; done
+	for target in darwin/arm64 windows/amd64; do
+		"$TOOLS_DIR/crosscheck" $target ./cmd/hawser
+		"$TOOLS_DIR/crosscheck" -tests $target ./client/...
+	done
 }
 
 job_tools() { # the programs in tools, and the S3 client against a server
