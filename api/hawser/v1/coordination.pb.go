@@ -784,7 +784,10 @@ type AcquireResponse struct {
 	// If the lease was queued, this is the number of waiters ahead of it.
 	Position uint32 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
 	// See Holding.base_epoch.
-	BaseEpoch     uint64 `protobuf:"varint,7,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"`
+	BaseEpoch uint64 `protobuf:"varint,7,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"`
+	// Whether the agent of a granted claim is quarantined. The claim is valid either way, so that a
+	// person can repair the agent. If the field is absent, read the agent's recovery record.
+	Quarantined   *bool `protobuf:"varint,8,opt,name=quarantined,proto3,oneof" json:"quarantined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -866,6 +869,13 @@ func (x *AcquireResponse) GetBaseEpoch() uint64 {
 		return x.BaseEpoch
 	}
 	return 0
+}
+
+func (x *AcquireResponse) GetQuarantined() bool {
+	if x != nil && x.Quarantined != nil {
+		return *x.Quarantined
+	}
+	return false
 }
 
 type ReleaseRequest struct {
@@ -2139,7 +2149,7 @@ const file_hawser_v1_coordination_proto_rawDesc = "" +
 	"\ano_wait\x18\x05 \x01(\bR\x06noWait\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
-	"generation\"\xe3\x01\n" +
+	"generation\"\x9a\x02\n" +
 	"\x0fAcquireResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x14\n" +
@@ -2148,7 +2158,9 @@ const file_hawser_v1_coordination_proto_rawDesc = "" +
 	"\x04seen\x18\x05 \x01(\x04R\x04seen\x12\x1a\n" +
 	"\bposition\x18\x06 \x01(\rR\bposition\x12\x1d\n" +
 	"\n" +
-	"base_epoch\x18\a \x01(\x04R\tbaseEpoch\"\x8d\x01\n" +
+	"base_epoch\x18\a \x01(\x04R\tbaseEpoch\x12%\n" +
+	"\vquarantined\x18\b \x01(\bH\x00R\vquarantined\x88\x01\x01B\x0e\n" +
+	"\f_quarantined\"\x8d\x01\n" +
 	"\x0eReleaseRequest\x12/\n" +
 	"\bresource\x18\x01 \x01(\v2\x13.hawser.v1.ResourceR\bresource\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x14\n" +
@@ -2404,6 +2416,7 @@ func file_hawser_v1_coordination_proto_init() {
 	file_hawser_v1_health_proto_init()
 	file_hawser_v1_state_proto_init()
 	file_hawser_v1_types_proto_init()
+	file_hawser_v1_coordination_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -449,7 +449,9 @@ type DueClaim struct {
 	MoreMessages bool       `protobuf:"varint,12,opt,name=more_messages,json=moreMessages,proto3" json:"more_messages,omitempty"`
 	Admission    Admission  `protobuf:"varint,13,opt,name=admission,proto3,enum=hawser.v1.Admission" json:"admission,omitempty"`
 	// See Holding.base_epoch.
-	BaseEpoch     uint64 `protobuf:"varint,14,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"`
+	BaseEpoch uint64 `protobuf:"varint,14,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"`
+	// See AcquireResponse.quarantined.
+	Quarantined   *bool `protobuf:"varint,15,opt,name=quarantined,proto3,oneof" json:"quarantined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -580,6 +582,13 @@ func (x *DueClaim) GetBaseEpoch() uint64 {
 		return x.BaseEpoch
 	}
 	return 0
+}
+
+func (x *DueClaim) GetQuarantined() bool {
+	if x != nil && x.Quarantined != nil {
+		return *x.Quarantined
+	}
+	return false
 }
 
 type AdmitRequest struct {
@@ -1184,7 +1193,7 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\x06claims\x18\x02 \x03(\v2\x13.hawser.v1.DueClaimR\x06claims\x121\n" +
 	"\x06waited\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06waited\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12$\n" +
-	"\x0ehas_test_clock\x18\x05 \x01(\bR\fhasTestClock\"\xf4\x03\n" +
+	"\x0ehas_test_clock\x18\x05 \x01(\bR\fhasTestClock\"\xab\x04\n" +
 	"\bDueClaim\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12,\n" +
@@ -1201,8 +1210,10 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\rmore_messages\x18\f \x01(\bR\fmoreMessages\x122\n" +
 	"\tadmission\x18\r \x01(\x0e2\x14.hawser.v1.AdmissionR\tadmission\x12\x1d\n" +
 	"\n" +
-	"base_epoch\x18\x0e \x01(\x04R\tbaseEpochB\b\n" +
-	"\x06_state\"\x84\x01\n" +
+	"base_epoch\x18\x0e \x01(\x04R\tbaseEpoch\x12%\n" +
+	"\vquarantined\x18\x0f \x01(\bH\x01R\vquarantined\x88\x01\x01B\b\n" +
+	"\x06_stateB\x0e\n" +
+	"\f_quarantined\"\x84\x01\n" +
 	"\fAdmitRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
