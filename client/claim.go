@@ -103,6 +103,12 @@ func (c *Claim) Head() *hawser.Version { return c.head }
 // BaseEpoch returns the agent's epoch before its first claim; see [hawser.Holding].
 func (c *Claim) BaseEpoch() uint64 { return c.grant.GetBaseEpoch() }
 
+// MayBeQuarantined returns false if the node has confirmed with the grant that the agent is not
+// quarantined. Otherwise a program must call agent.Allowed before it starts the agent.
+func (c *Claim) MayBeQuarantined() bool {
+	return c.grant.Quarantined == nil || c.grant.GetQuarantined()
+}
+
 // Save is [Agent.Save] under the claim. It sends nothing once the claim is lost. A save that is
 // already in flight is executed only if the claim is still valid; otherwise the error matches
 // hawser.ErrFenced.

@@ -174,6 +174,7 @@ func (c *Client) adoptDue(messages []*hawserv1.ClaimDueResponse, sent, ttl time.
 			h := l.newHold(claimOf(head.Agent))
 			h.grant = &hawserv1.AcquireResponse{
 				Header: resp.GetHeader(), Granted: true, Token: m.GetToken(), Head: m.GetHead(), Seen: m.GetSeen(), BaseEpoch: m.GetBaseEpoch(),
+				Quarantined: m.Quarantined,
 			}
 			h.token = m.GetToken()
 			claims = append(claims, DueClaim{

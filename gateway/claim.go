@@ -46,7 +46,8 @@ type holdAnswer struct {
 	Time     int64             `json:"time_ms,omitempty" doc:"if granted: the cluster time, in milliseconds since 1970"`
 	Seen     seen              `json:"-" header:"Hawser-Seen"`
 
-	BaseEpoch uint64 `json:"base_epoch,omitempty" doc:"claims only: the agent's epoch before its first claim in this cluster"`
+	BaseEpoch   uint64 `json:"base_epoch,omitempty" doc:"claims only: the agent's epoch before its first claim in this cluster"`
+	Quarantined *bool  `json:"quarantined,omitempty" doc:"granted claims only: whether the agent is quarantined, so that no program may start it. If the field is absent, read quarantined in the state of the agent recovery/NAME"`
 }
 
 func (s *Server) claim(ctx context.Context, in *acquireRequest) (*holdAnswer, error) {
@@ -86,6 +87,7 @@ func viewGrant(got *hawserv1.AcquireResponse) *holdAnswer {
 	if out.Granted {
 		out.Seen = seen{hawser.Generation(got.GetHeader().GetGeneration()), got.GetSeen()}
 		out.BaseEpoch = got.GetBaseEpoch()
+		out.Quarantined = got.Quarantined
 		out.Time = got.GetHeader().GetMachineTime().AsTime().UnixMilli()
 	}
 	if got.GetHead() != nil {

@@ -66,6 +66,7 @@ type dueAgent struct {
 	Messages     []jsonview.Message `json:"messages" doc:"the oldest unconsumed messages"`
 	MoreMessages bool               `json:"more_messages" doc:"whether the inbox may have further messages"`
 	BaseEpoch    uint64             `json:"base_epoch,omitempty" doc:"the agent's epoch before its first claim in this cluster"`
+	Quarantined  *bool              `json:"quarantined,omitempty" doc:"whether the agent is quarantined, so that no program may start it. If the field is absent, read quarantined in the state of the agent recovery/NAME"`
 }
 
 // claimDue claims due agents, and waits if none is due. It retries with the same leases if the leader
@@ -140,7 +141,7 @@ func viewDue(c *hawserv1.DueClaim, generation hawser.Generation) dueAgent {
 		Agent: head.Agent.Name, Lease: nonceOf(c.GetLease()), Topic: c.GetTopic(), Reason: hawser.DueReason(c.GetReason()).String(), Failures: c.GetFailures(),
 		Granted: true, Fence: jsonview.Fence(c.GetToken()), Head: head.Number, Version: jsonview.OfVersion(head), Seen: seen{generation, c.GetSeen()},
 		State: c.GetState(), Messages: jsonview.All(jsonview.All(c.GetMessages(), wire.MessageFromProto), jsonview.OfMessage), MoreMessages: c.GetMoreMessages(),
-		Admission: hawser.Admission(c.GetAdmission()).String(), BaseEpoch: c.GetBaseEpoch(),
+		Admission: hawser.Admission(c.GetAdmission()).String(), BaseEpoch: c.GetBaseEpoch(), Quarantined: c.Quarantined,
 	}
 }
 

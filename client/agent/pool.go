@@ -239,9 +239,11 @@ func (f *poolRunner[S]) supervise(ctx context.Context, m *pooledAgent) {
 	defer releaseClaim(ctx, m.claim)
 	defer m.stop()
 	name := m.claim.Agent().ID().Name
+	isRestart := false
 	for failures := 0; ; failures++ {
 		began := time.Now()
-		err := f.runOne(ctx, name, m.claim)
+		err := f.runOne(ctx, name, m.claim, isRestart)
+		isRestart = true
 		if ctx.Err() != nil || isClaimOver(m.claim, err) {
 			return
 		}
@@ -300,7 +302,7 @@ func wait(ctx context.Context, claim *client.Claim, until <-chan time.Time) bool
 	return false
 }
 
-func (f *poolRunner[S]) runOne(ctx context.Context, name string, claim *client.Claim) error {
+func (f *poolRunner[S]) runOne(ctx context.Context, name string, claim *client.Claim, isRestart bool) error {
 	cfg, step := f.New(name)
 	cfg.Name, cfg.TTL = name, f.TTL
 	if step == nil {
@@ -324,5 +326,5 @@ func (f *poolRunner[S]) runOne(ctx context.Context, name string, claim *client.C
 			onEvent(e)
 		}
 	}
-	return run(ctx, &runner[S]{cfg: &cfg, client: f.client, step: step, losses: &f.losses, claim: claim, isLater: f.isLater})
+	return run(ctx, &runner[S]{cfg: &cfg, client: f.client, step: step, losses: &f.losses, claim: claim, isRestart: isRestart, isLater: f.isLater})
 }

@@ -5,7 +5,6 @@ package agent
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/harmless"
+	"github.com/hawserdb/hawser/internal/layout"
 )
 
 // RecordPrefix is the name prefix of the agents that store recovery records. For example, the agent
@@ -24,12 +24,7 @@ const RecordPrefix = "recovery/"
 
 // RecordName returns the name of the agent that stores the record of the named agent. A name that
 // is too long to fit under [RecordPrefix] is replaced by its SHA-256 hash.
-func RecordName(name string) string {
-	if full := RecordPrefix + name; len(full) <= hawser.MaxAgentName {
-		return full
-	}
-	return fmt.Sprintf("%s~%x", RecordPrefix, sha256.Sum256([]byte(name)))
-}
+func RecordName(name string) string { return layout.RecordName(name) }
 
 // Record holds the recovery decisions about an agent that has failed.
 type Record struct {

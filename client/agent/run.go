@@ -264,6 +264,8 @@ type runner[S any] struct {
 	losses *roundtrip.Checker
 	// claim is the claim that the caller supplied. If nil, the runner acquires its own.
 	claim *client.Claim
+	// isRestart is set once the agent has been started under the supplied claim.
+	isRestart bool
 	// served describes why [Serve] has claimed the agent: its unread messages and its wake time. It
 	// is nil under Run and RunPool.
 	served *activation
@@ -320,7 +322,7 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 		claim, err = r.wait(ctx)
 	}
 	if err == nil {
-		if err = Allowed(ctx, r.client, r.cfg.Name); err != nil {
+		if err = r.checkQuarantine(ctx, claim); err != nil {
 			r.release(ctx, claim)
 		}
 	}
@@ -346,6 +348,17 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	}
 	r.release(ctx, claim)
 	return err
+}
+
+// checkQuarantine is like [Allowed], but uses the answer in the grant unless that answer is older than
+// an earlier start of the agent.
+func (r *runner[S]) checkQuarantine(ctx context.Context, claim *client.Claim) error {
+	needsRecord := r.isRestart || claim.MayBeQuarantined()
+	r.isRestart = r.claim != nil
+	if !needsRecord {
+		return nil
+	}
+	return Allowed(ctx, r.client, r.cfg.Name)
 }
 
 // release releases the claim, unless the caller supplied it.

@@ -40,6 +40,9 @@ func (s *Service) Acquire(ctx context.Context, r *hawserv1.AcquireRequest) (*haw
 		if g.Head != nil {
 			resp.Head = wire.VersionToProto(*g.Head)
 		}
+		if g.Granted && name.Kind == hawser.ResourceClaim {
+			resp.Quarantined = s.isQuarantinedNow(name.Name)
+		}
 		return resp
 	})
 }

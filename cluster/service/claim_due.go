@@ -217,7 +217,7 @@ func dueToProto(view *fsm.View, c table.DueClaim, withContent bool) *hawserv1.Du
 	m := &hawserv1.DueClaim{
 		Lease: c.Lease[:], Topic: c.Topic, Reason: hawserv1.DueReason(c.Reason), Failures: uint32(min(c.Failures, math.MaxUint32)),
 		Token: c.Token, Head: wire.VersionToProto(*c.Head), Seen: c.Seen, BaseEpoch: c.BaseEpoch,
-		MoreMessages: true, Admission: hawserv1.Admission(c.Admission),
+		MoreMessages: true, Admission: hawserv1.Admission(c.Admission), Quarantined: isQuarantined(view, c.Agent),
 	}
 	if !withContent {
 		return m

@@ -3,6 +3,7 @@
 
 // Package layout defines by their names which agents store one conversation, which is called a thread.
 // It reads no data, so that clients, nodes and readers of archives share the definition.
+// [RecordName] likewise names the recovery record of an agent.
 //
 //	kind     root                      parts
 //	Server   server/threads/ID         langgraph/ID and its subgraphs, server/runs/ID/*, server/work/ID,

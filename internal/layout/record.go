@@ -1,0 +1,23 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package layout
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/hawserdb/hawser"
+)
+
+// records is the name prefix of the agents that store recovery records.
+const records = "recovery/"
+
+// RecordName returns the name of the agent that stores the recovery record of the named agent. A name
+// that is too long for the prefix is replaced by its SHA-256 hash.
+func RecordName(name string) string {
+	if full := records + name; len(full) <= hawser.MaxAgentName {
+		return full
+	}
+	return fmt.Sprintf("%s~%x", records, sha256.Sum256([]byte(name)))
+}
