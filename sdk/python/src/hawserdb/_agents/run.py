@@ -45,6 +45,7 @@ from .._tasks.scheduler import blocking, spawn_background
 from .._tasks.waits import Flag, block, can_suspend, resolve
 from .._transport.http import Interrupt
 from .._workers.health import HealthMonitor
+from .._workers.quarantine import check_quarantine
 from .question import Questions
 from .step_commits import StepCommits
 from .step_warnings import StepWarnings
@@ -585,6 +586,7 @@ class Runner(Generic[S]):
     async def _work(self, own: Owned) -> S:
         """Run steps for as long as this process owns the agent."""
         self._check_cluster(own)
+        check_quarantine(own)
         log_takeover(own.hold)
         if self._last_owned and self._last_owned.head != own.head:
             self._commits = StepCommits(self._warnings)  # another owner may have completed the step

@@ -14,8 +14,12 @@ from typing import NamedTuple
 from .._base.errors import HawserError
 from .._base.monotonic import now
 from .._leases.hold import LONG_POLL
+from .._tasks.calls import in_thread
 from .._tasks.scheduler import spawn
-from .queue import Claimer, Grant, Topic
+from .quarantine import check_quarantine, may_be_quarantined
+from .queue import PAUSE, Claimer, Grant, Topic, log, postpone
+
+MAX_QUARANTINE_DELAY = 60.0  # max seconds until a quarantined agent is checked again
 
 
 class Offer(NamedTuple):
@@ -50,7 +54,7 @@ class ClaimLoop:
         start: Callable[[Grant], object],
         on_error: Callable[[HawserError], None] | None = None,
     ) -> None:
-        """Claim agents until :meth:`stop`.
+        """Claim agents until :meth:`stop`. A quarantined agent is postponed instead of started.
 
         Args:
             offer: Returns the work that the worker can take, or None. It is called with
@@ -68,7 +72,7 @@ class ClaimLoop:
                     raise
                 on_error(error)
                 continue
-            for grant in grants:
+            for grant in _allowed(grants):
                 if self._add(grant):
                     start(grant)
                 else:
@@ -132,6 +136,29 @@ class ClaimLoop:
             return self.changed.wait_for(
                 lambda: not self.running, min(max(timeout, 0), threading.TIMEOUT_MAX)
             )
+
+
+def _allowed(grants: Sequence[Grant]) -> list[Grant]:
+    """Return the grants whose agents may be started. The records are read in parallel."""
+    checks = {
+        grant: in_thread(_decline_if_quarantined, grant)
+        for grant in grants
+        if may_be_quarantined(grant.own)
+    }
+    return [grant for grant in grants if grant not in checks or not checks[grant].result()]
+
+
+def _decline_if_quarantined(grant: Grant) -> bool:
+    """Postpone and release an agent that is or may be quarantined, and report whether it did."""
+    try:
+        check_quarantine(grant.own)
+    except HawserError as error:
+        delay = min(PAUSE * 2 ** min(grant.failures, 10), MAX_QUARANTINE_DELAY)
+        log.warning("agent %r will retry in %.0f s: %s", grant.own.name, delay, error)
+        postpone(grant.own, delay)
+        grant.release()
+        return True
+    return False
 
 
 def release_all(
