@@ -199,7 +199,7 @@ export class Jobs<T> {
         return 0; // a delay of 0 moves the job to the back of the queue
       });
     const queue = { prefix: this.#prefix, wakeLabel: "due", topic, maxWaiting: Number.POSITIVE_INFINITY };
-    await claimDue(this.#hawser, { ...queue, ttl, concurrency, signal, onError, handle });
+    await claimDue(this.#hawser, { ...queue, ttl, concurrency, signal, onError, onDeclined: onError, handle });
   }
 
   /**

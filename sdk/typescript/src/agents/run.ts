@@ -20,6 +20,7 @@ import { poll, type UnknownEffect, unknownEffect } from "../store/resolution.js"
 import { TurnStream } from "../store/turn-stream.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
+import { checkQuarantine } from "../workers/quarantine.js";
 import { answerTo, Questions } from "./question.js";
 import { StepCommits } from "./step-commits.js";
 import { StepWarnings } from "./step-warnings.js";
@@ -505,6 +506,7 @@ export class Runner<S> {
    */
   async #work(own: Owned, before: number): Promise<S> {
     this.#checkCluster(own);
+    await checkQuarantine(own.db, own.hold);
     if (this.options.signal) own.stop = AbortSignal.any([own.signal, this.options.signal]);
     logLoss(own, this.warn);
     await logTakeover(own, this.warn);

@@ -96,6 +96,7 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
     if (logged !== error.code) log(`cannot claim work under ${prefix}, retrying: ${error.message}`);
     logged = error.code;
   };
+  const onDeclined = (error: unknown) => log(`postponing an agent: ${error instanceof Error ? error.message : error}`);
   // Disable failover, because no standby process waits for a served agent. Only stepLimit ends a
   // step that hangs.
   const runOptions = { ...options, stepLimit, log, failover: false, isTransient: () => false };
@@ -105,7 +106,7 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
   };
   // This monitor lets the readiness probe pass while the worker runs no agent.
   const idle = new HealthMonitor(new Agent(db, prefix), { failover: false });
-  await idle.running(() => claimDue(db, { prefix, ttl, concurrency, signal, grace, onError, handle }));
+  await idle.running(() => claimDue(db, { prefix, ttl, concurrency, signal, grace, onError, onDeclined, handle }));
 }
 
 function retryDelay(failures: number): number {

@@ -80,6 +80,8 @@ export class Hold {
   seen: string | null = null;
   /** @internal The agent's epoch before its first claim. */
   baseEpoch = 0;
+  /** @internal Whether the agent was quarantined at the grant, or `undefined` if the node has not reported it. */
+  isQuarantined: boolean | undefined;
   /** What the work is waiting for, for health reports. */
   waitsFor = "";
   /** Returns the agent's health report, for `hawser agent health`. */
@@ -244,7 +246,13 @@ async function acquire(
       try {
         const call = { query: { ...query, lease: held.lease, wait_ms: wait }, wait, signal: options.signal };
         const answer = await db.call("POST", path, call);
-        const grant = answer.json() as { granted: boolean; fence: string; version?: Version; base_epoch?: number };
+        const grant = answer.json() as {
+          granted: boolean;
+          fence: string;
+          version?: Version;
+          base_epoch?: number;
+          quarantined?: boolean;
+        };
         if (grant.granted && held.left <= 0) {
           // The lease's TTL passed before the grant arrived, so another process may be the owner by
           // now.
@@ -257,6 +265,7 @@ async function acquire(
           held.fence = grant.fence;
           held.version = grant.version;
           held.baseEpoch = grant.base_epoch ?? 0;
+          held.isQuarantined = grant.quarantined;
           held.seen = answer.headers.get("Hawser-Seen");
           return held;
         }

@@ -12,12 +12,14 @@ import { Hold, type LeaseConnection, longPoll, release } from "../leases/lease.j
 import { now } from "../leases/lease-times.js";
 import { Message } from "../store/message.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
+import { checkQuarantine } from "./quarantine.js";
 
 const maxClaims = 64; // agents per call
 const testClockHeader = "Test-Clock"; // the time of a node that has a test clock, in ms since 1970
 const maxDelay = 366 * 86_400_000;
 const maxAsking = 500; // handlers that may wait for answers without a slot, unless the concurrency is higher
 const pause = 1000; // ms before a failed call is repeated
+const maxQuarantineDelay = 60_000; // max ms until a quarantined agent is checked again
 
 /** A due agent that this process has claimed. */
 export interface Grant {
@@ -53,6 +55,7 @@ interface WireClaim extends Pick<Grant, "version" | "reason" | "failures"> {
   state_base64?: string;
   messages: ConstructorParameters<typeof Message>[0][];
   more_messages: boolean;
+  quarantined?: boolean;
 }
 
 /** Options for `claimDue`. */
@@ -71,6 +74,8 @@ export interface DueOptions {
   grace?: number;
   /** Called when a claim call fails. The call is repeated, unless this function throws. */
   onError(error: unknown): void;
+  /** Called when an agent is postponed because it is quarantined, or because its record cannot be read. */
+  onDeclined(error: unknown): void;
   /**
    * Handles a claimed agent, and returns the delay in ms until the agent may be due again. It must
    * not throw. `beginAsking` frees the agent's slot during a wait for an answer, until its result is called.
@@ -174,8 +179,9 @@ export async function claimOnce(
     return clock();
   };
   const readTestClock = answer.headers.get(testClockHeader) ? read : undefined;
-  return claims.map(({ agent, lease, fence, seen, version, reason, failures, state_base64, messages, more_messages }) => {
-    const hold = Object.assign(new Hold(agent, ttl), { lease, fence, seen, version });
+  return claims.map((claim) => {
+    const { agent, lease, fence, seen, version, reason, failures, state_base64, messages, more_messages } = claim;
+    const hold = Object.assign(new Hold(agent, ttl), { lease, fence, seen, version, isQuarantined: claim.quarantined });
     hold.renewed([steady + waited_ms, wall + waited_ms]);
     db.keeper.add(hold);
     const state = state_base64 === undefined ? undefined : fromBase64(state_base64);
@@ -195,10 +201,22 @@ export async function postpone(db: LeaseConnection, hold: Hold, delay: number): 
   await db.call("POST", "queues/postpone", { body, timeout: hold.ttl }).catch(() => {}); // on failure, the agent is due sooner
 }
 
+/** Returns the ms to postpone an agent that is or may be quarantined, or `undefined` if the agent may start. */
+async function quarantineDelay(db: LeaseConnection, options: DueOptions, grant: Grant): Promise<number | undefined> {
+  try {
+    await checkQuarantine(db, grant.hold);
+    return undefined;
+  } catch (error) {
+    options.onDeclined(error);
+    return Math.min(pause * 2 ** grant.failures, maxQuarantineDelay);
+  }
+}
+
 async function handle(db: LeaseConnection, options: DueOptions, grant: Grant, beginAsking: () => () => void): Promise<void> {
   const { hold } = grant;
   try {
-    const delay = options.signal?.aborted || hold.left <= 0 ? undefined : await options.handle(grant, beginAsking);
+    let delay = await quarantineDelay(db, options, grant);
+    if (delay === undefined && !options.signal?.aborted && hold.left > 0) delay = await options.handle(grant, beginAsking);
     if (delay !== undefined) await postpone(db, hold, delay);
   } finally {
     if (hold.times.end !== "stalled") await release(db, hold); // a stalled claim expires, which counts as a failure
