@@ -6,6 +6,7 @@ package agentcmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -16,6 +17,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/internal/layout"
 )
 
 // EventsCommand returns the "hawser agent events" command.
@@ -76,14 +79,23 @@ func printRecords(env *cmdutil.Env, records []agent.Record) error {
 func QuarantineCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "quarantine", Usage: "prevent an agent from being started", ArgsUsage: "AGENT",
-		Description: `Supervisors and the client's runtime do not start the agent until you run "hawser agent
-unquarantine". A process that already runs the agent continues, but is not restarted. To
-stop the agent immediately, stop that process.
+		Description: `No supervisor, runner or worker starts the agent until you run "hawser agent unquarantine".
+Its messages wait, and you can still claim the agent to repair it.
+
+The quarantine does not stop these programs:
+   the current owner   It continues until its claim ends. Stop its process,
+                       or end the claim with "hawser agent unclaim".
+   older clients       Old Python and TypeScript packages ignore a
+                       quarantine. Upgrade them, or stop their processes.
+   a direct call       A program that calls a durable workflow or a graph
+                       without a worker executes it. Stop that program.
+
+To stop a thread of the LangGraph server, cancel its run, and quarantine server/work/ID.
 
 Example:
    hawser agent quarantine researcher-7 --reason "spends too much"`,
 		Flags:  []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` to record as the reason; required"}},
-		Action: manualDecision(env, agent.Quarantine, "is in quarantine"),
+		Action: manualDecision(env, agent.Quarantine, "is in quarantine", quarantineGaps),
 	}
 }
 
@@ -91,15 +103,19 @@ Example:
 func ReleaseCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "release", Aliases: []string{"unquarantine"}, Usage: "end the quarantine of an agent", ArgsUsage: "AGENT",
-		Description: "The agent runs again as soon as a program starts it.\n\nExample:\n   hawser agent unquarantine researcher-7 --reason \"build 43 is fixed\"",
+		Description: "The agent runs again as soon as a program starts it. Workers notice within a minute.\n\nExample:\n   hawser agent unquarantine researcher-7 --reason \"build 43 is fixed\"",
 		Flags:       []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` to record as the reason; required"}},
-		Action:      manualDecision(env, agent.Unquarantine, "may be run again"),
+		Action:      manualDecision(env, agent.Unquarantine, "may be run again", nil),
 	}
 }
 
 // manualDecision returns the action of the quarantine and release commands. The action calls the
-// function do with the agent's name and --reason, and then prints the confirmation in done.
-func manualDecision(env *cmdutil.Env, do func(ctx context.Context, c *client.Client, name, by, reason string) error, done string) cli.ActionFunc {
+// function do with the agent's name and --reason, and then prints the confirmation in done, and the
+// result of notes unless that function is nil.
+func manualDecision(
+	env *cmdutil.Env, do func(ctx context.Context, c *client.Client, name, by, reason string) error, done string,
+	notes func(c *cli.Context, name, owner string) []string,
+) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if c.String(cmdutil.FlagReason) == "" {
 			return cmdutil.UsageErrorf("--%s is required: it is recorded with the decision", cmdutil.FlagReason)
@@ -113,10 +129,38 @@ func manualDecision(env *cmdutil.Env, do func(ctx context.Context, c *client.Cli
 				return err
 			}
 			cmdutil.Notef(env.Stderr, "hawser: agent %q %s\n", name, done)
-			if _, err := conn.Agent(name).Show(ctx); errors.Is(err, hawser.ErrNotFound) {
+			info, err := conn.Agent(name).Show(ctx)
+			if errors.Is(err, hawser.ErrNotFound) {
 				cmdutil.Notef(env.Stderr, "hawser: no agent with that name has been saved or claimed yet\n")
+			}
+			if notes == nil {
+				return nil
+			}
+			for _, note := range notes(c, name, info.Owner) {
+				cmdutil.Notef(env.Stderr, "hawser: %s\n", cmdutil.Escape(note))
 			}
 			return nil
 		})
 	}
+}
+
+// quarantineGaps describes the programs that run an agent despite its quarantine, and how to stop them.
+func quarantineGaps(c *cli.Context, name, owner string) (notes []string) {
+	if owner != "" {
+		unclaim := cmdutil.Suggest(c, "hawser agent unclaim", name, "--"+cmdutil.FlagReason, "quarantine")
+		notes = append(notes, fmt.Sprintf("the current owner %s continues; stop its process, or end its claim with %s", owner, unclaim.InText()))
+	}
+	if strings.HasPrefix(name, alert.Runs) {
+		notes = append(notes, "workers do not continue this durable run, but a program that calls its workflow directly does; stop that program, or cancel the run")
+	}
+	t, isThread := layout.Of(name)
+	work := layout.Work + "/" + t.ID
+	switch {
+	case isThread && t.Kind == layout.Server && name != work:
+		quarantine := cmdutil.Suggest(c, "hawser agent quarantine", work, "--"+cmdutil.FlagReason, c.String(cmdutil.FlagReason))
+		notes = append(notes, "the LangGraph server still executes this thread; cancel its run, and prevent further runs with "+quarantine.InText())
+	case strings.HasPrefix(name, layout.Checkpoints+"/"):
+		notes = append(notes, "a program that calls the graph directly still executes this thread; stop that program")
+	}
+	return append(notes, "Python and TypeScript packages before 0.8.0 ignore a quarantine; upgrade them, or stop their processes")
 }
