@@ -24,14 +24,14 @@ func onTerminal(t *testing.T, args ...string) string {
 	return typeOnTerminal(t, "", args...)
 }
 
-// typeOnTerminal is like onTerminal. Unless typed is empty, the terminal is also stdin, with that input.
-func typeOnTerminal(t *testing.T, typed string, args ...string) string {
+// openTerminal returns the user's end and the command's end of a new terminal.
+func openTerminal(t *testing.T) (ours, theirs *os.File) {
 	t.Helper()
 	ours, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = ours.Close() }()
+	t.Cleanup(func() { _ = ours.Close() })
 	n, err := unix.IoctlGetInt(int(ours.Fd()), unix.TIOCGPTN)
 	if err == nil {
 		err = unix.IoctlSetPointerInt(int(ours.Fd()), unix.TIOCSPTLCK, 0)
@@ -39,10 +39,17 @@ func typeOnTerminal(t *testing.T, typed string, args ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	theirs, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
+	theirs, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return ours, theirs
+}
+
+// typeOnTerminal is like onTerminal. Unless typed is empty, the terminal is also stdin, with that input.
+func typeOnTerminal(t *testing.T, typed string, args ...string) string {
+	t.Helper()
+	ours, theirs := openTerminal(t)
 	var stdin io.Reader = strings.NewReader("")
 	if typed != "" {
 		stdin = theirs

@@ -26,7 +26,8 @@ const labelFinished = "hawser.finished"
 const maxServedAttempts = 5
 
 // Apply restores all journals, and then the states. It fails with a conflict if an agent has saved since
-// the plan was made. After an error, the steps with a Saved version are complete.
+// the plan was made, unless the restore is forced and the agent's saves need a claim. After an error, the
+// steps with a Saved version are complete.
 func (p *Plan) Apply(ctx context.Context) error {
 	if err := p.restoreJournals(ctx); err != nil {
 		return fmt.Errorf("no state was restored: %w", err)
@@ -49,7 +50,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 	}
 	for _, s := range steps {
 		if s.Version.ContentType == thread.ContentType && s.To.Version != nil {
-			if err := p.emptyLaterSubgraphs(ctx, s.To.ID.Name, isPlanned); err != nil {
+			if err := p.emptyLaterSubgraphs(ctx, s.To, isPlanned); err != nil {
 				return err
 			}
 		}
@@ -76,23 +77,29 @@ func (p *Plan) saveWithRetries(ctx context.Context, s *Step) error {
 }
 
 func (p *Plan) save(ctx context.Context, s *Step) error {
-	head := uint64(0)
-	if s.To.Version != nil {
-		head = s.To.Version.Number
+	wasUnchanged := s.IsUnchanged()
+	condition, err := p.refresh(ctx, s)
+	if err != nil {
+		return err
 	}
 	if s.IsUnchanged() {
-		s.Saved = head
+		s.Saved = s.To.Version.Number
 		return nil
+	}
+	if wasUnchanged && s.withJournal == nil && !p.lacksJournals { // without a journal, the save would undo no commit
+		if s.withJournal, err = p.restoreJournal(ctx, s); err != nil {
+			return err
+		}
 	}
 	v, state, err := p.rebuild(ctx, s.From, Selector{Number: s.Version.Number})
 	if err != nil {
 		return err
 	}
-	options := append(p.labelOptions(s), client.ExpectVersion(head), client.ContentType(v.ContentType), client.Schema(v.Schema))
+	options := append(p.labelOptions(s), condition, client.ContentType(v.ContentType), client.Schema(v.Schema))
 	if s.withJournal != nil {
 		options = append(options, s.withJournal)
 	}
-	keepsTags := head != 0 && !layout.HasDerivedTags(s.To.ID.Name) // as in a rollback
+	keepsTags := s.To.Version != nil && !layout.HasDerivedTags(s.To.ID.Name) // as in a rollback
 	if len(v.Tags) > 0 && !keepsTags {
 		options = append(options, thread.TagOptions(v.Tags, v.Order)...)
 	}
@@ -104,9 +111,43 @@ func (p *Plan) save(ctx context.Context, s *Step) error {
 	}
 	ctx, cancel := p.transferContext(ctx)
 	defer cancel()
-	saved, err := p.conn.Agent(s.To.ID.Name).Save(ctx, state, options...)
-	s.Saved = saved.Number
+	s.Made, err = p.conn.Agent(s.To.ID.Name).Save(ctx, state, options...)
+	s.Saved = s.Made.Number
 	return err
+}
+
+// refresh updates s.To if a save since the plan can change the step, and returns the condition of the
+// step's save.
+func (p *Plan) refresh(ctx context.Context, s *Step) (client.SaveOption, error) {
+	planned := client.ExpectVersion(0)
+	if s.To.Version != nil {
+		planned = client.ExpectVersion(s.To.Version.Number)
+	}
+	isKept := s.IsUnchanged() && layout.IsBookkeeping(s.To.ID.Name)
+	mayChange := p.req.Force || s.IsUnchanged()
+	if isKept || !mayChange {
+		return planned, nil
+	}
+	live, err := p.show(ctx, s.To.ID)
+	if err != nil {
+		return nil, err
+	}
+	if p.req.Force && (live.Fenced || p.isInFencedThread(s)) {
+		s.To = live
+		return client.Overwrite(), nil
+	}
+	if s.IsUnchanged() {
+		s.To = live
+	}
+	return planned, nil
+}
+
+// isInFencedThread reports whether s restores a subgraph of a restored thread whose saves need a claim.
+// The thread's owner also saves the subgraph.
+func (p *Plan) isInFencedThread(s *Step) bool {
+	return s.Version.ContentType == thread.ContentType && slices.ContainsFunc(p.Steps, func(root *Step) bool {
+		return root.To.Fenced && layout.IsSubgraph(root.To.ID.Name, s.To.ID.Name)
+	})
 }
 
 // labels returns the archived labels that the restored version keeps.
@@ -150,13 +191,13 @@ func archiveLabel(sha hawser.Hash, from hawser.VersionRef) string {
 
 // emptyLaterSubgraphs empties the subgraphs of a restored thread that the restore does not cover,
 // because they were created later. restored holds the names of all agents that the restore covers.
-func (p *Plan) emptyLaterSubgraphs(ctx context.Context, name string, restored map[string]bool) error {
+func (p *Plan) emptyLaterSubgraphs(ctx context.Context, root hawser.Agent, restored map[string]bool) error {
 	listCtx, cancel := context.WithTimeout(ctx, p.req.Timeout)
 	defer cancel()
-	heads, err := thread.Subgraphs(listCtx, p.conn, name)
+	heads, err := thread.Subgraphs(listCtx, p.conn, root.ID.Name)
 	for _, head := range slices.DeleteFunc(heads, func(v hawser.Version) bool { return restored[v.Agent.Name] || thread.IsEmpty(v) }) {
 		ctx, cancel := context.WithTimeout(ctx, p.req.Timeout)
-		_, failure := thread.Empty(ctx, p.conn, head)
+		_, failure := thread.EmptyOver(ctx, p.conn, head, p.req.Force && root.Fenced)
 		cancel()
 		err = errors.Join(err, failure)
 	}

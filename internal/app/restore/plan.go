@@ -52,6 +52,7 @@ type Plan struct {
 	archive *snapshot.Archive
 	conn    *client.Client
 	work    *archiveview.Work
+	targets []rewind.Target
 	// lacksJournals is set if the cluster is too old to restore journals.
 	lacksJournals bool
 }
@@ -64,6 +65,9 @@ type Step struct {
 	To hawser.Agent
 	// Saved is the number of the version that Apply has saved or found, or 0.
 	Saved uint64
+	// Planned is the value of To in the plan's report. Made is the version that Apply has saved, or zero.
+	Planned hawser.Agent
+	Made    hawser.Version
 
 	// own is the version's number if it belongs to the history of To, and otherwise 0.
 	own uint64

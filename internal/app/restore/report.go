@@ -20,7 +20,6 @@ import (
 // report sets p.Report.
 func (p *Plan) report(ctx context.Context) error {
 	commits := p.archivedCommits(ctx)
-	var targets []rewind.Target
 	for _, s := range p.Steps {
 		v := s.Version.Version
 		v.Labels, v.Origin = s.labels(), hawser.VersionRef{}
@@ -32,13 +31,30 @@ func (p *Plan) report(ctx context.Context) error {
 		if s.From != s.To.ID {
 			facts.CopyOf = s.From.Name
 		}
-		targets = append(targets, rewind.Target{Name: s.To.ID.Name, Live: s.To, Version: v, Own: s.own, IsUnchanged: s.IsUnchanged(), Archived: facts})
+		p.targets = append(p.targets, rewind.Target{Name: s.To.ID.Name, Live: s.To, Version: v, Own: s.own, IsUnchanged: s.IsUnchanged(), Archived: facts})
 		if err := p.reportResults(ctx, s); err != nil {
 			return err
 		}
 	}
-	p.Report = append(rewind.Checker{Client: p.conn, Timeout: p.req.Timeout}.Check(ctx, targets), p.Report...)
+	p.Report = append(p.checker().Check(ctx, p.targets), p.Report...)
 	return nil
+}
+
+func (p *Plan) checker() rewind.Checker {
+	return rewind.Checker{Client: p.conn, Timeout: p.req.Timeout}
+}
+
+// Recheck updates p.Report after [Plan.Apply], for the agents that have saved since the plan was made.
+// It returns the new findings.
+func (p *Plan) Recheck(ctx context.Context) (added rewind.Report) {
+	made := map[string]hawser.Version{}
+	for _, s := range p.Steps {
+		if s.Made.Number != 0 {
+			made[s.To.ID.Name] = s.Made
+		}
+	}
+	p.Report, added = p.Report.Update(p.checker().Recheck(ctx, p.targets, made))
+	return added
 }
 
 // archivedCommits returns the commits of at-most-once ids for each restored agent.

@@ -85,7 +85,7 @@ func (p *Plan) planSteps(ctx context.Context, entries []snapshot.Entry) error {
 		case err != nil:
 			return err
 		case clusterErr == nil:
-			p.Steps = append(p.Steps, &Step{From: e.ID, Version: v, To: targets[i]})
+			p.Steps = append(p.Steps, &Step{From: e.ID, Version: v, To: targets[i], Planned: targets[i]})
 		}
 	}
 	if tooNew == 1 {

@@ -63,6 +63,8 @@ type Checker struct {
 	Timeout time.Duration
 	// rollback is the revision of a rollback that has already happened, or 0.
 	rollback hawser.Revision
+	// made holds the versions that the command has already saved, by the names of their agents.
+	made map[string]hawser.Version
 }
 
 // concurrency is the number of agents that a Checker reads at once.
@@ -85,14 +87,22 @@ func (c Checker) each(ctx context.Context, n int, f func(context.Context, int)) 
 
 // Check returns the report for a command that changes all the targets. The result is never nil.
 func (c Checker) Check(ctx context.Context, targets []Target) Report {
+	return c.checkSome(ctx, targets, targets)
+}
+
+// checkSome returns the findings about targets, for a command that changes all.
+func (c Checker) checkSome(ctx context.Context, all, targets []Target) Report {
 	returnsTo := map[string]uint64{}
-	for _, t := range targets {
+	for _, t := range all {
 		returnsTo[t.Name] = t.Own
 	}
 	served := c.servedPrefixes(ctx)
 	reports := make([]Report, len(targets))
 	c.each(ctx, len(targets), func(ctx context.Context, i int) {
 		a := agentCheck{Checker: c, Target: targets[i], returnsTo: returnsTo}
+		if made, ok := c.made[a.Name]; ok {
+			a.rollback = made.Revision
+		}
 		a.isServed = slices.ContainsFunc(served, func(prefix string) bool { return thread.IsBelow(a.Name, prefix) })
 		a.run(ctx)
 		reports[i] = a.report

@@ -97,8 +97,10 @@ func (a *agentCheck) checkHiddenParticipants(ctx context.Context, ids []string) 
 func (a *agentCheck) sidesOf(txn hawser.TxnInfo) (isUndone bool, kept []string) {
 	for _, p := range txn.Participants {
 		number, isTarget := a.returnsTo[p.Agent.Name]
+		made, isMade := a.made[p.Agent.Name]
+		followsCommand := isMade && p.Version > made.Number
 		switch {
-		case isTarget && number < p.Version:
+		case isTarget && number < p.Version && !followsCommand:
 			isUndone = isUndone || p.Agent.Name == a.Name
 		case p.Version != 0 && !p.Undone:
 			kept = append(kept, p.Agent.Name)

@@ -62,6 +62,7 @@ func rollbackCheckpoints(ctx context.Context, c *client.Client, name string, num
 	if err != nil {
 		return err
 	}
+	overwrite := cond.Force && cond.Expect == nil && info.Fenced // the thread's owner also saves the subgraphs
 	var undo []func() error
 	for _, s := range subgraphs {
 		if s.then.SHA256 == s.head.SHA256 || s.then.Number == 0 && IsEmpty(s.head) {
@@ -70,15 +71,15 @@ func rollbackCheckpoints(ctx context.Context, c *client.Client, name string, num
 		a := c.Agent(s.head.Agent.Name)
 		var v hawser.Version
 		if s.then.Number == 0 {
-			v, err = Empty(ctx, c, s.head)
+			v, err = EmptyOver(ctx, c, s.head, overwrite)
 		} else {
-			v, err = a.Rollback(ctx, s.then.Number, client.ExpectVersion(s.head.Number))
+			v, err = a.Rollback(ctx, s.then.Number, subgraphCondition(s.head, overwrite)...)
 		}
 		if err != nil {
 			return abort(subgraphError(s.head.Agent.Name, err), undo)
 		}
 		undo = append(undo, func() error {
-			_, err := a.Rollback(ctx, s.head.Number, client.ExpectVersion(v.Number))
+			_, err := a.Rollback(ctx, v.Parent, client.ExpectVersion(v.Number))
 			return err
 		})
 	}

@@ -39,8 +39,24 @@ func Subgraphs(ctx context.Context, c *client.Client, thread string) (heads []ha
 // Empty saves a version without checkpoints after head, the newest version of a subgraph. Unlike a
 // delete, this keeps the history in which a later rollback finds the subgraph's checkpoints.
 func Empty(ctx context.Context, c *client.Client, head hawser.Version) (hawser.Version, error) {
-	return c.Agent(head.Agent.Name).Save(ctx, []byte(emptyState),
-		client.ExpectVersion(head.Number), client.ContentType(ContentType), client.Label(emptiedLabel, "true"))
+	return EmptyOver(ctx, c, head, false)
+}
+
+// EmptyOver is like [Empty]. With overwrite, it also succeeds if the subgraph has an owner or a later version.
+func EmptyOver(ctx context.Context, c *client.Client, head hawser.Version, overwrite bool) (hawser.Version, error) {
+	options := []client.SaveOption{client.ContentType(ContentType), client.Label(emptiedLabel, "true")}
+	for _, option := range subgraphCondition(head, overwrite) {
+		options = append(options, option)
+	}
+	return c.Agent(head.Agent.Name).Save(ctx, []byte(emptyState), options...)
+}
+
+// subgraphCondition returns the options of a write that replaces head, the newest version of a subgraph.
+func subgraphCondition(head hawser.Version, overwrite bool) []client.WriteOption {
+	if overwrite {
+		return []client.WriteOption{client.Overwrite(), client.Force()}
+	}
+	return []client.WriteOption{client.ExpectVersion(head.Number)}
 }
 
 // IsEmpty reports whether v is a version that [Empty] has saved.

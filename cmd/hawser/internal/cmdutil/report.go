@@ -6,6 +6,7 @@ package cmdutil
 import (
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/rewind"
 )
@@ -24,6 +25,15 @@ func Checker(c *cli.Context, conn *client.Client) rewind.Checker {
 func (env *Env) PrintReport(report rewind.Report) {
 	for _, f := range report {
 		Notef(env.Stderr, "hawser: warning: %s: %s\n", Escape(f.Agent), Escape(f.Text))
+	}
+}
+
+// NoteLaterSaves reports the versions that an agent saved after before was read, and that the version
+// made has undone.
+func (env *Env) NoteLaterSaves(before hawser.Agent, made hawser.Version) {
+	if rewind.HasSavedSince(before, made) {
+		Notef(env.Stderr, "hawser: %s: it saved while the command ran; the versions up to %d are undone too, and remain in its history\n",
+			Escape(made.Agent.Name), made.Parent)
 	}
 }
 

@@ -35,6 +35,8 @@ finished work reopens. The archive's newest version (or --version N) becomes eac
 new head, unless the agent has that state. Each agent first gets the archived effects
 that its journal lacks. If a process owns one of the agents, nothing is restored. A
 concurrent save causes a conflict (exit code 4). To resume, repeat the command.
+For an agent whose saves need a claim, --force ends the claim, also undoes concurrent
+saves, and reports them afterwards.
 
 --agent includes the missing children of a durable run, and the other agents of a
 conversation (with --version or --as, only its subgraphs). It names those that it omits.

@@ -59,6 +59,10 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 		return err
 	}
 	err = plan.Apply(c.Context)
+	for _, s := range plan.Steps {
+		env.NoteLaterSaves(s.Planned, s.Made)
+	}
+	env.PrintReport(plan.Recheck(c.Context))
 	return errors.Join(err, printRestored(env, c, viewRestored(plan, false)))
 }
 

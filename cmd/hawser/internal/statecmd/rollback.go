@@ -26,6 +26,9 @@ the old one. The command rolls back only if the head has not changed since the c
 started, or is the version in --expect-version. Instead of VERSION, --at chooses the
 version that the agent had at a given time. A LangGraph thread is rolled back with its subgraphs.
 
+If the agent's saves need a claim, --force also undoes the saves that follow the start of
+the command, and reports them afterwards. --expect-version still applies.
+
 A rollback brings back a state, and does not undo work. Warnings name what happens again.
 On a terminal, the command asks before finished work reopens.
 
@@ -53,8 +56,11 @@ type rollbackPlan struct {
 	conn      *client.Client
 	agent     *client.Agent
 	number    uint64
-	options   []client.WriteOption
 	condition thread.Condition
+	// before describes the agent when the command starts. It is zero if a flag sets the condition.
+	before hawser.Agent
+	// isForcedOnHead is set by --force without --expect-version and --request-id.
+	isForcedOnHead bool
 }
 
 // rollbackView is the JSON result of a rollback. In a dry run, it describes the older version.
@@ -69,7 +75,8 @@ func rollback(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmduti
 	if err := call(func(ctx context.Context) error { return p.parse(ctx, c) }); err != nil {
 		return err
 	}
-	report := cmdutil.Checker(c, conn).Rollbacks(c.Context, []hawser.VersionRef{{Agent: p.agent.ID(), Number: p.number}})
+	checker := cmdutil.Checker(c, conn)
+	report := checker.Rollbacks(c.Context, []hawser.VersionRef{{Agent: p.agent.ID(), Number: p.number}})
 	var v hawser.Version
 	run := func(step func(context.Context) (hawser.Version, error)) error {
 		return call(func(ctx context.Context) (err error) {
@@ -95,7 +102,16 @@ func rollback(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmduti
 		return err
 	}
 	report.SetRollback(v.Agent.Namespace, v.Revision)
-	if !asks {
+	var added rewind.Report
+	if p.condition.Expect == nil {
+		report, added = report.Update(checker.RecheckRollback(c.Context, p.before, p.number, v))
+	}
+	if p.isForcedOnHead {
+		env.NoteLaterSaves(p.before, v)
+	}
+	if asks {
+		env.PrintReport(added)
+	} else {
 		env.PrintReport(report)
 	}
 	warnAboutRestOfThread(env, conn, call, v.Agent.Name)
@@ -108,13 +124,52 @@ func (p *rollbackPlan) parse(ctx context.Context, c *cli.Context) (err error) {
 	if p.number, err = p.selectVersion(ctx, c); err != nil {
 		return err
 	}
-	option, expect, err := rollbackCondition(ctx, c, p.agent)
-	p.options = []client.WriteOption{option}
-	p.condition = thread.Condition{Expect: expect, Force: c.Bool(cmdutil.FlagForce)}
-	if p.condition.Force {
-		p.options = append(p.options, client.Force())
+	p.condition.Force = c.Bool(cmdutil.FlagForce)
+	switch {
+	case c.IsSet(cmdutil.FlagRequestID) && c.IsSet(cmdutil.FlagExpectVersion):
+		return cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
+	case c.IsSet(cmdutil.FlagRequestID):
+		id, err := cmdutil.ParseRequestID(c, hawser.RequestRollback)
+		p.condition.Request = &id
+		p.condition.Expect = id.Expect
+		return err
+	case c.IsSet(cmdutil.FlagExpectVersion):
+		p.condition.Expect = new(c.Uint64(cmdutil.FlagExpectVersion))
+		return nil
 	}
-	return err
+	p.isForcedOnHead = p.condition.Force
+	p.before, err = p.agent.Show(ctx)
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return err
+	}
+	p.condition.Expect = new(uint64)
+	if p.before.Version != nil {
+		*p.condition.Expect = p.before.Version.Number
+	}
+	return nil
+}
+
+// expected returns the head that the rollback requires of an agent, or nil for none. A working owner
+// would always move the head first, so --force expects none of an agent whose saves need a claim.
+func (p *rollbackPlan) expected(info hawser.Agent) *uint64 {
+	if p.isForcedOnHead && info.Fenced {
+		return nil
+	}
+	return p.condition.Expect
+}
+
+// options returns the client's options for the plan's condition.
+func (p *rollbackPlan) options() (options []client.WriteOption) {
+	if p.condition.Force {
+		options = append(options, client.Force())
+	}
+	switch {
+	case p.condition.Request != nil:
+		return append(options, client.WithRequestID(*p.condition.Request))
+	case p.condition.Expect != nil:
+		return append(options, client.ExpectVersion(*p.condition.Expect))
+	}
+	return append(options, client.Overwrite())
 }
 
 func (p *rollbackPlan) selectVersion(ctx context.Context, c *cli.Context) (uint64, error) {
@@ -138,7 +193,7 @@ func (p *rollbackPlan) check(ctx context.Context) (hawser.Version, error) {
 		return v, err
 	}
 	info, err := p.agent.Show(ctx)
-	switch expect := p.condition.Expect; {
+	switch expect := p.expected(info); {
 	case err != nil:
 		return v, err
 	case info.Fenced && !p.condition.Force:
@@ -150,8 +205,15 @@ func (p *rollbackPlan) check(ctx context.Context) (hawser.Version, error) {
 }
 
 func (p *rollbackPlan) apply(ctx context.Context) (v hawser.Version, err error) {
+	if p.isForcedOnHead { // read again, because a worker may have claimed the agent during the question
+		info, err := p.agent.Show(ctx)
+		if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+			return v, err
+		}
+		p.condition.Expect = p.expected(info)
+	}
 	err = thread.Rollback(ctx, p.conn, p.agent.ID().Name, p.number, p.condition, func() (err error) {
-		v, err = p.agent.Rollback(ctx, p.number, p.options...)
+		v, err = p.agent.Rollback(ctx, p.number, p.options()...)
 		return err
 	})
 	return v, err
@@ -178,19 +240,4 @@ func warnAboutRestOfThread(env *cmdutil.Env, conn *client.Client, call cmdutil.C
 	if len(rest) > 0 {
 		cmdutil.Notef(env.Stderr, "hawser: warning: the rollback covers only a part of a thread, which also has these agents: %s\n", cmdutil.Escape(thread.List(rest)))
 	}
-}
-
-// rollbackCondition returns the precondition of the rollback, and the head version that it expects.
-func rollbackCondition(ctx context.Context, c *cli.Context, agent *client.Agent) (client.WriteOption, *uint64, error) {
-	switch {
-	case c.IsSet(cmdutil.FlagRequestID) && c.IsSet(cmdutil.FlagExpectVersion):
-		return nil, nil, cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
-	case c.IsSet(cmdutil.FlagRequestID):
-		id, err := cmdutil.ParseRequestID(c, hawser.RequestRollback)
-		return client.WithRequestID(id), id.Expect, err
-	case c.IsSet(cmdutil.FlagExpectVersion):
-		return client.ExpectVersion(c.Uint64(cmdutil.FlagExpectVersion)), new(c.Uint64(cmdutil.FlagExpectVersion)), nil
-	}
-	head, err := headNumber(ctx, agent)
-	return client.ExpectVersion(head), &head, err
 }
