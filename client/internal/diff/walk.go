@@ -18,6 +18,10 @@ const (
 	// that it may scan is limited to budget × (total length of both states) + minBudget. That is
 	// enough except for pathological nesting.
 	budget, minBudget = 32, 1 << 20
+	// Each change repeats its whole path, so the paths of a result share a budget of bytes. It is
+	// minPathBytes, plus the length of both states up to maxInputPathBytes, plus pathBytesPerChange
+	// for each reported change.
+	minPathBytes, maxInputPathBytes, pathBytesPerChange = 1 << 20, 8 << 20, 256
 )
 
 // walk is one comparison of two valid JSON documents.
@@ -28,6 +32,8 @@ type walk struct {
 	left int64
 	// path holds the escaped segments of the current path.
 	path []string
+	// pathBytes is the unused budget for paths. It is negative once a path has exceeded it.
+	pathBytes int
 	// ambiguous is true if an object has a duplicate key.
 	ambiguous bool
 }
@@ -35,13 +41,20 @@ type walk struct {
 // compareJSON compares two JSON documents. It returns false if either document has a duplicate key.
 func compareJSON(from, to []byte, limits Limits) (Result, bool) {
 	w := &walk{limits: limits, result: Result{JSON: true}, left: budget*int64(len(from)+len(to)) + minBudget}
+	w.pathBytes = minPathBytes + min(len(from)+len(to), maxInputPathBytes)
 	w.compare(value(from, 0), value(to, 0))
+	if w.pathBytes < 0 && len(w.result.Changes) == 0 { // an empty result would claim that the states are equal
+		w.pathBytes = 0
+		w.coarse(value(from, 0), value(to, 0))
+	}
 	return w.result, !w.ambiguous
 }
 
 // stopped reports whether the comparison should end, because the documents are ambiguous or the
-// limit on changes is reached.
-func (w *walk) stopped() bool { return w.ambiguous || len(w.result.Changes) >= w.limits.Changes }
+// limit on changes or paths is reached.
+func (w *walk) stopped() bool {
+	return w.ambiguous || w.pathBytes < 0 || len(w.result.Changes) >= w.limits.Changes
+}
 
 func (w *walk) compare(from, to []byte) {
 	switch {
@@ -66,10 +79,14 @@ func (w *walk) coarse(from, to []byte) {
 }
 
 func (w *walk) report(kind Kind, from, to []byte) {
+	for _, segment := range w.path {
+		w.pathBytes -= len(segment)
+	}
 	if w.stopped() {
 		w.result.Truncated = true
 		return
 	}
+	w.pathBytes += pathBytesPerChange
 	w.result.Changes = append(w.result.Changes, Change{
 		Kind: kind, Path: strings.Join(w.path, ""),
 		Old: shorten(from, w.limits.Value), New: shorten(to, w.limits.Value),
