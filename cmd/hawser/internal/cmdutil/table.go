@@ -15,6 +15,9 @@ import (
 // RowsPerBatch is the number of rows of a long table that are laid out together.
 const RowsPerBatch = 1000
 
+// maxColumnWidth limits the padding of a column. Otherwise one long cell would lengthen every row.
+const maxColumnWidth = 1024
+
 // Table collects rows and writes them in aligned columns. It escapes all cells. If a table is
 // written in batches, its columns never get narrower.
 type Table struct {
@@ -36,7 +39,9 @@ func (t *Table) Add(cells ...string) {
 		if i == len(t.widths) {
 			t.widths = append(t.widths, 0)
 		}
-		t.widths[i] = max(t.widths[i], utf8.RuneCountInString(cell))
+		if width := utf8.RuneCountInString(cell); width <= maxColumnWidth {
+			t.widths[i] = max(t.widths[i], width)
+		}
 	}
 	t.rows = append(t.rows, row)
 }
@@ -56,7 +61,8 @@ func (t *Table) Write(w io.Writer) error {
 	for _, row := range t.rows {
 		var line strings.Builder
 		for i, cell := range row {
-			line.WriteString(cell + strings.Repeat(" ", t.widths[i]-utf8.RuneCountInString(cell)+2))
+			padding := max(t.widths[i]-utf8.RuneCountInString(cell), 0)
+			line.WriteString(cell + strings.Repeat(" ", padding+2))
 		}
 		text.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 	}
