@@ -97,10 +97,19 @@ func (n *Node) followers() []monitor.Member {
 		g := gossiped[server.ID]
 		others = append(others, monitor.Member{
 			Server: server, Responsive: known && time.Since(last.Contact) < maxResponseAge, Last: last, Liveness: n.liveness(server.ID),
-			Version: g.Meta.Version, VersionKnown: g.Liveness == gossip.Alive && g.MetaKnown,
+			Version: g.Meta.Version, VersionKnown: g.Liveness == gossip.Alive && g.MetaKnown, PacketSilence: packetSilence(g),
 		})
 	}
 	return others
+}
+
+// packetSilence returns [monitor.Member.PacketSilence]. Answered pings count too, because the packets of
+// a member behind NAT have another source address.
+func packetSilence(g gossip.Member) time.Duration {
+	if g.Liveness != gossip.Alive || g.Answered > 0 {
+		return 0
+	}
+	return time.Since(g.Heard)
 }
 
 // checkConditions checks for conditions, such as a slow disk, and records the results in n.board.

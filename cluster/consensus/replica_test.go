@@ -175,6 +175,22 @@ func TestReplica_KeepsLogForLaggingFollower(t *testing.T) {
 	}
 }
 
+// A standby that does not answer does not make the leader keep its log.
+func TestReplica_KeepsNoLogForSilentStandby(t *testing.T) {
+	g := newGroup(t, 1, func(c *Config) { smallRetention(c); c.Retention.KeepBehindBytes = 1 << 30 })
+	leader := g.leader()
+	if err := leader.replica.AddStandby(t.Context(), "n2"); err != nil {
+		t.Fatal(err)
+	}
+	g.propose(leader, 30, 1000)
+	if err := leader.replica.Snapshot(); err != nil {
+		t.Fatal(err)
+	}
+	if first := leader.replica.Stats().FirstIndex; first < 10 {
+		t.Errorf("the log begins at %d, want at least 10", first)
+	}
+}
+
 // Members join as standbys, are promoted conditionally, and leave. A leader is removed after it
 // transfers the leadership.
 func TestReplica_Membership(t *testing.T) {

@@ -173,12 +173,18 @@ func (r *Replica) keepFrom() uint64 {
 	return min(keep, max(limit, behind))
 }
 
-// minMatchIndex returns the lowest match index of all members, or 0 if any is unknown.
+// maxStandbySilence is the time for which a leader keeps the log for a standby that does not answer. Such
+// a standby may stay a member indefinitely, and fetches a checkpoint when it returns.
+const maxStandbySilence = time.Minute
+
+// minMatchIndex returns the lowest match index of all members, or 0 if any is unknown. It ignores silent
+// standbys.
 func (r *Replica) minMatchIndex() uint64 {
 	peers := r.trans.peers.all()
 	_, lowest := r.logs.bounds()
 	for _, s := range r.Configuration().Servers {
-		if s.ID != r.cfg.ID {
+		isSilentStandby := !s.Voter && time.Since(peers[s.ID].Contact) > maxStandbySilence
+		if s.ID != r.cfg.ID && !isSilentStandby {
 			lowest = min(lowest, peers[s.ID].Match)
 		}
 	}

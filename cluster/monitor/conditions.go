@@ -178,8 +178,8 @@ var conditions = []rule{
 	{condition.Kind{
 		Name: MemberSilent, After: 10 * time.Second,
 		Help:    "A member does not respond to the leader.",
-		Follows: "The leader replaces a silent voter if a standby is available, and removes a silent standby after an hour.",
-		Do:      "systemctl status hawser   # on its machine\njournalctl -u hawser -e",
+		Follows: "The leader replaces a silent voter if a standby is available. It removes a silent standby after an hour, unless the voters have zones or the standby has --never-vote.",
+		Do:      "systemctl status hawser   # on its machine\njournalctl -u hawser -e\nhawser cluster remove NODE   # only if the node no longer exists",
 		More:    "operations.md#replace-a-node",
 	}, true, memberSilent},
 	{condition.Kind{
@@ -241,7 +241,7 @@ var conditions = []rule{
 	{condition.Kind{
 		Name: "gossip-blocked", After: 30 * time.Second,
 		Help:    "A member responds to the leader, but is unreachable by gossip.",
-		Follows: "Failures are detected late.",
+		Follows: "Failures are detected late. Live members can be listed as dead, so a transfer of the leadership or a removal may be refused.",
 		Do:      "hawser cluster members   # see the GOSSIP column",
 		More:    "deploy.md#ports",
 	}, true, gossipBlocked},

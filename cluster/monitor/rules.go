@@ -204,10 +204,14 @@ func memberSilent(s *Snapshot) []condition.Finding {
 		if m.Responsive {
 			return ""
 		}
+		text := "does not answer the leader, so the cluster tolerates one failure fewer: restart it, check its network, or replace it"
 		if !m.Voter {
-			return "does not answer the leader, but is a standby, so the quorum is unaffected: restart it, or check its network"
+			text = "does not answer the leader, but is a standby, so the quorum is unaffected: restart it, or check its network"
 		}
-		return "does not answer the leader, so the cluster tolerates one failure fewer: restart it, check its network, or replace it"
+		if u := s.Upgrade; u != nil && u.Supported > u.Level {
+			text += fmt.Sprintf(". It holds the upgrade to feature level %d; if it no longer exists, run %s", u.Supported, removeCommands(m.ID))
+		}
+		return text
 	})
 }
 
@@ -227,7 +231,8 @@ const maxGossipSilence = 3 * time.Second
 func gossipBlocked(s *Snapshot) []condition.Finding {
 	return s.eachMember(func(m Member) string {
 		isListed := m.Liveness == policy.Alive || m.Liveness == policy.Suspect
-		if !m.Responsive || isListed && s.GossipSilence < maxGossipSilence {
+		getsPackets := s.GossipSilence < maxGossipSilence && m.PacketSilence < maxGossipSilence
+		if !m.Responsive || (isListed && getsPackets) {
 			return ""
 		}
 		return "answers the leader, but gossip does not reach it, so that failures are noticed late: open its gossip port, and the leader's, for UDP and TCP"

@@ -30,16 +30,21 @@ func TestConditions_AtTheirBounds(t *testing.T) {
 		hurt func(*Snapshot)
 		want string // part of the expected finding, or "" if none is expected
 	}{
-		"no certificate":                     {certificateEnds, func(*Snapshot) {}, ""},
-		"a certificate for a month":          {certificateEnds, ending(30 * day), ""},
-		"a new certificate for a day":        {certificateEnds, ending(day), ""},
-		"a certificate in its last minutes":  {certificateEnds, ending(5 * time.Minute), "before that"},
-		"a certificate that has ended":       {certificateEnds, ending(-time.Minute), "clients refuse it"},
-		"a disk of which nothing is known":   {diskLow, func(s *Snapshot) { s.FreeBytes, s.MinFreeBytes = 0, 0 }, ""},
-		"a disk that wrote nothing of late":  {diskSlow, func(s *Snapshot) { s.Disk = consensus.Disk{} }, ""},
-		"a disk that is always a bit slow":   {diskSlow, func(s *Snapshot) { s.Disk.Append = slowAppend }, "its disk is slow"},
-		"a member that is a second ahead":    {clocksApart, func(s *Snapshot) { s.Members[0].Last.Wall += int64(maxClockSkew) }, ""},
-		"a member that gossip suspects":      {gossipBlocked, func(s *Snapshot) { s.Members[0].Liveness = policy.Suspect }, ""},
+		"no certificate":                    {certificateEnds, func(*Snapshot) {}, ""},
+		"a certificate for a month":         {certificateEnds, ending(30 * day), ""},
+		"a new certificate for a day":       {certificateEnds, ending(day), ""},
+		"a certificate in its last minutes": {certificateEnds, ending(5 * time.Minute), "before that"},
+		"a certificate that has ended":      {certificateEnds, ending(-time.Minute), "clients refuse it"},
+		"a disk of which nothing is known":  {diskLow, func(s *Snapshot) { s.FreeBytes, s.MinFreeBytes = 0, 0 }, ""},
+		"a disk that wrote nothing of late": {diskSlow, func(s *Snapshot) { s.Disk = consensus.Disk{} }, ""},
+		"a disk that is always a bit slow":  {diskSlow, func(s *Snapshot) { s.Disk.Append = slowAppend }, "its disk is slow"},
+		"a member that is a second ahead":   {clocksApart, func(s *Snapshot) { s.Members[0].Last.Wall += int64(maxClockSkew) }, ""},
+		"a member that gossip suspects":     {gossipBlocked, func(s *Snapshot) { s.Members[0].Liveness = policy.Suspect }, ""},
+		"a member with blocked UDP":         {gossipBlocked, func(s *Snapshot) { s.Members[0].PacketSilence = time.Minute }, "open its gossip port"},
+		"a silent member that holds an upgrade": {memberSilent, func(s *Snapshot) {
+			s.Members[0].Responsive = false
+			s.Upgrade = &Upgrade{Level: 8, Supported: 9}
+		}, `run "hawser cluster remove n2`},
 		"a member that has told no version":  {versionsDiffer, func(s *Snapshot) { s.Members[0].Version, s.Members[0].VersionKnown = "", false }, ""},
 		"a cluster of one":                   {noVoterToSpare, func(s *Snapshot) { s.Voters, s.Members = 1, nil }, ""},
 		"a silent standby beside all voters": {noVoterToSpare, func(s *Snapshot) { s.Members = append(s.Members, Member{}) }, ""},

@@ -103,4 +103,6 @@ type Member struct {
 	// Version is the version of the member's program. VersionKnown is true if gossip has reported it.
 	Version      string
 	VersionKnown bool
+	// PacketSilence is the age of the member's last gossip packet. It is 0 while the member answers pings.
+	PacketSilence time.Duration
 }

@@ -76,10 +76,20 @@ func (u *Upgrade) CheckUpgraded() error {
 			"an earlier version still runs on %s; upgrade every node first", strings.Join(u.older, ", "))
 	case len(u.Silent) > 0:
 		return hawser.Errorf(hawser.CodeUnavailable, "finish upgrade", "",
-			"the leader has no response from %s; start every node with the new version, or remove the nodes that no longer exist", strings.Join(u.Silent, ", ")).
+			"the leader has no response from %s; start every node with the new version, or remove the nodes that no longer exist: %s",
+			strings.Join(u.Silent, ", "), removeCommands(u.Silent...)).
 			WithReason(hawser.ReasonFeatureLevel)
 	}
 	return nil
+}
+
+// removeCommands returns the commands that remove the given members.
+func removeCommands(ids ...string) string {
+	commands := make([]string, len(ids))
+	for i, id := range ids {
+		commands[i] = hawser.Suggest("hawser cluster remove", []string{id}).InText()
+	}
+	return strings.Join(commands, ", ")
 }
 
 func upgradeHeld(s *Snapshot) []condition.Finding {

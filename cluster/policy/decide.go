@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/hawserdb/hawser/cluster/datadir"
 )
 
 // Liveness is the state of a node according to gossip.
@@ -82,7 +84,8 @@ type Input struct {
 	Stabilise time.Duration
 	// Fresh is the max age at which Raft contact counts as recent. It is well below Stabilise.
 	Fresh time.Duration
-	// ForgetStandby is the time for which a standby must be dead before it is removed.
+	// ForgetStandby is the time for which a standby must be dead before it is removed. It applies
+	// neither in a cluster with zones, nor to a standby that is known never to vote.
 	ForgetStandby time.Duration
 }
 
@@ -331,17 +334,30 @@ func (c *clusterState) choose() (Node, string) {
 	return c.ready[0], ""
 }
 
-// removeStandby removes a standby that has been dead for longer than ForgetStandby, or that has
-// rejoined under another ID.
+// removeStandby removes a dead standby that has rejoined under another ID, that has been dead for longer
+// than ForgetStandby, or that occupies the last place of the cluster.
 func removeStandby(c *clusterState) (Action, bool) {
 	for _, dead := range c.deadStandbys {
 		if next, ok := c.successor(dead); ok {
 			return Action{Kind: Remove, Node: dead.ID, Reason: fmt.Sprintf("standby %s returned as %s", dead.ID, next.ID)}, true
 		}
-		if dead.Silent > c.ForgetStandby && c.LeaderFor >= c.Stabilise {
-			return Action{Kind: Remove, Node: dead.ID, Reason: fmt.Sprintf("standby %s has been dead for %s", dead.ID, formatDuration(dead.Silent))}, true
+	}
+	hasZones := c.votersHaveZones()
+	for _, dead := range c.deadStandbys {
+		state := fmt.Sprintf("standby %s has been dead for %s", dead.ID, formatDuration(dead.Silent))
+		isKept := hasZones || dead.NeverVote
+		isOverdue := dead.Silent > c.ForgetStandby
+		isFull := len(c.Nodes) >= datadir.MaxMembers
+		switch {
+		case isOverdue && !isKept:
+			return Action{Kind: Remove, Node: dead.ID, Reason: state}, true
+		case isFull && (hasZones || isOverdue):
+			return Action{Kind: Remove, Node: dead.ID, Reason: fmt.Sprintf("%s, and the cluster has reached its limit of %d members", state, datadir.MaxMembers)}, true
+		case isKept:
+			c.note("%s; it stays a member until it returns, or until you run \"hawser cluster remove %s\"", state, dead.ID)
+		default:
+			c.note("%s; it is removed after %s", state, formatDuration(c.ForgetStandby))
 		}
-		c.note("standby %s has been dead for %s; it is removed after %s", dead.ID, formatDuration(dead.Silent), formatDuration(c.ForgetStandby))
 	}
 	for _, dead := range c.deadVoters {
 		c.note("voter %s has been dead for %s", dead.ID, formatDuration(dead.Silent))

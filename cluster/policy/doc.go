@@ -23,4 +23,7 @@
 // voters. It also swaps a voter of the fullest zone for a standby of an emptier zone: it promotes the
 // standby, and later demotes the voter. The rules keep no state, so a new leader finishes the swap.
 // An even number of voters that results from a removal is no swap, and the leader fills the vacancy.
+//
+// If all live voters have a zone, a dead standby stays a member, so that its zone can return after any
+// time. Only at the limit of members does the leader remove the standby that has been silent longest.
 package policy

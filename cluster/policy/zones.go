@@ -59,6 +59,12 @@ func (c *clusterState) countZones() map[string]int {
 	return counts
 }
 
+// votersHaveZones reports whether all live voters have a zone. It ignores dead nodes, because a new
+// leader does not know their settings.
+func (c *clusterState) votersHaveZones() bool {
+	return !slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Voter && !c.dead(n) && n.Zone == "" })
+}
+
 // keepSize makes a cluster that an operator has enlarged replace a removed voter. Otherwise trim would
 // mistake four remaining voters for a swap among three.
 func (c *clusterState) keepSize() {

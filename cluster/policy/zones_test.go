@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -172,6 +173,42 @@ func TestCriticalZone(t *testing.T) {
 	for zones, want := range map[string]string{"a": "", "a,b": "", "a,b,c": "", "b,a,b": "b", ",,a": "", "a,a,b,c": "a", "a,a,b,b,c": ""} {
 		if got, _ := CriticalZone(strings.Split(zones, ",")); got != want {
 			t.Errorf("CriticalZone(%s) = %q, want %q", zones, got, want)
+		}
+	}
+}
+
+// Claim: a dead standby is removed by time only without zones and without --never-vote. It is also removed
+// if it has returned under a new id, or at the limit of members.
+func TestDecide_KeepsDeadStandbys(t *testing.T) {
+	full := func(in Input) Input {
+		for len(in.Nodes) < datadir.MaxMembers {
+			id := fmt.Sprint("x", len(in.Nodes))
+			in.Nodes = append(in.Nodes, Node{ID: id, Name: id, Gossip: Alive, Placement: Placement{NeverVote: true}})
+		}
+		return in
+	}
+	for name, test := range map[string]struct {
+		in      Input
+		removed string
+	}{
+		"zones":                       {zoned("abac", "n1", "n2", "n3", "n4:standby long-dead"), ""},
+		"a new leader":                {zoned("aba-", "n1", "n2", "n3", "n4:standby long-dead"), ""},
+		"a dead voter's unknown zone": {zoned("ab--", "n1", "n2", "n3:long-dead", "n4:standby long-dead"), ""},
+		"a live standby without zone": {zoned("abc-c", "n1", "n2", "n3", "n4:standby", "n5:standby long-dead"), ""},
+		"a voter without zone":        {zoned("ab-c", "n1", "n2", "n3", "n4:standby long-dead"), "n4"},
+		"never votes":                 {zoned("---F", "n1", "n2", "n3", "n4:standby long-dead"), ""},
+		"beside one that never votes": {zoned("---F-", "n1", "n2", "n3", "n4:standby long-dead", "n5:standby long-dead"), "n5"},
+		"a new id":                    {zoned("abcccc", "n1", "n2", "n3", "n5:standby long-dead", "n4-old:standby dead", "n4-new:standby"), "n4-old"},
+		"the limit":                   {full(zoned("abccc", "n1", "n2", "n3", "n4:standby dead", "n5:standby long-dead")), "n5"},
+		"the limit, and never votes":  {full(zoned("---F", "n1", "n2", "n3", "n4:standby long-dead")), "n4"},
+		"the limit within the hour":   {full(zoned("----", "n1", "n2", "n3", "n4:standby dead")), ""},
+	} {
+		got := Decide(test.in)
+		if got.Node != test.removed {
+			t.Errorf("%s: decided %s %q, want the removal of %q", name, got.Kind, got.Node, test.removed)
+		}
+		if test.removed != "" && got.Kind != Remove {
+			t.Errorf("%s: decided %s, want remove", name, got.Kind)
 		}
 	}
 }
