@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -45,43 +46,45 @@ const (
 	// maxRunSize is the size in bytes of the largest run state that the doctor reads to list its
 	// steps.
 	maxRunSize = 1 << 20
+	// namespaceConcurrency limits the namespaces of one check, and readConcurrency the agents of all checks,
+	// that are read at once. With fewer, a distant cluster's round trips would add up to minutes.
+	namespaceConcurrency, readConcurrency = 32, 256
 )
 
-// agentChecks lists the checks of agents. Each check runs once per namespace, in up to concurrency
-// namespaces at a time. Only the checks that read all agents can time out because the cluster is
+// agentChecks lists the checks of agents. Each check runs once per namespace, in up to
+// namespaceConcurrency namespaces at a time. Only the checks that read all agents can time out because the cluster is
 // large.
 var agentChecks = []struct {
 	what string
 	// worst is the highest severity that the check can find.
-	worst       string
-	concurrency int
-	run         func(*agentScan, context.Context, *client.Client) error
+	worst string
+	run   func(*agentScan, context.Context, *client.Client) error
 }{
-	{"quarantined agents", severityWarning, 1, (*agentScan).checkQuarantines},
-	{"agent health", severityWarning, 1, (*agentScan).checkHealth},
-	{"stalled runs", severityWarning, 1, (*agentScan).checkWorkers},
-	{"stalled agents", severityWarning, 1, (*agentScan).checkOwners},
-	{"runs without a worker", severityWarning, 1, (*agentScan).checkRuns},
-	{"served agents without a worker", severityWarning, 1, (*agentScan).checkServed},
-	{"series that share a name", severityWarning, 1, (*agentScan).checkSeries},
-	{"transaction logs", severityWarning, 1, (*agentScan).checkTxnLog},
-	{"undone transactions", severityHint, 1, (*agentScan).checkUndone}, // if it times out, the leader's condition remains
-	{"work that waits for a person", severityWarning, 1, (*agentScan).checkWaiting},
-	{"agent anomalies", severityHint, 1, (*agentScan).checkAnomalies},
-	{"save rates", severityHint, 2 * queryConcurrency, (*agentScan).checkSaveRates},
+	{"quarantined agents", severityWarning, (*agentScan).checkQuarantines},
+	{"agent health", severityWarning, (*agentScan).checkHealth},
+	{"stalled runs", severityWarning, (*agentScan).checkWorkers},
+	{"stalled agents", severityWarning, (*agentScan).checkOwners},
+	{"runs without a worker", severityWarning, (*agentScan).checkRuns},
+	{"served agents without a worker", severityWarning, (*agentScan).checkServed},
+	{"series that share a name", severityWarning, (*agentScan).checkSeries},
+	{"transaction logs", severityWarning, (*agentScan).checkTxnLog},
+	{"undone transactions", severityHint, (*agentScan).checkUndone}, // if it times out, the leader's condition remains
+	{"work that waits for a person", severityWarning, (*agentScan).checkWaiting},
+	{"agent anomalies", severityHint, (*agentScan).checkAnomalies},
+	{"save rates", severityHint, (*agentScan).checkSaveRates},
 }
 
 // checkAgents runs all checks in all namespaces, until the timeout expires.
-func (s *agentScan) checkAgents(ctx context.Context, namespaces []string) {
+func (s *agentScan) checkAgents(ctx context.Context, conn *client.Client, namespaces []string) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	var checks sync.WaitGroup
 	for _, check := range agentChecks {
 		checks.Go(func() {
 			var group errgroup.Group
-			group.SetLimit(check.concurrency)
+			group.SetLimit(namespaceConcurrency)
 			for _, namespace := range namespaces {
-				group.Go(func() error { return s.checkNamespace(ctx, namespace, check.run) })
+				group.Go(func() error { return s.checkNamespace(ctx, conn, namespace, check.run) })
 			}
 			switch err := group.Wait(); {
 			case errors.Is(err, context.DeadlineExceeded), errors.Is(err, hawser.ErrDeadline), err != nil && ctx.Err() != nil:
@@ -94,18 +97,30 @@ func (s *agentScan) checkAgents(ctx context.Context, namespaces []string) {
 	checks.Wait()
 }
 
-func (s *agentScan) checkNamespace(ctx context.Context, namespace string, check func(*agentScan, context.Context, *client.Client) error) error {
+func (s *agentScan) checkNamespace(ctx context.Context, conn *client.Client, namespace string, check func(*agentScan, context.Context, *client.Client) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	cfg := s.cfg
-	cfg.Namespace = namespace
-	conn, err := client.Dial(cfg)
+	conn, err := conn.As(namespace, "")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
 	return check(s, ctx, conn)
+}
+
+// goRead runs f, which reads about one agent, in group. It first waits until fewer than readConcurrency
+// such functions run in the whole scan.
+func (s *agentScan) goRead(ctx context.Context, group *errgroup.Group, f func() error) error {
+	s.initReads.Do(func() { s.reads = semaphore.NewWeighted(readConcurrency) })
+	if err := s.reads.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	group.Go(func() error {
+		defer s.reads.Release(1)
+		return f()
+	})
+	return nil
 }
 
 // agentFinding returns a finding about an agent, with the agent's name filled into the suggested commands.
@@ -148,7 +163,9 @@ func (s *agentScan) checkQuarantines(ctx context.Context, conn *client.Client) e
 }
 
 // checkHealth checks the owners that send health reports.
-func (s *agentScan) checkHealth(ctx context.Context, conn *client.Client) error {
+func (s *agentScan) checkHealth(ctx context.Context, conn *client.Client) (err error) {
+	var reads errgroup.Group
+	defer func() { err = cmp.Or(err, reads.Wait()) }()
 	for h, err := range conn.Health(ctx, "") {
 		switch waits := h.Report.WaitsFor; {
 		case err != nil:
@@ -161,14 +178,22 @@ func (s *agentScan) checkHealth(ctx context.Context, conn *client.Client) error 
 		case health.IsServiceWait(waits):
 			s.add(s.agentFinding("agent-stalled", h.Agent, fmt.Sprintf("the owner %s is waiting: %s", h.Instance, waits)))
 		case !h.Report.Waiting && h.Idle > agentSilence:
-			v, err := conn.Agent(h.Agent.Name).ShowVersion(ctx, 0)
-			if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+			if err := s.goRead(ctx, &reads, func() error { return s.checkIdle(ctx, conn, h) }); err != nil {
 				return err
 			}
-			if silence := min(h.Idle, s.now.Sub(v.CreatedAt)); silence > agentSilence {
-				s.add(s.agentFinding("agent-stalled", h.Agent, fmt.Sprintf("the owner %s has not finished a step or saved for %s", h.Instance, cmdutil.FormatDuration(silence))))
-			}
 		}
+	}
+	return nil
+}
+
+// checkIdle reports an owner that has finished no step for agentSilence, unless it has saved since.
+func (s *agentScan) checkIdle(ctx context.Context, conn *client.Client, h hawser.InstanceHealth) error {
+	v, err := conn.Agent(h.Agent.Name).ShowVersion(ctx, 0)
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return err
+	}
+	if silence := min(h.Idle, s.now.Sub(v.CreatedAt)); silence > agentSilence {
+		s.add(s.agentFinding("agent-stalled", h.Agent, fmt.Sprintf("the owner %s has not finished a step or saved for %s", h.Instance, cmdutil.FormatDuration(silence))))
 	}
 	return nil
 }
@@ -189,7 +214,9 @@ func (s *agentScan) checkOwners(ctx context.Context, conn *client.Client) error 
 
 // checkClaims uses the times of recent saves to find stalled owners that send no health reports. It
 // checks durable runs if ofRuns is true, and all other agents otherwise.
-func (s *agentScan) checkClaims(ctx context.Context, conn *client.Client, ofRuns bool) error {
+func (s *agentScan) checkClaims(ctx context.Context, conn *client.Client, ofRuns bool) (err error) {
+	var reads errgroup.Group
+	defer func() { err = cmp.Or(err, reads.Wait()) }()
 	prefix, samples := "", healthSamples
 	if ofRuns {
 		prefix = strings.TrimSuffix(alert.Runs, "/")
@@ -204,30 +231,39 @@ func (s *agentScan) checkClaims(ctx context.Context, conn *client.Client, ofRuns
 		if len(h.Holders) == 0 {
 			continue
 		}
-		if state := h.Holders[0].Health; state == hawser.HealthUnhealthy || state != hawser.HealthUnknown && samples > 0 {
-			hasReport, err := s.checkRecordedHealth(ctx, conn, h.Resource.Name, h.Holders[0])
-			if err != nil {
-				return err
-			}
-			if samples--; !hasReport && samples >= 0 {
+		id, owner := h.Resource.Name, h.Holders[0]
+		switch {
+		case owner.Health != hawser.HealthUnknown && samples > 0:
+			var hasReport bool
+			hasReport, err = s.checkRecordedHealth(ctx, conn, id, owner)
+			samples--
+			if err == nil && !hasReport {
 				samples = 0
-				s.skip(severityWarning, "the health of "+h.Resource.Name.String()+" and possibly other agents", errors.New("the leader has no health report yet, which is normal after an election"))
+				s.skip(severityWarning, "the health of "+id.String()+" and possibly other agents", errors.New("the leader has no health report yet, which is normal after an election"))
 			}
-		}
-		if h.Holders[0].Health != hawser.HealthUnknown || s.now.Sub(h.Holders[0].Since) < runSilence {
-			continue
-		}
-		var newest []hawser.Version
-		for v, err := range conn.Agent(h.Resource.Name.Name).Versions(ctx, client.Limit(recentSaves)) {
-			if err == nil {
-				newest = append(newest, v)
-			} else if !errors.Is(err, hawser.ErrNotFound) {
+		case owner.Health == hawser.HealthUnhealthy:
+			err = s.goRead(ctx, &reads, func() error {
+				_, err := s.checkRecordedHealth(ctx, conn, id, owner)
 				return err
-			}
+			})
+		case owner.Health == hawser.HealthUnknown && s.now.Sub(owner.Since) >= runSilence:
+			err = s.goRead(ctx, &reads, func() error { return s.checkSaves(ctx, conn, id, owner) })
 		}
-		if len(newest) > 0 {
-			s.checkOwner(ctx, conn, h.Holders[0], newest)
+		if err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// checkSaves reads an agent's newest versions, and passes them to checkOwner.
+func (s *agentScan) checkSaves(ctx context.Context, conn *client.Client, id hawser.AgentID, owner hawser.Holder) error {
+	newest, err := cmdutil.Collect(conn.Agent(id.Name).Versions(ctx, client.Limit(recentSaves)))
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return err
+	}
+	if len(newest) > 0 {
+		s.checkOwner(ctx, conn, owner, newest)
 	}
 	return nil
 }

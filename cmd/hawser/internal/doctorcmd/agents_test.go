@@ -129,10 +129,11 @@ func TestAgentScan_IsBounded(t *testing.T) {
 func TestAgentScan_ReportsTimeouts(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
+	conn := c.Client()
 	c.Freeze(0)
 	defer c.Mend()
-	s := &agentScan{cfg: client.Config{Endpoints: []string{c.Endpoint(0)}}, timeout: 10 * time.Millisecond, level: fsm.MaxLevel}
-	s.checkAgents(t.Context(), []string{"a", "b"})
+	s := &agentScan{timeout: 10 * time.Millisecond, level: fsm.MaxLevel}
+	s.checkAgents(t.Context(), conn, []string{"a", "b"})
 	if n := strings.Count(strings.Join(s.skipped, "\n"), "timed out; increase"); n != len(agentChecks) || s.incomplete != severityWarning {
 		t.Errorf("not examined: %q", s.skipped)
 	}

@@ -24,9 +24,9 @@ func Command(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "doctor", Usage: "diagnose problems in a cluster, and suggest commands to fix them",
 		Description: `Queries every node that the endpoints know of, and compares the responses. Then
-checks tokens, agents and runs. The command finishes within seconds, even if nodes are
-down or unresponsive, and lists the checks that it skipped for lack of time or
-permission. It changes nothing. In the suggested commands, replace the uppercase
+checks tokens, agents and runs. It reports nodes that are down or unresponsive within
+seconds, and lists the checks that it skipped for lack of time or permission. It
+changes nothing. In the suggested commands, replace the uppercase
 placeholders.
 
 The exit code is 0 if there are no problems (there may be hints), 1 if a problem was
@@ -42,7 +42,10 @@ Examples:
 				Name: cmdutil.FlagBackupEvery, Value: "1d",
 				Usage: "with --backups: expected `TIME` between archives, such as 6h, with two hours of tolerance; the nodes' schedule overrides the default",
 			},
-			&cli.DurationFlag{Name: flagPatience, Value: defaultTimeout, Usage: "wait up to `TIME` for each node, and for the checks of agents"},
+			&cli.DurationFlag{
+				Name: flagPatience, Value: defaultTimeout, DefaultText: "2s for each node, and 1m for the checks of agents",
+				Usage: "wait up to `TIME` for each node, and for the checks of agents",
+			},
 		}, cmdutil.ArchiveKeyFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := checkClient(c); err != nil {

@@ -23,6 +23,8 @@ const (
 	// that the previous round discovered.
 	defaultTimeout = 2 * time.Second
 	maxRounds      = 3
+	// defaultScanTimeout is the default time for the checks of agents in a cluster that responds.
+	defaultScanTimeout = time.Minute
 	// queryConcurrency is the number of nodes that are queried concurrently.
 	queryConcurrency = 16
 )
@@ -45,7 +47,7 @@ type report struct {
 	maxBackupAge time.Duration
 	// trustsSchedule is true if the nodes monitor the age of their archives themselves.
 	trustsSchedule bool
-	// timeout limits each call to a node, and each check of agents.
+	// timeout limits each call to a node. If --patience is set, it also limits the checks of agents.
 	timeout time.Duration
 	// incomplete is the highest severity that an unfinished check could have found, or "" if all
 	// checks finished.

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -36,15 +38,18 @@ const (
 type agentScan struct {
 	cfg client.Config
 	// now is the cluster time.
-	now     time.Time
-	timeout time.Duration
+	now time.Time
+	// firstTimeout limits the first calls, which show whether the cluster works. timeout limits the checks.
+	firstTimeout, timeout time.Duration
 	// level is the feature level of the cluster.
 	level uint32
-	// hasAllTokens is true if the tokens of all identities were checked. It is set before the
-	// concurrent checks begin.
+	// hasAllTokens is true if the tokens of all identities were checked. Only checkTokens sets it.
 	hasAllTokens bool
 	// undoneChecks counts the namespaces whose undone transactions were checked.
 	undoneChecks atomic.Int64
+	// reads limits the calls of goRead, which creates it with initReads.
+	reads     *semaphore.Weighted
+	initReads sync.Once
 
 	mu      sync.Mutex
 	found   []Finding
@@ -66,14 +71,18 @@ func (e *report) scanAgents(c *cli.Context) {
 		}
 	}
 	cfg, err := cmdutil.ClientConfig(c, addresses)
-	s := &agentScan{cfg: cfg, now: e.now(), timeout: e.timeout, level: newestStatus(e.replies).FeatureLevel, counts: map[[2]string]int{}}
+	s := &agentScan{cfg: cfg, now: e.now(), level: newestStatus(e.replies).FeatureLevel, counts: map[[2]string]int{}}
+	s.firstTimeout = e.timeout
+	s.timeout = e.timeout
+	if !c.IsSet(flagPatience) && len(e.serving()) > 0 {
+		s.timeout = defaultScanTimeout
+	}
 	var namespaces []string
 	if err == nil {
-		namespaces, err = s.begin(c.Context)
+		namespaces, err = s.run(c.Context)
 	}
 	switch {
 	case err == nil:
-		s.checkAgents(c.Context, namespaces)
 	case hawser.ReasonOf(err) == hawser.ReasonAwaitsArchive:
 		e.add("archive-awaited", "", "the nodes were started with --await-archive, and no archive has been restored yet")
 	case len(e.serving()) == 0:
@@ -94,16 +103,46 @@ func (e *report) scanAgents(c *cli.Context) {
 	}
 }
 
-// begin checks the caller's roles and the tokens, and returns the namespaces that the caller may
-// read.
-func (s *agentScan) begin(ctx context.Context) (namespaces []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
+// run runs all checks over one connection, and returns the namespaces that it has checked.
+func (s *agentScan) run(ctx context.Context) ([]string, error) {
 	conn, err := client.Dial(s.cfg)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
+	namespaces, err := s.begin(ctx, conn)
+	if errors.Is(err, hawser.ErrUnimplemented) {
+		s.skip(severityWarning, "tokens and other namespaces", err)
+		s.checkAgents(ctx, conn, []string{conn.Namespace()})
+		return []string{conn.Namespace()}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var checks sync.WaitGroup
+	checks.Go(func() { s.checkAgents(ctx, conn, namespaces) })
+	limited, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	if err := s.checkQuotas(limited, conn); err != nil {
+		s.skip(severityWarning, "quotas", err)
+	}
+	if err := s.checkTokens(limited, conn); err != nil {
+		s.skip(severityWarning, "tokens", err)
+	}
+	checks.Wait()
+	return namespaces, nil
+}
+
+// begin checks the caller's roles, and returns the namespaces that the caller may read. Both calls run
+// at once, so that the short timeout suffices for a distant cluster.
+func (s *agentScan) begin(ctx context.Context, conn *client.Client) (namespaces []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.firstTimeout)
+	defer cancel()
+	var listing errgroup.Group
+	listing.Go(func() (err error) {
+		namespaces, err = cmdutil.Collect(conn.Namespaces(ctx, client.Limit(maxNamespaces+1)))
+		return err
+	})
 	advice, err := cmdutil.CheckClusterRead(ctx, conn)
 	if err != nil {
 		s.skip(severityWarning, "whether the doctor may read the conditions of the nodes", err)
@@ -118,25 +157,12 @@ func (s *agentScan) begin(ctx context.Context) (namespaces []string, err error) 
 		}()
 		s.skip(severityWarning, "agents that this identity may not read", nil)
 	}
-	for namespace, err := range conn.Namespaces(ctx) {
-		if errors.Is(err, hawser.ErrUnimplemented) {
-			s.skip(severityWarning, "tokens and other namespaces", err)
-			return []string{conn.Namespace()}, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		if len(namespaces) == maxNamespaces {
-			s.skip(severityWarning, "namespace "+namespace+" and all later namespaces", nil)
-			break
-		}
-		namespaces = append(namespaces, namespace)
+	if err := listing.Wait(); err != nil {
+		return nil, err
 	}
-	if err := s.checkQuotas(ctx, conn); err != nil {
-		s.skip(severityWarning, "quotas", err)
-	}
-	if err := s.checkTokens(ctx, conn); err != nil {
-		s.skip(severityWarning, "tokens", err)
+	if len(namespaces) > maxNamespaces {
+		s.skip(severityWarning, "namespace "+namespaces[maxNamespaces]+" and all later namespaces", nil)
+		namespaces = namespaces[:maxNamespaces]
 	}
 	return namespaces, nil
 }
