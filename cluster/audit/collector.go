@@ -7,7 +7,9 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,10 +64,10 @@ type Collector struct {
 	mu sync.Mutex
 	// counts holds the number of calls in each group of similar calls, for at most maxKinds groups.
 	// The field order lists the groups in order of arrival, and the field more counts the calls
-	// that did not fit in counts. All three fields are guarded by mu.
+	// that did not fit in counts, by their outcome. All three fields are guarded by mu.
 	counts map[callKey]uint64
 	order  []callKey
-	more   uint64
+	more   map[hawser.Code]uint64
 	// facts queues at most maxFacts events for the cluster's history, and drops the oldest event
 	// when it is full. It is guarded by mu.
 	facts []audit.Fact
@@ -73,7 +75,7 @@ type Collector struct {
 
 // Start starts a Collector. The caller must call Close.
 func Start(cfg Config) *Collector {
-	g := &Collector{cfg: cfg, counts: map[callKey]uint64{}}
+	g := &Collector{cfg: cfg, counts: map[callKey]uint64{}, more: map[hawser.Code]uint64{}}
 	g.tasks.Go(g.run)
 	return g
 }
@@ -149,8 +151,8 @@ func (g *Collector) flush(ctx context.Context) bool {
 			Action: k.action, Subject: k.subject, Code: k.code, Count: counts[k], Aside: true,
 		})
 	}
-	if more > 0 {
-		r.Notes = append(r.Notes, audit.Note{Address: unknownAddress, Node: g.cfg.Node, Action: "other calls", Count: more, Aside: true})
+	for _, code := range slices.Sorted(maps.Keys(more)) {
+		r.Notes = append(r.Notes, audit.Note{Address: unknownAddress, Node: g.cfg.Node, Action: "other calls", Code: code, Count: more[code], Aside: true})
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
@@ -160,17 +162,19 @@ func (g *Collector) flush(ctx context.Context) bool {
 			g.add(k, counts[k])
 		}
 		g.mu.Lock()
-		g.more += more
+		for code, n := range more {
+			g.more[code] += n
+		}
 		g.mu.Unlock()
 	}
 	return true
 }
 
-func (g *Collector) take() (order []callKey, counts map[callKey]uint64, more uint64) {
+func (g *Collector) take() (order []callKey, counts map[callKey]uint64, more map[hawser.Code]uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	order, counts, more = g.order, g.counts, g.more
-	g.order, g.counts, g.more = nil, map[callKey]uint64{}, 0
+	g.order, g.counts, g.more = nil, map[callKey]uint64{}, map[hawser.Code]uint64{}
 	return order, counts, more
 }
 
@@ -179,7 +183,7 @@ func (g *Collector) add(k callKey, n uint64) {
 	defer g.mu.Unlock()
 	if _, known := g.counts[k]; !known {
 		if len(g.order) == maxKinds {
-			g.more += n
+			g.more[k.code] += n
 			return
 		}
 		g.order = append(g.order, k)

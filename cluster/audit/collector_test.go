@@ -84,3 +84,23 @@ func TestCollector_RecordsRestore(t *testing.T) {
 		}
 	}
 }
+
+// Claim: the calls beyond the limit of groups keep their outcome.
+func TestCollector_SurplusRefusals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &book{}
+		g := Start(Config{
+			Node: "n1", Send: b.send, Logger: slog.New(slog.DiscardHandler),
+			Settings: func() (audit.Settings, error) { return audit.Settings{}, nil },
+		})
+		for i := range 2 * maxKinds {
+			ctx := auth.With(t.Context(), auth.Caller{Address: fmt.Sprint("10.0.0.", i)})
+			g.Ended(ctx, "/hawser.v1.State/Restore", nil, hawser.ErrPermissionDenied)
+		}
+		time.Sleep(maxFlushInterval)
+		g.Close()
+		if last := b.notes[len(b.notes)-1]; last.Count != maxKinds || last.Code != hawser.CodePermissionDenied {
+			t.Errorf("the last note is %+v, want %d denied calls", last, maxKinds)
+		}
+	})
+}

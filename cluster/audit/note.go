@@ -117,10 +117,10 @@ func SourceFor(ctx context.Context, c fsm.Command) context.Context {
 }
 
 // Source returns a context that carries the caller's details, if the call is audited. A save is
-// audited only if it is forced. req is nil for a stream.
+// audited only if it is forced or restores an archived version. req is nil for a stream.
 func Source(ctx context.Context, method string, req any) context.Context {
 	if save, ok := req.(*hawserv1.SaveRequest); ok {
-		if !save.GetForce() {
+		if !save.GetForce() && save.GetRestored() == nil {
 			return ctx
 		}
 	} else if !recorded[method] && path.Dir(method) != "/"+hawserv1.Cluster_ServiceDesc.ServiceName {

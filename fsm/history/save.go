@@ -165,10 +165,15 @@ func (s *Save) Traits() table.Traits {
 
 // Note implements [audit.Noted].
 func (s *Save) Note() *audit.Note {
-	if !s.Force {
-		return nil
+	switch {
+	case s.Restored != nil && s.Force:
+		return &audit.Note{Action: "save by force", Subject: s.Agent, Detail: "restored from an archive"}
+	case s.Restored != nil:
+		return &audit.Note{Action: "restore agent", Subject: s.Agent, Detail: "from an archive"}
+	case s.Force:
+		return &audit.Note{Action: "save by force", Subject: s.Agent}
 	}
-	return &audit.Note{Action: "save by force", Subject: s.Agent}
+	return nil
 }
 
 // Apply appends a version. It checks, in this order: fields, generation, retry, request expiry,
