@@ -92,6 +92,12 @@ func TestAccess_EnableAsksForTheToken(t *testing.T) {
 	if r := with(nothing, "doctor"); r.Code != cmdutil.ExitFailure || !strings.Contains(r.Stdout, "rights-missing") {
 		t.Errorf("a doctor who sees little: %+v", r)
 	}
+	with(nothing, "--token-file", file, "access", "grant", "ops", "operate", "crew")
+	ofPrefix := filepath.Join(t.TempDir(), "ops")
+	with(nothing, "--token-file", file, "token", "create", "ops", "--save-token", ofPrefix)
+	if r := with(nothing, "--token-file", ofPrefix, "txn", "permit", "order", "--reason", "paid"); !strings.Contains(r.Stderr, "role operate") {
+		t.Errorf("a permit by the operator of one prefix: %+v, want advice to get the role operate", r)
+	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file with the token: %v, %v", info, err)
 	}

@@ -88,8 +88,23 @@ var logColumns = cmdutil.Columns[hawser.TxnInfo]{
 			}
 			return p.Agent.Name + "@" + cmdutil.FormatUint(p.Version)
 		})
-		return []string{t.ID.ID, stateOf(t), cmdutil.FormatTime(t.DecidedAt), strings.Join(participants, ", "), t.Reason}
+		return []string{t.ID.ID, stateOf(t), cmdutil.FormatTime(t.DecidedAt), strings.Join(participants, ", "), reasonOf(t)}
 	},
+}
+
+// reasonOf returns the reason for a decision. For an expired transaction, it adds the missing votes.
+func reasonOf(t hawser.TxnInfo) string {
+	hasExpired := t.State == hawser.TxnAborted && !t.DeadlineAt.IsZero() && !t.DecidedAt.Before(t.DeadlineAt)
+	var missing []string
+	for _, p := range t.Participants {
+		if hasExpired && p.Vote == hawser.VoteNone {
+			missing = append(missing, p.Agent.Name)
+		}
+	}
+	if len(missing) == 0 {
+		return t.Reason
+	}
+	return t.Reason + "; no vote from " + strings.Join(missing, ", ")
 }
 
 func logCommand(env *cmdutil.Env) *cli.Command {

@@ -161,6 +161,10 @@ func (a undoneAction) run(c *cli.Context) error {
 func (a undoneAction) selectCommits(ctx context.Context, c *cli.Context, conn *client.Client) (selected []hawser.TxnInfo, _ error) {
 	var newest hawser.TxnInfo // of the commits that the arguments match
 	for t, err := range conn.UndoneTxns(ctx, client.UndoneFilter{}, client.Limit(0)) {
+		if errors.Is(err, hawser.ErrPermissionDenied) { // the node's advice names the role read, which is not enough
+			return nil, hawser.Errorf(hawser.CodePermissionDenied, c.Command.Name, conn.Namespace(),
+				"this needs the role operate for the whole namespace, because a transaction can include any of its agents; ask an operator of the namespace")
+		}
 		if err != nil {
 			return nil, err
 		}
