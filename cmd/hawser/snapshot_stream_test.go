@@ -117,3 +117,11 @@ func TestSnapshot_InterruptedStream(t *testing.T) {
 		t.Errorf("exit code %d, want %d", got, cmdutil.ExitInterrupted)
 	}
 }
+
+// Claim: the error for a padded gzip file names the remedy.
+func TestSnapshot_PaddedGzip(t *testing.T) {
+	file := fileWith(t, "padded.gz", gzipped(t, crewArchive(t))+strings.Repeat("\x00", 512))
+	if got := command(t, nil, "snapshot", "verify", file); !strings.Contains(got.Stderr, "gunzip") {
+		t.Errorf("got %+v, want advice to use gunzip", got)
+	}
+}

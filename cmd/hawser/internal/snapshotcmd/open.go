@@ -53,15 +53,10 @@ func (r backupReader) openSingle(path string) (opened, error) {
 		if cmdutil.IsTerminal(r.env.Stdin) {
 			return opened{}, cmdutil.UsageError("- reads the archive from stdin, but stdin is a terminal: use a pipe, or specify a file")
 		}
-		return r.openStream(r.env.Stdin, path)
+		return r.openStream(copyFrom(r.env.Stdin), path)
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
-		pipe, err := os.Open(path)
-		if err != nil {
-			return opened{}, err
-		}
-		defer func() { _ = pipe.Close() }()
-		return r.openStream(pipe, path)
+		return r.openStream(copyFromPipe(path), path)
 	}
 	f, err := openStored(r.c.Context, path)
 	if err != nil {
@@ -71,18 +66,35 @@ func (r backupReader) openSingle(path string) (opened, error) {
 		return readArchive(f, path, r.query.Secrets)
 	}
 	defer func() { _ = f.Close() }()
-	return r.openStream(io.NewSectionReader(f, 0, f.Size()), path)
+	return r.openStream(copyFrom(io.NewSectionReader(f, 0, f.Size())), path)
 }
 
-// openStream opens a temporary copy of the archive in a stream.
-func (r backupReader) openStream(in io.Reader, path string) (opened, error) {
-	// A blocked read of stdin cannot be interrupted, so this goroutine cannot be joined. It ends when
-	// its read returns.
+// copyFrom returns a function that copies in to a writer.
+func copyFrom(in io.Reader) func(io.Writer) error {
+	return func(out io.Writer) error {
+		_, err := io.Copy(out, in)
+		return err
+	}
+}
+
+// copyFromPipe is like copyFrom for a named pipe. Opening the pipe blocks until it has a writer.
+func copyFromPipe(path string) func(io.Writer) error {
+	return func(out io.Writer) error {
+		in, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = in.Close() }()
+		return copyFrom(in)(out)
+	}
+}
+
+// openStream opens a temporary copy of the archive that write writes.
+func (r backupReader) openStream(write func(io.Writer) error, path string) (opened, error) {
+	// A blocked read of stdin or open of a pipe cannot be interrupted, so this goroutine cannot be
+	// joined. It ends when that call returns.
 	pipe, feed := io.Pipe()
-	go func() {
-		_, err := io.Copy(feed, in)
-		_ = feed.CloseWithError(err)
-	}()
+	go func() { _ = feed.CloseWithError(write(feed)) }()
 	defer func() { _ = pipe.Close() }()
 	defer context.AfterFunc(r.c.Context, func() { _ = pipe.Close() })()
 
@@ -94,6 +106,9 @@ func (r backupReader) openStream(in io.Reader, path string) (opened, error) {
 		return opened{}, r.c.Err()
 	case err == io.ErrUnexpectedEOF: //nolint:errorlint // a wrapped error comes from a failed read, not from package gzip
 		return opened{}, fmt.Errorf("%s: the gzip data is truncated; copy the archive again", sourceName(path))
+	case errors.Is(err, gzip.ErrHeader):
+		return opened{}, cmdutil.WithHint(fmt.Errorf("%s: %w", sourceName(path), err),
+			`if the file is padded, as by a tape or dd, pipe it through "gunzip -c", and specify - as the archive`)
 	}
 	return opened{}, fmt.Errorf("%s: %w", sourceName(path), err)
 }
