@@ -64,7 +64,7 @@ func (a address) open(by http.RoundTripper) *Bucket {
 	options := s3.Options{
 		Region: a.region, HTTPClient: &http.Client{Transport: watchdog{by}}, UsePathStyle: a.pathStyle, Retryer: newRetryer(),
 		HTTPSignerV4: signer{v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })},
-		Credentials:  aws.NewCredentialsCache(aws.CredentialsProviderFunc(a.credentials)),
+		Credentials:  aws.NewCredentialsCache(a.provider()),
 		// Not all services support the newer checksums, and archives have their own.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
@@ -75,11 +75,16 @@ func (a address) open(by http.RoundTripper) *Bucket {
 	return &Bucket{address: a, client: s3.New(options)}
 }
 
-// credentials returns the bucket's credentials. They expire when they should be fetched again.
-func (a address) credentials(ctx context.Context) (aws.Credentials, error) {
-	if a.usesChain {
-		return chainCredentials(ctx, a.region)
+// provider returns the source of the bucket's credentials.
+func (a address) provider() aws.CredentialsProvider {
+	if !a.usesChain {
+		return aws.CredentialsProviderFunc(a.credentials)
 	}
+	return &roleProvider{retrieve: func(ctx context.Context) (aws.Credentials, error) { return chainCredentials(ctx, a.region) }}
+}
+
+// credentials returns the bucket's configured keys. They expire when they should be read again.
+func (a address) credentials(context.Context) (aws.Credentials, error) {
 	k, err := a.keys.read()
 	return aws.Credentials{
 		AccessKeyID: k.id, SecretAccessKey: k.secret, SessionToken: k.session, CanExpire: true, Expires: time.Now().Add(credentialsTTL),
