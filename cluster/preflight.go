@@ -123,6 +123,20 @@ func (c Config) checkCertificate(now time.Time) error {
 	return nil
 }
 
+// certificateWarnings returns a warning if the certificate lacks the advertised host. Clients that verify
+// another name still work.
+func (c Config) certificateWarnings() []string {
+	if c.TLSCert == "" || c.TLSKey == "" || c.AdvertiseHost == "" {
+		return nil
+	}
+	pair, err := tlsutil.KeyPair(c.TLSCert, c.TLSKey)
+	if err != nil || pair.Leaf.VerifyHostname(c.AdvertiseHost) == nil { // Check reports an unreadable certificate
+		return nil
+	}
+	return []string{fmt.Sprintf("the certificate %s is not valid for --advertise-host %s, so clients that connect to that name reject it; "+
+		"add the name to the certificate", c.TLSCert, c.AdvertiseHost)}
+}
+
 // checkInitialPeers checks --bootstrap-expect against the addresses in --join.
 func (c Config) checkInitialPeers(ctx context.Context) error {
 	bound, err := net.ResolveTCPAddr("tcp", c.PeerAddr)

@@ -27,6 +27,11 @@ const (
 // [Config.Check], because a proxy may forward the ports.
 func (c Config) Warnings(ctx context.Context) []string {
 	c = c.withDefaults()
+	return append(c.loopbackWarnings(ctx), c.certificateWarnings()...)
+}
+
+// loopbackWarnings returns the warnings about addresses that other machines cannot reach.
+func (c Config) loopbackWarnings(ctx context.Context) []string {
 	names := loopbackNames{resolver: c.Tuning.Resolver, known: map[string]netip.Addr{}}
 	if names.resolver == nil {
 		names.resolver = net.DefaultResolver

@@ -150,3 +150,14 @@ func TestCheck_Rights(t *testing.T) {
 		t.Errorf("a directory that cannot be made: %v", told)
 	}
 }
+
+// Claim: a certificate that lacks the advertised host causes a warning.
+func TestWarnings_CertificateLacksTheHost(t *testing.T) {
+	cert, key, _ := selfSigned(t, t.TempDir())
+	for host, want := range map[string]bool{"127.0.0.1": false, "192.0.2.1": true} {
+		warnings := cluster.Config{TLSCert: cert, TLSKey: key, AdvertiseHost: host}.Warnings(t.Context())
+		if got := strings.Contains(strings.Join(warnings, "\n"), "is not valid for --advertise-host"); got != want {
+			t.Errorf("%s: the warnings are %q, want one about the certificate: %t", host, warnings, want)
+		}
+	}
+}

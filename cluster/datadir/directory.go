@@ -146,6 +146,9 @@ func makePrivate(files disk.FS, path string) (shared fs.FileMode, err error) {
 		return refuse(err, "")
 	}
 	if isNew(entries) && files.Chmod(path, 0o700) == nil {
+		if info, err := files.Stat(path); err == nil && info.Mode().Perm()&0o077 != 0 { // the file system ignores modes
+			return mode, nil
+		}
 		return 0, nil
 	}
 	if mode&0o002 != 0 {
@@ -157,7 +160,7 @@ func makePrivate(files disk.FS, path string) (shared fs.FileMode, err error) {
 func worldWritableError(path string, mode fs.FileMode) error {
 	return &halt.Error{
 		Reason: halt.Directory, Where: path, Err: fmt.Errorf("is world-writable (mode %04o)", mode),
-		Hint: "run chmod 0700 on the directory, or set --data-dir to a new subdirectory",
+		Hint: "run chmod 0700 on the directory, or set --data-dir to a new subdirectory; if the file system ignores modes, use a directory on another one",
 	}
 }
 

@@ -94,7 +94,8 @@ func readSecret(files disk.FS, path string) ([]byte, fs.FileMode, error) {
 	mode := info.Mode().Perm()
 	if runtime.GOOS != "windows" && mode&0o006 != 0 {
 		return nil, 0, secretError(path, fmt.Errorf(
-			"mode is %04o, so all users can access the file; run chmod 600 on it (for a Kubernetes volume, set defaultMode: 0440 and an fsGroup; for a Docker secret, set mode: 0400 and the uid)", mode))
+			"mode is %04o, so all users can access the file; run chmod 600 on it (for a Kubernetes volume, set defaultMode: 0440 and an fsGroup; for a Docker secret, set mode: 0400 and the uid); "+
+				"if its file system ignores modes, keep the file in your home directory", mode))
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxSecretFile+1))
 	if err != nil {

@@ -163,6 +163,8 @@ func advice(err error) string {
 		return "the file system is read-only: check the kernel log for the cause, remount it read-write, then restart the node"
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		return "raise the limit on open files, then restart the node"
+	case errors.Is(err, syscall.ENODEV):
+		return "the file system may not support mmap, which the node needs: use a directory on a local disk"
 	case errors.Is(err, syscall.EIO):
 		return "check the disk and the kernel log, then restart the node; replace the node if the disk has failed permanently"
 	}

@@ -29,6 +29,7 @@ func TestOpening(t *testing.T) {
 		{&fs.PathError{Op: "open", Path: "f", Err: syscall.EACCES}, halt.Directory, "the owner of the directory"},
 		{syscall.EROFS, halt.Directory, "read-only"},
 		{syscall.EMFILE, halt.Log, "open files"},
+		{syscall.ENODEV, halt.Log, "mmap"},
 		{syscall.EIO, halt.Log, "check the disk"},
 		{missing, halt.Damaged, ""},
 		{errors.New("checksum"), halt.Damaged, ""},

@@ -86,6 +86,7 @@ COMMAND counts as hung if it has saved three times and then becomes idle: it doe
 save, write to standard error or use the CPU. It must be idle for 20 s and four times as
 long as ever before, or for 10 minutes while an effect is open. hawser then restarts
 COMMAND and allows it more time. A server that listens on a TCP port may be idle indefinitely.
+hawser sees the use of the CPU and of ports only on Linux.
 
 Examples:
    hawser agent run researcher-7 -- env

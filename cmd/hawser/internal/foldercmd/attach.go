@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -87,7 +88,11 @@ func awaitNode(ctx context.Context, path string, idle time.Duration) (folder.Nod
 				return folder.Node{}, err
 			}
 		}
-		if node, found := readAddress(path); found {
+		node, found, err := readAddress(path)
+		if err != nil {
+			return folder.Node{}, err
+		}
+		if found {
 			began := time.Now()
 			conn, err := node.Connect(ctx)
 			if err == nil {
@@ -136,10 +141,15 @@ func isRunning(ctx context.Context, path string) (bool, error) {
 	})
 }
 
-func readAddress(path string) (node folder.Node, found bool) {
+// readAddress returns the node that has announced itself in the folder. It fails only if this user may
+// not read the announcement, because waiting would not change that.
+func readAddress(path string) (node folder.Node, found bool, _ error) {
 	text, err := os.ReadFile(filepath.Join(path, addressFile))
+	if errors.Is(err, fs.ErrPermission) && runtime.GOOS != "windows" { // Windows also denies access while a file is being deleted
+		return node, false, err
+	}
 	found = err == nil && json.Unmarshal(text, &node) == nil
-	return node, found
+	return node, found, nil
 }
 
 // inherited lists the only environment variables that the node receives. The node outlives its first

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -74,7 +75,34 @@ func openMarker(path string, existing bool) (disk.File, error) {
 	if err := restrictToOwner(path); err != nil {
 		return nil, err
 	}
-	return disk.OS.OpenFile(marker, os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := disk.OS.OpenFile(marker, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if staysPublic(marker, 0o006, os.Chmod) { // the node would reject its secret
+		_ = f.Close()
+		return nil, ignoresModes(path)
+	}
+	return f, nil
+}
+
+// staysPublic reports whether a file has any of the mode bits in public, although chmod has removed
+// them without an error.
+func staysPublic(path string, public fs.FileMode, chmod func(string, fs.FileMode) error) bool {
+	info, err := os.Stat(path)
+	if err != nil || info.Mode()&public == 0 || runtime.GOOS == "windows" {
+		return false
+	}
+	if chmod(path, info.Mode()&^0o077) != nil {
+		return false
+	}
+	info, err = os.Stat(path)
+	return err == nil && info.Mode()&public != 0
+}
+
+func ignoresModes(path string) error {
+	return folder.Invalidf("the file system of the folder %s ignores file modes, as a Windows drive in WSL does, so other users could read "+
+		"the folder's token; use a folder in your home directory", path)
 }
 
 // explainMkdir names the file or broken link that prevents the creation of path. It returns err if
@@ -197,6 +225,8 @@ func explain(path string, err error) error {
 		return folder.Invalidf("the folder %s is on a read-only file system; use a writable folder", path)
 	case errors.Is(err, fs.ErrPermission):
 		return folder.Invalidf("the folder %s is read-only or belongs to another user (%v)", path, rootCause(err))
+	case halted != nil && halted.Reason == halt.Directory && staysPublic(path, 0o002, os.Chmod):
+		return ignoresModes(path)
 	case errors.Is(err, datadir.ErrNewer), halted != nil && halted.Reason == halt.Level:
 		return newerVersion(path)
 	case halted != nil && halted.Reason == halt.Damaged:
