@@ -44,7 +44,7 @@ func lookupHost(ctx context.Context, _, name string) ([]netip.Addr, error) {
 			ips = append(ips, ip.WithZone(address.Zone))
 		}
 	}
-	return ips, err
+	return ips, hosts.ConfirmNotFound(ctx, net.DefaultResolver, name, err)
 }
 
 // resolve returns at least one address of name, or an error.

@@ -88,6 +88,9 @@ func (p *peerServer) CheckName(ctx context.Context, req *peerpb.CheckNameRequest
 		return &peerpb.CheckNameResponse{}, nil
 	}
 	ips, err := p.node.cfg.Tuning.Resolver.LookupNetIP(ctx, "ip", name) // without the cache, as a client would
+	if system, ok := p.node.cfg.Tuning.Resolver.(*net.Resolver); ok {
+		err = hosts.ConfirmNotFound(ctx, system, name, err)
+	}
 	if err != nil {
 		return &peerpb.CheckNameResponse{Outdated: hosts.IsNotFound(err)}, nil
 	}

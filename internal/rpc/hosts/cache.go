@@ -10,6 +10,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -129,6 +130,13 @@ func (c *Cache) Prefetch(host string) {
 	}
 }
 
+// KeepRemoved clears Config.ForgetRemoved.
+func (c *Cache) KeepRemoved() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cfg.ForgetRemoved = false
+}
+
 // Failure returns the error of the last lookup of host, or nil.
 func (c *Cache) Failure(host string) error {
 	c.mu.Lock()
@@ -208,6 +216,22 @@ func (c *Cache) lookUp(ctx context.Context, host string, e *entry) {
 func IsNotFound(err error) bool {
 	failure, ok := errors.AsType[*net.DNSError](err)
 	return ok && failure.IsNotFound
+}
+
+// ConfirmNotFound returns err, the error of r for host, unless err wrongly reports that the name does not
+// exist. Go prefers that answer for the bare name to a failure in a search domain, and other systems than
+// Linux also give it while the name server is unreachable.
+func ConfirmNotFound(ctx context.Context, r *net.Resolver, host string, err error) error {
+	if !IsNotFound(err) {
+		return err
+	}
+	if runtime.GOOS == "linux" {
+		strict := &net.Resolver{PreferGo: true, StrictErrors: true, Dial: r.Dial}
+		if _, again := strict.LookupIPAddr(ctx, host); IsNotFound(again) {
+			return err
+		}
+	}
+	return &net.DNSError{Name: host, Err: "no such host, or its name server is failing", IsTemporary: true}
 }
 
 func sorted(ips []netip.Addr) []netip.Addr {
