@@ -51,6 +51,9 @@ func newConn(cfg Config) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cfg.TLS != nil || cfg.Files.CA != "" { // the certificate would reject another machine at a former address
+		r.names.cache.KeepRemoved()
+	}
 	r.only = cfg.OnlyEndpoints
 	if id, err := wire.ParseCluster(cfg.Cluster); err == nil { // the ID was validated earlier, so parsing fails only if it is empty
 		r.setCluster(id, nil)
