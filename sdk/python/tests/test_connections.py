@@ -180,6 +180,13 @@ def test_a_host_keeps_its_latest_address_while_the_name_server_fails(names, monk
     assert node.resolve(120, [])[0].target == ("127.0.0.2", 1)
 
 
+def test_under_tls_a_host_keeps_its_address_after_no_such_host(names, monkeypatch):
+    monkeypatch.setattr(host, "LOOKUP_WAIT", 120)
+    node = host.Host("node.test", 1)
+    for names.answer in (["127.0.0.1"], socket.EAI_NONAME, socket.EAI_NONAME):
+        assert node.resolve(120, [], is_verified=True)[0].target == ("127.0.0.1", 1)
+
+
 def test_the_renewer_gets_the_known_addresses(hawser, names):
     with Hawser(f"{uuid.uuid4().hex}.test:{urlsplit(hawser.url).port}") as client:
         client._transport._endpoints[0].acquire(120).close()

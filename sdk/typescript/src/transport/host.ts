@@ -20,6 +20,8 @@ export type KnownHosts = [name: string, addresses: Address[]][];
 class Host {
   readonly #name: string;
   addresses: Address[] = [];
+  /** The last answer, which outlasts a report that the name no longer exists. */
+  #lastAnswer: Address[] = [];
   /** The lookup in flight, which resolves to its error. */
   #lookup: Promise<Error | null> | undefined;
 
@@ -31,6 +33,7 @@ class Host {
   refresh(): Promise<Error | null> {
     this.#lookup ??= new Promise<Error | null>((resolve) => {
       builtin?.("node:dns").lookup(this.#name, { all: true }, (error, found) => {
+        if (this.addresses.length > 0) this.#lastAnswer = this.addresses;
         if (!error) this.addresses = found;
         // The addresses of a removed name may belong to another machine by now. Other systems than
         // Linux report this code also if the name server is unreachable.
@@ -45,15 +48,20 @@ class Host {
     return this.#lookup;
   }
 
-  /** Returns the current addresses, or the last known ones if the name server is slow or down. */
-  async resolve(): Promise<[Address, ...Address[]]> {
+  /**
+   * Returns the current addresses, or the last known ones if the name server is slow or down.
+   * `isVerified` means that a certificate would reject another machine. The last known addresses then
+   * also replace "no such host", which a failing search domain can cause.
+   */
+  async resolve(isVerified: boolean): Promise<[Address, ...Address[]]> {
+    const known = () => (isVerified && this.addresses.length === 0 ? this.#lastAnswer : this.addresses);
     let timer: ReturnType<typeof setTimeout> | undefined;
     const error = await new Promise<Error | null>((resolve) => {
-      if (this.addresses.length > 0) timer = setTimeout(resolve, lookupWait, null);
+      if (known().length > 0) timer = setTimeout(resolve, lookupWait, null);
       void this.refresh().then(resolve);
     });
     clearTimeout(timer);
-    const [first, ...others] = this.addresses;
+    const [first, ...others] = known();
     if (!first) throw error ?? new Error(`${this.#name} has no address`);
     return [first, ...others];
   }
@@ -69,14 +77,15 @@ function hostOf(name: string): Host {
   return host;
 }
 
-/** The `lookup` option for sockets. */
+/** The `lookup` option for sockets. A TLS socket also passes `isVerified`; see `Host.resolve`. */
 export function lookup(
   name: string,
   { all }: { all?: boolean | undefined },
   done: (error: Error | null, found: string | Address[], family?: number) => void,
+  isVerified = false,
 ): void {
   hostOf(name)
-    .resolve()
+    .resolve(isVerified)
     .then(
       (found) => (all ? done(null, found) : done(null, found[0].address, found[0].family)),
       (error) => done(error, ""),

@@ -83,8 +83,10 @@ const keepAliveDelay = 1000;
 function withDials(agent: Agent): Agent {
   if (!isNode) return agent;
   const connect = (agent as Agent & { createConnection(options: Options): Duplex }).createConnection.bind(agent);
+  const isTls = (agent as Agent & { protocol?: string }).protocol === "https:";
+  const find: typeof lookup = (name, wanted, done) => lookup(name, wanted, done, isTls);
   function createConnection({ opener, ...options }: Options, done: Parameters<Dial["run"]>[2]): Duplex | undefined {
-    const open = () => (connect({ ...options, lookup }) as Socket).setKeepAlive(true, keepAliveDelay);
+    const open = () => (connect({ ...options, lookup: find }) as Socket).setKeepAlive(true, keepAliveDelay);
     // Libraries such as msw 2 and nock 14 call this function from their own agent, and need its result.
     if (!opener?.dial || options.agent !== agent) return open();
     opener.dial.run(open, opener.signal, done);

@@ -107,7 +107,7 @@ class Endpoint:
     def _connect(self, timeout: float, guard: Guard | None) -> socket.socket:
         """Open a connection. After a timeout, the next call continues the same dial."""
         context = self._tls.tls() if self._tls else None
-        addresses = self.host.resolve(timeout, self.alternatives)
+        addresses = self.host.resolve(timeout, self.alternatives, is_verified=bool(context))
         end = time.monotonic() + timeout
         dial = self._take_unfinished()
         with contextlib.ExitStack() as cleanup:
@@ -119,7 +119,7 @@ class Endpoint:
                 timeout = end - time.monotonic()
                 if timeout <= 0:
                     break
-                addresses = self.host.resolve(timeout, self.alternatives)
+                addresses = self.host.resolve(timeout, self.alternatives, is_verified=bool(context))
             cleanup.pop_all()
         self._keep_unfinished(dial)
         raise TimeoutError("timed out while connecting")

@@ -49,6 +49,8 @@ class Host:
         self.name = name
         self._port = port
         self.addresses: list[Address] = []
+        # The last answer, which outlasts a report that the name no longer exists.
+        self._last_answer: list[Address] = []
         self._lookup: _Lookup | None = None
 
     def prefetch(self) -> None:
@@ -56,21 +58,26 @@ class Host:
         if not self._lookup:
             self._refresh()
 
-    def resolve(self, timeout: float, alternatives: Sequence[Host]) -> list[Address]:
+    def resolve(
+        self, timeout: float, alternatives: Sequence[Host], *, is_verified: bool = False
+    ) -> list[Address]:
         """Return the current addresses, or the last known ones if the name server is slow or down.
 
         ``timeout`` applies only while the caller could connect to one of ``alternatives`` instead.
-        The lookup then continues in the background.
+        The lookup then continues in the background. ``is_verified`` means that a certificate would
+        reject another machine. The last known addresses then also replace "no such host", which a
+        failing search domain can cause.
         """
         end = time.monotonic() + timeout
         lookup = self._refresh()
         for other in alternatives:
             other.prefetch()
         lookup.done.wait(max(lookup.began + LOOKUP_WAIT - time.monotonic(), 0))
-        while not self.addresses and not lookup.done.wait(LOOKUP_WAIT):
+        fallback = self._last_answer if is_verified else []
+        while not (self.addresses or fallback) and not lookup.done.wait(LOOKUP_WAIT):
             if time.monotonic() >= end and any(other.addresses for other in alternatives):
                 raise TimeoutError(f"the name server has not resolved {self.name}")
-        addresses = self.addresses
+        addresses = self.addresses or fallback
         if not addresses:
             # The traceback of the stored error would keep the data of all callers.
             raise copy.copy(lookup.error) or OSError(f"{self.name} has no address")
@@ -98,6 +105,7 @@ class Host:
         try:
             found = socket.getaddrinfo(self.name, self._port, type=socket.SOCK_STREAM)
             self.addresses = [Address(family, target) for family, _, _, _, target in found]
+            self._last_answer = self.addresses
         except (OSError, UnicodeError) as error:
             lookup.error = copy.copy(error)
             if isinstance(error, socket.gaierror) and error.errno in _REMOVED:
