@@ -62,8 +62,8 @@ func AskJSON[T any](ctx context.Context, from QuestionAsker, agent string, quest
 			return value, err
 		}
 		if !isManual(answer) {
-			return none, fmt.Errorf("the answer of %q is unusable; correct the type, or discard the answer with `hawser message drop %s %d`: %w",
-				agent, answer.Agent.Name, answer.Number, err)
+			drop := hawser.Suggest("hawser message drop", []string{answer.Agent.Name, fmt.Sprint(answer.Number)}, "--namespace", answer.Agent.Namespace)
+			return none, fmt.Errorf("the answer of %q is unusable; correct the type, or discard the answer with %s: %w", agent, drop.InText(), err)
 		}
 		encoder.Logger.WarnContext(ctx, "a person's answer is not JSON of the expected type; asking again",
 			"agent", answer.Agent.String(), "asked", agent, "type", reflect.TypeFor[T]().String())
