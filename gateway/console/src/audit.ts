@@ -62,7 +62,8 @@ const sentences: Record<string, (agent: string, detail: string) => string> = {
   "roll back": (agent, detail) => `rolled ${agent} back ${detail.replace(", by force", "")}`,
   "delete agent": (agent, detail) => `deleted ${agent} ${detail}`,
   "undelete agent": (agent) => `undeleted ${agent}`,
-  "save by force": (agent) => `saved ${agent} by force, bypassing its owner`,
+  "save by force": (agent, detail) => `saved ${agent} by force, bypassing its owner${detail && `: ${detail}`}`,
+  "restore agent": (agent, detail) => `restored ${agent} ${detail}`,
   "hand over agent": (agent, detail) => `handed ${agent} over ${detail}`,
   "unclaim agent": (agent, detail) => `took ${agent} from its owner: ${detail}`,
   "resolve effect": (agent, detail) =>

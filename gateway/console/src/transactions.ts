@@ -42,6 +42,13 @@ export interface TransactionPage {
   next: string;
 }
 
+/** Returns the reason for a decision. For an expired transaction, it adds the missing votes. */
+export function reasonOf({ state, reason = "", decided_at = "", deadline_at, participants }: Transaction): string {
+  const hasExpired = state === "ABORTED" && Date.parse(decided_at) >= Date.parse(deadline_at);
+  const missing = participants.filter(({ vote }) => vote === "none").map(({ agent }) => agent);
+  return hasExpired && missing.length > 0 ? `${reason}; no vote from ${missing.join(", ")}` : reason;
+}
+
 /** Returns the address of a transaction. Ids can be reused, so the time of the decision selects one use. */
 export function transactionHref(id: string, decidedAt?: string): string {
   return href("transaction", id, { at: decidedAt });

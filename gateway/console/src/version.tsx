@@ -313,12 +313,16 @@ export function Changes({ reading, compare }: { reading: Reading; compare: () =>
             </dt>
             {one.old !== undefined && (
               <dd>
-                <del>{one.old}</del>
+                <del>
+                  <Name>{one.old}</Name>
+                </del>
               </dd>
             )}
             {one.new !== undefined && (
               <dd>
-                <ins>{one.new}</ins>
+                <ins>
+                  <Name>{one.new}</Name>
+                </ins>
               </dd>
             )}
           </div>

@@ -18,7 +18,7 @@ import { capitalize, command, count, countItems, digits, inWords, targetArgs } f
 import { useEvents, useLoad } from "../hooks";
 import { around, load as loadPast, type Moment, orphans, summarize } from "../moments";
 import { Namespaces } from "../namespaces";
-import { nodesSentence } from "../nodes";
+import { isUp, nodesSentence } from "../nodes";
 import { oldUnreported } from "../old-texts";
 import { Queues } from "../queues";
 import { href, type Place } from "../route";
@@ -71,6 +71,19 @@ export function Now({ place }: { place: Place }) {
   const isKnown = canReadAll && isLoaded && isComplete && isFullyReported(cluster.data); // without full read access and complete data, some problems may be hidden
   const isServing = !cluster.error && cluster.data.leader !== "";
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
+  const status = cluster.data;
+  const isNodeDown = status.members.some((member) => !isUp(member, status)); // its warnings would push the picture off the screen
+  const picture = (
+    <section aria-labelledby="nodes">
+      <h2 id="nodes">{cluster.error ? "The cluster, as last reported" : "The cluster"}</h2>
+      {cluster.data.members.length > 0 && <ClusterView cluster={cluster.data} />}
+      {past.data && (
+        <p>
+          In the last day: <a href={href("history", "", { last: "day" })}>{summarize(past.data.moments)}</a>.
+        </p>
+      )}
+    </section>
+  );
   return (
     <>
       <h1 class="sentence" tabIndex={-1}>
@@ -83,6 +96,7 @@ export function Now({ place }: { place: Place }) {
         )}
       </h1>
       <LoadNotice error={error} canReadAll={canReadAll} />
+      {isNodeDown && picture}
       {needs.length > 0 && (
         <section aria-labelledby="needs">
           <h2 id="needs">Needs attention</h2>
@@ -99,15 +113,7 @@ export function Now({ place }: { place: Place }) {
         </section>
       )}
       <AnomalyList found={anomalies.data} withNames />
-      <section aria-labelledby="nodes">
-        <h2 id="nodes">{cluster.error ? "The cluster, as last reported" : "The cluster"}</h2>
-        {cluster.data.members.length > 0 && <ClusterView cluster={cluster.data} />}
-        {past.data && (
-          <p>
-            In the last day: <a href={href("history", "", { last: "day" })}>{summarize(past.data.moments)}</a>.
-          </p>
-        )}
-      </section>
+      {!isNodeDown && picture}
       <Queues namespace={namespace} />
       <Charts members={cluster.data.members} />
       <Namespaces current={namespace} />

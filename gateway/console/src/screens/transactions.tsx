@@ -10,7 +10,7 @@ import { capitalize, count, formatTime } from "../format";
 import { useLoad } from "../hooks";
 import { change, type Place, type Query } from "../route";
 import { Awaited, Participants } from "../transaction-parts";
-import { outcomeOf, searchLog, type Transaction, type TransactionPage, transactionHref } from "../transactions";
+import { outcomeOf, reasonOf, searchLog, type Transaction, type TransactionPage, transactionHref } from "../transactions";
 
 const pageSize = 25;
 const pollInterval = 2000; // min ms between loads
@@ -214,7 +214,7 @@ function LogTable({ transactions }: { transactions: readonly Transaction[] }) {
               <Participants of={one.participants} />
               {one.reason && (
                 <div class="muted">
-                  <Name>{one.reason}</Name>
+                  <Name>{reasonOf(one)}</Name>
                 </div>
               )}
             </td>
