@@ -348,6 +348,7 @@ func TestDemo_Runs(t *testing.T) {
 	for _, want := range []string{
 		"kill -9 of the leader", "longest time between two acknowledged saves", "restored all 10 versions through the cluster", "through the restarted",
 		"committed without its coordinator", "stopped all 3 nodes", "COMMITTED",
+		"n4 joined as a standby", "gossip reports n", "the leader promoted n4", "from 30s to 3s",
 	} {
 		if !strings.Contains(got.Stdout, want) {
 			t.Errorf("output lacks %q:\n%s", want, got.Stdout)

@@ -37,6 +37,7 @@ const (
 	FlagStale                  = "stale"
 	FlagStopWithStdin          = "stop-with-stdin"
 	FlagTestClock              = "test-clock"
+	FlagDemo                   = "demo"
 	FlagTLSCert                = "tls-cert"
 	FlagTLSKey                 = "tls-key"
 	FlagTTL                    = "ttl"

@@ -38,8 +38,10 @@ func DemoCommand(env *cmdutil.Env) *cli.Command {
 through, the demo kills the leader (kill -9) and keeps saving. It restores every version
 and checks its SHA-256. Then it restarts the killed node and reads every version through
 that node. It kills the process that owns the agent, and another process takes over. It
-kills the coordinator of a transfer, which still commits. Finally it stops all nodes, and
-inspects a snapshot offline. The history is synthetic, or the files 0001.json,
+kills the coordinator of a transfer, which still commits. It adds a standby and kills a
+voter: gossip reports the failure, and the leader promotes the standby, after 3 s instead
+of the usual 30 s. Finally it stops all nodes, and inspects a snapshot offline.
+The history is synthetic, or the files 0001.json,
 0002.json, ... of a directory. Fails if a single byte differs.
 
 Examples:
@@ -70,11 +72,11 @@ Examples:
 
 // runDemo starts a cluster in dir and runs the demo on it.
 func runDemo(ctx context.Context, out io.Writer, dir string, states [][]byte) error {
-	nodes, err := localcluster.PlanFree(dir, demoNodes)
+	nodes, err := localcluster.PlanFree(dir, demoNodes+1) // the last node is the standby
 	if err != nil {
 		return err
 	}
-	local, err := NewLocalCluster(dir, nodes)
+	local, err := newLocalCluster(dir, nodes, demoNodes, "--"+cmdutil.FlagDemo)
 	if err != nil {
 		return err
 	}
@@ -131,6 +133,9 @@ func (d *demo) run(ctx context.Context) error {
 		return err
 	}
 	if err := d.transfer(ctx); err != nil {
+		return err
+	}
+	if err := d.replaceVoter(ctx); err != nil {
 		return err
 	}
 	return d.saveSnapshot(ctx)

@@ -36,6 +36,11 @@ func localSecret(dir string) (string, error) {
 // NewLocalCluster returns a local cluster in dir, without starting it. Its nodes run this executable, with
 // args as additional arguments.
 func NewLocalCluster(dir string, nodes []localcluster.Node, args ...string) (*localcluster.Cluster, error) {
+	return newLocalCluster(dir, nodes, len(nodes), args...)
+}
+
+// newLocalCluster is like [NewLocalCluster], but only the first voters nodes bootstrap the cluster.
+func newLocalCluster(dir string, nodes []localcluster.Node, voters int, args ...string) (*localcluster.Cluster, error) {
 	if err := checkLocal(dir, len(nodes)); err != nil {
 		return nil, err
 	}
@@ -50,7 +55,9 @@ func NewLocalCluster(dir string, nodes []localcluster.Node, args ...string) (*lo
 	if err != nil {
 		return nil, err
 	}
-	return localcluster.NewCluster(localcluster.Config{Path: self, Nodes: nodes, SecretFile: secret, Args: args, Env: nodeEnvironment(os.Environ())}), nil
+	return localcluster.NewCluster(localcluster.Config{
+		Path: self, Nodes: nodes, BootstrapNodes: voters, SecretFile: secret, Args: args, Env: nodeEnvironment(os.Environ()),
+	}), nil
 }
 
 // checkLocal rejects a directory that holds a cluster of a different size.

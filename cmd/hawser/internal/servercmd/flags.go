@@ -100,6 +100,7 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: flagTraceTo, Usage: "send the spans of traced calls to the OpenTelemetry collector at `URL`"},
 		&cli.BoolFlag{Name: cmdutil.FlagStopWithStdin, Hidden: true, Usage: "stop gracefully when stdin is closed"},
 		&cli.BoolFlag{Name: cmdutil.FlagTestClock, Hidden: true, Usage: "run as the temporary node of \"hawser dev --test-clock\""},
+		&cli.BoolFlag{Name: cmdutil.FlagDemo, Hidden: true, Usage: "run as a temporary node of \"hawser demo\""},
 	}
 }
 
@@ -138,6 +139,9 @@ func serverConfig(c *cli.Context) cluster.Config {
 	}
 }
 
+// DemoStabilise replaces the time for which the leader waits for a silent voter, in the nodes of "hawser demo".
+const DemoStabilise = 3 * time.Second
+
 // serverTuning returns the node's Tuning. A node with a test clock is temporary and has no peers, so
 // it reserves little disk space.
 func serverTuning(c *cli.Context) cluster.Tuning {
@@ -145,6 +149,9 @@ func serverTuning(c *cli.Context) cluster.Tuning {
 	if c.Bool(cmdutil.FlagTestClock) {
 		t.TestClock, t.Alone, t.BallastBytes = true, true, -1
 		t.Retention = consensus.Retention{SegmentBytes: 4 << 20, KeepBytes: 8 << 20}
+	}
+	if c.Bool(cmdutil.FlagDemo) {
+		t.Stabilise = DemoStabilise
 	}
 	return t
 }

@@ -17,11 +17,11 @@ import (
 )
 
 // serverSettings returns the names of the server flags that environment variables can set. It
-// excludes only the hidden flags that "hawser dev" passes to its nodes.
+// excludes only the hidden flags that "hawser dev" and "hawser demo" pass to their nodes.
 func serverSettings() map[string]bool {
 	settings := map[string]bool{}
 	for _, f := range serverFlags() {
-		if name := f.Names()[0]; name != cmdutil.FlagStopWithStdin && name != cmdutil.FlagTestClock {
+		if name := f.Names()[0]; !cmdutil.IsInternalServerFlag(name) {
 			settings[name] = true
 		}
 	}
