@@ -19,6 +19,7 @@ spec:
           image: hawser-support:latest
           imagePullPolicy: Never
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources: {requests: {cpu: 50m, memory: 64Mi}}
           args: [web, "0.0.0.0:8080"]
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
@@ -48,6 +49,12 @@ spec:
   template:
     metadata: {labels: {app: support-desk}}
     spec:
+      # Keep the standby off the owner's machine, unless no other machine has capacity.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: support-desk}}}
       automountServiceAccountToken: false
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
@@ -55,6 +62,7 @@ spec:
           image: hawser-support:latest
           imagePullPolicy: Never
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources: {requests: {cpu: 50m, memory: 64Mi}}
           args: [serve, "$(POD)", "0.0.0.0:8080"]
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

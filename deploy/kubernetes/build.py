@@ -105,6 +105,7 @@ def main(out: Path, *options: str) -> None:
     for name, tag, module, package in (
         ("hawser", f"hawser:{VERSION}", ".", "./cmd/hawser"),
         ("support", f"hawser-support:{VERSION}", ".", "./examples/support"),
+        ("supervisor", "supervisor:1", ".", "./deploy/kubernetes/supervisor"),
         ("bucket", "bucket:1", "internal/backupstore/s3/servertest", "./bucket"),
     ):
         write_program(

@@ -83,6 +83,8 @@ def test_example(site, watched):
     with watched():
         site.shell.type(*manual("Run the example agents"))
         site.shell.run("kubectl rollout status deployment/support-desk")
+        desks = site.shell.json("kubectl get pods -l app=support-desk")["items"]
+        assert len({pod["spec"]["nodeName"] for pod in desks}) == 2
         # The cluster recognises repeated saves only among an agent's newest 64 versions.
         numbers = ask(70).split()
         for _ in range(3):
@@ -90,6 +92,30 @@ def test_example(site, watched):
             numbers += ask(5).split()
         assert numbers == [str(n) for n in range(1, 86)]
         site.shell.run("kubectl delete -f deploy/agents.yaml")
+
+
+def test_supervisor(site, watched):
+    shell, manifests = site.shell, "deploy/kubernetes/supervisor/manifests.yaml"
+
+    def image():
+        deployment = shell.json("kubectl get deployment supervised")
+        return deployment["spec"]["template"]["spec"]["containers"][0]["image"]
+
+    def check_return():
+        records = site.release.ask("agent decisions crew/supervised")
+        actions = [record["last"]["action"] for record in records]
+        assert "redeploy" in actions, shell.run("kubectl logs deployment/supervisor")
+        assert image() == good
+
+    with watched():
+        shell.run(f"kubectl apply -f {manifests}")
+        shell.run("kubectl rollout status deployment/supervised deployment/supervisor")
+        good = image()
+        # This program does not know the container's arguments, and exits at once.
+        shell.run("kubectl set image deployment/supervised supervised=$REGISTRY/supervisor:1")
+        eventually(check_return)
+        shell.run("kubectl rollout status deployment/supervised")
+        shell.run(f"kubectl delete -f {manifests}")
 
 
 def test_langgraph(site, watched, results, tmp_path):
