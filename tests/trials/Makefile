@@ -35,11 +35,12 @@ failover: ## kill, freeze, stop and cut off the leader TRIALS (30) times each, a
 calm: ## check that no election happens while a cluster is idle, loaded or starved, for DURATION (1m) each
 	$(GO) test -count=1 -v -timeout 60m -run '^TestCalm$$' ./cmd/hawser -args -calm.duration=$(or $(DURATION),1m)
 
-operator: ## an operator's chores under load for DURATION (1h), and the faults of a bad week
+operator: ## an operator's chores under load for DURATION (1h), the faults of a bad week, and the commands for working agents (needs Python and Node.js)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestOperator' ./cmd/hawser
+	cd sdk/typescript && bash ../../scripts/install-npm-packages.sh && npx tsc
 	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
 	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
-	$(GO) test -count=1 -v -timeout 3h -run '^TestOperator' ./tests/trials -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
+	$(GO) test -count=1 -v -timeout 3h -parallel 6 -run '^TestOperator' ./tests/trials -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
 
 bench: ## run the benchmarks (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...
