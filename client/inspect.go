@@ -76,7 +76,7 @@ type Diff struct {
 	// cases.
 	NotJSON string
 	// Truncated is set if there may be more differences. A diff reports at most 1,000 differences
-	// and descends at most 64 levels.
+	// and descends at most 64 levels. It also stops if its paths are much longer than the states.
 	Truncated bool
 }
 
