@@ -31,6 +31,17 @@ type kind struct {
 	needsBackups bool
 	// needsService is true if the fault is skipped while the cluster waits for a restore.
 	needsService bool
+	// isLong is true if the fault outlasts the clients, so that it can take hours. Random plans never
+	// include such a fault.
+	isLong bool
+}
+
+// limit returns the context of a fault that lasts for d. ctx ends when the clients stop.
+func (k kind) limit(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if k.isLong {
+		ctx = context.WithoutCancel(ctx)
+	}
+	return context.WithTimeout(ctx, d)
 }
 
 // kinds maps names to fault kinds. A kind that matches a fault of jepsen has the same name.
@@ -47,6 +58,7 @@ var kinds = map[string]kind{
 	"unplug-clients": {targets: noNodes, do: (*injection).unplugClients},
 
 	"power-zone": {targets: oneZone, do: (*injection).power}, "cut-zone": {targets: oneZone, do: (*injection).cutZone},
+	"lose-zone":  {targets: lastZone, do: (*injection).power, isLong: true},
 	"slow-names": {targets: noNodes, do: harmNames(slowNames)}, "dead-names": {targets: noNodes, do: harmNames(deadNames)},
 	vanishOne: {targets: one, do: (*injection).vanish}, vanishAll: {targets: all, do: (*injection).vanish},
 	disturbSwap: {targets: oneZone, do: (*injection).disturbSwap, needsService: true},
@@ -102,7 +114,7 @@ const vanishOne, vanishAll, disturbSwap = "vanish-one", "vanish-all", "disturb-s
 
 // Kinds returns the sorted kinds of faults that random plans can include.
 func Kinds() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool { return kinds[name].breaks })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool { return kinds[name].breaks || kinds[name].isLong })
 }
 
 // IsKind reports whether name is a kind of fault.

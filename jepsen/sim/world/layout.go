@@ -106,6 +106,9 @@ func (w *world) nodesIn(zone int) []*node {
 
 func oneZone(h *injection) []*node { return h.nodesIn(h.rng.IntN(zones)) }
 
+// lastZone returns the nodes of the zone that is the last to get a standby.
+func lastZone(h *injection) []*node { return h.nodesIn(zones - 1) }
+
 // cutZone partitions a zone from the other zones.
 func (h *injection) cutZone(ctx context.Context) {
 	defer h.cutBoth(func(a, b netip.Addr) bool {

@@ -241,10 +241,10 @@ func (w *world) inject(ctx context.Context, scheduled []Fault, elapsed time.Dura
 			if !async.Sleep(ctx, f.At-elapsed) {
 				return
 			}
-			ctx, cancel := context.WithTimeout(ctx, f.For)
+			k := kinds[f.Kind]
+			ctx, cancel := k.limit(ctx, f.For)
 			defer cancel()
 			w.isHealthy.Store(false)
-			k := kinds[f.Kind]
 			inj := &injection{world: w, rng: rand.New(rand.NewPCG(w.Seed, uint64(f.At)))}
 			inj.victims = k.targets(inj)
 			w.log.Warn("fault begins", "fault", f, "nodes", inj.victims)
