@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -50,8 +51,7 @@ func guideSample(ctx context.Context, c *client.Client, llm openai.Client, model
 			if last == nil || last.StatusCode/100 != 4 || slices.Contains([]int{401, 403, 408, 429}, last.StatusCode) {
 				return nil, err // the request stays in the inbox, and Serve retries it
 			}
-			var body json.RawMessage
-			_ = json.NewDecoder(last.Body).Decode(&body) // empty unless it is JSON
+			body, _ := io.ReadAll(last.Body) // the SDK keeps the body in memory
 			reason := string(body)
 			isFull := strings.Contains(reason, "context_length_exceeded") || strings.Contains(reason, "exceed_context_size")
 			second := 1 + slices.IndexFunc(messages[1:], isRequest)
@@ -76,7 +76,7 @@ func guideSample(ctx context.Context, c *client.Client, llm openai.Client, model
 			if err != nil {
 				return "", err
 			}
-			if len(resp.Choices) == 0 {
+			if resp == nil || len(resp.Choices) == 0 {
 				break
 			}
 			reply := resp.Choices[0].Message

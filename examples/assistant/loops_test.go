@@ -142,7 +142,7 @@ func testLoops(t *testing.T, c *client.Client) {
 	})
 	for name, test := range map[string]func(*loop){
 		"signed": testSigned, "empty": testEmpty, "cut-call": testCutCall, "full": testFull, "almost-full": testAlmostFull,
-		"refused": testRefused, "outage": testOutage, "no-id": testWithoutID, "long": testLongAnswer,
+		"refused": testRefused, "proxy": testProxyRefusal, "outage": testOutage, "no-id": testWithoutID, "long": testLongAnswer,
 	} {
 		t.Run("guide-"+name, func(t *testing.T) { test(startLoop(t, c, true)) })
 		t.Run("example-"+name, func(t *testing.T) { test(startLoop(t, c, false)) })
@@ -170,12 +170,18 @@ func testSigned(l *loop) {
 // Claim: an empty reply ends only its request.
 func testEmpty(l *loop) {
 	declines := response{deltas: []string{`{"role":"assistant","refusal":"not allowed"}`}}
-	for _, empty := range []response{{}, text(""), declines} {
+	for _, empty := range []response{{}, {status: 200, body: "null"}, text(""), declines} {
 		l.expect("Forbidden", apology, empty)
 	}
 	l.expectLog("not allowed", true)
 	l.expect("Hello", "re: Hello")
 	l.expectHistory("Forbidden", false)
+}
+
+// Claim: the log shows the reason of a refusal that is not JSON.
+func testProxyRefusal(l *loop) {
+	l.expect("Hello", apology, response{status: 413, body: "the proxy allows 1 MB"})
+	l.expectLog("the proxy allows 1 MB", true)
 }
 
 // Claim: a tool call with cut arguments is not run, and does not block the conversation.
