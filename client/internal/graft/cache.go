@@ -5,6 +5,7 @@ package graft
 
 import (
 	"maps"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -115,7 +116,7 @@ func isLibrary(t reflect.Type) bool { return t.PkgPath() == "sync" || t.PkgPath(
 var dataTypes sync.Map
 
 // isData reports whether a value of type t can be a cache. Locks and interfaces cannot. Neither can a
-// client, which is any type that contains a function, a channel or an interface with methods.
+// client, which is any type that contains a function, a channel, a file or an interface with methods.
 func isData(t reflect.Type) bool {
 	result, ok := dataTypes.Load(t)
 	if !ok {
@@ -142,6 +143,8 @@ func (c *contents) scan(t reflect.Type) {
 	case t == onceType || t == reflect.TypeFor[sync.Map]():
 		c.hasData = true
 	case t.PkgPath() == "sync": // a lock, a WaitGroup or a Pool
+	case t == reflect.TypeFor[os.File](): // a client of the operating system
+		c.hasBehavior = true
 	case kind == reflect.Func || kind == reflect.Chan || (kind == reflect.Interface && t.NumMethod() > 0):
 		c.hasBehavior = true
 	case kind == reflect.Struct:

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"math/big"
 	"net/http"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -110,6 +111,8 @@ func TestKeep_IgnoresDependencies(t *testing.T) {
 	checkValue(t, false, log.Default())
 	checkValue(t, false, http.Client{Timeout: time.Second})
 	checkValue(t, false, new(sql.DB))
+	checkValue(t, false, os.Stdout)
+	checkValue(t, false, struct{ out *os.File }{os.Stdout})
 	checkValue(t, false, modelClient{baseURL: "http://model"})
 	checkValue(t, false, &modelClient{options: nil})
 	checkOmitted(t, false, func(p *atomic.Pointer[http.Client]) { p.Store(new(http.Client)) })
