@@ -121,7 +121,11 @@ func (f agedFacts) expectContinued(t *testing.T, db *client.Client) {
 		if version.Number <= a.Head {
 			t.Errorf("%s got version %d, want more than %d", a.Name, version.Number, a.Head)
 		}
-		if version.Epoch <= a.Epoch {
+		// From level 8 on, an archive omits a name that never had a version. Its fence is higher all the same,
+		// because the restore begins a generation. Generations count seconds.
+		generation, _ := hawser.SplitToken(claim.Fence().Token)
+		isNewName := a.Head == 0 && int64(generation) > f.Date.Unix()
+		if version.Epoch <= a.Epoch && !isNewName {
 			t.Errorf("%s got epoch %d, want more than %d", a.Name, version.Epoch, a.Epoch)
 		}
 		cmdtest.NoError(t, claim.Release(t.Context()))
