@@ -19,8 +19,11 @@ from faults import SETTLE, UNDISTURBED
 from pages import blocks
 from play import Stage, staged
 from rows import LANGUAGES, PROGRAMS, Row
-from scenes import TIMEOUT
 
+from hawserdb import Hawser, HawserError
+from hawserdb._store.several import load_all
+
+EXPIRY = 20  # seconds
 # Owners, a passive twin, a worker, a voter, and the other programs that wait for their peers.
 WAITING = ("run", "run_standby", "serve", "participate", "lock", "watch", "follow", "workflow")
 ROWS = [
@@ -85,10 +88,14 @@ def test_the_manual_replaces_a_token_while_agents_work(cluster, undisturbed, tmp
 
 
 def test_the_expiry_of_a_replaced_token_stops_no_program(cluster, undisturbed):
-    token = TokenFile(cluster, ttl=TIMEOUT)
+    token = TokenFile(cluster)
     with waiting(cluster, token) as stages:
+        # The token expires only after the programs have started, however long that takes.
+        expiring = token.write_new(ttl=EXPIRY)
+        token.revoke()
+        time.sleep(2)  # the programs reopen their waits with the expiring token
         token.write_new()
-        cluster.await_rejection(token.token["token"])
+        cluster.await_rejection(expiring["token"])
         time.sleep(2)  # a node ends the streams of expired tokens once per second
         assert finish(stages) == undisturbed
 
@@ -100,3 +107,18 @@ def test_a_revoked_program_without_a_new_token_stops(cluster):
         token.revoke()
         errors = {row: outcome.get("error") for row, outcome in outcomes(stages).items()}
     assert errors == dict.fromkeys(ROWS, "unauthenticated")
+
+
+def test_a_batch_read_replaces_its_token_or_fails(cluster):
+    """The node reports the rejection inside a successful response."""
+    token = TokenFile(cluster)
+    with Hawser(cluster.urls[-1], token_file=str(token.path), timeout=120) as db:
+        db.agent("batch").save(1)
+        new = token.write_new()
+        token.revoke()
+        token.token = new
+        assert [state for _, _, state in load_all(db, [("batch", 1)], 0)] == [b"1"]
+        token.revoke()
+        with pytest.raises(HawserError) as rejection:
+            list(load_all(db, [("batch", 1)], 0))
+    assert rejection.value.code == "unauthenticated"

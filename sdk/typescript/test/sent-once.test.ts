@@ -73,3 +73,13 @@ test("a call that is sent once avoids idle connections", async (t) => {
   await unclaim(db);
   assert.equal(sockets.size, 2);
 });
+
+test("loadAll fails if the token is rejected inside a successful response", async (t) => {
+  const problem = { code: "unauthenticated", retry: "never", detail: "revoked" };
+  const seen = await node(t, (response, count) =>
+    count % 2 ? response.end(`${JSON.stringify({ size: 0, problem })}\n`) : response.writeHead(401).end(JSON.stringify(problem)),
+  );
+  const db = new Hawser({ url: seen.url, timeout: 120_000 });
+  await assert.rejects(db.loadAll([{ agent: "a", version: 1 }]), { code: "unauthenticated" });
+  assert.equal(seen.requests, 2);
+});

@@ -349,7 +349,7 @@ export class Voter {
           headers: { ...headers, ...own.fence() },
           body,
           write,
-          retriesUnknown: false, // nodes before 0.8.0 report that for a late retry
+          retriesUnknown: false, // a late retry is unknown before 0.8.0
         });
         return;
       } catch (error) {

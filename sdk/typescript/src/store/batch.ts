@@ -62,7 +62,7 @@ export async function saveAll(db: Connection, savings: [Handle, Saving][], missi
  * Loads states, and returns `undefined` for each missing state. Callers should list the versions of
  * one agent together, oldest first, so that the node can send deltas.
  */
-export async function loadAll(db: Connection, wanted: VersionRef[]): Promise<unknown[]> {
+export async function loadAll(db: Connection, wanted: VersionRef[], hasNewToken = false): Promise<unknown[]> {
   if (wanted.length === 0) return [];
   const get = wanted.map((ref) => (ref.namespace ? ref : { ...ref, agent: db.nameOf(ref.agent) }));
   const { body } = await db.call("POST", "states", { body: JSON.stringify({ get, deltas: true }) });
@@ -81,8 +81,9 @@ export async function loadAll(db: Connection, wanted: VersionRef[]): Promise<unk
       else states.push(...(await loadAll(db, [{ agent: found.agent, version: found.version }])));
     } else if (problem.code === "not_found" || problem.code === "version_gone") {
       states.push(undefined);
-    } else if (problem.code === "unauthenticated") {
-      return loadAll(db, wanted); // a new request has a new token, or is rejected as a whole
+    } else if (problem.code === "unauthenticated" && !hasNewToken) {
+      await checkToken(db);
+      return loadAll(db, wanted, true);
     } else if (problem.retry === "never" || states.length === 0 || wanted.slice(states.length).some(({ version }) => !version)) {
       // Do not request the remaining states separately, because a second request would read the
       // newest versions at a different point in time.
@@ -94,6 +95,16 @@ export async function loadAll(db: Connection, wanted: VersionRef[]): Promise<unk
     }
   }
   return states;
+}
+
+/**
+ * Makes the transport replace a rejected token, or throws the rejection. The transport does not notice
+ * a rejection inside a successful response.
+ */
+async function checkToken(db: Connection): Promise<void> {
+  await db.call("GET", "agents", { query: { limit: 1 } }).catch((error) => {
+    if (error instanceof HawserError && error.code === "unauthenticated") throw error;
+  });
 }
 
 /** The header of one part of a response, and the offsets of the part's bytes. */

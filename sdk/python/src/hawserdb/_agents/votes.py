@@ -418,7 +418,7 @@ class Voter:
                     headers=all_headers,
                     body=body,
                     write=method == "PUT",
-                    retries_unknown=False,  # nodes before 0.8.0 report that for a late retry
+                    retries_unknown=False,  # a late retry is unknown before 0.8.0
                 )
             except HawserError as error:
                 final_codes = ("refused", "not_found", "request_mismatch", "request_expired")

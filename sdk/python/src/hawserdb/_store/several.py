@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Any
 
-from .._base.errors import Corrupt, NotFound, VersionGone, from_problem
+from .._base.errors import Corrupt, HawserError, NotFound, VersionGone, from_problem
 from .._base.tags import Tagging
 from .._base.version import Version
 from .._codec import delta as _delta
@@ -125,15 +125,18 @@ class LazyStates:
 
 
 def _load_some(
-    db: Connection, wanted: Sequence[tuple[str, int]], wait: float
+    db: Connection, wanted: Sequence[tuple[str, int]], wait: float, *, has_new_token: bool = False
 ) -> Iterator[tuple[str, int, bytes]]:
     for done, (head, state, digest) in enumerate(_hashed(_rebuilt(_request(db, wanted, wait)))):
         if "problem" in head:
             error = from_problem(head["problem"])
             if isinstance(error, (NotFound, VersionGone)):
                 continue
-            is_final = error.retry == "never" or not done
-            if is_final and error.code != "unauthenticated":  # a new request may have a new token
+            if error.code == "unauthenticated" and not has_new_token:
+                _check_token(db)
+                yield from _load_some(db, wanted[done:], wait, has_new_token=True)
+                return
+            if error.retry == "never" or not done:
                 raise error
             # A new request backs off and tries other nodes if it is refused.
             yield from _load_some(db, wanted[done:], wait)
@@ -148,6 +151,18 @@ def _load_some(
                 f"version {head['version']} of {head['agent']!r} does not "
                 "match its SHA-256 checksum"
             )
+
+
+def _check_token(db: Connection) -> None:
+    """Make the transport replace a rejected token, or raise the rejection.
+
+    The transport does not notice a rejection inside a successful response.
+    """
+    try:
+        db.call("GET", "agents", query={"limit": 1})
+    except HawserError as error:
+        if error.code == "unauthenticated":
+            raise
 
 
 def _request(
