@@ -4,10 +4,8 @@
 package graft
 
 import (
-	"maps"
 	"os"
 	"reflect"
-	"slices"
 	"strings"
 	"sync"
 
@@ -19,18 +17,6 @@ type caches struct {
 	// names holds the fields that are not zero, each after the name of its struct.
 	names   map[string]bool
 	visited map[identity]bool
-}
-
-// cachesOf returns the names of the omitted fields that hold data, in the root of a state and in its records.
-func cachesOf(root reflect.Value) map[string]bool {
-	c := caches{names: map[string]bool{}, visited: map[identity]bool{}}
-	c.visitInside(root)
-	return c.names
-}
-
-// added returns the sorted names that are only in after.
-func added(before, after map[string]bool) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(after)), func(name string) bool { return before[name] })
 }
 
 // visit examines a stored value. It skips the types that manage their unexported fields, such as time.Time.
@@ -66,9 +52,7 @@ func (c *caches) visitInside(v reflect.Value) {
 func (c *caches) visitFields(v reflect.Value) {
 	l := layoutOf(v.Type())
 	for _, i := range l.omitted {
-		if holdsData(v.Field(i)) {
-			c.names[strings.TrimPrefix(v.Type().Name()+"."+v.Type().Field(i).Name, ".")] = true
-		}
+		c.check(v, i)
 	}
 	for _, f := range l.stored {
 		if f.segment == "" {
@@ -76,6 +60,13 @@ func (c *caches) visitFields(v reflect.Value) {
 		} else {
 			c.visit(v.Field(f.index))
 		}
+	}
+}
+
+// check records the omitted field i of the struct v, if it holds data.
+func (c *caches) check(v reflect.Value, i int) {
+	if holdsData(v.Field(i)) {
+		c.names[strings.TrimPrefix(v.Type().Name()+"."+v.Type().Field(i).Name, ".")] = true
 	}
 }
 

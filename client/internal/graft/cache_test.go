@@ -153,3 +153,12 @@ func TestKeep_ReportsCarriedFields(t *testing.T) {
 		}
 	}
 }
+
+// Claim: the cache of an unchanged record is reported, even if the transaction has filled that of another.
+func TestKeep_ReportsBesideAFreshCache(t *testing.T) {
+	b := &bank{Accounts: []*account{{Name: "a", share: 50}, {Name: "b", share: 50}}}
+	got := carried(t, b, func(b *bank) { b.Accounts[0].Name, b.Accounts[0].share = "changed", 60 })
+	if want := []string{"account.share"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -4,6 +4,7 @@
 package graft
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -61,6 +62,8 @@ type Origins struct {
 	result parts
 	// survivors maps each part of the base to its copy, if the transaction's result still has that copy.
 	survivors map[identity]identity
+	// carried collects the omitted fields whose data Keep takes from the step's state.
+	carried caches
 }
 
 // Trace returns the origins of the parts of clone, before a transaction changes it. base and clone must
@@ -114,7 +117,7 @@ func (t *Origins) Keep(next any) (carried []string) {
 		return nil
 	}
 	isChanged := !t.root.equals(v)
-	fresh := cachesOf(v)
+	t.carried = caches{names: map[string]bool{}, visited: map[identity]bool{}}
 	t.survivors = map[identity]identity{}
 	t.result = partsOf(next)
 	for id := range t.result {
@@ -129,7 +132,13 @@ func (t *Origins) Keep(next any) (carried []string) {
 	if !isChanged {
 		return nil
 	}
-	return added(fresh, cachesOf(v))
+	return slices.Sorted(maps.Keys(t.carried.names))
+}
+
+// carry replaces the variable v with the step's value.
+func (t *Origins) carry(v reflect.Value, o origin) {
+	v.Set(o.held)
+	t.carried.visit(v)
 }
 
 // keep replaces the variable v with the step's value if v is unchanged, and otherwise examines the values
@@ -150,7 +159,7 @@ func (t *Origins) keep(v reflect.Value, o origin, isSame bool) {
 		isSame = true
 	}
 	if o.equals(v) && !t.hasMoved(o, v) {
-		v.Set(o.held)
+		t.carry(v, o)
 		return
 	}
 	if isPart && t.visited[id] {
@@ -169,7 +178,7 @@ func (t *Origins) keepInterface(v reflect.Value, o origin, isSame bool) {
 	id, _ := identify(v.Elem())
 	_, isTraced := t.byCopy[id]
 	if !isTraced && o.equals(v) && !t.hasMoved(o, v) {
-		v.Set(o.held)
+		t.carry(v, o)
 		return
 	}
 	if v.IsNil() {
@@ -261,6 +270,7 @@ func (t *Origins) keepOmitted(v reflect.Value, o origin) {
 	for _, i := range l.omitted {
 		if v.Field(i).IsZero() && o.base.Field(i).IsZero() && !t.isIndex(v.Field(i).Type()) {
 			fieldOf(v, i).Set(fieldOf(o.held, i))
+			t.carried.check(v, i)
 		}
 	}
 	for _, f := range l.stored {
