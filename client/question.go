@@ -170,7 +170,7 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 	isShared := q.inFlight[id] > 1
 	q.mu.Unlock()
 	defer q.leave(id)
-	if isShared { // separate ids would be no cure, because a repeated step could swap the answers
+	if isShared { // separate ids would not help, because a repeated step could swap the answers
 		q.warnOfShared(ctx, m.to)
 	}
 	if ok {

@@ -205,6 +205,17 @@ func (v *statusTracker) saving() (done func()) {
 	}
 }
 
+// unlessEffects calls f and returns true if no effect is in flight. No effect begins while f runs.
+func (v *statusTracker) unlessEffects(f func()) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.calls.effects > 0 {
+		return false
+	}
+	f()
+	return true
+}
+
 // hasEffects reports whether the function of an effect is running, or its result is being recorded.
 func (v *statusTracker) hasEffects() bool {
 	v.mu.Lock()

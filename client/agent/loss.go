@@ -66,7 +66,7 @@ func (t *ownership[S]) stepFailure(ctx context.Context, err error) error {
 	if !transient.Lost(err) {
 		return failure
 	}
-	if cause := context.Cause(ctx); errors.Is(cause, hawser.ErrOwnershipLost) { // no call could confirm the claim
+	if cause := context.Cause(ctx); errors.Is(cause, hawser.ErrOwnershipLost) { // the ownership has ended, so confirmClaim would report the wrong cause
 		return joinCause(cause, failure)
 	}
 	if t.isOutdated(err) {

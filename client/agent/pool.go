@@ -40,7 +40,7 @@ type Pool[S any] struct {
 	// TTL is the time after which the other members notice that this process is gone and take over
 	// its agents. If zero, hawser.DefaultTTL is used.
 	TTL time.Duration
-	// OnError is called when an agent's run fails. The agent is restarted after 1 s, with a backoff
+	// OnError is called when an agent's run fails. The agent is restarted within 1 s, with a backoff
 	// of up to a minute. OnError must not block.
 	OnError func(name string, err error)
 	// Logger receives a log entry for each failed run of an agent. If nil, slog.Default() is used.

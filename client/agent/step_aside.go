@@ -5,6 +5,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/config"
@@ -22,7 +23,8 @@ func (t *ownership[S]) stepAside(ctx context.Context, id hawser.TxnID, cause err
 	}
 	holding, err := t.claim.Agent().Owner(ctx)
 	if err != nil {
-		return false // the vote is retried
+		t.warnOfBlocked(ctx, id, errors.Join(cause, err))
+		return false
 	}
 	// An interrupted effect would have an unknown outcome, which can end Run in the next owner.
 	if holding.Waiting == 0 || t.tracker.hasEffects() {
@@ -34,9 +36,12 @@ func (t *ownership[S]) stepAside(ctx context.Context, id hawser.TxnID, cause err
 		t.warnOfBlocked(ctx, id, err)
 		return false
 	}
+	release := hawser.Errorf(hawser.CodeOwnershipLost, "participate", t.cfg.Name,
+		"released to a waiting process, because this build cannot vote in transaction %s: %s", id.ID, cause.Error())
+	if !t.tracker.unlessEffects(func() { t.quit(release) }) { // the step has begun an effect during the rollback
+		return false
+	}
 	t.releasedFor = t.round.first
-	t.quit(hawser.Errorf(hawser.CodeOwnershipLost, "participate", t.cfg.Name,
-		"released to a waiting process, because this build cannot vote in transaction %s: %s", id.ID, cause.Error()))
 	return true
 }
 

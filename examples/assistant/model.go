@@ -110,7 +110,7 @@ func (e *statusError) Error() string {
 func (e *statusError) Unwrap() error { return e.cause }
 
 // isRefusal reports whether the model will never accept the request. A wrong key, an exhausted quota and an
-// outage are no refusals: the request waits until the operator or the provider has solved the problem.
+// outage are not refusals: the request waits until the operator or the provider has solved the problem.
 func isRefusal(err error) bool {
 	if e, ok := errors.AsType[*statusError](err); ok {
 		mustWait := []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests}

@@ -65,7 +65,7 @@ export class Questions {
     await this.#ensureVersion();
     const what = await digest(`${own.name}\n${to}\n`, data);
     const count = this.#answered.get(what) ?? 0;
-    // Separate ids for equal questions would be no cure: a repeated step could swap the answers.
+    // Separate ids for equal questions would not help: a repeated step could swap the answers.
     const isShared = [...this.#inFlight].some((other) => other.what === what && other.count === count);
     if (isShared) warnOnce(own, sharedAnswer, this.#warn);
     const call = { to, data, what, count };

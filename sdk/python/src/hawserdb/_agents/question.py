@@ -133,7 +133,7 @@ class Questions:
     def _tracking(self, call: QuestionCall) -> Iterator[None]:
         """Count a call that waits for a question, and warn if another call waits for it too.
 
-        Separate ids would be no cure: a repeated step could swap the answers.
+        Separate ids would not help: a repeated step could swap the answers.
         """
         self._in_flight.append(call)
         try:
