@@ -63,6 +63,8 @@ type hold struct {
 	cancel context.CancelCauseFunc
 	// gone is closed when the lease no longer holds the resource or waits for it.
 	gone chan struct{}
+	// isUndo is set if the hold exists only to be released; see [holdTable.undoLateAcquire].
+	isUndo bool
 	// loss is the result of Err once ctx has ended. It is one value, so that errors.Is recognizes it.
 	loss     error
 	lossOnce sync.Once

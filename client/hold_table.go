@@ -28,6 +28,8 @@ const (
 // has at most one entry for each resource.
 type holdTable struct {
 	lease *lease
+	// claimSem is a lock that is held while ClaimAny runs, or while a late acquire is undone.
+	claimSem chan struct{}
 
 	mu         sync.Mutex
 	byResource map[hawser.Resource]*hold
@@ -72,7 +74,7 @@ func (t *holdTable) add(ctx context.Context, h *hold, noWait bool) error {
 		switch {
 		case other == nil:
 			return nil
-		case noWait:
+		case noWait && !other.isUndo:
 			return &hawser.Error{Code: hawser.CodeBusy, Op: "acquire", Key: h.resource.String(), Msg: "the lease already holds or waits for this resource"}
 		}
 		select {
@@ -187,12 +189,23 @@ func (t *holdTable) undoLateAcquire(name hawser.Resource) {
 		if !async.Sleep(t.lease.ctx, lateAcquireWindow) {
 			return
 		}
+		select { // the release must not free a claim whose grant is on its way to ClaimAny
+		case t.claimSem <- struct{}{}:
+			defer func() { <-t.claimSem }()
+		case <-t.lease.ctx.Done():
+			return
+		}
 		h := t.lease.newHold(name)
+		h.isUndo = true
 		if err := t.add(t.lease.ctx, h, true); err != nil {
 			h.cancel(nil)
 			return
 		}
 		h.abandon()
+		select {
+		case <-h.gone:
+		case <-t.lease.ctx.Done():
+		}
 	})
 }
 

@@ -25,11 +25,7 @@ import (
 //
 // Each claim or lock has its own fence and its own Done channel. Releasing, handing over or
 // revoking one does not affect the others. If the lease is lost, all of them are lost.
-type Lease struct {
-	lease *lease
-	// claimSem is a lock that is held while ClaimAny runs.
-	claimSem chan struct{}
-}
+type Lease struct{ lease *lease }
 
 // OpenLease opens a lease that outlives this process by ttl, from 500 ms to one hour; 0 means
 // hawser.DefaultTTL. The client renews the lease six times per TTL until it is released.
@@ -39,7 +35,7 @@ func (c *Client) OpenLease(ctx context.Context, ttl time.Duration) (*Lease, erro
 	if err != nil {
 		return nil, err
 	}
-	return &Lease{lease: l, claimSem: make(chan struct{}, 1)}, nil
+	return &Lease{lease: l}, nil
 }
 
 // Under acquires the claim or lock under l, which must be a lease of the same client. The lease's
@@ -87,8 +83,8 @@ func (l *Lease) ClaimAny(ctx context.Context, prefix string, n int) (claims []*C
 		return nil, 0, l.Err()
 	}
 	select {
-	case l.claimSem <- struct{}{}:
-		defer func() { <-l.claimSem }()
+	case l.lease.holds.claimSem <- struct{}{}:
+		defer func() { <-l.lease.holds.claimSem }()
 	case <-ctx.Done():
 		return nil, 0, notStarted("claim any", prefix, ctx.Err())
 	}
@@ -168,7 +164,7 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 	}
 	l := c.newLease(hawser.NewLeaseID(), ttl)
 	if of == nil {
-		l.holds = &holdTable{lease: l, byResource: make(map[hawser.Resource]*hold)}
+		l.holds = &holdTable{lease: l, claimSem: make(chan struct{}, 1), byResource: make(map[hawser.Resource]*hold)}
 	}
 	req := &hawserv1.OpenLeaseRequest{Lease: l.id[:], Ttl: durationpb.New(ttl), Instance: c.cfg.Instance}
 	// Count the TTL from the first attempt. The cluster may have executed the first attempt, even
