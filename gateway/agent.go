@@ -257,7 +257,14 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 			deletes = append(deletes, client.Purge())
 		}
 		cond := thread.Condition{Expect: expect, Fence: uint64(in.Fence)}
-		return thread.DeleteForAdapter(ctx, in.client, in.Name, cond, in.Purge, func() error { return a.Delete(ctx, deletes...) })
+		return thread.DeleteForAdapter(ctx, in.client, in.Name, cond, in.Purge, func() error {
+			if in.IfDeleted { // check again, because the lookups of a thread take time
+				if err := checkDeleted(ctx, in.agent()); err != nil {
+					return err
+				}
+			}
+			return a.Delete(ctx, deletes...)
+		})
 	})
 	return &removeAnswer{seenBy(a), rest}, err
 }
