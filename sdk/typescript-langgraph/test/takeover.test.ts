@@ -84,6 +84,18 @@ it("yields only the crashed thread as unfinished", async () => {
   expect(calls("dies")).toBe("plan search read read send");
 });
 
+it("skips a quarantined thread", async () => {
+  expect(await run("one")).toBe("SIGKILL");
+  await until(async () => expect(await crashes()).toEqual(["dies"]));
+  const [mine, warn] = [saver(), vi.spyOn(console, "warn").mockImplementation(() => {})];
+  onTestFinished(() => warn.mockRestore());
+  await hawser.call("PUT", `quarantine/${prefix}/dies`, { body: JSON.stringify({ reason: "it spends too much" }) });
+  const found: unknown[] = [];
+  for await (const config of mine.unfinished()) found.push(config);
+  expect(found).toEqual([]);
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining("it spends too much"));
+});
+
 it("leaves a thread that keeps crashing to a person", async () => {
   for (const mode of ["one", "resume", "resume", "resume"]) expect(await run(mode)).toBe("SIGKILL");
   await withWorkers(1, () => until(async () => expect((await labels("dies"))["hawser.crashed"]).toBe("4")));

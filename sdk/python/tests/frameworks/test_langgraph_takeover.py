@@ -159,6 +159,16 @@ def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_
     assert graph.get_state(at("dies")).values["messages"] == ["x"]
 
 
+def test_a_quarantined_thread_is_not_unfinished(hawser, saver, start):
+    killed(start(crashing.stop_in_every_way))
+    until(lambda: crashes(saver))
+    path = f"quarantine/{saver._prefix}/dies"
+    hawser.call("PUT", path, body=b'{"reason": "it spends too much"}')
+    assert list(saver.unfinished()) == []
+    hawser.call("DELETE", path, body=b'{"reason": "repaired"}')
+    until(lambda: list(saver.unfinished()))
+
+
 def test_a_thread_that_keeps_crashing_is_left_to_a_person(saver, start, tmp_path):
     for process in [start(crashing.crash, thread) for thread in ("poison", "innocent")]:
         killed(process)

@@ -11,7 +11,7 @@ import { json } from "../codec/state.js";
 import { Hold, release } from "../leases/lease.js";
 import { now } from "../leases/lease-times.js";
 import { Owned } from "../store/agent.js";
-import { claimOnce, postpone } from "../workers/due.js";
+import { claimOnce, type Grant, postpone, quarantineDelay } from "../workers/due.js";
 
 const queueLevel = 4; // the first feature level with queues
 const maxIdle = 30_000; // ms without a user after which a lease is no longer renewed
@@ -170,10 +170,16 @@ export interface TopicOptions {
   signal?: AbortSignal | undefined;
 }
 
-/** Claims due agents from the queues of a prefix. The caller must release each. */
+/** Claims due agents from the queues of a prefix, and postpones quarantined ones. The caller must release each. */
 export async function claimTopics(db: Hawser, options: TopicOptions): Promise<DueClaim[]> {
   const grants = await claimOnce(db, options, options.count, { topics: options.topics, wait: options.wait });
-  return grants.map(({ hold, version, failures }) => ({
+  const claims = await Promise.all(grants.map((grant) => unlessQuarantined(db, grant)));
+  return claims.filter((claim) => claim !== undefined);
+}
+
+async function unlessQuarantined(db: Hawser, grant: Grant): Promise<DueClaim | undefined> {
+  const { hold, version, failures } = grant;
+  const claim: DueClaim = {
     own: new Owned(db, hold),
     version,
     failures,
@@ -181,7 +187,12 @@ export async function claimTopics(db: Hawser, options: TopicOptions): Promise<Du
       if (delay !== undefined) await postpone(db, hold, delay);
       await release(db, hold);
     },
-  }));
+  };
+  const onDeclined = (error: unknown) => console.warn(`hawserdb: ${hold.name} is postponed: ${error}`);
+  const delay = await quarantineDelay(db, { onDeclined }, grant);
+  if (delay === undefined) return claim;
+  await claim.release(delay);
+  return undefined;
 }
 
 /** Reports whether repeating a failed claim call can succeed. */

@@ -202,7 +202,11 @@ export async function postpone(db: LeaseConnection, hold: Hold, delay: number): 
 }
 
 /** Returns the ms to postpone an agent that is or may be quarantined, or `undefined` if the agent may start. */
-async function quarantineDelay(db: LeaseConnection, options: DueOptions, grant: Grant): Promise<number | undefined> {
+export async function quarantineDelay(
+  db: LeaseConnection,
+  options: Pick<DueOptions, "onDeclined">,
+  grant: Grant,
+): Promise<number | undefined> {
   try {
     await checkQuarantine(db, grant.hold);
     return undefined;

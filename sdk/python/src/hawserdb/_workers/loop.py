@@ -72,7 +72,7 @@ class ClaimLoop:
                     raise
                 on_error(error)
                 continue
-            for grant in _allowed(grants):
+            for grant in unless_quarantined(grants):
                 if self._add(grant):
                     start(grant)
                 else:
@@ -138,7 +138,7 @@ class ClaimLoop:
             )
 
 
-def _allowed(grants: Sequence[Grant]) -> list[Grant]:
+def unless_quarantined(grants: Sequence[Grant]) -> list[Grant]:
     """Return the grants whose agents may be started. The records are read in parallel."""
     checks = {
         grant: in_thread(_decline_if_quarantined, grant)

@@ -18,6 +18,7 @@ from ..._base.monotonic import now
 from ..._client.client import Hawser
 from ..._leases.hold import LONG_POLL, Hold
 from ..._workers.crashes import CrashRule
+from ..._workers.loop import unless_quarantined
 from ..._workers.queue import Claimer, Grant, Topic, postpone
 from .._checkpoints.decode import decode_value
 from .._checkpoints.status import CRASHED, DECLINED, FAILED, LEASE, RESUMES, STATUS, UNSAVED
@@ -184,7 +185,7 @@ def takeovers(saver: Saver, wanted: Collection[str] | None) -> Generator[Takeove
                 grants = claimer.claim(1, topics, min(max(end - now(), 0), LONG_POLL))
                 if not grants and now() >= end:
                     break
-                for grant in grants:
+                for grant in unless_quarantined(grants):
                     takeover, key = Takeover(saver, grant), (grant.own.name, grant.version.number)
                     try:
                         if key not in seen and takeover.open():
