@@ -178,7 +178,7 @@ var conditions = []rule{
 	{condition.Kind{
 		Name: MemberSilent, After: 10 * time.Second,
 		Help:    "A member does not respond to the leader.",
-		Follows: "The leader replaces a silent voter if a standby is available. It removes a silent standby after an hour, unless the voters have zones or the standby has --never-vote.",
+		Follows: "The leader replaces a silent voter if a standby is available. It removes a silent standby after an hour, unless the voters have zones or this leader has seen the standby's --never-vote.",
 		Do:      "systemctl status hawser   # on its machine\njournalctl -u hawser -e\nhawser cluster remove NODE   # only if the node no longer exists",
 		More:    "operations.md#replace-a-node",
 	}, true, memberSilent},

@@ -65,9 +65,11 @@ func (p *Plan) Apply(ctx context.Context) error {
 // saveWithRetries repeats a save after a conflict on a record of the LangGraph server. The server saves
 // its records in response to an earlier restore, and when a timer is due.
 func (p *Plan) saveWithRetries(ctx context.Context, s *Step) error {
+	isConfirmed := !s.IsUnchanged() || p.req.Force // the user has not agreed to overwrite an unchanged record
+	mayRetry := isConfirmed && layout.HasDerivedTags(s.To.ID.Name)
 	for attempt := 1; ; attempt++ {
 		err := p.save(ctx, s)
-		if !errors.Is(err, hawser.ErrConflict) || !layout.HasDerivedTags(s.To.ID.Name) || attempt == maxServedAttempts {
+		if !errors.Is(err, hawser.ErrConflict) || !mayRetry || attempt == maxServedAttempts {
 			return err
 		}
 		if s.To, err = p.show(ctx, s.To.ID); err != nil {
@@ -86,7 +88,7 @@ func (p *Plan) save(ctx context.Context, s *Step) error {
 		s.Saved = s.To.Version.Number
 		return nil
 	}
-	if wasUnchanged && s.withJournal == nil && !p.lacksJournals { // without a journal, the save would undo no commit
+	if wasUnchanged && s.withJournal == nil && !p.lacksJournals { // the journal makes the save count as a rollback in the transaction log
 		if s.withJournal, err = p.restoreJournal(ctx, s); err != nil {
 			return err
 		}

@@ -79,7 +79,11 @@ func rollbackCheckpoints(ctx context.Context, c *client.Client, name string, num
 			return abort(subgraphError(s.head.Agent.Name, err), undo)
 		}
 		undo = append(undo, func() error {
-			_, err := a.Rollback(ctx, v.Parent, client.ExpectVersion(v.Number))
+			options := []client.WriteOption{client.ExpectVersion(v.Number)}
+			if overwrite {
+				options = append(options, client.Force())
+			}
+			_, err := a.Rollback(ctx, v.Parent, options...)
 			return err
 		})
 	}

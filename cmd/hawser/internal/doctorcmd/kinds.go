@@ -52,7 +52,7 @@ var ProblemKinds = []condition.Kind{
 	{
 		Name: "checks-incomplete", Help: "The doctor found no problem, but a check failed or timed out. This is only a hint if the unfinished checks can report only hints.",
 		Follows: "The cluster or its agents may have problems that the doctor did not see.",
-		Do:      "hawser doctor --patience 5m", More: "reference/node.md#the-doctor",
+		Do:      "hawser doctor --patience 2m", More: "reference/node.md#the-doctor",
 	},
 	{
 		Name: "not-ready", Help: "A node responds, but is not ready to serve clients.",
