@@ -177,29 +177,10 @@ func (p *policy) reads(identity, namespace, name string) bool {
 // none.
 func Owner(ctx context.Context) string { return auth.From(ctx).Identity }
 
-// Foreign returns the leases that belong to an identity other than the caller's. The handler must
-// report these leases to the caller as not open.
-func (g *Guard) Foreign(ctx context.Context, leases []hawser.LeaseID) (map[hawser.LeaseID]bool, error) {
-	c := callerOf(ctx)
-	if c == nil || !g.Enforced() {
-		return nil, nil //nolint:nilnil // a nil map means that no lease belongs to another identity
+// IsOwn returns a function that reports whether the caller may use the leases that an identity has opened.
+func (g *Guard) IsOwn(ctx context.Context) func(owner string) bool {
+	if c := callerOf(ctx); c != nil && g.Enforced() {
+		return c.isOwn
 	}
-	var foreign map[hawser.LeaseID]bool
-	err := g.withView(func(view *fsm.View) error {
-		for _, id := range leases {
-			lease, _, err := view.Claims().Lease(id)
-			if err != nil {
-				return err
-			}
-			if c.isOwn(lease.Owner) {
-				continue
-			}
-			if foreign == nil {
-				foreign = map[hawser.LeaseID]bool{}
-			}
-			foreign[id] = true
-		}
-		return nil
-	})
-	return foreign, err
+	return func(string) bool { return true }
 }

@@ -20,6 +20,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/leader/dispatch"
+	"github.com/hawserdb/hawser/cluster/leader/lease"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -179,7 +180,7 @@ func (b *Backend) renewRepeated(ctx context.Context, claims []table.DueClaim) ([
 	if len(leases) == 0 {
 		return claims, nil
 	}
-	renewed, err := b.Leases.Renew(ctx, leases, nil)
+	renewed, err := b.Leases.Renew(ctx, lease.Renewal{Leases: leases, IsOwn: b.Access.IsOwn(ctx)})
 	return slices.DeleteFunc(slices.Clone(claims), func(c table.DueClaim) bool { return slices.Contains(renewed.Expired, c.Lease) }), err
 }
 

@@ -7,8 +7,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
-	"slices"
 
 	"google.golang.org/grpc"
 
@@ -148,16 +146,10 @@ func (b *Backend) renew(ctx context.Context, r *hawserv1.KeepAliveRequest) (*haw
 	if err := checkReports(r.GetReports()); err != nil {
 		return nil, err
 	}
-	foreign, err := b.Access.Foreign(ctx, leases)
+	renewed, err := b.Leases.Renew(ctx, lease.Renewal{Leases: leases, Followed: followed, IsOwn: b.Access.IsOwn(ctx)})
 	if err != nil {
 		return nil, err
 	}
-	isForeign := func(id hawser.LeaseID) bool { return foreign[id] }
-	renewed, err := b.Leases.Renew(ctx, slices.DeleteFunc(slices.Clone(leases), isForeign), followed)
-	if err != nil {
-		return nil, err
-	}
-	renewed.Expired = append(renewed.Expired, slices.Collect(maps.Keys(foreign))...)
 	b.recordHealth(r.GetReports(), leases, renewed.Expired)
 	resp := &hawserv1.KeepAliveResponse{Header: b.header(info, info.Revision), Sequence: r.GetSequence()}
 	for _, id := range renewed.Expired {

@@ -82,7 +82,7 @@ func All() []Mutant {
 		{
 			Name: "time-not-given-again", Defect: "a new leader treats all leases as expired",
 			By:   []string{"leases"},
-			File: "cluster/leader/lease/table.go", Change: []string{"t.open(info.ID, info.TTL, now)", "t.open(info.ID, info.TTL, now-info.TTL)"},
+			File: "cluster/leader/lease/table.go", Change: []string{"info.Owner, info.TTL, now)", "info.Owner, info.TTL, now-info.TTL)"},
 			Faults: []string{"kill-leader", "transfers", "pause-leader"},
 		},
 		{

@@ -13,10 +13,11 @@
 //     the renewal only after a read index round that began after the receipt, and only while the
 //     lease is open under the same LeaderStart. The round proves that no newer leader had started
 //     at the time of receipt. A leader that starts later gives every lease a full TTL.
-//   - A lease whose deadline has passed is closed in memory before its end is proposed. Renewals of
-//     that lease then wait for the proposal's result. If the proposal was not executed or its
-//     outcome is unknown, the leader retries until the lease or the term has ended. The lease stays
-//     closed.
+//   - A lease whose deadline has passed is closed in memory before its end is proposed. A renewal then
+//     reports it as expired: at once if it also renews an open lease, and otherwise after the
+//     proposal's result. If the proposal was not executed or its outcome is unknown, the leader
+//     retries until the lease or the term has ended. The lease stays closed.
+//   - Once the table is loaded, a renewal reads no storage. The table knows each lease's owner.
 //   - The proposal names the LeaderStart under which the deadline ran, and the state machine
 //     rejects it after a newer one. A leader that was deposed without knowing it therefore cannot
 //     expire a lease.

@@ -259,11 +259,13 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 		m.retireLocked()
 		m.table = newTable(t.term)
 	case *claim.OpenLease:
-		t.open(c.Lease, c.TTL, m.now())
+		if !res.Repeated { // a repeated command may name another owner than the stored lease has
+			t.open(c.Lease, c.Owner, c.TTL, m.now())
+		}
 	case *queue.Claim:
 		for _, due := range res.Due {
 			if !due.Repeated {
-				t.open(due.Lease, c.TTL, m.now())
+				t.open(due.Lease, c.Owner, c.TTL, m.now())
 			}
 		}
 	case *claim.EndLease:

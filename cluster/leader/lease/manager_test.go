@@ -188,7 +188,7 @@ func TestManager_ExpiresATTLAfterTheLastRenewal(t *testing.T) {
 		c.open(l1, time.Second)
 		for range 10 {
 			time.Sleep(300 * time.Millisecond)
-			if r, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1}, nil); err != nil || len(r.Expired) > 0 {
+			if r, err := c.m.Renew(t.Context(), renewalOf(l1)); err != nil || len(r.Expired) > 0 {
 				t.Fatal(r, err)
 			}
 		}
@@ -197,7 +197,7 @@ func TestManager_ExpiresATTLAfterTheLastRenewal(t *testing.T) {
 		if e, ok := c.nth(0).(*claim.EndLease); !ok || e.Lease != l1 || e.Term != 5 {
 			t.Errorf("%+v", c.nth(0))
 		}
-		if r, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1, l2}, nil); err != nil || !slices.Equal(r.Expired, []hawser.LeaseID{l1, l2}) {
+		if r, err := c.m.Renew(t.Context(), renewalOf(l1, l2)); err != nil || !slices.Equal(r.Expired, []hawser.LeaseID{l1, l2}) {
 			t.Errorf("%+v, %v", r, err)
 		}
 	})
@@ -213,7 +213,7 @@ func TestManager_RenewalsAroundTheDeadline(t *testing.T) {
 		c.open(l1, time.Second)
 		c.set(func() { c.round = func(context.Context) error { time.Sleep(700 * time.Millisecond); return nil } })
 		time.Sleep(900 * time.Millisecond)
-		if r, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1}, nil); err != nil || len(r.Expired) > 0 {
+		if r, err := c.m.Renew(t.Context(), renewalOf(l1)); err != nil || len(r.Expired) > 0 {
 			t.Fatal(r, err)
 		}
 		c.set(func() {
@@ -223,7 +223,7 @@ func TestManager_RenewalsAroundTheDeadline(t *testing.T) {
 		time.Sleep(400 * time.Millisecond) // the lease has now expired, and the leader is retrying the command that ends it
 		done := make(chan Renewed)
 		go func() {
-			r, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1}, nil)
+			r, err := c.m.Renew(t.Context(), renewalOf(l1))
 			if err != nil {
 				t.Error(err)
 			}
@@ -278,7 +278,7 @@ func TestManager_StepsDownInTheMiddle(t *testing.T) {
 		time.Sleep(1100 * time.Millisecond)
 		told := make(chan error, 1)
 		go func() {
-			_, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1}, nil)
+			_, err := c.m.Renew(t.Context(), renewalOf(l1))
 			told <- err
 		}()
 		synctest.Wait()
@@ -316,7 +316,7 @@ func TestManager_AnotherLeader(t *testing.T) {
 		if got := c.ends(time.Now()); len(got) != 0 {
 			t.Errorf("proposed %v", got)
 		}
-		if _, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1}, nil); !errors.Is(err, hawser.ErrNotLeader) {
+		if _, err := c.m.Renew(t.Context(), renewalOf(l1)); !errors.Is(err, hawser.ErrNotLeader) {
 			t.Error(err)
 		}
 	})
@@ -334,7 +334,7 @@ func TestManager_LeaderChangesDuringTheRound(t *testing.T) {
 				return nil
 			}
 		})
-		if r, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1}, nil); !errors.Is(err, hawser.ErrNotLeader) {
+		if r, err := c.m.Renew(t.Context(), renewalOf(l1)); !errors.Is(err, hawser.ErrNotLeader) {
 			t.Error(r, err)
 		}
 	})
@@ -366,7 +366,7 @@ func TestManager_ReportsEveryRevocation(t *testing.T) {
 			c.lead(5)
 			c.open(l1, time.Second)
 			c.apply(command, fsm.Result{Events: []hawser.Event{{Kind: hawser.EventClaimEnded, Name: claimed.Name, Lease: l1, Token: 7, Reason: "why"}}})
-			if r, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1}, nil); err != nil || len(r.Ended) != 1 || r.Ended[0].Reason != "why" {
+			if r, err := c.m.Renew(t.Context(), renewalOf(l1)); err != nil || len(r.Ended) != 1 || r.Ended[0].Reason != "why" {
 				t.Errorf("%T: %+v, %v", command, r, err)
 			}
 		})
@@ -387,7 +387,7 @@ func TestManager_EndedHolds(t *testing.T) {
 		c.lead(5)
 		c.open(l1, time.Second)
 		keep := func() (ended int) {
-			r, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1, l2}, nil)
+			r, err := c.m.Renew(t.Context(), renewalOf(l1, l2))
 			if err != nil || len(r.Expired) > 0 {
 				t.Fatal(r, err)
 			}
@@ -448,7 +448,7 @@ func TestManager_Ranking(t *testing.T) {
 			t.Errorf("ranked %v though nobody follows", got)
 		}
 		followed := []Followed{{Lease: third, Agent: claimed.Name, Version: 9}, {Lease: second, Agent: claimed.Name, Version: 8}}
-		if _, err := c.m.Renew(t.Context(), nil, followed); err != nil {
+		if _, err := c.m.Renew(t.Context(), Renewal{Followed: followed, IsOwn: anyone}); err != nil {
 			t.Fatal(err)
 		}
 		c.open(l1, time.Second)
@@ -467,5 +467,47 @@ func TestManager_Ranking(t *testing.T) {
 		if got, want := c.m.Ranking(claimed), []hawser.LeaseID{first, second, fourth, third}; !slices.Equal(got, want) {
 			t.Errorf("ranked %v by health, expected %v", got, want)
 		}
+	})
+}
+
+func anyone(string) bool { return true }
+
+func renewalOf(leases ...hawser.LeaseID) Renewal { return Renewal{Leases: leases, IsOwn: anyone} }
+
+// An open lease is confirmed while the end of another lease of the same renewal is being proposed.
+func TestManager_OpenLeasesDoNotWaitForAnEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t)
+		c.lead(5)
+		c.open(l1, time.Second)
+		c.open(l2, time.Minute)
+		c.set(func() { c.hang = true })
+		time.Sleep(1100 * time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		if r, err := c.m.Renew(ctx, renewalOf(l1, l2)); err != nil || !slices.Equal(r.Expired, []hawser.LeaseID{l1}) {
+			t.Errorf("got %+v, %v; want only the first lease as expired", r, err)
+		}
+	})
+}
+
+// Only the identity that opened a lease renews it, also if another one repeats the command before a new
+// leader has loaded the lease.
+func TestManager_RenewsOnlyOwnLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t)
+		c.set(func() { c.leases = []claim.LeaseInfo{{ID: l1, TTL: time.Second, Owner: "ann"}} })
+		begin := time.Now()
+		c.lead(5)
+		c.apply(&claim.OpenLease{Lease: l1, TTL: time.Second, Owner: "bob"}, fsm.Result{Repeated: true})
+		c.apply(&claim.OpenLease{Lease: l2, TTL: time.Second, Owner: "bob"}, fsm.Result{})
+		bobs := Renewal{Leases: []hawser.LeaseID{l1, l2}, IsOwn: func(owner string) bool { return owner == "bob" }}
+		for range 4 {
+			if r, err := c.m.Renew(t.Context(), bobs); err != nil || !slices.Equal(r.Expired, []hawser.LeaseID{l1}) {
+				t.Fatalf("got %+v, %v; want only the other identity's lease as expired", r, err)
+			}
+			time.Sleep(500 * time.Millisecond)
+		}
+		within(t, c.ends(begin), time.Second)
 	})
 }

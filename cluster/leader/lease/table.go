@@ -33,7 +33,9 @@ type table struct {
 
 // lease is a lease that is open, or has not finished ending.
 type lease struct {
-	id    hawser.LeaseID
+	id hawser.LeaseID
+	// owner is the identity that opened the lease, or empty.
+	owner string
 	ttl   time.Duration
 	state leaseState
 	timer timer
@@ -81,13 +83,13 @@ func newTable(term uint64) *table {
 func (t *table) isLoaded() bool { return t.gone == nil }
 
 // open records that a log entry opened a lease. A lease that is already open keeps its deadline.
-func (t *table) open(id hawser.LeaseID, ttl, now time.Duration) {
+func (t *table) open(id hawser.LeaseID, owner string, ttl, now time.Duration) {
 	if l := t.leases[id]; l != nil && l.state != remaining {
 		return
 	}
 	t.drop(id)
 	delete(t.gone, id)
-	l := &lease{id: id, ttl: ttl, timer: timer{due: now + ttl}}
+	l := &lease{id: id, owner: owner, ttl: ttl, timer: timer{due: now + ttl}}
 	l.timer.lease = l
 	t.leases[id] = l
 	t.wheel.add(&l.timer)
@@ -127,9 +129,17 @@ func (t *table) drop(id hawser.LeaseID) {
 	t.hints.forgetLease(id)
 }
 
+// find returns a lease, or nil if it is unknown or isOwn rejects its owner.
+func (t *table) find(id hawser.LeaseID, isOwn func(owner string) bool) *lease {
+	if l := t.leases[id]; l != nil && isOwn(l.owner) {
+		return l
+	}
+	return nil
+}
+
 // renew extends the deadline of an open lease.
-func (t *table) renew(id hawser.LeaseID, now time.Duration) {
-	if l := t.leases[id]; l != nil && l.state == open {
+func (l *lease) renew(now time.Duration) {
+	if l.state == open {
 		l.timer.due = now + l.ttl
 	}
 }
@@ -196,7 +206,7 @@ func (t *table) addExisting(info claim.LeaseInfo, now time.Duration) {
 		t.wheel.add(&l.timer)
 		return
 	}
-	t.open(info.ID, info.TTL, now)
+	t.open(info.ID, info.Owner, info.TTL, now)
 }
 
 // load adds the revoked claims and locks that the state machine has stored, and marks the lease
