@@ -70,8 +70,11 @@ func (s *guardedStream) RecvMsg(m any) error {
 	}
 	if !s.begun {
 		s.begun = true
-		if s.guard.addStream(s); s.guard.current.Load() != p { // the rules changed before the stream was registered
-			s.guard.endForbiddenStreams(false)
+		s.guard.addStream(s)
+		if newer := s.guard.current.Load(); newer != p && newer.enforced { // the rules changed before the stream was registered
+			if err := newer.decide(s.caller, s.caller.row, s.caller.request, s.guard.cfg.Now()); err != nil {
+				s.end(refused{err})
+			}
 		}
 	}
 	return nil

@@ -27,13 +27,17 @@ import (
 //
 // The limit bounds memory. gRPC buffers a whole message of up to 512 KiB before the node sees it,
 // and a stream may send another 512 KiB ahead. Requests, including hostile ones, therefore hold at
-// most 512 MiB.
+// most 512 MiB, and 64 MiB more for renewals.
 //
 // Responses add to that. A restore holds one message of at most 256 KiB, its wire encoding, and one
 // content of 128 KiB, however slowly the client reads. Responses on multiplexed streams hold about
 // 64 MiB in total while they wait for slow clients (package mux). The service has lower limits of
 // its own for calls that need more memory.
 const maxCalls = 512
+
+// renewalShare lets new KeepAlive streams exceed the limit on calls by this fraction of it, so that other
+// calls cannot keep them out.
+const renewalShare = 8
 
 // maxShortCalls limits the concurrent multiplexed calls. Such a request has at most 32 KiB, so they
 // hold 128 MiB in total. A restore counts as [restoreWeight] calls, because the node may read 384
@@ -136,7 +140,11 @@ func (a *Admission) Tap(ctx context.Context, call *tap.Info) (context.Context, e
 		conn.end()      // any caller may open a health watch, so it must not prevent the eviction of its connection
 		return ctx, nil // a health watch lasts as long as its client, and needs no memory
 	}
-	if a.calls.Add(1) > a.limit {
+	limit := a.limit
+	if call.FullMethodName == hawserv1.Coordination_KeepAlive_FullMethodName {
+		limit += limit / renewalShare
+	}
+	if a.calls.Add(1) > limit {
 		a.calls.Add(-1)
 		conn.end()
 		return nil, wire.ToStatus(errTooManyCalls, wire.Leader{})
