@@ -52,6 +52,9 @@ func (s *Service) ListHealth(ctx context.Context, r *hawserv1.ListHealthRequest)
 	}
 	return route(ctx, b, leaderCall[*hawserv1.ListHealthResponse]{
 		local: func(ctx context.Context, _ uint32) (*hawserv1.ListHealthResponse, error) {
+			if r.GetPageToken() == "" {
+				b.Health.AwaitQueued(ctx)
+			}
 			if r.GetName() != "" {
 				return b.agentHealth(ctx, agent)
 			}
@@ -276,7 +279,7 @@ func (s *Service) Note(ctx context.Context, r *hawserv1.NoteRequest) (*hawserv1.
 	})
 }
 
-// recordHealth records the health reports of renewed leases. It skips invalid reports, because a
+// recordHealth queues the health reports of renewed leases. It skips invalid reports, because a
 // bad report must not cost the caller its lease.
 func (b *Backend) recordHealth(reports []*hawserv1.HealthReport, renewed, expired []hawser.LeaseID) {
 	if len(reports) == 0 {
@@ -295,7 +298,7 @@ func (b *Backend) recordHealth(reports []*hawserv1.HealthReport, renewed, expire
 			list = append(list, health.Report{Lease: r.Lease, Agent: r.Agent, HealthReport: r.HealthReport})
 		}
 	}
-	b.Health.Record(list)
+	b.Health.Queue(list)
 }
 
 // checkReports returns an error if a message has more than maxReports reports.

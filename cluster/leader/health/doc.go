@@ -7,6 +7,7 @@
 //
 // # Guarantees
 //
+//   - A renewal does not wait for its reports. They are queued, up to 4 MiB, and further ones are dropped.
 //   - A new leader does not know what earlier leaders saw. Every health state is unknown until the
 //     leader itself has seen a full streak of failures or a large enough sample.
 //   - The leader replicates only changes in the health of owners. It replicates at most one change
@@ -24,6 +25,6 @@
 // [Forests] detects anomalies in sets of metrics. Its training data is replicated (package
 // fsm/metric), and it uses at most 32 MiB of memory.
 //
-// No lock is held while another package is called. Package leader runs [Manager.Run], the only
-// goroutine.
+// No lock is held while another package is called. Package leader runs [Manager.Run], which starts one
+// more goroutine to record the queued reports.
 package health

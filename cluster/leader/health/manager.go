@@ -67,6 +67,8 @@ type Manager struct {
 	// scanBuf is a reusable buffer of the agents being scanned. Only the loop uses it.
 	scanBuf []hawser.AgentID
 
+	backlog *backlog
+
 	mu    sync.Mutex
 	table *table
 
@@ -83,9 +85,11 @@ type order struct {
 }
 
 // New returns an empty Manager.
-func New(cfg Config) *Manager { return &Manager{cfg: cfg, wake: make(chan struct{}, 1)} }
+func New(cfg Config) *Manager {
+	return &Manager{cfg: cfg, wake: make(chan struct{}, 1), backlog: newBacklog()}
+}
 
-// Record records reports from live leases. It does nothing unless the node leads.
+// Record redacts and records reports from live leases. It does nothing unless the node leads.
 func (m *Manager) Record(reports []Report) {
 	for ; len(reports) > lockBatchSize; reports = reports[lockBatchSize:] {
 		m.note(reports[:lockBatchSize])
@@ -97,6 +101,7 @@ func (m *Manager) note(reports []Report) {
 	if len(reports) == 0 {
 		return
 	}
+	m.redact(reports)
 	fresh := m.lookupNewInstances(reports)
 	now := time.Now()
 	m.mu.Lock()
@@ -171,6 +176,7 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 	switch c := c.(type) {
 	case *fsm.LeaderStart:
 		m.table = nil
+		m.backlog.clear()
 		if c.Node == m.cfg.Self {
 			m.table = newTable(c.Term)
 		}
@@ -305,8 +311,12 @@ func below(name, prefix string) bool {
 	return prefix == "" || ok && (rest == "" && !strings.HasSuffix(prefix, "/") || strings.HasPrefix(rest, "/"))
 }
 
-// Run is the [leader.Job] that replicates health changes and transfers agents to healthy instances.
+// Run is the [leader.Job] that records queued reports, replicates health changes, and transfers agents to
+// healthy instances.
 func (m *Manager) Run(ctx context.Context, term leader.Term) {
+	var recorder sync.WaitGroup
+	defer recorder.Wait()
+	recorder.Go(func() { m.backlog.drain(ctx, m.Record) })
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	last := time.Now()

@@ -163,15 +163,21 @@ func (t *table) add(r *Report, token uint64) *entry {
 
 // resize recomputes the memory size of entry e, and updates the table's total.
 func (t *table) resize(e *entry) {
-	size := entrySize + e.evaluator.Size() + len(e.report.Problem) + len(e.report.LastOdd) + len(e.report.WaitsFor) + len(e.wait.reason)
-	for _, m := range e.report.Metrics {
-		size += 24 + len(m.Name)
-	}
-	for _, warning := range e.report.Warnings {
-		size += 16 + len(warning)
-	}
+	size := entrySize + e.evaluator.Size() + variableSize(&e.report) + len(e.wait.reason)
 	t.used += size - e.size
 	e.size = size
+}
+
+// variableSize returns the memory that the texts and metrics of a report use.
+func variableSize(r *hawser.HealthReport) int {
+	size := len(r.Problem) + len(r.LastOdd) + len(r.WaitsFor)
+	for _, m := range r.Metrics {
+		size += 24 + len(m.Name)
+	}
+	for _, warning := range r.Warnings {
+		size += 16 + len(warning)
+	}
+	return size
 }
 
 // updateState re-evaluates an instance, and queues the new state if it must be replicated.

@@ -16,7 +16,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/config"
 )
 
 // HealthReport is a health report together with the reporting instance.
@@ -48,8 +47,8 @@ func HealthReportToProto(r HealthReport) *hawserv1.HealthReport {
 	return m
 }
 
-// HealthReportFromProto validates and converts a health report in a request, and redacts any
-// secrets that it recognizes. Errors match hawser.ErrInvalid.
+// HealthReportFromProto validates and converts a health report in a request. Its texts may still contain
+// secrets. Errors match hawser.ErrInvalid.
 func HealthReportFromProto(m *hawserv1.HealthReport) (HealthReport, error) {
 	lease, err := LeaseFromProto(m.GetLease())
 	if err != nil {
@@ -64,20 +63,7 @@ func HealthReportFromProto(m *hawserv1.HealthReport) (HealthReport, error) {
 	if why := badReport(&r.HealthReport); why != "" {
 		return HealthReport{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "health report", Key: agent.String(), Msg: why}
 	}
-	// Redact these texts, because they quote the application's errors and end up in logs, events
-	// and the webhook.
-	r.Problem = redactReported(r.Problem)
-	r.WaitsFor = redactReported(r.WaitsFor)
-	for i, warning := range r.Warnings {
-		r.Warnings[i] = redactReported(warning)
-	}
 	return r, nil
-}
-
-// redactReported removes the secrets from a text of a report, and keeps the text within its limit.
-func redactReported(text string) string {
-	redacted := config.RedactError(text)
-	return strings.ToValidUTF8(redacted[:min(len(redacted), hawser.MaxProblem)], "")
 }
 
 // healthReport converts the report's fields without validating them. It omits the lease and agent.

@@ -25,17 +25,6 @@ func sampleReport() HealthReport {
 	}
 }
 
-// Claim: a node redacts the secrets in a health report, because released clients send error texts
-// unredacted.
-func TestHealthReportFromProto_HidesSecrets(t *testing.T) {
-	report := sampleReport()
-	report.WaitsFor, report.Problem = "https://me:hunter22@example.test is down", strings.Repeat("pwd=ab ", hawser.MaxProblem/7)
-	got, err := HealthReportFromProto(HealthReportToProto(report))
-	if err != nil || got.WaitsFor != "https://[hidden]@example.test is down" || strings.Contains(got.Problem, "ab") || len(got.Problem) > hawser.MaxProblem {
-		t.Errorf("got %q and %q, %v", got.WaitsFor, got.Problem, err)
-	}
-}
-
 // Claim: health reports and evaluations round-trip with every field set.
 func TestConvert_HealthRoundTrips(t *testing.T) {
 	report := sampleReport()
