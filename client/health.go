@@ -137,6 +137,11 @@ const (
 // starting when the instance begins to wait for the agent. See [Reports]. The zero value is ready
 // to use. A Reporter is safe for concurrent use.
 type Reporter struct {
+	// redacting guards the last redaction of each text. A renewal never takes this lock.
+	redacting                    sync.Mutex
+	problem, waitsFor, lastStall redaction
+	warnings                     [hawser.MaxWarnings]redaction
+
 	mu     sync.Mutex
 	report hawser.HealthReport
 	fresh  bool
@@ -147,23 +152,38 @@ type Reporter struct {
 // Set queues a report, which is sent once, within about a second. It replaces any unsent report.
 // Long texts are truncated, and metrics without a name or a finite value are dropped.
 func (r *Reporter) Set(report hawser.HealthReport) {
-	// Redact first: a secret that is cut off may not be recognizable.
-	report.Problem, report.WaitsFor = config.RedactError(report.Problem), config.RedactError(report.WaitsFor)
-	report.Problem, report.LastOdd = truncate(report.Problem, hawser.MaxProblem), truncate(report.LastOdd, hawser.MaxProblem)
-	report.WaitsFor = truncate(report.WaitsFor, hawser.MaxProblem)
+	r.redact(&report)
+	report.LastOdd = truncate(report.LastOdd, hawser.MaxProblem)
 	report.Metrics = reportable(report.Metrics)
-	report.Warnings = reportableWarnings(report.Warnings)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report, r.fresh = report, true
 }
 
-// reportableWarnings returns a redacted copy of the last warnings that fit into a report.
-func reportableWarnings(all []string) (kept []string) {
-	for _, warning := range all[max(len(all)-hawser.MaxWarnings, 0):] {
-		kept = append(kept, truncate(config.RedactError(warning), hawser.MaxProblem))
+// redact replaces the texts of report with redacted copies, and keeps the last warnings that fit.
+func (r *Reporter) redact(report *hawser.HealthReport) {
+	r.redacting.Lock()
+	defer r.redacting.Unlock()
+	report.Problem = r.problem.of(report.Problem)
+	report.WaitsFor = r.waitsFor.of(report.WaitsFor)
+	var kept []string
+	for i, warning := range report.Warnings[max(len(report.Warnings)-hawser.MaxWarnings, 0):] {
+		kept = append(kept, r.warnings[i].of(warning))
 	}
-	return kept
+	report.Warnings = kept
+}
+
+// redaction remembers the last text that was redacted. Redaction is slow, and an instance repeats its texts
+// every second.
+type redaction struct{ text, result string }
+
+// of returns text without secrets, and truncated for a report.
+func (r *redaction) of(text string) string {
+	if text != r.text {
+		// Redact first: a secret that is cut off may not be recognizable.
+		r.text, r.result = text, truncate(config.RedactError(text), hawser.MaxProblem)
+	}
+	return r.result
 }
 
 // reportable returns a copy of the metrics that the cluster accepts.
@@ -203,7 +223,9 @@ func (r *Reporter) take() hawser.HealthReport {
 
 // setStall sets the problem of all reports that have none of their own.
 func (r *Reporter) setStall(problem string) {
-	problem = truncate(config.RedactError(problem), hawser.MaxProblem)
+	r.redacting.Lock()
+	problem = r.lastStall.of(problem)
+	r.redacting.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.fresh = r.fresh || problem != "" || r.stall != ""

@@ -37,7 +37,24 @@ func (r *runner[S]) isOutage(err error) bool {
 	if err == nil || isLost(err) {
 		return false
 	}
-	_, isStep := errors.AsType[*StepError](err)
+	failure, isStep := errors.AsType[*StepError](err)
+	if !isStep || !isOnly(err, failure) {
+		return r.classify(err, isStep)
+	}
+	if failure != r.classified.failure {
+		r.classified = classification{failure, r.classify(err, isStep)}
+	}
+	return r.classified.isOutage
+}
+
+// classification holds the result of [runner.isOutage] for the failure of a step. The result is needed
+// several times, and is slow to compute.
+type classification struct {
+	failure  *StepError
+	isOutage bool
+}
+
+func (r *runner[S]) classify(err error, isStep bool) bool {
 	return r.awaitedEffect(err) != nil || r.cfg.IsTransient(err) || isStep && r.served == nil && transient.Is(err)
 }
 

@@ -284,6 +284,8 @@ type runner[S any] struct {
 	pause          time.Duration
 	stepsAtBackoff uint64
 	stalled        string
+	// classified is the latest failure of a step. Only the step goroutine accesses it.
+	classified classification
 	// reclaim is set when the claim must be released so that an effect can be resolved. reclaimed
 	// is the fence of the last claim that was released for that reason.
 	reclaim   bool
