@@ -125,6 +125,11 @@ func interruption(err error) string {
 
 // acquireOnce waits for a resource, under the lease in o or under a new lease.
 func (c *Client) acquireOnce(ctx context.Context, name hawser.Resource, o holdOptions) (*hold, error) {
+	gate := flowcontrol.ClaimGateOf(ctx)
+	if err := gate.Begin(ctx); err != nil {
+		return nil, waitEnded("acquire", name.String(), err)
+	}
+	defer gate.End()
 	l, err := c.leaseFor(ctx, name, o)
 	if err != nil {
 		return nil, err
@@ -184,10 +189,12 @@ func (h *hold) abandon() {
 	h.lease.holds.releaseLater(h)
 }
 
-// wait blocks until the resource is granted.
+// wait blocks until the resource is granted. The request that follows a grant bypasses the gate.
 func (h *hold) wait(ctx context.Context, o holdOptions) error {
+	gate := flowcontrol.ClaimGateOf(ctx)
 	for {
 		err := h.sendAcquire(ctx, o)
+		gate.End()
 		h.outcomeUnknown = err != nil && isRetryable(err)
 		if err == nil && h.grant.GetGranted() {
 			h.mu.Lock()
@@ -196,6 +203,7 @@ func (h *hold) wait(ctx context.Context, o holdOptions) error {
 			return nil
 		}
 		if err == nil {
+			gate.Queued()
 			err = h.observe(ctx)
 		}
 		switch {
@@ -205,6 +213,7 @@ func (h *hold) wait(ctx context.Context, o holdOptions) error {
 			return err
 		case err != nil:
 			sleepJitter(ctx)
+			_ = gate.Begin(ctx) // if ctx has ended, the next request fails
 		}
 	}
 }

@@ -57,8 +57,6 @@ const (
 	cleanupInterval = 30 * time.Second
 	// firstRetry is the pause after an agent's first failure, and maxRetry is the longest pause.
 	firstRetry, maxRetry = time.Second, time.Minute
-	// maxStarting limits the number of agents that are restored concurrently.
-	maxStarting = 64
 )
 
 // RunPool runs this process's share of the pool's agents until ctx ends. It then saves and releases

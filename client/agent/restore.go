@@ -31,6 +31,7 @@ type restored[S any] struct {
 // agent back to the newest valid version.
 func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[S], error) {
 	head, err := r.head(ctx, claim)
+	r.restoring.End() // the program's own callbacks follow, and may be slow
 	if errors.Is(err, hawser.ErrNotFound) {
 		r.emit(Event{Kind: Restored})
 		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, isNew: true}, nil
@@ -175,7 +176,11 @@ func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, new
 // store is unavailable.
 func (r *runner[S]) begin(ctx context.Context) error {
 	for pause := firstPause; r.isLater == nil; pause = min(2*pause, maxPause) {
+		if err := r.claiming.Begin(ctx); err != nil {
+			return err
+		}
 		a, err := r.client.Agent(r.cfg.Name).Show(ctx)
+		r.claiming.End()
 		switch {
 		case err == nil, errors.Is(err, hawser.ErrNotFound):
 			r.isLater = func(v hawser.Version) bool { return cmp.Or(v.Resumes, v.Number) > a.Head }

@@ -20,9 +20,11 @@ import (
 	"github.com/hawserdb/hawser/client/internal/deflog"
 	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/client/internal/stepping"
+	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
 // Done is returned by a step to indicate that it was the agent's last. The step's changes are
@@ -195,6 +197,9 @@ func (c *Config[S]) withDefaults() error {
 // save. After a transient error of the store or of a step ([Config].IsTransient), Run keeps the
 // agent and retries the step.
 //
+// Of the agents on one client, at most 64 ask for their claims at once, and at most 64 restore their
+// states.
+//
 // Run returns nil when a step returns [Done], either in this process or in another one while this
 // process waits. It also returns nil when ctx has ended and all completed steps are saved.
 // Otherwise it frees the agent for another instance and returns:
@@ -204,7 +209,12 @@ func (c *Config[S]) withDefaults() error {
 //   - the permanent error of a save, such as hawser.ErrTooLarge
 //   - hawser.ErrWrongCluster if a cluster on this machine was replaced
 func Run[S any](ctx context.Context, c *client.Client, cfg Config[S], step Step[S]) error {
-	return run(ctx, &runner[S]{cfg: &cfg, client: c, step: step, losses: new(roundtrip.Checker)})
+	limits, leave := startLimitsOf(c)
+	defer leave()
+	return run(ctx, &runner[S]{
+		cfg: &cfg, client: c, step: step, losses: new(roundtrip.Checker),
+		claiming: permit{semaphore: limits.claiming}, restoring: permit{semaphore: limits.restoring}, lookups: &limits.lookups,
+	})
 }
 
 // run implements Run. If r.claim is set, run uses that claim until it is lost, and does not release
@@ -269,6 +279,9 @@ type runner[S any] struct {
 	// served describes why [Serve] has claimed the agent: its unread messages and its wake time. It
 	// is nil under Run and RunPool.
 	served *activation
+	// claiming, restoring and lookups are the runner's part of the [startLimits]. Only Run sets them.
+	claiming, restoring permit
+	lookups             *lookupBudget
 	// isLater reports whether a version was saved after this process, or its pool, started. The
 	// field is nil until that start time is known.
 	isLater  func(hawser.Version) bool
@@ -323,8 +336,9 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	if claim == nil {
 		claim, err = r.wait(ctx)
 	}
+	defer r.restoring.End()
 	if err == nil {
-		if err = r.checkQuarantine(ctx, claim); err != nil {
+		if err = r.admit(ctx, claim); err != nil {
 			r.release(ctx, claim)
 		}
 	}
@@ -352,15 +366,35 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	return err
 }
 
+// admit waits for the agent's turn to restore its state, and checks that it may run.
+func (r *runner[S]) admit(ctx context.Context, claim *client.Claim) error {
+	err := claim.Do(ctx, func(ctx context.Context) error {
+		if err := r.restoring.Begin(ctx); err != nil {
+			return err
+		}
+		return r.checkQuarantine(ctx, claim)
+	})
+	if err != nil {
+		return cmp.Or(claim.Err(), err)
+	}
+	return nil
+}
+
 // checkQuarantine is like [Allowed], but uses the answer in the grant unless that answer is older than
-// an earlier start of the agent.
+// an earlier start of the agent. After a transient error it retries until ctx ends, because giving the
+// claim up would cause more work.
 func (r *runner[S]) checkQuarantine(ctx context.Context, claim *client.Claim) error {
 	needsRecord := r.isRestart || claim.MayBeQuarantined()
 	r.isRestart = r.claim != nil
 	if !needsRecord {
 		return nil
 	}
-	return Allowed(ctx, r.client, r.cfg.Name)
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+		err := Allowed(ctx, r.client, r.cfg.Name)
+		if !transient.Is(err) || r.served != nil || !async.Sleep(ctx, pause) {
+			return err
+		}
+	}
 }
 
 // release releases the claim, unless the caller supplied it.
@@ -378,23 +412,19 @@ func releaseClaim(ctx context.Context, claim *client.Claim) {
 	_ = claim.Release(ctx)
 }
 
-// wait blocks until this process owns the agent, and keeps its copy of the state current until
-// then.
+// wait blocks until this process owns the agent. While another process owns it, wait keeps this
+// process's copy of the state current.
 func (r *runner[S]) wait(ctx context.Context) (*client.Claim, error) {
 	r.emit(Event{Kind: Waiting})
 	if err := r.begin(ctx); err != nil {
 		return nil, err
 	}
 	following, stop := context.WithCancel(ctx)
-	followed := make(chan struct{})
-	go func() {
-		defer close(followed)
-		r.follow(following)
-	}()
-	defer func() {
-		stop()
-		<-followed
-	}()
+	var follower sync.WaitGroup
+	defer follower.Wait()
+	defer stop()
+	startFollower := sync.OnceFunc(func() { follower.Go(func() { r.follow(following) }) })
+	ctx = flowcontrol.WithClaimGate(ctx, claimGate{&r.claiming, startFollower})
 	return r.client.Agent(r.cfg.Name).Claim(ctx, client.TTL(r.cfg.TTL), client.Priority(r.cfg.Priority), client.Reports(&r.reporter))
 }
 

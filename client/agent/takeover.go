@@ -6,6 +6,7 @@ package agent
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -33,21 +34,57 @@ func (r *runner[S]) logTakeover(ctx context.Context, claim *client.Claim) {
 	if epoch, _ := epochsOf(claim); epoch <= 1 || r.claim != nil {
 		return
 	}
+	reason, isLoss := "not looked up, because this process takes over many agents at once", r.lookups.foundLoss.Load()
+	if r.lookups.take() {
+		reason, isLoss = r.previousLoss(ctx, claim)
+		r.lookups.foundLoss.Store(isLoss)
+	}
+	if isLoss {
+		r.cfg.Logger.WarnContext(ctx, "agent: this process is taking over, and continues from the last save; if you did not stop the previous owner, check its log",
+			"agent", r.cfg.Name, "reason", reason)
+	}
+}
+
+// previousLoss returns why the owner before claim lost the agent. The boolean result is false if that owner
+// released it, or if the lookup fails.
+func (r *runner[S]) previousLoss(ctx context.Context, claim *client.Claim) (string, bool) {
 	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
 	defer cancel()
 	holding, err := claim.Agent().Owner(ctx)
 	if err != nil || len(holding.Holders) == 0 {
-		return
+		return "", false
 	}
 	granted := holding.Holders[0].Since
 	m, ok := r.firstOwnerChange(ctx, client.HistoryQuery{Since: granted})
 	if ok && m.Kind == hawser.MomentTakenOver { // the takeover event is not the cause; look for the earlier event in which the previous owner lost the claim
 		m, ok = r.firstOwnerChange(ctx, client.HistoryQuery{Since: m.Since, Before: granted})
 	}
-	if ok {
-		r.cfg.Logger.WarnContext(ctx, "agent: this process is taking over, and continues from the last save; if you did not stop the previous owner, check its log",
-			"agent", r.cfg.Name, "reason", m.Text)
+	return m.Text, ok
+}
+
+// lookupPeriod is the time in which a client looks up the reasons for at most maxStarting takeovers. Each
+// lookup scans the cluster's history, which grows with each takeover.
+const lookupPeriod = 10 * time.Second
+
+// lookupBudget limits the lookups of one client. It is safe for concurrent use.
+type lookupBudget struct {
+	// foundLoss is the result of the latest lookup. It also decides whether a takeover without a lookup is logged.
+	foundLoss atomic.Bool
+
+	mu    sync.Mutex // guards the fields below
+	since time.Time
+	used  int
+}
+
+// take reports whether another lookup is allowed, and counts it.
+func (b *lookupBudget) take() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.since) >= lookupPeriod {
+		b.since, b.used = time.Now(), 0
 	}
+	b.used++
+	return b.used <= maxStarting
 }
 
 // firstOwnerChange returns the first loss or takeover of the agent that q selects.
