@@ -130,17 +130,31 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 		}
 		return err
 	}
-	last, done := outlast(owned, ctx, releaseTimeout)
+	last, done := outlast(owned, ctx, releaseTimeout, func() {})
 	defer done()
 	return t.saveFinished(last)
 }
 
+// stepContext returns the context of a step, which ends with owned, or Config.Grace after the agent is
+// stopped. The move of a pooled agent ends ctx, but does not begin that grace period.
+func (r *runner[S]) stepContext(ctx, owned context.Context) (context.Context, context.CancelFunc) {
+	halting := ctx
+	if r.pooled != nil {
+		halting = r.pooled.halting
+	}
+	return outlast(owned, halting, r.cfg.Grace, func() { //nolint:contextcheck // halting is a parent of ctx
+		r.cfg.Logger.WarnContext(ctx, "agent: a step is cut, and the next owner repeats it; raise Config.Grace to let such steps finish",
+			"agent", r.cfg.Name, "grace", r.cfg.Grace)
+	})
+}
+
 // outlast returns a context that is canceled as soon as parent is done, or when the duration by has
-// elapsed after other is done.
-func outlast(parent, other context.Context, by time.Duration) (context.Context, context.CancelFunc) {
+// elapsed after other is done. In the second case it first calls onTimeout.
+func outlast(parent, other context.Context, by time.Duration, onTimeout func()) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	stop := context.AfterFunc(other, func() {
 		if async.Sleep(ctx, by) {
+			onTimeout()
 			cancel()
 		}
 	})
@@ -194,7 +208,7 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 	}()
 	turn := &Turn[S]{State: t.state, ownership: t}
 	turn.encoderCarrier = payload.Carry(payload.Encoder{Logger: t.cfg.Logger, Losses: t.losses})
-	working, cancel := outlast(owned, ctx, t.cfg.Grace)
+	working, cancel := t.stepContext(ctx, owned)
 	defer cancel()
 	t.tracker.beginStep()
 	t.current = turn

@@ -57,14 +57,18 @@ const (
 	cleanupInterval = 30 * time.Second
 	// firstRetry is the pause after an agent's first failure, and maxRetry is the longest pause.
 	firstRetry, maxRetry = time.Second, time.Minute
+	// maxMoveDelay is the time after which a step is stopped so that its agent can move. Without it, an
+	// agent with an endless step would never move.
+	maxMoveDelay = 10 * time.Minute
 )
 
 // RunPool runs this process's share of the pool's agents until ctx ends. It then saves and releases
 // each agent, and returns nil.
 //
 // The members of a pool discover each other through locks, and all have equal shares. A member with
-// too few agents claims free ones. A member with too many releases some, each after its current
-// step. A new member therefore gets its share, and the agents of a dead member resume elsewhere
+// too few agents claims free ones. A member with too many releases some: first those that wait,
+// and then others, each after its current step. That step gets ten minutes and then Config.Grace.
+// A new member therefore gets its share, and the agents of a dead member resume elsewhere
 // after one TTL. As with [Run], each agent's claim ensures that no two processes run it at once.
 //
 // A process holds all of its agents under one lease. If no renewal is confirmed for one TTL, the
@@ -77,7 +81,8 @@ const (
 // After a [SchemaError], a member releases the agent and leaves it alone for a minute. A member that
 // can read the agent runs it in addition to its share.
 //
-// Each member needs a distinct instance name (client.Config.Instance).
+// Each member needs a distinct instance name (client.Config.Instance). With access control, it needs
+// the role write for the prefix and for pool/PREFIX, where the members' locks are.
 func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 	if p.New == nil || p.Prefix == "" || p.Max < 0 {
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "run pool", Key: p.Prefix, Msg: "Prefix and New are required, and Max must not be negative"}
@@ -211,7 +216,13 @@ func (f *poolRunner[S]) members(ctx context.Context) (members []poolMember, err 
 type pooledAgent struct {
 	claim *client.Claim
 	since time.Time
-	stop  context.CancelFunc
+	// stop ends halting. That stops the agent, and gives its step Config.Grace to finish.
+	stop    context.CancelFunc
+	halting context.Context //nolint:containedctx // is canceled when the step's grace period begins
+	// finish stops the agent after its current step, however long that takes.
+	finish context.CancelFunc
+	// tracker is the status of the agent's current run, or nil.
+	tracker atomic.Pointer[statusTracker]
 	// stopped is true once the agent was asked to stop. Only the goroutine of poolMonitor.run
 	// accesses the field.
 	stopped bool
@@ -240,7 +251,7 @@ func (f *poolRunner[S]) supervise(ctx context.Context, m *pooledAgent) {
 	isRestart := false
 	for failures := 0; ; failures++ {
 		began := time.Now()
-		err := f.runOne(ctx, name, m.claim, isRestart)
+		err := f.runOne(ctx, name, m, isRestart)
 		isRestart = true
 		if ctx.Err() != nil || isClaimOver(m.claim, err) {
 			return
@@ -300,7 +311,8 @@ func wait(ctx context.Context, claim *client.Claim, until <-chan time.Time) bool
 	return false
 }
 
-func (f *poolRunner[S]) runOne(ctx context.Context, name string, claim *client.Claim, isRestart bool) error {
+func (f *poolRunner[S]) runOne(ctx context.Context, name string, m *pooledAgent, isRestart bool) error {
+	claim := m.claim
 	cfg, step := f.New(name)
 	cfg.Name, cfg.TTL = name, f.TTL
 	if step == nil {
@@ -324,5 +336,5 @@ func (f *poolRunner[S]) runOne(ctx context.Context, name string, claim *client.C
 			onEvent(e)
 		}
 	}
-	return run(ctx, &runner[S]{cfg: &cfg, client: f.client, step: step, losses: &f.losses, claim: claim, isRestart: isRestart, isLater: f.isLater})
+	return run(ctx, &runner[S]{cfg: &cfg, client: f.client, step: step, losses: &f.losses, claim: claim, pooled: m, isRestart: isRestart, isLater: f.isLater})
 }

@@ -206,8 +206,9 @@ func (w *poolMonitor[S]) setPause(found bool, members []poolMember) {
 // start runs a claimed agent in a new goroutine.
 func (w *poolMonitor[S]) start(ctx context.Context, claim *client.Claim) {
 	name := claim.Agent().ID().Name
-	ctx, stop := context.WithCancel(ctx)
-	m := &pooledAgent{claim: claim, since: time.Now(), stop: stop, idle: make(chan struct{}), done: make(chan struct{})}
+	halting, stop := context.WithCancel(ctx)
+	ctx, finish := context.WithCancel(halting)
+	m := &pooledAgent{claim: claim, since: time.Now(), stop: stop, halting: halting, finish: finish, idle: make(chan struct{}), done: make(chan struct{})}
 	before := w.running[name]
 	w.running[name] = m
 	w.tasks.Go(func() {
@@ -219,23 +220,60 @@ func (w *poolMonitor[S]) start(ctx context.Context, claim *client.Claim) {
 	})
 }
 
-// shrink stops unmarked agents until this member runs no more than the given number of them.
+// shrink moves unmarked agents away until this member runs no more than the given number of them. It
+// begins with the agents whose move costs least.
 func (w *poolMonitor[S]) shrink(part int) {
-	left := 0
+	var staying []*pooledAgent
 	for name, m := range w.running {
 		if !m.stopped && !w.marked[name] {
-			left++
+			staying = append(staying, m)
 		}
 	}
-	for name, m := range w.running {
-		if left <= part {
-			return
-		}
-		if !m.stopped && !w.marked[name] {
-			m.halt()
-			left--
+	surplus := len(staying) - part
+	for limit := activityNone; limit <= activityWorking; limit++ {
+		for _, m := range staying {
+			if surplus > 0 && !m.stopped && m.activity() <= limit {
+				m.move()
+				surplus--
+			}
 		}
 	}
+}
+
+// activity says what an agent does. A lower value means that a move costs less.
+type activity int
+
+const (
+	activityNone    activity = iota // it has not started, has failed or has finished
+	activityWaiting                 // it waits for a message, an answer or the end of an outage
+	activityWorking
+)
+
+func (m *pooledAgent) activity() activity {
+	if tracker := m.tracker.Load(); tracker != nil {
+		return tracker.activity()
+	}
+	return activityNone
+}
+
+func (v *statusTracker) activity() activity {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	switch {
+	case v.status.State != "active":
+		return activityNone
+	case v.calls.effects == 0 && (!v.waiting.IsZero() || v.began.IsZero() && v.status.WaitsFor != ""):
+		return activityWaiting
+	}
+	return activityWorking
+}
+
+// move stops the agent after its current step, or after maxMoveDelay.
+func (m *pooledAgent) move() {
+	m.stopped = true
+	m.finish()
+	timer := time.AfterFunc(maxMoveDelay, m.stop)
+	context.AfterFunc(m.halting, func() { timer.Stop() })
 }
 
 func (m *pooledAgent) halt() {

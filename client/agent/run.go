@@ -97,7 +97,7 @@ type Config[S any] struct {
 	// first.
 	Priority int32
 	// Grace is the time that a step gets to finish after Run's context ends. If zero, it is 5
-	// seconds.
+	// seconds. A step that needs longer is cut: its context ends, and a warning is logged.
 	Grace time.Duration
 
 	// StepLimit is how long a step may run, excluding waits for messages, before [HealthHandler]
@@ -230,6 +230,10 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 	tracker, unregister := register(cfg)
 	defer unregister()
 	r.tracker = tracker
+	if r.pooled != nil {
+		r.pooled.tracker.Store(tracker)
+		defer r.pooled.tracker.Store(nil)
+	}
 	reporting, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var reporter sync.WaitGroup
 	reporter.Go(func() { r.report(reporting, &r.reporter) })
@@ -276,6 +280,8 @@ type runner[S any] struct {
 	claim *client.Claim
 	// isRestart is set once the agent has been started under the supplied claim.
 	isRestart bool
+	// pooled is the agent's entry in its pool. It is nil under Run and Serve.
+	pooled *pooledAgent
 	// served describes why [Serve] has claimed the agent: its unread messages and its wake time. It
 	// is nil under Run and RunPool.
 	served *activation

@@ -304,7 +304,7 @@ func (t *Turn[S]) streamingEffect(id string, run func(context.Context, string) (
 // the cluster has stored them. It continues for a limited time after ctx has ended, because the
 // effect's outcome is recorded in that case too.
 func (t *Turn[S]) endEffectStream(ctx context.Context, last hawser.StreamEntry) {
-	flushing, cancel := outlast(t.ownership.ctx, ctx, releaseTimeout)
+	flushing, cancel := outlast(t.ownership.ctx, ctx, releaseTimeout, func() {})
 	defer cancel()
 	defer t.ownership.tracker.saving()() // a step that waits for the cluster is not hung
 	// The step's next flush reports any other error.
