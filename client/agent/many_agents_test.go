@@ -1,0 +1,347 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
+)
+
+// lineCounter counts the log lines that contain a text.
+type lineCounter struct {
+	text  string
+	count atomic.Int64
+}
+
+func (c *lineCounter) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), c.text) {
+		c.count.Add(1)
+	}
+	return len(line), nil
+}
+
+func (c *lineCounter) logger() *slog.Logger { return slog.New(slog.NewTextHandler(c, nil)) }
+
+// worker is a process whose agents wait for messages under Run.
+type worker struct {
+	client *client.Client
+	// starts counts how often an agent has started, and active the agents that run now.
+	starts, active atomic.Int64
+	takeovers      lineCounter
+
+	mu    sync.Mutex
+	calls map[string]int
+	conns []net.Conn
+	isCut bool
+}
+
+func newWorker(t *testing.T, cluster *hawsertest.Cluster) *worker {
+	t.Helper()
+	w := &worker{takeovers: lineCounter{text: "is taking over"}, calls: map[string]int{}}
+	var err error
+	w.client, err = client.Dial(client.Config{
+		Endpoints: []string{cluster.Endpoint(0)}, Logger: slog.New(slog.DiscardHandler),
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(w.dial), grpc.WithChainUnaryInterceptor(w.countCall), grpc.WithChainStreamInterceptor(w.countStream)},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = w.client.Close() })
+	return w
+}
+
+func (w *worker) dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := simtest.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.isCut {
+		return nil, errors.Join(net.ErrClosed, conn.Close())
+	}
+	w.conns = append(w.conns, conn)
+	return conn, nil
+}
+
+// setCut closes the worker's connections, and sets whether new ones fail.
+func (w *worker) setCut(isCut bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, conn := range w.conns {
+		_ = conn.Close()
+	}
+	w.conns, w.isCut = nil, isCut
+}
+
+func (w *worker) countCall(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	w.count(method)
+	return invoke(ctx, method, req, reply, conn, opts...)
+}
+
+func (w *worker) countStream(
+	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	w.count(method)
+	return open(ctx, desc, conn, method, opts...)
+}
+
+func (w *worker) count(method string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.calls[method]++
+	w.calls[""]++
+}
+
+// callsOf returns the number of attempts of a method, or of all methods for "".
+func (w *worker) callsOf(method string) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.calls[method]
+}
+
+// run starts the agents with the numbers from first up to end.
+func (w *worker) run(t *testing.T, first, end int) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	var agents sync.WaitGroup
+	t.Cleanup(func() {
+		cancel()
+		agents.Wait()
+	})
+	for i := first; i < end; i++ {
+		isActive := false
+		cfg := agent.Config[tally]{Name: fmt.Sprint("crew/", i), Logger: w.takeovers.logger()}
+		cfg.OnEvent = func(e agent.Event) {
+			switch {
+			case e.Kind == agent.Restored && !isActive:
+				isActive = true
+				w.starts.Add(1)
+				w.active.Add(1)
+			case e.Kind == agent.Lost && isActive:
+				isActive = false
+				w.active.Add(-1)
+			}
+		}
+		agents.Go(func() {
+			if err := agent.Run(ctx, w.client, cfg, awaitMessage); err != nil && ctx.Err() == nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func awaitMessage(ctx context.Context, t *agent.Turn[tally]) error {
+	_, err := t.Message(ctx)
+	return err
+}
+
+func (w *worker) await(t *testing.T, agents int) {
+	t.Helper()
+	eventually(t, fmt.Sprint(agents, " agents run"), func() bool { return w.active.Load() == int64(agents) })
+}
+
+// Claim: after an outage, agents that may make few calls per second each start once more, and need few calls
+// for that.
+func TestRun_FleetRecoversUnderARateLimit(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		const agents, maxCallsPerAgent = 300, 25
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		simtest.AwaitLevel(t, cluster.Client())
+		w := newWorker(t, cluster)
+		w.run(t, 0, agents)
+		w.await(t, agents)
+		if err := cluster.Client().Cluster().LimitNamespace(t.Context(), hawser.DefaultNamespace, hawser.Limits{Requests: 100}); err != nil {
+			t.Fatal(err)
+		}
+		w.setCut(true)
+		w.await(t, 0)
+		time.Sleep(hawser.DefaultTTL)
+		before := w.callsOf("")
+		w.setCut(false)
+		w.await(t, agents)
+		time.Sleep(time.Minute)
+		calls := w.callsOf("") - before
+		t.Logf("%d agents needed %d calls", agents, calls)
+		if starts := w.starts.Load(); starts != 2*agents || calls > maxCallsPerAgent*agents {
+			t.Errorf("%d starts and %d calls; want %d starts, and at most %d calls", starts, calls, 2*agents, maxCallsPerAgent*agents)
+		}
+	})
+}
+
+// Claim: waiting instances do not delay other starts. Each takeover is logged, but only 64 cause a lookup.
+func TestRun_ManyTakeovers(t *testing.T) {
+	testutil.Medium(t)
+	for _, agents := range []int{1, 50, 200} {
+		t.Run(fmt.Sprint(agents), func(t *testing.T) {
+			simtest.Run(t, func(t *testing.T) {
+				cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+				simtest.AwaitLevel(t, cluster.Client())
+				owner, twin := newWorker(t, cluster), newWorker(t, cluster)
+				owner.run(t, 0, agents)
+				owner.await(t, agents)
+				twin.run(t, 0, agents)
+				time.Sleep(time.Second)
+				twin.run(t, agents, agents+1)
+				twin.await(t, 1)
+
+				owner.setCut(true)
+				cut := time.Now()
+				twin.await(t, agents+1)
+				if took := time.Since(cut); took > hawser.DefaultTTL+500*time.Millisecond {
+					t.Errorf("the takeovers took %v", took)
+				}
+				if logged := twin.takeovers.count.Load(); logged != int64(agents) {
+					t.Errorf("%d of %d takeovers are logged", logged, agents)
+				}
+				if scans := twin.callsOf(hawserv1.Cluster_History_FullMethodName); scans > 2*64 {
+					t.Errorf("%d scans of the history", scans)
+				}
+			})
+		})
+	}
+}
+
+// movingPool is a pool in which some agents make one long step, and the others wait for messages.
+type movingPool struct {
+	cluster *hawsertest.Cluster
+	// stepTime is the duration of the first step of each agent whose name begins with "crew/busy".
+	stepTime time.Duration
+	cutLines lineCounter
+
+	mu     sync.Mutex
+	owners map[string]string
+	cut    int
+}
+
+func startMovingPool(t *testing.T, stepTime time.Duration, names ...string) *movingPool {
+	t.Helper()
+	p := &movingPool{
+		cluster: simtest.StartCluster(t, 1, simtest.InMemory), stepTime: stepTime,
+		cutLines: lineCounter{text: "a step is cut"}, owners: map[string]string{},
+	}
+	for _, name := range names {
+		if _, err := p.cluster.Client().Agent(name).Save(t.Context(), []byte("{}")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return p
+}
+
+func (p *movingPool) join(t *testing.T, instance string) (leave func()) {
+	t.Helper()
+	c, err := simtest.Client(client.Config{Endpoints: []string{p.cluster.Endpoint(0)}, Instance: instance})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pool := agent.Pool[tally]{Prefix: "crew", TTL: time.Minute, New: func(name string) (agent.Config[tally], agent.Step[tally]) {
+		return agent.Config[tally]{Logger: p.cutLines.logger()}, p.step(name, instance)
+	}}
+	ctx, cancel := context.WithCancel(t.Context())
+	var member sync.WaitGroup
+	member.Go(func() {
+		if err := agent.RunPool(ctx, c, pool); err != nil {
+			t.Error(err)
+		}
+	})
+	leave = sync.OnceFunc(func() {
+		cancel()
+		member.Wait()
+		_ = c.Close()
+	})
+	t.Cleanup(leave)
+	time.Sleep(10 * time.Second)
+	return leave
+}
+
+func (p *movingPool) step(name, instance string) agent.Step[tally] {
+	return func(ctx context.Context, t *agent.Turn[tally]) error {
+		p.mu.Lock()
+		p.owners[name] = instance
+		p.mu.Unlock()
+		if !strings.HasPrefix(name, "crew/busy") || t.State.N > 0 {
+			return awaitMessage(ctx, t)
+		}
+		select {
+		case <-time.After(p.stepTime):
+			t.State.N++
+			return nil
+		case <-ctx.Done():
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.cut++
+			return ctx.Err()
+		}
+	}
+}
+
+// expect checks how many agents the second member has, and how many steps were cut and logged as cut.
+func (p *movingPool) expect(t *testing.T, moved, cut int) {
+	t.Helper()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := 0
+	for _, instance := range p.owners {
+		if instance == "second" {
+			n++
+		}
+	}
+	if logged := int(p.cutLines.count.Load()); n != moved || p.cut != cut || logged != cut {
+		t.Errorf("%v with %d cut steps and %d warnings; want %d moved agents and %d cut steps", p.owners, p.cut, logged, moved, cut)
+	}
+}
+
+// Claim: a new member gets the waiting agents at once, and further agents after their steps.
+func TestRunPool_MovesWaitingAgentsFirst(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		p := startMovingPool(t, time.Minute, "crew/busy1", "crew/busy2", "crew/busy3", "crew/busy4", "crew/idle1", "crew/idle2")
+		p.join(t, "first")
+		p.join(t, "second")
+		p.expect(t, 2, 0)
+		time.Sleep(time.Minute)
+		p.expect(t, 3, 0)
+	})
+}
+
+// Claim: an endless step is cut for a move after ten minutes, and at a shutdown after its grace period. Both
+// are logged.
+func TestRunPool_CutsEndlessSteps(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		p := startMovingPool(t, 24*time.Hour, "crew/busy1", "crew/busy2")
+		p.join(t, "first")
+		leave := p.join(t, "second")
+		time.Sleep(9 * time.Minute)
+		p.expect(t, 0, 0)
+		time.Sleep(time.Minute)
+		p.expect(t, 1, 1)
+		began := time.Now()
+		leave()
+		if took := time.Since(began); took > 6*time.Second {
+			t.Errorf("the shutdown took %v", took)
+		}
+		if cut := p.cutLines.count.Load(); cut != 2 {
+			t.Errorf("%d cut steps are logged, want 2", cut)
+		}
+	})
+}
