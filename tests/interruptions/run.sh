@@ -9,25 +9,16 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source scripts/lib/python.sh
+source scripts/lib/release.sh
 python=$(environment "$1" "$newest_python" sdk/python/requirements-dev.txt)/bin/python
 
 BUILT=$(mktemp -d)
 trap 'rm -rf "$BUILT"' EXIT
 bash scripts/install-npm-packages.sh
 
-tree_of() { # COMMIT: prints the folder of a release with the programs of this test, or of the checkout if COMMIT is empty
-	local tree=$BUILT/$1
-	if [ -z "$1" ]; then
-		tree=$PWD
-	elif mkdir "$tree" 2>/dev/null; then
-		git archive "$1" | tar -x -C "$tree"
-		tar -c tests/interruptions/client sdk/typescript/test/interruptions-client.ts | tar -x -C "$tree"
-		ln -s "$PWD/node_modules" "$tree/node_modules"
-	fi
-	echo "$tree"
-}
-nodes=$(tree_of "${NODES:-}")
-CLIENTS=$(tree_of "${CLIENTS:-}")
+programs=(tests/interruptions/client sdk/typescript/test/interruptions-client.ts)
+nodes=$(tree_of "$BUILT" "${NODES:-}" "${programs[@]}")
+CLIENTS=$(tree_of "$BUILT" "${CLIENTS:-}" "${programs[@]}")
 
 "${GO:-go}" build -C "$nodes" -ldflags='-s -w' -o "$BUILT/hawser" ./cmd/hawser
 "${GO:-go}" build -C "$CLIENTS" -ldflags='-s -w' -o "$BUILT/client" ./tests/interruptions/client

@@ -1,0 +1,158 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Runs thousands of live agents through overloads, and counts how often they start."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import resource
+import shutil
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import NamedTuple
+
+import nodes
+from fleet import Fleet, Limits
+from workers import COMMANDS
+
+PER_PROCESS = 1000  # agents
+PATIENCE = 60  # seconds for a start or a recovery without a limit of its own
+
+
+def processes_for(agents: int) -> int:
+    return max(agents // PER_PROCESS, 1)
+
+
+def start(fleet: Fleet, agents: int, *, twins: bool) -> None:
+    fleet.create(agents)
+    # The members of a pool hand agents to each other while they join.
+    with fleet.event("start", Limits(starts=agents if twins else None)):
+        fleet.add_workers(range(agents), processes_for(agents))
+        fleet.settle(agents, PATIENCE)
+    if twins and not fleet.misses:
+        with fleet.event("twins start", Limits()):
+            fleet.add_workers(range(agents), processes_for(agents))
+            fleet.await_twins(agents, PATIENCE)
+            fleet.settle(agents, PATIENCE)
+
+
+def idle(fleet: Fleet, _: int) -> None:
+    with fleet.event("idle", Limits()):
+        time.sleep(20)
+
+
+def outage(seconds: float) -> Callable[[Fleet, int], None]:
+    def play(fleet: Fleet, agents: int) -> None:
+        with fleet.event(f"the model returns 429 for {seconds:g} s", Limits()):
+            fleet.tell("outage")
+            time.sleep(seconds)
+        with fleet.event("the model works again", Limits()):
+            fleet.tell("repair")
+            time.sleep(5)  # every agent retries within this time
+            fleet.settle(agents, PATIENCE)
+
+    return play
+
+
+def kill_worker(fleet: Fleet, agents: int) -> None:
+    victim = max(fleet.living(), key=lambda worker: worker.counts.active)
+    with fleet.event("a worker dies", Limits(starts=victim.counts.active)):
+        victim.kill()
+        fleet.settle(agents, 10)
+
+
+def kill_leader(fleet: Fleet, agents: int) -> None:
+    leader = fleet.nodes.leader()
+    with fleet.event("the leader is killed", Limits(elections=None)):
+        fleet.nodes.kill(leader)
+        fleet.settle(agents, PATIENCE)
+    with fleet.event("it returns", Limits()):
+        fleet.nodes.start(leader)
+        fleet.settle(agents, PATIENCE)
+
+
+def freeze(fleet: Fleet, agents: int) -> None:
+    with fleet.event("all nodes freeze for 5 s", Limits(starts=agents, elections=None)):
+        fleet.nodes.freeze(5)
+        fleet.settle(agents, 40)
+
+
+def overload(fleet: Fleet, agents: int) -> None:
+    """Add three times as many agents with twins, and stop them again."""
+    surplus = range(agents, 4 * agents)
+    anything = Limits(starts=None, elections=None)
+    with fleet.event(f"{len(surplus)} more agents with twins start", anything):
+        added = [w for _ in range(2) for w in fleet.add_workers(surplus, 3 * processes_for(agents))]
+        time.sleep(40)
+    with fleet.event("they stop", anything):
+        for worker in added:
+            worker.kill()
+        fleet.settle(agents, 60)
+
+
+class Trial(NamedTuple):
+    runner: str
+    agents: int
+    twins: bool
+    events: list[Callable[[Fleet, int], None]]
+
+
+TRIALS = {
+    "outage": Trial("run", 1000, twins=True, events=[outage(20)]),
+    "outage-python": Trial("python", 1000, twins=True, events=[outage(20)]),
+    "outage-typescript": Trial("typescript", 1000, twins=True, events=[outage(20)]),
+    "outage-pool": Trial("pool", 5000, twins=False, events=[outage(30)]),
+    "outage-serve": Trial("serve", 1000, twins=False, events=[outage(20)]),
+    "death": Trial("run", 3000, twins=True, events=[kill_worker]),
+    "freeze": Trial("run", 3000, twins=True, events=[kill_leader, freeze]),
+    "overload": Trial("run", 3000, twins=True, events=[overload]),
+    **{f"idle-{runner}": Trial(runner, 1000, twins=False, events=[idle]) for runner in COMMANDS},
+}
+
+
+def play(trial: Trial, folder: Path) -> list[str]:
+    """Return the limits that a trial exceeds. It ends after the first event that exceeds one."""
+    with (
+        nodes.started(folder) as cluster,
+        contextlib.closing(Fleet(cluster, trial.runner)) as fleet,
+    ):
+        start(fleet, trial.agents, twins=trial.twins)
+        for event in trial.events:
+            if not fleet.misses:
+                event(fleet, trial.agents)
+        return fleet.misses
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("names", nargs="*", help=f"default: all of {', '.join(TRIALS)}")
+    parser.add_argument("--agents", type=int, help="replaces each trial's number of agents")
+    parser.add_argument("--logs", type=Path, help="a folder that keeps the logs of each trial")
+    args = parser.parse_args()
+    if unknown := set(args.names) - set(TRIALS):
+        parser.error(f"no trial is named {', '.join(unknown)}")
+    max_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
+
+    has_missed = False
+    for name in args.names or TRIALS:
+        trial = TRIALS[name]._replace(agents=args.agents or TRIALS[name].agents)
+        print(f"{name}: {trial.agents} agents{' with twins' * trial.twins}", flush=True)
+        with tempfile.TemporaryDirectory() as folder:
+            misses = play(trial, Path(folder))
+            if args.logs:
+                (args.logs / name).mkdir(parents=True, exist_ok=True)
+                for log in Path(folder).glob("*.log"):
+                    shutil.copy(log, args.logs / name)
+        print(f"  MISSED: {'; '.join(misses)}" if misses else "  passed", flush=True)
+        has_missed = has_missed or bool(misses)
+    return int(has_missed)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

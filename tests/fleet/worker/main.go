@@ -1,0 +1,198 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Worker runs many mostly idle agents in one process, for the trial of fleets. See Worker in workers.py for
+// its arguments and its protocol.
+package main
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"log"
+	mathrand "math/rand/v2"
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+)
+
+const (
+	prefix = "crew"
+	// meanPause is the mean time between two steps of an agent.
+	meanPause      = 45 * time.Second
+	reportInterval = 250 * time.Millisecond
+	// maxCreating limits the agents that are created at once.
+	maxCreating = 64
+)
+
+type state struct{ Answers []string }
+
+// worker holds the state that all agents of the process share.
+type worker struct {
+	client *client.Client
+	// outageBegun ends at the first outage, which makes every agent due.
+	outageBegun context.Context //nolint:containedctx // is a signal
+	isModelDown atomic.Bool
+
+	starts, active, steps, failures atomic.Int64
+}
+
+func main() {
+	runner := os.Args[1]
+	first, count := must(strconv.Atoi(os.Args[2])), must(strconv.Atoi(os.Args[3]))
+	outageBegun, beginOutage := context.WithCancel(context.Background())
+	w := &worker{client: must(client.Dial(must(client.ConfigFromEnv()))), outageBegun: outageBegun}
+	if runner == "create" {
+		w.create(context.Background(), count)
+		return
+	}
+	go w.run(context.Background(), runner, first, count)
+	go w.report()
+	for commands := bufio.NewScanner(os.Stdin); commands.Scan(); {
+		w.isModelDown.Store(commands.Text() == "outage")
+		beginOutage()
+	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return v
+}
+
+func nameOf(number int) string { return fmt.Sprintf("%s/%05d", prefix, number) }
+
+func (w *worker) create(ctx context.Context, count int) {
+	var creators sync.WaitGroup
+	for offset := range maxCreating {
+		creators.Go(func() {
+			for i := offset; i < count; i += maxCreating {
+				must(w.client.Agent(nameOf(i)).Save(ctx, []byte("{}")))
+			}
+		})
+	}
+	creators.Wait()
+}
+
+func (w *worker) report() {
+	out := json.NewEncoder(os.Stdout)
+	for range time.Tick(reportInterval) {
+		counts := map[string]int64{"starts": w.starts.Load(), "active": w.active.Load(), "steps": w.steps.Load(), "failures": w.failures.Load()}
+		if err := out.Encode(counts); err != nil {
+			log.Fatal(err)
+		}
+	}
+}
+
+func (w *worker) run(ctx context.Context, runner string, first, count int) {
+	switch runner {
+	case "run":
+		for i := first; i < first+count; i++ {
+			cfg, step := w.define(nameOf(i))
+			go func() { w.ended(agent.Run(ctx, w.client, cfg, step)) }()
+		}
+	case "pool":
+		w.ended(agent.RunPool(ctx, w.client, agent.Pool[state]{Prefix: prefix, New: w.define}))
+	case "serve":
+		go w.wake(ctx, first, count)
+		w.ended(agent.Serve(ctx, w.client, agent.Service[state]{Prefix: prefix}, w.servedStep))
+	default:
+		log.Fatalf("unknown runner %q", runner)
+	}
+}
+
+func (w *worker) ended(err error) {
+	w.failures.Add(1)
+	log.Print("a runner has ended: ", err)
+}
+
+// define returns an agent that waits for a message until its next step is due.
+func (w *worker) define(name string) (agent.Config[state], agent.Step[state]) {
+	due := time.Now().Add(mathrand.N(meanPause))
+	alarm := w.outageBegun
+	if alarm.Err() != nil {
+		alarm = context.Background()
+	}
+	return agent.Config[state]{Name: name, OnEvent: w.countStarts()}, func(ctx context.Context, t *agent.Turn[state]) error {
+		waiting, cancel := context.WithDeadline(ctx, due)
+		defer cancel()
+		defer context.AfterFunc(alarm, cancel)() //nolint:contextcheck // the alarm is a signal
+		if _, err := t.Message(waiting); err != nil && (waiting.Err() == nil || ctx.Err() != nil) {
+			return err
+		}
+		if err := w.think(ctx, t); err != nil {
+			return err
+		}
+		due = time.Now().Add(nextPause())
+		if alarm.Err() != nil {
+			alarm = context.Background()
+		}
+		return nil
+	}
+}
+
+// countStarts returns the OnEvent of one agent. The retry of a step under the same claim is not a start.
+func (w *worker) countStarts() func(agent.Event) {
+	isActive := false
+	return func(e agent.Event) {
+		switch {
+		case e.Kind == agent.Restored && !isActive:
+			isActive = true
+			w.starts.Add(1)
+			w.active.Add(1)
+		case (e.Kind == agent.Lost || e.Kind == agent.Ended) && isActive:
+			isActive = false
+			w.active.Add(-1)
+		}
+	}
+}
+
+// wake sends each served agent the message after which it sets its first timer.
+func (w *worker) wake(ctx context.Context, first, count int) {
+	for i := first; i < first+count; i++ {
+		must(client.SendJSON(ctx, w.client, nameOf(i), "start"))
+	}
+}
+
+// servedStep counts an agent as active from its first step on.
+func (w *worker) servedStep(ctx context.Context, t *agent.Turn[state]) error {
+	if t.Woke() {
+		t.SleepFor(nextPause())
+		return w.think(ctx, t)
+	}
+	w.starts.Add(1)
+	w.active.Add(1)
+	t.SleepFor(mathrand.N(meanPause))
+	_, err := t.Message(ctx)
+	return err
+}
+
+func nextPause() time.Duration { return meanPause*2/3 + mathrand.N(meanPause*2/3) }
+
+func (w *worker) think(ctx context.Context, t *agent.Turn[state]) error {
+	answer, err := t.Effect(ctx, fmt.Sprint("model-", len(t.State.Answers)), hawser.OnUnknownRetry, w.callModel)
+	if err != nil {
+		return err
+	}
+	t.State.Answers = append(t.State.Answers, string(answer))
+	w.steps.Add(1)
+	return nil
+}
+
+// callModel imitates a model. Like a real one, it puts a new request id into each error.
+func (w *worker) callModel(context.Context, string) ([]byte, error) {
+	if w.isModelDown.Load() {
+		return nil, fmt.Errorf(`POST "https://model.example/v1/messages": 429 Too Many Requests (Request-ID: req_%s) `+
+			`{"type":"error","error":{"type":"rate_limit_error","message":"over the limit of 400,000 input tokens per minute"}}`, rand.Text())
+	}
+	return fmt.Appendf(nil, "%0200d", mathrand.Int()), nil
+}
