@@ -45,6 +45,8 @@ LONG_POLL = 20.0
 # Max seconds for which the renewal thread outlives a worker's last claim, so that its next claim
 # can reuse it.
 KEEPER_LINGER = 1.0
+# A client with more holds than this saves requests at the cost of some delays.
+MANY_HOLDS = 64
 LOG_WAIT_AFTER = 5.0  # seconds after which a wait without a timeout logs the current holders
 MAX_LATE_GRANTS = 3  # expired grants after which a wait that is past its timeout fails
 # Seconds that a blocked process stays in a queue; a hung process must not keep what it is granted.
@@ -156,7 +158,7 @@ class Hold:
                 return
             self._reason = reason
             self._unshare()
-        for wake in self._on_end:
+        for wake in self._on_end.copy():
             wake()
         if self._log_loss and self.fence:
             self._log_loss(reason)
@@ -189,8 +191,11 @@ class Hold:
             if slot:
                 renewer.remove(slot)
 
-    def _sync_report(self) -> dict[str, Any] | None:
-        """Return the agent's health report, and send any changes to the renewer."""
+    def _sync_report(self, cluster: dict[str, Any] | None = None) -> dict[str, Any] | None:
+        """Return the agent's health report, and send any changes to the renewer.
+
+        A caller with many holds passes the transport's settings as ``cluster``, to save time.
+        """
         if self._pid != os.getpid():
             return None
         with self._sharing:  # otherwise an older report could be sent last
@@ -204,7 +209,7 @@ class Hold:
                 "lease": self.lease,
                 "ttl": self.ttl,
                 "report": report,
-                "cluster": self._db._transport.settings_with_addresses(),
+                "cluster": cluster or self._db._transport.settings_with_addresses(),
             }
             if self._slot and message != self._last_sent:
                 self._last_sent = message
@@ -390,7 +395,7 @@ class Hold:
             return
         # Set the reason before another process can acquire the ownership.
         self._reason = self._reason or "it was released"
-        for wake in self._on_end:
+        for wake in self._on_end.copy():
             wake()
         self._close()
 
@@ -419,6 +424,11 @@ class Keeper:
         self._running = False
         self._wakes_at = -math.inf  # when the waiting thread checks the holds next
 
+    @property
+    def has_many(self) -> bool:
+        """Whether the client has more than MANY_HOLDS holds, including those that it waits for."""
+        return len(self._holds) > MANY_HOLDS
+
     def add(self, hold: Hold) -> None:
         """Start renewing a hold."""
         if self._pid != os.getpid():  # a fork does not copy the thread, and its locks may be held
@@ -426,7 +436,8 @@ class Keeper:
         with self._changed:
             self._holds[hold.lease] = hold
             due = min(hold._confirmed + RENEW_FRACTION * hold.ttl, hold._due)
-            if hold._report or due < self._wakes_at:
+            # An early first report costs a renewal of all holds.
+            if (hold._report and not self.has_many) or due < self._wakes_at:
                 self._changed.notify()
             was_running, self._running = self._running, True
         # Outside the lock: start() switches greenlets, and a lock from before gevent's patching
@@ -490,7 +501,8 @@ class Keeper:
 
     def _renew(self, holds: dict[str, Hold]) -> None:
         """Renew leases in one request, with a timeout short enough to detect an expiry in time."""
-        reports = [report for hold in holds.values() if (report := hold._sync_report())]
+        cluster = self._transport.settings_with_addresses()
+        reports = [report for hold in holds.values() if (report := hold._sync_report(cluster))]
         limit = min(min(hold.left, hold.ttl / 3) for hold in holds.values())
         sent = now()
         lost = renew(self._transport, list(holds), reports, limit)

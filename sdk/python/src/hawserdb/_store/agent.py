@@ -30,7 +30,7 @@ from .._codec.save_cache import SaveCache
 from .._leases.hold import LONG_POLL, TTL, Hold, Holder, held
 from .._tasks import hang as _hang
 from .._tasks.waits import block
-from .._transport.http import BYTES_PER_SECOND, Answer
+from .._transport.http import BYTES_PER_SECOND, Answer, Interrupt
 from .batch import MAX_PART, SaveBatcher
 from .effect import Policy, Scalar, bind, resolution_of, run_once
 from .hazards import SCHEMA_DROPPED, SKIPPED, KnownVersion, warn_once
@@ -793,22 +793,30 @@ class Agent:
         end, after = None if timeout is None else now() + timeout, self._taken
         while True:
             remaining = math.inf if end is None else max(end - now(), 0)
-            messages = await self._await_inbox(after, min(remaining, self._poll))
+            poll = self._message_poll()
+            messages = await self._await_inbox(after, min(remaining, poll))
             for message in messages:
                 if ANSWERS not in message.labels:  # Turn.ask consumes or drops answers
                     return message
                 after = message.number
-            if not messages and remaining <= self._poll:
+            if not messages and remaining <= poll:
                 # Only a read that lasts until the deadline shows that nothing came.
                 return None
+
+    def _message_poll(self) -> float:
+        """Return the seconds for which one request waits for a message."""
+        return self._poll
 
     def _inbox(self, after: int, wait: float) -> list[Message]:
         return block(self._await_inbox(after, wait))
 
     async def _await_inbox(self, after: int, wait: float) -> list[Message]:
         """Return the oldest messages after number ``after``, waiting up to ``wait`` seconds."""
-        query = {"after": after, "wait_ms": int(1000 * wait)}
-        answer = await self._db._request("GET", "messages/" + self.name, query=query, wait=wait)
+        return await self._read_inbox(after, wait)
+
+    async def _read_inbox(self, after: int, wait: float, **options: Any) -> list[Message]:
+        path, query = "messages/" + self.name, {"after": after, "wait_ms": int(1000 * wait)}
+        answer = await self._db._request("GET", path, query=query, wait=wait, **options)
         return [Message.of(m) for m in answer.json()["messages"]]
 
     @overload
@@ -1104,4 +1112,23 @@ class Owned(Agent):
     async def _await_inbox(self, after: int, wait: float) -> list[Message]:
         self.check()
         with self.hold._hang_detector.waiting():
-            return await super()._await_inbox(after, wait)
+            if wait <= self._poll:
+                return await self._read_inbox(after, wait)
+            return await self._read_inbox_while_owned(after, wait)
+
+    async def _read_inbox_while_owned(self, after: int, wait: float) -> list[Message]:
+        """Wait for messages, but no longer than the claim lasts."""
+        interrupt = Interrupt(now)
+        self.hold._on_end.append(interrupt.abort)
+        try:
+            self.check()
+            return await self._read_inbox(after, wait, interrupt=interrupt)
+        except HawserError:
+            self.check()
+            raise
+        finally:
+            self.hold._on_end.remove(interrupt.abort)
+
+    def _message_poll(self) -> float:
+        """A short poll soon leaves a frozen node, but costs too much CPU time for many agents."""
+        return max(self._poll, LONG_POLL) if self.hold._db._keeper.has_many else self._poll
