@@ -17,12 +17,10 @@ import (
 )
 
 const (
-	// maxStates limits the requests in flight that carry states, and maxStateBytes limits their
-	// total memory.
-	maxStates     = 256
-	maxStateBytes = 1 << 30
-	// maxRequestBytes limits the memory of one request.
-	maxRequestBytes = maxStateBytes / 4 * 3
+	// maxStates limits the requests in flight that carry states.
+	maxStates = 256
+	// minStateBytes and maxStateBytes bound the limit on their total memory; see [stateBytesFor].
+	minStateBytes, maxStateBytes = 32 << 20, 1 << 30
 	// smallShare sets the memory reserved for small states to 1/smallShare of the total. A state is
 	// small if it fits in a body's initial buffer.
 	smallShare = 16
@@ -49,11 +47,28 @@ type stateLimiter struct {
 	// large limits the memory that requests use for bodies that outgrow their initial buffer. This
 	// limit is lower than the total limit, so that some memory remains for small states.
 	large *flowcontrol.FairSemaphore
+	// maxCharge is the most that one request counts against the limits. A request can get that much
+	// on an idle node, so a state that is larger than the limits is still transferred there.
+	maxCharge int
+}
+
+// stateBytesFor returns the limit on the memory for states in flight, on a node that may use the given
+// bytes of memory. 0 means that the node's memory is unknown.
+func stateBytesFor(memory int64) int {
+	if memory == 0 {
+		return maxStateBytes
+	}
+	return int(min(max(memory/4, minStateBytes), maxStateBytes))
 }
 
 func newStateLimiter(requests, bytes int) *stateLimiter {
 	const weight = 7
-	return &stateLimiter{flowcontrol.NewFairSemaphore(requests, weight), flowcontrol.NewFairSemaphore(bytes, weight), flowcontrol.NewFairSemaphore(bytes-bytes/smallShare, weight)}
+	return &stateLimiter{
+		requests:  flowcontrol.NewFairSemaphore(requests, weight),
+		bytes:     flowcontrol.NewFairSemaphore(bytes, weight),
+		large:     flowcontrol.NewFairSemaphore(bytes-bytes/smallShare, weight),
+		maxCharge: max(bytes, minStateBytes) / 4 * 3,
+	}
 }
 
 // reservation is the part of a stateLimiter that one request holds. Only the request's goroutine
@@ -81,16 +96,23 @@ func (l *stateLimiter) begin(identity string) (*reservation, error) {
 // These bytes count against stateLimiter.large.
 func beyondInitialBuffer(bytes int) int { return max(bytes-initialBufferSize, 0) }
 
+// charge returns the amounts by which n bytes above a reservation of base bytes count against
+// stateLimiter.bytes and stateLimiter.large.
+func (l *stateLimiter) charge(base, n int) (all, large int) {
+	from, to := min(base, l.maxCharge), min(base+n, l.maxCharge)
+	return to - from, beyondInitialBuffer(to) - beyondInitialBuffer(from)
+}
+
 // grow reserves n more bytes.
 func (s *reservation) grow(n int) error {
 	if n <= 0 {
 		return nil
 	}
-	large := beyondInitialBuffer(s.bytes+n) - beyondInitialBuffer(s.bytes)
+	all, large := s.load.charge(s.bytes, n)
 	if !s.load.large.TryAcquire("", large) {
 		return errLoad
 	}
-	if !s.load.bytes.TryAcquire(s.identity, n) {
+	if all > 0 && !s.load.bytes.TryAcquire(s.identity, all) {
 		s.load.large.Release("", large)
 		return errLoad
 	}
@@ -100,21 +122,21 @@ func (s *reservation) grow(n int) error {
 
 // shrink releases n bytes that grow reserved.
 func (s *reservation) shrink(n int) {
-	s.load.large.Release("", beyondInitialBuffer(s.bytes)-beyondInitialBuffer(s.bytes-n))
-	s.load.bytes.Release(s.identity, n)
 	s.bytes -= n
+	all, large := s.load.charge(s.bytes, n)
+	s.load.large.Release("", large)
+	s.load.bytes.Release(s.identity, all)
 }
 
-// ReserveRestore implements flowcontrol.MemoryBudget. It caps the reservation at the amount that
-// one request can get on an idle node, so that even the largest state can be restored.
+// ReserveRestore implements flowcontrol.MemoryBudget.
 func (s *reservation) ReserveRestore(state, work int) (done func(keeps bool), err error) {
-	all := max(min(state+work, maxRequestBytes-s.bytes), 0)
+	all := state + work
 	if err := s.grow(all); err != nil {
 		return nil, err
 	}
 	return func(keeps bool) {
 		if keeps {
-			all -= min(state, all)
+			all = work
 		}
 		s.shrink(all)
 	}, nil

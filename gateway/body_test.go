@@ -318,3 +318,47 @@ func TestServer_ManyStatesWithoutACluster(t *testing.T) {
 		t.Errorf("status %d: %s", w.Code, w.Body)
 	}
 }
+
+// Claim: the states in flight on a small node stay within a quarter of its memory. An idle node still admits
+// the largest state, and small states beside it.
+func TestStateLimiter_SmallNode(t *testing.T) {
+	const memory, size = 512 << 20, 8 << 20
+	l := newStateLimiter(maxStates, stateBytesFor(memory))
+	load := func(identity string, size int) (*reservation, error) {
+		s, err := l.begin(identity)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err = s.ReserveRestore(size, size); err != nil {
+			s.end()
+		}
+		return s, err
+	}
+	var admitted []*reservation
+	for range 80 {
+		if s, err := load("a", size); err == nil {
+			admitted = append(admitted, s)
+		}
+	}
+	if used := 2 * size * len(admitted); used == 0 || used > memory/4 {
+		t.Errorf("the admitted loads use %d bytes", used)
+	}
+	for _, s := range admitted {
+		s.end()
+	}
+	largest, err := load("a", hawser.MaxStateSize)
+	if err != nil {
+		t.Fatalf("the largest state on an idle node: %v", err)
+	}
+	if _, err := load("b", hawser.MaxStateSize); !errors.Is(err, hawser.ErrOverloaded) {
+		t.Errorf("a second large state: %v", err)
+	}
+	small, err := load("a", 100<<10)
+	if err != nil {
+		t.Errorf("a small state beside the largest: %v", err)
+	}
+	small.end()
+	if largest.end(); !l.bytes.TryAcquire("", memory/4) {
+		t.Error("some memory is still reserved")
+	}
+}

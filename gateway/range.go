@@ -19,9 +19,7 @@ import (
 // rebuilds it once for all ranges.
 
 const (
-	// maxCacheBytes limits the total size of the cache, and minCachedSize is the smallest state
-	// that is cached.
-	maxCacheBytes = 2 * hawser.MaxStateSize
+	// minCachedSize is the smallest state that is cached.
 	minCachedSize = 64 << 10
 	// A state is evicted after cacheTTL without a reader, or after minCacheIdle if another state
 	// needs the space.
@@ -40,6 +38,9 @@ type cacheKey struct {
 // stateCache holds states that are being read in ranges. Its zero value is empty. It is safe for
 // concurrent use.
 type stateCache struct {
+	// limit is the max total size of the states, in bytes.
+	limit int64
+
 	mu     sync.Mutex // guards the fields below, and the fields used and served of each entry
 	states map[cacheKey]*cacheEntry
 	bytes  int64
@@ -110,7 +111,7 @@ func (s *stateCache) find(key cacheKey, size, n int64) (state *cacheEntry, isNew
 // because readers that evict each other would need a full restore for every range.
 func (s *stateCache) evictLocked(size int64) bool {
 	for key, state := range s.states {
-		if s.bytes+size <= maxCacheBytes {
+		if s.fitsLocked(size) {
 			break
 		}
 		select {
@@ -121,8 +122,11 @@ func (s *stateCache) evictLocked(size int64) bool {
 		default:
 		}
 	}
-	return s.bytes+size <= maxCacheBytes
+	return s.fitsLocked(size)
 }
+
+// fitsLocked reports whether a state fits into the cache. Every state fits into an empty cache.
+func (s *stateCache) fitsLocked(size int64) bool { return s.bytes == 0 || s.bytes+size <= s.limit }
 
 func (s *stateCache) remove(key cacheKey, state *cacheEntry) {
 	s.mu.Lock()

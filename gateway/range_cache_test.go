@@ -15,8 +15,8 @@ import (
 // size limit, and eventually evicts every entry.
 func TestStateCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const size = maxCacheBytes / 2
-		var s stateCache
+		const size = 256 << 20
+		s := stateCache{limit: 2 * size}
 		expect := func(what string, number uint64, pieces, want int) {
 			t.Helper()
 			restores := 0

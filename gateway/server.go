@@ -51,6 +51,9 @@ type Config struct {
 	// Certificate returns the node's current TLS certificate, or nil. The names in the certificate
 	// are accepted like Hosts. The field is optional.
 	Certificate func() *x509.Certificate
+	// Memory is the number of bytes that the node may use, or 0 if that is unknown. States in flight
+	// get a quarter of it, and the cache for range requests an eighth.
+	Memory int64
 	// Origins lists the origins of the web pages that may call the API, in the form that
 	// [ParseOrigins] returns. By default, only the node's own pages may call the API.
 	Origins []string
@@ -152,8 +155,9 @@ func New(cfg Config) (*Server, error) {
 		queues:       hawserv1.NewQueuesClient(node),
 		activity:     activity.NewLister(),
 		transactions: hawserv1.NewTransactionsClient(node),
-		mux:          http.NewServeMux(), states: newStateLimiter(maxStates, maxStateBytes), idle: make(chan struct{}),
+		mux:          http.NewServeMux(), states: newStateLimiter(maxStates, stateBytesFor(cfg.Memory)), idle: make(chan struct{}),
 	}
+	s.rangeCache.limit = int64(stateBytesFor(cfg.Memory) / 2)
 	s.closing, s.close = context.WithCancel(context.Background())
 	for _, r := range routes {
 		s.mux.Handle(r.method+" "+r.path, r.handler(s))
