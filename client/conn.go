@@ -20,6 +20,8 @@ type conn struct {
 	cfg    Config
 	router *router
 	token  *bearer
+	// refusedWaitLogged is the time of the last warning about a refused wait, or nil.
+	refusedWaitLogged atomic.Pointer[time.Time]
 	// discoverSem is a lock that is held during [conn.discoverCluster]. It guards discoverStart,
 	// the time of the first contact attempt.
 	discoverSem   chan struct{}

@@ -302,6 +302,9 @@ func (cl *call) decide(ctx context.Context) callState {
 	}
 	code, isSure := hawser.CodeOf(v.err), router.unconfirmed.Load() == nil
 	cl.responded = cl.responded || v.answered
+	if code == hawser.CodeOverloaded && cl.shape == listens {
+		cl.warnOfRefusedWait(ctx, v.err)
+	}
 	// Keep the earlier error if the new one is only a timeout. A node's rejection, or the warning
 	// that the cluster may be the wrong one, is more informative.
 	if cl.last == nil || ctx.Err() == nil && (isSure || !cl.unconfirmed) && code != hawser.CodeDeadline && code != hawser.CodeCanceled {
@@ -317,6 +320,19 @@ func (cl *call) decide(ctx context.Context) callState {
 		return callQueued
 	}
 	return callPaused
+}
+
+// refusedWaitInterval is the min time between two warnings of a client about refused waits.
+const refusedWaitInterval = time.Minute
+
+// warnOfRefusedWait logs that a node has refused a stream. The client retries silently otherwise, and the
+// program would only seem to wait.
+func (cl *call) warnOfRefusedWait(ctx context.Context, refusal error) {
+	now, last := time.Now(), cl.conn.refusedWaitLogged.Load()
+	if last != nil && now.Sub(*last) < refusedWaitInterval || !cl.conn.refusedWaitLogged.CompareAndSwap(last, &now) {
+		return
+	}
+	cl.conn.cfg.Logger.WarnContext(ctx, "a node refuses a wait, so events and messages are delayed; retrying", "op", cl.op, "key", cl.key, "error", refusal)
 }
 
 // pause waits before the next attempt, longer each time.

@@ -9,7 +9,7 @@ const (
 	cleanupName = "hawser_cleanup_round_seconds"
 	cleanupHelp = "Time for which a cleanup task of the leader has been working or failing without finishing a round, in seconds."
 	limitName   = "hawser_limit_used_ratio"
-	limitHelp   = "Used share of a limit that fills over time, for the fullest namespace or agent. Reported by the leader."
+	limitHelp   = "Used share of a limit that fills over time, for the fullest namespace, identity or agent. Each node reports its own connections and streams, and the leader reports the rest."
 )
 
 var (
@@ -17,7 +17,8 @@ var (
 	limitDesc   = prometheus.NewDesc(limitName, limitHelp, []string{"name"}, nil)
 )
 
-// leaderMetrics collects the metrics of the leader's background jobs. Only the leader exports them.
+// leaderMetrics collects the metrics of the leader's background jobs, which only the leader exports. Each
+// node adds the use of its own limits.
 type leaderMetrics struct{ node *Node }
 
 // Describe implements prometheus.Collector.
@@ -34,7 +35,7 @@ func (c leaderMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for task, age := range c.node.janitor.Unfinished() {
 		metrics <- prometheus.MustNewConstMetric(cleanupDesc, prometheus.GaugeValue, age.Seconds(), task)
 	}
-	for _, use := range c.node.limitUse.Uses() {
+	for _, use := range append(c.node.nodeLimits(), c.node.limitUse.Uses()...) {
 		metrics <- prometheus.MustNewConstMetric(limitDesc, prometheus.GaugeValue, use.Ratio(), use.Limit)
 	}
 }

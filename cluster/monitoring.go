@@ -38,6 +38,7 @@ func (n *Node) snapshot() *monitor.Snapshot {
 	if last, known := n.lastSpace.Load().(space); known {
 		s.FreeBytes, s.MinFreeBytes = last.free, n.disks.minFree(last.total)
 	}
+	s.NodeLimits = n.nodeLimits()
 	s.SecretRefusedBy, s.SecretIgnored = n.secretRefusedBy(), n.secret.ignoredReason()
 	s.UnencryptedBytes, s.EncryptableBytes = n.encryption.pending()
 	if n.certificate != nil {
@@ -62,6 +63,18 @@ func (n *Node) snapshot() *monitor.Snapshot {
 		s.TimeAhead = s.Now.Sub(n.cfg.Tuning.Wall.Now())
 	}
 	return s
+}
+
+// nodeLimits returns the use of this node's limits on connections and streams.
+func (n *Node) nodeLimits() []monitor.LimitUse {
+	conns := n.connections.Stats()
+	watches, maxWatches := n.admission.Watches()
+	waits, maxWaits := n.httpLimit.Streams()
+	return []monitor.LimitUse{
+		monitor.UseOf("grpc-connections", conns.Open, conns.Max),
+		monitor.UseOf("grpc-streams", watches, maxWatches),
+		monitor.UseOf("http-streams", waits, maxWaits),
+	}
 }
 
 // missingVoters returns the voters that a node without a leader cannot find, each with its last

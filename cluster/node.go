@@ -42,6 +42,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/gossip"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/flowcontrol/connlimit"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/rpc/hosts"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
@@ -85,6 +86,8 @@ type Node struct {
 	certificate *certificate
 	// connections accepts and limits the TCP connections of the client port.
 	connections          *listener.ConnLimiter
+	admission            *listener.Admission
+	httpLimit            *connlimit.Listener
 	inProcess            listener.InProcess
 	clientGRPC, peerGRPC *listener.GRPCServer
 	http                 *httpServer

@@ -206,6 +206,7 @@ func (n *Node) serve(ports listener.Set) error {
 	}
 	n.limits = ratelimit.New(n.machine)
 	n.peerGRPC = listener.ServeGRPC(n.newPeerServer(), n.port.RPC())
+	n.admission, n.httpLimit = listener.NewAdmission(), ports.HTTPLimit
 	n.connections = listener.LimitConns(ports.Client, n.cfg.Tuning.HTTPConnections, n.componentLog("clients"))
 	n.auditLog = n.startAudit()
 	n.clientGRPC = listener.ServeGRPC(n.newClientServer(calls, secure...), n.connections, n.inProcess)

@@ -40,7 +40,7 @@ const (
 // newClientServer returns the gRPC server of the client port. Its worker goroutines start at once,
 // and end only if the server is served and then stopped.
 func (n *Node) newClientServer(calls *callMetrics, secure ...grpc.ServerOption) *grpc.Server {
-	admitted := listener.NewAdmission()
+	admitted := n.admission
 	path := &service.Interceptor{
 		Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer,
 		Limits: n.limits, Audit: n.auditLog, AwaitArchive: n.cfg.AwaitArchive,

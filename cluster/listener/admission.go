@@ -62,6 +62,8 @@ const (
 	// maxMuxStreams allows one multiplexing stream per connection, plus streams that are about to
 	// end.
 	maxMuxStreams = 2 * maxClients
+	// shareWeight gives a single identity up to nine tenths of these streams.
+	shareWeight = 9
 )
 
 // MaxStreamsPerConn is the limit on the gRPC streams of one connection. A program has one connection,
@@ -78,11 +80,25 @@ type Admission struct {
 	calls, shortCalls   atomic.Int64
 	watches, keepAlives atomic.Int64
 	muxStreams          atomic.Int64
+	// watchShares divides the watches among identities.
+	watchShares *flowcontrol.FairSemaphore
 }
 
 // NewAdmission returns an Admission with the default limits.
 func NewAdmission() *Admission {
-	return &Admission{limit: maxCalls, shortLimit: maxShortCalls, firstMessageTimeout: firstMessageTimeout}
+	return &Admission{
+		limit: maxCalls, shortLimit: maxShortCalls, firstMessageTimeout: firstMessageTimeout,
+		watchShares: flowcontrol.NewFairSemaphore(maxWatches, shareWeight),
+	}
+}
+
+// Watches returns the use of the limit on watches and waits: that of the identity that has most, or that
+// of all callers without access control.
+func (a *Admission) Watches() (open, limit int) {
+	if open, limit = a.watchShares.Fullest(); open > 0 {
+		return open, limit
+	}
+	return int(a.watches.Load()), maxWatches
 }
 
 // longLived returns the counter and the limit for a method with long-lived streams. The counter is
@@ -200,8 +216,7 @@ func (a *Admission) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 // FairShare returns an interceptor that keeps one identity from taking all long-lived streams. It
 // must run after the caller has been authenticated.
 func (a *Admission) FairShare() grpc.StreamServerInterceptor {
-	const weight = 9 // a single identity gets up to nine tenths of the streams
-	semaphores := map[*atomic.Int64]*flowcontrol.FairSemaphore{&a.watches: flowcontrol.NewFairSemaphore(maxWatches, weight), &a.keepAlives: flowcontrol.NewFairSemaphore(maxKeepAlives, weight)}
+	semaphores := map[*atomic.Int64]*flowcontrol.FairSemaphore{&a.watches: a.watchShares, &a.keepAlives: flowcontrol.NewFairSemaphore(maxKeepAlives, shareWeight)}
 	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 		counter, _ := a.longLived(info.FullMethod)
 		if p, identity := semaphores[counter], auth.From(stream.Context()).Identity; p != nil && identity != "" {

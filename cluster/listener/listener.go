@@ -34,6 +34,8 @@ type Config struct {
 // Set holds the open TCP ports of a node.
 type Set struct {
 	Client, Peer, HTTP net.Listener
+	// HTTPLimit is the part of HTTP that limits its connections.
+	HTTPLimit *connlimit.Listener
 	// GossipAddr is the resolved gossip address. Package gossip opens that port itself.
 	GossipAddr string
 }
@@ -63,7 +65,8 @@ func Open(ctx context.Context, cfg Config) (Set, error) {
 	if l.GossipAddr, err = probeGossip(ctx, cfg); err != nil {
 		return Set{}, errors.Join(BindError("gossip", "--gossip-addr", err), l.Close())
 	}
-	l.HTTP = connlimit.New(l.HTTP, cmp.Or(cfg.HTTPConnections, fdlimit.HTTP(fdlimit.Limit())))
+	l.HTTPLimit = connlimit.New(l.HTTP, cmp.Or(cfg.HTTPConnections, fdlimit.HTTP(fdlimit.Limit())))
+	l.HTTP = l.HTTPLimit
 	return l, nil
 }
 

@@ -113,12 +113,13 @@ var conditions = []rule{
 		More:    "reference/history.md#retention-rules",
 	}, true, cleanupStalled},
 	{condition.Kind{
-		Name:    "limit-near",
-		Help:    "The cluster, a namespace or an agent uses at least 80 % of a limit that fills over time, such as sender sessions, tokens, cuts, a quota or the transaction log.",
+		Name: "limit-near",
+		Help: "The cluster, a node, a namespace or an agent uses at least 80 % of a limit that fills over time, " +
+			"such as connections, streams, sender sessions, tokens, cuts, a quota or the transaction log.",
 		Follows: "At the limit, calls that need more are refused, or old entries are dropped early.",
 		Do:      "hawser cluster status   # names each limit; the runbook links to its remedy",
 		More:    "reference/limits.md#limits-that-fill-over-time",
-	}, true, limitNear},
+	}, false, limitNear},
 	{condition.Kind{
 		Name:    PartlyUndone,
 		Help:    "A rollback has undone a committed transaction for only some of its participants.",

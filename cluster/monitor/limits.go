@@ -61,17 +61,34 @@ func (u LimitUse) String() string {
 	return text
 }
 
-func limitNear(s *Snapshot) []condition.Finding {
+// UseOf returns the use of a limit that has one subject.
+func UseOf(name string, used, limit int) LimitUse {
+	use := LimitUse{Fill: table.Fill{Limit: name, Used: uint64(max(used, 0)), Max: uint64(max(limit, 1))}}
+	if use.Ratio() >= nearRatio {
+		use.Near = 1
+	}
+	return use
+}
+
+func limitNear(s *Snapshot) (found []condition.Finding) {
+	if near := describeNear(s.Limits); near != "" {
+		found = append(found, condition.Finding{Text: "a limit is nearly or fully used: " + near})
+	}
+	if near := describeNear(s.NodeLimits); near != "" {
+		found = append(found, condition.Finding{Node: s.Node, Text: "a limit of node " + s.Node + " is nearly or fully used: " + near})
+	}
+	return found
+}
+
+// describeNear lists the limits that are near, or returns "".
+func describeNear(uses []LimitUse) string {
 	var near []string
-	for _, use := range s.Limits {
+	for _, use := range uses {
 		if use.Near > 0 {
 			near = append(near, use.String())
 		}
 	}
-	if len(near) == 0 {
-		return nil
-	}
-	return []condition.Finding{{Text: "a limit is nearly or fully used: " + strings.Join(near, "; ")}}
+	return strings.Join(near, "; ")
 }
 
 // Limits measures the use of the state machine's limits. The zero value is ready to use.

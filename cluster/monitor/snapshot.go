@@ -66,6 +66,8 @@ type Snapshot struct {
 	Cleanup map[string]time.Duration
 	// Limits is the result of [Limits.Uses].
 	Limits []LimitUse
+	// NodeLimits holds the use of this node's own limits.
+	NodeLimits []LimitUse
 	// PartlyUndone is the result of [Undone.Found].
 	PartlyUndone []hawser.TxnID
 	// TimeAhead is how far Now is ahead of the leader's wall clock.

@@ -45,3 +45,18 @@ func (p *FairSemaphore) Release(identity string, n int) {
 		delete(p.held, identity)
 	}
 }
+
+// Fullest returns the slots of the identity that holds most, and the number that it can hold while the
+// others keep theirs.
+func (p *FairSemaphore) Fullest() (held, limit int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, n := range p.held {
+		held = max(held, n)
+	}
+	limit = p.free + held
+	if p.held[""] < held {
+		limit = max(limit*p.weight/(p.weight+1), held)
+	}
+	return held, limit
+}

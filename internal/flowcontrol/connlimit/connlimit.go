@@ -63,6 +63,9 @@ func New(l net.Listener, limit int) *Listener {
 	}
 }
 
+// Streams returns the streams and waiting requests of the identity that has most, and that identity's limit.
+func (r *Listener) Streams() (open, limit int) { return r.streams.Fullest() }
+
 // eighth returns n/8, clamped to the range 1 to limit.
 func eighth(n, limit int) int { return min(max(n/8, 1), limit) }
 

@@ -26,6 +26,7 @@ const bytesPerMs = 10_000; // throughput of a slow node, from which the extra ti
 const slices = 4; // a timeout is counted in this many intervals, so that a blocked event loop uses up only one of them
 const minBackoff = 50;
 const maxBackoff = 1000;
+const refusedWaitInterval = 60_000; // min time between two warnings of a client about refused waits
 /**
  * The requests whose second execution is harmful, and which no node recognizes as a retry. They get
  * the whole timeout, and are repeated only if no node can have executed them.
@@ -100,6 +101,7 @@ export class Transport {
   #best = 0; // index of the usual node, which changes when it fails
   readonly #leader = new Leader();
   #hasCalled = false;
+  #refusedWaitLogged = Number.NEGATIVE_INFINITY;
   #hasResponse = false; // whether any node has ever sent an HTTP response
   /**
    * The value of the header `Cluster-Id`: the cluster that responded first, or its replacement. The
@@ -245,6 +247,7 @@ export class Transport {
         if (token !== rejected) continue;
       }
       if (error.retry === "never") throw error;
+      if (error.code === "overloaded" && (call.wait || call.silence)) this.#warnOfRefusedWait(error);
       this.#leader.drop(place);
       if (reached && error.cause) {
         // Connections usually die together, as when a NAT forgets them. But one silent node is no
@@ -299,6 +302,13 @@ export class Transport {
       if (answer?.headers.get(roleHeader) === wanted) this.#leader.index = index;
     });
     await Promise.allSettled(probes);
+  }
+
+  /** Logs that a node has refused a wait, because the program would only seem to wait. */
+  #warnOfRefusedWait(refusal: HawserError): void {
+    if (performance.now() - this.#refusedWaitLogged < refusedWaitInterval) return;
+    this.#refusedWaitLogged = performance.now();
+    console.warn(`hawserdb: a node refuses a wait, so events and messages are delayed; retrying: ${refusal.message}`);
   }
 
   /**

@@ -9,6 +9,7 @@ import contextlib
 import functools
 import http.client
 import json
+import logging
 import math
 import os
 import re
@@ -53,6 +54,7 @@ OVERRUN = 0.25
 _NAME_MISMATCH = (62, 64)
 # Seconds for which an interrupted call waits for a response that may be on its way.
 HANG_UP_TIMEOUT = 1.0
+REFUSED_WAIT_INTERVAL = 60.0  # min seconds between two warnings of a client about refused waits
 _SAVES = ("state/", "append/", "save-")  # the routes of saves begin like this
 # The requests whose second execution is harmful, and which no node recognizes as a retry.
 _SENT_ONCE = re.compile(r"POST (erase/|undelete/|open/|resolve/|clock/advance$)|DELETE retention$")
@@ -173,6 +175,7 @@ class Transport:
         self._preferred = 0  # index of the usual endpoint, which changes when it fails
         self._leader = _leader.Leader()
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
+        self._refused_wait_logged = -math.inf
         self._closes = 0  # the number of calls of close
         # The close method of each reader, and the id of the process that created it.
         self._readers: dict[weakref.WeakMethod[Callable[[], None]], int] = {}
@@ -191,6 +194,14 @@ class Transport:
             if close and pid == os.getpid():
                 close()
         self.disconnect()
+
+    def _warn_of_refused_wait(self, refusal: HawserError) -> None:
+        """Log that a node has refused a wait, because the program would only seem to wait."""
+        if now() - self._refused_wait_logged >= REFUSED_WAIT_INTERVAL:
+            self._refused_wait_logged = now()
+            logging.getLogger("hawserdb").warning(
+                "a node refuses a wait, so events and messages are delayed; retrying: %s", refusal
+            )
 
     def _read_clock(self, timeout: float | None) -> Answer:
         """Request the node's status, which reports the cluster's time."""
@@ -411,6 +422,8 @@ class Transport:
                 silences += isinstance(error.__cause__, TimeoutError) and not is_shortcut
                 for endpoint in self._endpoints if silences > 1 else [self._endpoints[index]]:
                     endpoint.close_idle()
+            if error.code == "overloaded" and (wait or stream):
+                self._warn_of_refused_wait(error)
             if error.code == "wrong_cluster":
                 foreign.add(index)
             is_untrusted = isinstance(error.__cause__, ssl.SSLCertVerificationError)
