@@ -14,6 +14,23 @@ export const lookup = { timeout: 2000 };
  * the renewals stopped.
  */
 const lookback = 10_000;
+/**
+ * A lookup scans the cluster's history, which grows with each takeover. A client therefore makes at
+ * most `maxLookups` in `lookupPeriod` ms.
+ */
+const maxLookups = 64;
+const lookupPeriod = 10_000;
+const notLookedUp = "not looked up, because this process takes over many agents at once";
+
+/** The lookups of one client in the current period. */
+interface Lookups {
+  since: number;
+  used: number;
+  /** The result of the latest lookup, which also decides whether a takeover without one is logged. */
+  latest?: Promise<string>;
+}
+
+const lookupsOf = new WeakMap<LeaseConnection, Lookups>();
 
 /** The owner of an agent. */
 interface Owner {
@@ -49,9 +66,22 @@ const takingOver =
   "this process is taking over, and continues from the last save; if you did not stop the previous owner, check its log.";
 
 /** Logs why the previous owner lost the agent, unless that owner released it. */
-export async function logTakeover({ db, hold, name, stop }: Owner, log: (message: string) => void): Promise<void> {
-  const [epoch] = hold.epochs;
-  if (epoch <= 1 || !hold.lease) return;
+export async function logTakeover(owner: Owner, log: (message: string) => void): Promise<void> {
+  const [epoch] = owner.hold.epochs;
+  if (epoch <= 1 || !owner.hold.lease) return;
+  let lookups = lookupsOf.get(owner.db);
+  if (!lookups || performance.now() - lookups.since >= lookupPeriod) {
+    lookups = { since: performance.now(), used: 0 };
+    lookupsOf.set(owner.db, lookups);
+  }
+  const isLookedUp = ++lookups.used <= maxLookups;
+  if (isLookedUp) lookups.latest = previousLoss(owner);
+  const cause = await lookups.latest;
+  if (cause) log(`${takingOver} Cause: ${isLookedUp ? cause : notLookedUp}`);
+}
+
+/** Returns why the previous owner lost the agent, or "" after a release or a failed lookup. */
+async function previousLoss({ db, name, stop }: Owner): Promise<string> {
   const { timeout } = lookup;
   const history = async (since: string | undefined, until?: string) => {
     const answer = await db.call("GET", "cluster/history", { query: { agent: name, since, until }, timeout, signal: stop });
@@ -71,7 +101,8 @@ export async function logTakeover({ db, hold, name, stop }: Owner, log: (message
     for (const { since } of (claim.json() as { holders: { since: string }[] }).holders) {
       let moment = await firstOwnerChange(since);
       if (moment?.kind === "TAKEN_OVER") moment = await firstOwnerChange(moment.since, since); // the previous owner lost its claim earlier, so look up that loss
-      if (moment) log(`${takingOver} Cause: ${moment.text}${await lastProblem(moment)}`);
+      if (moment) return `${moment.text}${await lastProblem(moment)}`;
     }
   } catch {} // ignore errors, because the log message is optional
+  return "";
 }

@@ -8,11 +8,14 @@ from __future__ import annotations
 import contextlib
 import datetime
 import logging
+import math
+import weakref
 from typing import Any
 
 from .._base.errors import HawserError
+from .._base.monotonic import now
 from .._base.version import moment as parse_time
-from .hold import STALLED, Hold
+from .hold import STALLED, Hold, Holder
 from .lease import hang
 
 log = logging.getLogger("hawserdb")
@@ -20,6 +23,10 @@ log = logging.getLogger("hawserdb")
 TIMEOUT = 2.0  # seconds per lookup; logging must not delay the agent
 # A problem within this time before an owner's last renewal explains the owner's silence.
 LOOKBACK = datetime.timedelta(seconds=10)
+# A lookup scans the cluster's history, which grows with each takeover. A client therefore makes at
+# most MAX_LOOKUPS in LOOKUP_PERIOD seconds.
+MAX_LOOKUPS, LOOKUP_PERIOD = 64, 10.0
+NOT_LOOKED_UP = "not looked up, because this process takes over many agents at once"
 
 
 def log_loss(hold: Hold, reason: str) -> None:
@@ -37,19 +44,50 @@ def log_takeover(hold: Hold) -> None:
     epoch, _ = hold._epochs()
     if epoch <= 1 or not hold.lease:
         return
+    lookups = _lookups.setdefault(hold._db, _Lookups())
+    if lookups.take():
+        cause = _previous_loss(hold)
+        lookups.found_loss = bool(cause)
+    else:
+        cause = NOT_LOOKED_UP if lookups.found_loss else ""
+    if cause:
+        log.warning(
+            "this process is taking over agent %r, and continues from its last save; "
+            "if you did not stop the previous owner, check its log. Cause: %s",
+            hold.name,
+            cause,
+        )
+
+
+class _Lookups:
+    """Limits the lookups of one client. A race between threads only changes the count a little."""
+
+    def __init__(self) -> None:
+        self._since, self._used = -math.inf, 0
+        # The result of the latest lookup also decides whether a takeover without one is logged.
+        self.found_loss = False
+
+    def take(self) -> bool:
+        """Report whether another lookup is allowed, and count it."""
+        if now() - self._since >= LOOKUP_PERIOD:
+            self._since, self._used = now(), 0
+        self._used += 1
+        return self._used <= MAX_LOOKUPS
+
+
+_lookups: weakref.WeakKeyDictionary[Holder, _Lookups] = weakref.WeakKeyDictionary()
+
+
+def _previous_loss(hold: Hold) -> str:
+    """Return why the previous owner lost the agent, or "" after a release or a failed lookup."""
     with contextlib.suppress(HawserError):
         for holder in hold._db.call("GET", hold._path, timeout=TIMEOUT).json()["holders"]:
             event = _first_owner_change(hold, since=holder["since"])
             if event and event["kind"] == "TAKEN_OVER":  # the claim was lost before the grant
                 event = _first_owner_change(hold, since=event["since"], until=holder["since"])
             if event:
-                log.warning(
-                    "this process is taking over agent %r, and continues from its last save; "
-                    "if you did not stop the previous owner, check its log. Cause: %s%s",
-                    hold.name,
-                    event["text"],
-                    _last_problem(hold, event),
-                )
+                return f"{event['text']}{_last_problem(hold, event)}"
+    return ""
 
 
 def follows_expired_claim(hold: Hold) -> bool:
