@@ -91,6 +91,29 @@ func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
 	})
 }
 
+// Claim: a response that arrives after its renewal's timeout still keeps the claim.
+func TestClaim_LastsWhileRenewalsAreLate(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		slow := slowRenewals{1200 * time.Millisecond, make(chan struct{}, 100)}
+		c, err := simtest.Client(client.Config{
+			Endpoints:   []string{simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0)},
+			DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(slow.intercept)},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = c.Close() }()
+		own, err := c.Agent("a").Claim(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * hawser.DefaultTTL)
+		if err := own.Err(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // cloggedStream is a stream that receives no response while a simulated large transfer occupies its
 // connection.
 type cloggedStream struct {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
@@ -101,6 +102,35 @@ func TestSessions_WarnAndEvict(t *testing.T) {
 		}
 		if want := sent.Number + 4; next.Number != want {
 			t.Errorf("the next message has the number %d, want %d", next.Number, want)
+		}
+	})
+}
+
+// Claim: a node reports limit-near when its HTTP streams are nearly used up.
+func TestStreams_WarnNearTheLimit(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1, simtest.InMemory, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.HTTPConnections = 64 }))
+		withAPI(t, c)
+		nearText := func() string {
+			status, err := c.Client().Cluster().Status(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, held := range status.Conditions {
+				if held.Name == "limit-near" {
+					return held.Text
+				}
+			}
+			return ""
+		}
+		for streams := range 40 {
+			if text := nearText(); text != "" {
+				t.Fatalf("with %d streams: %s", streams, text)
+			}
+			overHTTP(t, c, "GET /v1/events", "", "", "")
+		}
+		if text := nearText(); !strings.Contains(text, "http-streams: 40 of 49 (81 %)") {
+			t.Errorf("with 40 streams: %q", text)
 		}
 	})
 }

@@ -100,11 +100,11 @@ func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 		return err
 	}
 	text := strings.Repeat("x", 4*initialBufferSize)
-	if err := read(27*initialBufferSize, &failing{strings.NewReader(text), io.ErrUnexpectedEOF}); hawser.CodeOf(err) != hawser.CodeCanceled {
+	if err := read(23*initialBufferSize, &failing{strings.NewReader(text), io.ErrUnexpectedEOF}); hawser.CodeOf(err) != hawser.CodeCanceled {
 		t.Fatal(err)
 	}
 	body := strings.NewReader(text)
-	if err := read(5*initialBufferSize, body); !errors.Is(err, hawser.ErrOverloaded) || body.Len() != 3*initialBufferSize {
+	if err := read(9*initialBufferSize, body); !errors.Is(err, hawser.ErrOverloaded) || body.Len() != 3*initialBufferSize {
 		t.Errorf("%v, with %d bytes unread", err, body.Len())
 	}
 	s, _ := l.begin("")

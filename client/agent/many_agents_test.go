@@ -150,11 +150,6 @@ func (w *worker) run(t *testing.T, first, end int) {
 	}
 }
 
-func awaitMessage(ctx context.Context, t *agent.Turn[tally]) error {
-	_, err := t.Message(ctx)
-	return err
-}
-
 func (w *worker) await(t *testing.T, agents int) {
 	t.Helper()
 	eventually(t, fmt.Sprint(agents, " agents run"), func() bool { return w.active.Load() == int64(agents) })
@@ -220,6 +215,31 @@ func TestRun_ManyTakeovers(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Claim: an agent says so if a node refuses its wait for messages, and does not repeat that at each retry.
+func TestRun_WarnsOfARefusedWait(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		simtest.AwaitLevel(t, cluster.Client())
+		if err := cluster.Client().Cluster().LimitNamespace(t.Context(), hawser.DefaultNamespace, hawser.Limits{Streams: 3}); err != nil {
+			t.Fatal(err)
+		}
+		refusals := lineCounter{text: "a node refuses a wait"}
+		c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, Logger: refusals.logger()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		for i := range 5 {
+			cfg, _ := config(fmt.Sprint("crew/", i))
+			start(t, c, cfg, awaitMessage)
+		}
+		time.Sleep(30 * time.Second)
+		if n := refusals.count.Load(); n != 1 {
+			t.Errorf("%d warnings, want 1", n)
+		}
+	})
 }
 
 // movingPool is a pool in which some agents make one long step, and the others wait for messages.

@@ -21,7 +21,10 @@ drill: ## 20 agents under supervision, with faults of all kinds, for DURATION (3
 outages: ## 20 agents while services, processes and nodes fail, for DURATION (10m); writes tools/bench/results/outages.md
 	$(GO) test -count=1 -v -timeout 60m -run '^TestOutages$$' ./cmd/hawser -args -outages.agents=20 -outages.duration=$(or $(DURATION),10m) -outages.report=$(CURDIR)/tools/bench/results/outages.md
 
-fleet: ## cut off one of 5 processes with 1,000 agents, kill one of MEMBERS (20) with AGENTS (10000), and measure how soon the agents run again
+fleet: ## thousands of live agents through overloads; ONLY selects trials, and NODES and CLIENTS name a release (needs Node.js)
+	bash tests/fleet/run.sh $(if $(AGENTS),--agents $(AGENTS)) $(ONLY)
+
+pool-takeover: ## cut off one of 5 processes with 1,000 agents, kill one of MEMBERS (20) with AGENTS (10000), and measure how soon the agents run again
 	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool$$' ./client/agent -args -pool.agents=1000 -pool.members=5 -pool.nodes=3
 	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool_Processes$$' ./client/agent -args -fleet.agents=$(or $(AGENTS),10000) -fleet.members=$(or $(MEMBERS),20) -fleet.nodes=3
 

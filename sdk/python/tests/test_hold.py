@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import aged
 import pytest
@@ -16,7 +17,7 @@ from relay import Relay
 from wait import until
 
 from hawserdb import Agent, Busy, Fenced, Hawser, OwnershipLost, testing
-from hawserdb._leases import hold
+from hawserdb._leases import hold, takeover
 
 pytestmark = pytest.mark.usefixtures("long_leases")
 
@@ -75,6 +76,35 @@ def test_one_loss_leaves_the_others(hawser: testing.Server) -> None:
                 since = hold.now()
                 until(lambda since=since: kept._confirmed > since)
             kept.check()
+
+
+def test_a_loss_ends_a_long_poll_for_messages(
+    agent: Agent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(hold, "MANY_HOLDS", 0)
+    monkeypatch.setattr("hawserdb._store.agent.LONG_POLL", 600.0)
+    with agent.claim() as own, ThreadPoolExecutor(1) as pool:
+        waiting = pool.submit(own.receive)
+        until(lambda: own.hold._on_end)
+        own.hold._lose("a test says so")
+        assert isinstance(waiting.exception(100), OwnershipLost)
+        assert own.hold._on_end == []
+
+
+def test_only_some_of_many_takeovers_cause_a_lookup(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(takeover, "MAX_LOOKUPS", 1)
+    monkeypatch.setattr(takeover, "LOOKUP_PERIOD", 600.0)
+    with Hawser(hawser.url) as old, Hawser(hawser.url) as new:
+        for name in ("takeovers/a", "takeovers/b"):
+            with old.agent(name).claim() as own:
+                own.save(1)
+                new.agent(name).unclaim("a test says so")
+            with new.agent(name).claim() as own:
+                takeover.log_takeover(own.hold)
+    lines = [line for line in caplog.messages if "is taking over" in line]
+    assert [takeover.NOT_LOOKED_UP in line for line in lines] == [False, True]
 
 
 def test_writes_nothing_when_cut_off(hawser: testing.Server, agent: Agent) -> None:
