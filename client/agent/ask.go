@@ -45,6 +45,11 @@ func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts .
 	watching.Go(func() {
 		select {
 		case <-t.ownership.stopping:
+		case <-ctx.Done():
+			return
+		}
+		select {
+		case <-t.ownership.interrupted():
 			cancel(ErrStopping)
 		case <-ctx.Done():
 		}

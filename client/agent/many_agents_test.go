@@ -299,6 +299,9 @@ func (p *movingPool) step(name, instance string) agent.Step[tally] {
 		p.mu.Lock()
 		p.owners[name] = instance
 		p.mu.Unlock()
+		if strings.HasPrefix(name, "crew/done") {
+			return agent.Done
+		}
 		if !strings.HasPrefix(name, "crew/busy") || t.State.N > 0 {
 			return awaitMessage(ctx, t)
 		}
@@ -340,6 +343,16 @@ func TestRunPool_MovesWaitingAgentsFirst(t *testing.T) {
 		p.expect(t, 2, 0)
 		time.Sleep(time.Minute)
 		p.expect(t, 3, 0)
+	})
+}
+
+// Claim: a new member gets its share of the live agents, although finished ones are cheaper to move.
+func TestRunPool_MovesLiveAgentsToo(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		p := startMovingPool(t, 0, "crew/done1", "crew/done2", "crew/idle1", "crew/idle2")
+		p.join(t, "first")
+		p.join(t, "second")
+		p.expect(t, 1, 0)
 	})
 }
 

@@ -135,17 +135,30 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 	return t.saveFinished(last)
 }
 
-// stepContext returns the context of a step, which ends with owned, or Config.Grace after the agent is
-// stopped. The move of a pooled agent ends ctx, but does not begin that grace period.
-func (r *runner[S]) stepContext(ctx, owned context.Context) (context.Context, context.CancelFunc) {
-	halting := ctx
+// halting returns the context whose end begins Config.Grace. That is ctx, except in a pool: the move of an
+// agent ends ctx, but lets the step finish.
+func (r *runner[S]) halting(ctx context.Context) context.Context {
 	if r.pooled != nil {
-		halting = r.pooled.halting
+		return r.pooled.halting
 	}
-	return outlast(owned, halting, r.cfg.Grace, func() { //nolint:contextcheck // halting is a parent of ctx
-		r.cfg.Logger.WarnContext(ctx, "agent: a step is cut, and the next owner repeats it; raise Config.Grace to let such steps finish",
-			"agent", r.cfg.Name, "grace", r.cfg.Grace)
-	})
+	return ctx
+}
+
+// interrupted returns a channel that is closed when the step must give up a wait for an answer or for a
+// transaction. Call it after t.stopping is closed.
+func (t *ownership[S]) interrupted() <-chan struct{} {
+	if t.pooled != nil && t.pooled.finishesStep.Load() {
+		return t.pooled.halting.Done()
+	}
+	return t.stopping
+}
+
+// warnOfCut logs that the grace period has ended, unless the step has already returned.
+func (t *ownership[S]) warnOfCut() {
+	if t.tracker.isInStep() {
+		t.cfg.Logger.Warn("agent: a step is cut, and the next owner repeats it; raise Config.Grace to let such steps finish",
+			"agent", t.cfg.Name, "grace", t.cfg.Grace)
+	}
 }
 
 // outlast returns a context that is canceled as soon as parent is done, or when the duration by has
@@ -208,7 +221,7 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 	}()
 	turn := &Turn[S]{State: t.state, ownership: t}
 	turn.encoderCarrier = payload.Carry(payload.Encoder{Logger: t.cfg.Logger, Losses: t.losses})
-	working, cancel := t.stepContext(ctx, owned)
+	working, cancel := outlast(owned, t.halting(ctx), t.cfg.Grace, t.warnOfCut)
 	defer cancel()
 	t.tracker.beginStep()
 	t.current = turn

@@ -221,6 +221,8 @@ type pooledAgent struct {
 	halting context.Context //nolint:containedctx // is canceled when the step's grace period begins
 	// finish stops the agent after its current step, however long that takes.
 	finish context.CancelFunc
+	// finishesStep is set if the agent was working when it was asked to move.
+	finishesStep atomic.Bool
 	// tracker is the status of the agent's current run, or nil.
 	tracker atomic.Pointer[statusTracker]
 	// stopped is true once the agent was asked to stop. Only the goroutine of poolMonitor.run

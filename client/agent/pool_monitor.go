@@ -221,18 +221,31 @@ func (w *poolMonitor[S]) start(ctx context.Context, claim *client.Claim) {
 }
 
 // shrink moves unmarked agents away until this member runs no more than the given number of them. It
-// begins with the agents whose move costs least.
+// begins with the agents whose move costs least. Finished agents move in proportion, or a new member
+// would get only those.
 func (w *poolMonitor[S]) shrink(part int) {
-	var staying []*pooledAgent
+	var live, finished []*pooledAgent
 	for name, m := range w.running {
-		if !m.stopped && !w.marked[name] {
-			staying = append(staying, m)
+		switch {
+		case m.stopped || w.marked[name]:
+		case isClosed(m.idle):
+			finished = append(finished, m)
+		default:
+			live = append(live, m)
 		}
 	}
-	surplus := len(staying) - part
-	for limit := activityNone; limit <= activityWorking; limit++ {
-		for _, m := range staying {
-			if surplus > 0 && !m.stopped && m.activity() <= limit {
+	all := len(live) + len(finished)
+	surplus := all - part
+	if surplus <= 0 {
+		return
+	}
+	for _, m := range finished[:surplus*len(finished)/all] {
+		m.move()
+		surplus--
+	}
+	for maxActivity := activityNone; maxActivity <= activityWorking; maxActivity++ {
+		for _, m := range live {
+			if surplus > 0 && !m.stopped && m.activity() <= maxActivity {
 				m.move()
 				surplus--
 			}
@@ -240,12 +253,12 @@ func (w *poolMonitor[S]) shrink(part int) {
 	}
 }
 
-// activity says what an agent does. A lower value means that a move costs less.
+// activity describes what an agent does. A lower value means that a move costs less.
 type activity int
 
 const (
-	activityNone    activity = iota // it has not started, has failed or has finished
-	activityWaiting                 // it waits for a message, an answer or the end of an outage
+	activityNone    activity = iota // the agent has not started, or has failed
+	activityWaiting                 // the agent waits for a message, an answer or the end of an outage
 	activityWorking
 )
 
@@ -259,10 +272,12 @@ func (m *pooledAgent) activity() activity {
 func (v *statusTracker) activity() activity {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	isInWait := !v.waiting.IsZero() && v.calls.effects == 0
+	isInBackoff := v.began.IsZero() && v.status.WaitsFor != ""
 	switch {
 	case v.status.State != "active":
 		return activityNone
-	case v.calls.effects == 0 && (!v.waiting.IsZero() || v.began.IsZero() && v.status.WaitsFor != ""):
+	case isInWait || isInBackoff:
 		return activityWaiting
 	}
 	return activityWorking
@@ -271,6 +286,7 @@ func (v *statusTracker) activity() activity {
 // move stops the agent after its current step, or after maxMoveDelay.
 func (m *pooledAgent) move() {
 	m.stopped = true
+	m.finishesStep.Store(m.activity() == activityWorking)
 	m.finish()
 	timer := time.AfterFunc(maxMoveDelay, m.stop)
 	context.AfterFunc(m.halting, func() { timer.Stop() })

@@ -271,11 +271,10 @@ func TestRunPool_ShedsLoad(t *testing.T) {
 			}
 			pool := agent.Pool[tally]{Prefix: "crew", Logger: slog.New(slog.DiscardHandler)}
 			pool.New = func(name string) (agent.Config[tally], agent.Step[tally]) {
-				return agent.Config[tally]{Logger: pool.Logger}, func(ctx context.Context, _ *agent.Turn[tally]) error {
+				return agent.Config[tally]{Logger: pool.Logger}, func(ctx context.Context, turn *agent.Turn[tally]) error {
 					w.enter(name, instance)
 					defer w.leave(name)
-					<-ctx.Done()
-					return nil
+					return awaitMessage(ctx, turn)
 				}
 			}
 			ctx, cancel := context.WithCancel(t.Context())

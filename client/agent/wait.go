@@ -84,6 +84,9 @@ func (t *ownership[S]) relock() error {
 	if err := t.lock.acquire(t.ctx, t.stopping, stepHolder); !errors.Is(err, ErrStopping) {
 		return err
 	}
+	if err := t.lock.acquire(t.ctx, t.interrupted(), stepHolder); !errors.Is(err, ErrStopping) {
+		return err
+	}
 	defer time.AfterFunc(max(t.cfg.Grace, releaseTimeout), func() { t.quit(ErrStopping) }).Stop()
 	return t.lock.acquire(t.ctx, nil, stepHolder)
 }
