@@ -197,7 +197,7 @@ func (c *Config[S]) withDefaults() error {
 // save. After a transient error of the store or of a step ([Config].IsTransient), Run keeps the
 // agent and retries the step.
 //
-// Of the agents on one client, at most 64 ask for their claims at once, and at most 64 restore their
+// Of the agents on one *client.Client, at most 64 ask for their claims at once, and at most 64 restore their
 // states.
 //
 // Run returns nil when a step returns [Done], either in this process or in another one while this
@@ -397,7 +397,13 @@ func (r *runner[S]) checkQuarantine(ctx context.Context, claim *client.Claim) er
 	}
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		err := Allowed(ctx, r.client, r.cfg.Name)
-		if !transient.Is(err) || r.served != nil || !async.Sleep(ctx, pause) {
+		if !transient.Is(err) || r.served != nil {
+			return err
+		}
+		if pause == firstPause || pause == maxPause {
+			r.cfg.Logger.WarnContext(ctx, "agent: failed to check for a quarantine; retrying under the claim", "agent", r.cfg.Name, "error", err)
+		}
+		if !async.Sleep(ctx, pause) {
 			return err
 		}
 	}

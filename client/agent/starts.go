@@ -15,7 +15,7 @@ import (
 const maxStarting = 64
 
 // startLimits holds the limits that the calls of [Run] on one client share. A waiting instance uses none of
-// them, and a takeover does not queue behind requests for claims.
+// them. The restores have their own semaphore, so that they do not queue behind requests for claims.
 type startLimits struct {
 	// claiming is the semaphore for opening a lease and asking for a claim.
 	claiming chan struct{}

@@ -6,7 +6,6 @@ package agent
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -34,11 +33,7 @@ func (r *runner[S]) logTakeover(ctx context.Context, claim *client.Claim) {
 	if epoch, _ := epochsOf(claim); epoch <= 1 || r.claim != nil {
 		return
 	}
-	reason, isLoss := "not looked up, because this process takes over many agents at once", r.lookups.foundLoss.Load()
-	if r.lookups.take() {
-		reason, isLoss = r.previousLoss(ctx, claim)
-		r.lookups.foundLoss.Store(isLoss)
-	}
+	reason, isLoss := r.lookups.do(func() (string, bool) { return r.previousLoss(ctx, claim) })
 	if isLoss {
 		r.cfg.Logger.WarnContext(ctx, "agent: this process is taking over, and continues from the last save; if you did not stop the previous owner, check its log",
 			"agent", r.cfg.Name, "reason", reason)
@@ -68,23 +63,45 @@ const lookupPeriod = 10 * time.Second
 
 // lookupBudget limits the lookups of one client. It is safe for concurrent use.
 type lookupBudget struct {
-	// foundLoss is the result of the latest lookup. It also decides whether a takeover without a lookup is logged.
-	foundLoss atomic.Bool
-
 	mu    sync.Mutex // guards the fields below
 	since time.Time
 	used  int
+	// latest is the lookup that began last.
+	latest *lookup
 }
 
-// take reports whether another lookup is allowed, and counts it.
-func (b *lookupBudget) take() bool {
+// lookup is one search for the reason of a takeover. isLoss is valid once done is closed.
+type lookup struct {
+	done   chan struct{}
+	isLoss bool
+}
+
+// do returns the result of find, if the budget allows another lookup. Otherwise the latest lookup decides
+// whether the takeover counts as a loss.
+func (b *lookupBudget) do(find func() (string, bool)) (reason string, isLoss bool) {
+	l, isOwn := b.begin()
+	if !isOwn {
+		<-l.done // a lookup ends within noteTimeout
+		return "not looked up, because this process takes over many agents at once", l.isLoss
+	}
+	defer close(l.done)
+	reason, l.isLoss = find()
+	return reason, l.isLoss
+}
+
+// begin returns a new lookup and true, or the latest one if the budget is used up.
+func (b *lookupBudget) begin() (*lookup, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if time.Since(b.since) >= lookupPeriod {
 		b.since, b.used = time.Now(), 0
 	}
+	if b.used == maxStarting {
+		return b.latest, false
+	}
 	b.used++
-	return b.used <= maxStarting
+	b.latest = &lookup{done: make(chan struct{})}
+	return b.latest, true
 }
 
 // firstOwnerChange returns the first loss or takeover of the agent that q selects.

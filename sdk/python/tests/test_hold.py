@@ -81,7 +81,7 @@ def test_one_loss_leaves_the_others(hawser: testing.Server) -> None:
 def test_a_loss_ends_a_long_poll_for_messages(
     agent: Agent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(hold, "MANY_HOLDS", 0)
+    monkeypatch.setattr(hold, "MANY_CLAIMS", 0)
     monkeypatch.setattr("hawserdb._store.agent.LONG_POLL", 600.0)
     with agent.claim() as own, ThreadPoolExecutor(1) as pool:
         waiting = pool.submit(own.receive)

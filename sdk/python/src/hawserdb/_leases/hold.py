@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import logging
 import math
 import os
@@ -45,8 +46,8 @@ LONG_POLL = 20.0
 # Max seconds for which the renewal thread outlives a worker's last claim, so that its next claim
 # can reuse it.
 KEEPER_LINGER = 1.0
-# A client with more holds than this saves requests at the cost of some delays.
-MANY_HOLDS = 64
+# A client with more claims than this saves requests at the cost of some delays.
+MANY_CLAIMS = 64
 LOG_WAIT_AFTER = 5.0  # seconds after which a wait without a timeout logs the current holders
 MAX_LATE_GRANTS = 3  # expired grants after which a wait that is past its timeout fails
 # Seconds that a blocked process stays in a queue; a hung process must not keep what it is granted.
@@ -426,8 +427,9 @@ class Keeper:
 
     @property
     def has_many(self) -> bool:
-        """Whether the client has more than MANY_HOLDS holds, including those that it waits for."""
-        return len(self._holds) > MANY_HOLDS
+        """Whether the client holds or awaits more than MANY_CLAIMS claims."""
+        claims = (hold for hold in tuple(self._holds.values()) if hold._path.startswith("claims/"))
+        return any(itertools.islice(claims, MANY_CLAIMS, None))
 
     def add(self, hold: Hold) -> None:
         """Start renewing a hold."""

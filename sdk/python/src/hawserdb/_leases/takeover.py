@@ -10,6 +10,7 @@ import datetime
 import logging
 import math
 import weakref
+from concurrent.futures import Future, wait
 from typing import Any
 
 from .._base.errors import HawserError
@@ -44,13 +45,7 @@ def log_takeover(hold: Hold) -> None:
     epoch, _ = hold._epochs()
     if epoch <= 1 or not hold.lease:
         return
-    lookups = _lookups.setdefault(hold._db, _Lookups())
-    if lookups.take():
-        cause = _previous_loss(hold)
-        lookups.found_loss = bool(cause)
-    else:
-        cause = NOT_LOOKED_UP if lookups.found_loss else ""
-    if cause:
+    if cause := _lookups.setdefault(hold._db, _Lookups()).cause(hold):
         log.warning(
             "this process is taking over agent %r, and continues from its last save; "
             "if you did not stop the previous owner, check its log. Cause: %s",
@@ -64,15 +59,22 @@ class _Lookups:
 
     def __init__(self) -> None:
         self._since, self._used = -math.inf, 0
-        # The result of the latest lookup also decides whether a takeover without one is logged.
-        self.found_loss = False
+        self._latest: Future[str] = Future()
 
-    def take(self) -> bool:
-        """Report whether another lookup is allowed, and count it."""
+    def cause(self, hold: Hold) -> str:
+        """Return the cause of a takeover, or "". Beyond the limit, the latest lookup decides."""
         if now() - self._since >= LOOKUP_PERIOD:
             self._since, self._used = now(), 0
-        self._used += 1
-        return self._used <= MAX_LOOKUPS
+        if self._used >= MAX_LOOKUPS:
+            done, _ = wait([self._latest], 4 * TIMEOUT)
+            return NOT_LOOKED_UP if any(lookup.result() for lookup in done) else ""
+        lookup: Future[str] = Future()
+        self._latest, self._used, cause = lookup, self._used + 1, ""
+        try:
+            cause = _previous_loss(hold)
+        finally:
+            lookup.set_result(cause)
+        return cause
 
 
 _lookups: weakref.WeakKeyDictionary[Holder, _Lookups] = weakref.WeakKeyDictionary()

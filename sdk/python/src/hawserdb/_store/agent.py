@@ -1130,5 +1130,8 @@ class Owned(Agent):
             self.hold._on_end.remove(interrupt.abort)
 
     def _message_poll(self) -> float:
-        """A short poll soon leaves a frozen node, but costs too much CPU time for many agents."""
+        """Return the seconds for which one request waits for a message.
+
+        A short poll soon leaves a frozen node, but costs too much CPU time for many agents.
+        """
         return max(self._poll, LONG_POLL) if self.hold._db._keeper.has_many else self._poll
