@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -32,6 +33,8 @@ type keepAliveStream struct {
 	tokenSerial uint64
 	// late counts the renewals that timed out since the last fast response.
 	late int
+	// hasLateStream is set while an abandoned stream is still open; see [keepAliveStream.leaveOpen].
+	hasLateStream atomic.Bool
 	// omitsReports is set if the last renewal had many health reports, and was late. Nodes before 0.8.0
 	// process the reports before they answer.
 	omitsReports bool
@@ -163,11 +166,15 @@ func (r *keepAliveStream) exchange(ctx context.Context, req *hawserv1.KeepAliveR
 }
 
 // leaveOpen keeps the current stream open after [keepAliveStream.drop], until done is closed or maxLateWait
-// has passed.
+// has passed. At most one stream is left open, because a node limits these streams.
 func (r *keepAliveStream) leaveOpen(done <-chan struct{}) {
+	if !r.hasLateStream.CompareAndSwap(false, true) {
+		return
+	}
 	cancel := r.cancel
 	r.cancel = func() {}
 	r.client.spawn(func() {
+		defer r.hasLateStream.Store(false)
 		defer cancel()
 		select {
 		case <-done:

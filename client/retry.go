@@ -329,8 +329,11 @@ const refusedWaitInterval = time.Minute
 // program would only seem to wait.
 func (cl *call) warnOfRefusedWait(ctx context.Context, refusal error) {
 	now, last := time.Now(), cl.conn.refusedWaitLogged.Load()
-	if last != nil && now.Sub(*last) < refusedWaitInterval || !cl.conn.refusedWaitLogged.CompareAndSwap(last, &now) {
+	if last != nil && now.Sub(*last) < refusedWaitInterval {
 		return
+	}
+	if !cl.conn.refusedWaitLogged.CompareAndSwap(last, &now) {
+		return // another call logs it
 	}
 	cl.conn.cfg.Logger.WarnContext(ctx, "a node refuses a wait, so events and messages are delayed; retrying", "op", cl.op, "key", cl.key, "error", refusal)
 }

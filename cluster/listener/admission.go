@@ -58,7 +58,7 @@ const firstMessageTimeout = 20 * time.Second
 // leases of a client.
 const (
 	maxWatches    = 20_000
-	maxKeepAlives = 4_096
+	maxKeepAlives = 2 * maxClients // a client may still await a late response on a second stream
 	// maxMuxStreams allows one multiplexing stream per connection, plus streams that are about to
 	// end.
 	maxMuxStreams = 2 * maxClients
@@ -92,7 +92,7 @@ func NewAdmission() *Admission {
 	}
 }
 
-// Watches returns the use of the limit on watches and waits: that of the identity that has most, or that
+// Watches returns the use of the limit on watches and waits: that of the identity with the most streams, or that
 // of all callers without access control.
 func (a *Admission) Watches() (open, limit int) {
 	if open, limit = a.watchShares.Fullest(); open > 0 {

@@ -46,7 +46,7 @@ func (p *FairSemaphore) Release(identity string, n int) {
 	}
 }
 
-// Fullest returns the slots of the identity that holds most, and the number that it can hold while the
+// Fullest returns the slots of the identity with the most slots, and the number that it can hold while the
 // others keep theirs.
 func (p *FairSemaphore) Fullest() (held, limit int) {
 	p.mu.Lock()

@@ -52,9 +52,9 @@ class Fleet:
     def counts(self) -> Counts:
         return Counts(*map(sum, zip(Counts(), *(w.counts for w in self.workers), strict=True)))
 
-    def tell(self, command: str) -> None:
+    def send(self, command: str) -> None:
         for worker in self.living():
-            worker.tell(command)
+            worker.send(command)
 
     def settle(self, agents: int, seconds: float) -> None:
         """Wait until all agents run and none starts. They must all run within ``seconds``."""

@@ -21,7 +21,7 @@ from fleet import Fleet, Limits
 from workers import COMMANDS
 
 PER_PROCESS = 1000  # agents
-PATIENCE = 60  # seconds for a start or a recovery without a limit of its own
+TIMEOUT = 60  # seconds for a start or a recovery without a limit of its own
 
 
 def processes_for(agents: int) -> int:
@@ -33,12 +33,12 @@ def start(fleet: Fleet, agents: int, *, twins: bool) -> None:
     # The members of a pool hand agents to each other while they join.
     with fleet.event("start", Limits(starts=agents if twins else None)):
         fleet.add_workers(range(agents), processes_for(agents))
-        fleet.settle(agents, PATIENCE)
+        fleet.settle(agents, TIMEOUT)
     if twins and not fleet.misses:
         with fleet.event("twins start", Limits()):
             fleet.add_workers(range(agents), processes_for(agents))
-            fleet.await_twins(agents, PATIENCE)
-            fleet.settle(agents, PATIENCE)
+            fleet.await_twins(agents, TIMEOUT)
+            fleet.settle(agents, TIMEOUT)
 
 
 def idle(fleet: Fleet, _: int) -> None:
@@ -49,12 +49,12 @@ def idle(fleet: Fleet, _: int) -> None:
 def outage(seconds: float) -> Callable[[Fleet, int], None]:
     def play(fleet: Fleet, agents: int) -> None:
         with fleet.event(f"the model returns 429 for {seconds:g} s", Limits()):
-            fleet.tell("outage")
+            fleet.send("outage")
             time.sleep(seconds)
         with fleet.event("the model works again", Limits()):
-            fleet.tell("repair")
+            fleet.send("repair")
             time.sleep(5)  # every agent retries within this time
-            fleet.settle(agents, PATIENCE)
+            fleet.settle(agents, TIMEOUT)
 
     return play
 
@@ -70,10 +70,10 @@ def kill_leader(fleet: Fleet, agents: int) -> None:
     leader = fleet.nodes.leader()
     with fleet.event("the leader is killed", Limits(elections=None)):
         fleet.nodes.kill(leader)
-        fleet.settle(agents, PATIENCE)
+        fleet.settle(agents, TIMEOUT)
     with fleet.event("it returns", Limits()):
         fleet.nodes.start(leader)
-        fleet.settle(agents, PATIENCE)
+        fleet.settle(agents, TIMEOUT)
 
 
 def freeze(fleet: Fleet, agents: int) -> None:

@@ -69,7 +69,7 @@ class Worker:
             self.counts = Counts(**json.loads(line))
         self.counts = self.counts._replace(active=0)
 
-    def tell(self, command: str) -> None:
+    def send(self, command: str) -> None:
         print(command, file=self.process.stdin, flush=True)
 
     def kill(self) -> None:

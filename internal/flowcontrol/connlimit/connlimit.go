@@ -63,7 +63,7 @@ func New(l net.Listener, limit int) *Listener {
 	}
 }
 
-// Streams returns the streams and waiting requests of the identity that has most, and that identity's limit.
+// Streams returns the streams and waiting requests of the identity with the most streams, and that identity's limit.
 func (r *Listener) Streams() (open, limit int) { return r.streams.Fullest() }
 
 // eighth returns n/8, clamped to the range 1 to limit.
