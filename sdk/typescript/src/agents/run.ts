@@ -18,6 +18,7 @@ import type { AnyEffectOptions, EffectOptions, ParsedEffectOptions } from "../st
 import { answers, type Message } from "../store/message.js";
 import { poll, type UnknownEffect, unknownEffect } from "../store/resolution.js";
 import { TurnStream } from "../store/turn-stream.js";
+import { Gate } from "../tasks/gate.js";
 import { sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
 import { checkQuarantine } from "../workers/quarantine.js";
@@ -28,6 +29,20 @@ import { type TransactOnceOptions, type TransactOptions, type TransactResult, tr
 import { overtaken, type TxnRequest, Voter } from "./votes.js";
 
 export { isTransient };
+
+/**
+ * The max number of a client's agents that start at once. Each start opens a connection, and a
+ * thousand handshakes at once would delay the renewals of the running agents.
+ */
+const maxStarting = 64;
+const startGates = new WeakMap<object, Gate>();
+
+/** Waits until another agent of a client may start, and returns the function that ends that start. */
+function beginStart(db: object, signal: AbortSignal | undefined): Promise<() => void> {
+  const gate = startGates.get(db) ?? new Gate(maxStarting);
+  startGates.set(db, gate);
+  return gate.enter(signal);
+}
 
 /** The type of `done`. */
 export interface Done {
@@ -460,11 +475,16 @@ export class Runner<S> {
 
   async #run(): Promise<S> {
     const { signal } = this.options;
-    const before = await this.#begin();
+    const endBegin = await beginStart(this.#agent.db, signal);
+    const before = await this.#begin().finally(endBegin);
     for (;;) {
-      signal?.throwIfAborted();
+      const endStart = await beginStart(this.#agent.db, signal);
+      const onHold = (held: Hold) => {
+        endStart(); // the wait for the claim may be long
+        this.onHold(held);
+      };
       try {
-        return await this.#agent.claim((own) => this.#work(own, before), { ...this.options, onHold: this.onHold });
+        return await this.#agent.claim((own) => this.#work(own, before), { ...this.options, onHold }).finally(endStart);
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof Reclaim) this.#log("claiming the agent again so that its effect can be resolved");
