@@ -222,7 +222,7 @@ func TestMachine_SwapRefuses(t *testing.T) {
 		t.Helper()
 		fs := vfs.NewMem()
 		opts := smallEngine(fs)
-		opts.MaxLevel = 9
+		opts.MaxLevel = fsm.MaxLevel + 1
 		m := open(t, "state", opts)
 		commands := []fsm.Command{&fsm.LeaderStart{Term: 1, Node: "n", ClusterID: [16]byte{cluster}, Generation: 1}, &fsm.RaiseLevel{Level: level}}
 		for i := range n {
