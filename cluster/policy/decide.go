@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/datadir"
 )
 
@@ -334,8 +335,8 @@ func (c *clusterState) choose() (Node, string) {
 	return c.ready[0], ""
 }
 
-// removeStandby removes a dead standby that has rejoined under another ID, that has been dead for longer
-// than ForgetStandby, or that occupies the last place of the cluster.
+// removeStandby removes a dead standby that has rejoined under another ID, or that has been dead for
+// longer than ForgetStandby. It also removes one if the cluster has reached its limit of members.
 func removeStandby(c *clusterState) (Action, bool) {
 	for _, dead := range c.deadStandbys {
 		if next, ok := c.successor(dead); ok {
@@ -354,7 +355,7 @@ func removeStandby(c *clusterState) (Action, bool) {
 		case isFull && (hasZones || isOverdue):
 			return Action{Kind: Remove, Node: dead.ID, Reason: fmt.Sprintf("%s, and the cluster has reached its limit of %d members", state, datadir.MaxMembers)}, true
 		case isKept:
-			c.note("%s; it stays a member until it returns, or until you run \"hawser cluster remove %s\"", state, dead.ID)
+			c.note("%s; it stays a member until it returns, or until you run %s", state, hawser.Suggest("hawser cluster remove", []string{dead.ID}).InText())
 		default:
 			c.note("%s; it is removed after %s", state, formatDuration(c.ForgetStandby))
 		}
