@@ -125,7 +125,7 @@ suite: ## run the suite NAME, which is one step of check, full or explore; witho
 check: ## run what CI runs: the same tests and seeds for every commit
 	@bash .ci/check
 
-full: ## run the checks that CI omits: hours, or at most 30 minutes for one PART (see docs/development/ci.md)
+full: ## run the checks of the store that CI omits; PART names other parts, or all (see docs/development/ci.md)
 	@bash .ci/full $(PART)
 
 explore: ## play new seeds for MINUTES (30) in all generators, or ONLY in some, such as ONLY='sim server'

@@ -17,9 +17,10 @@ run() { # ARGUMENTS of go test
 	"${GO:-go}" list -export ./cmd/hawser ./hawsertest >/dev/null
 
 	# Tests of clusters mostly wait, so more of them run at once than there are cores. make lint runs vet.
+	# Unlike go tool, go run shares the build cache with the tests.
 	local cores
 	cores=$(getconf _NPROCESSORS_ONLN)
-	"${GO:-go}" tool -modfile=tools/go.mod gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- \
+	"${GO:-go}" run -modfile=tools/go.mod gotest.tools/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- \
 		-vet=off -p $((cores + 2)) -parallel "${PARALLEL:-4}" -timeout "${TEST_TIMEOUT:-30m}" -exec 'env GOGC=100' "$@" |
 		while IFS= read -r line; do # the long tests are counted, and every other skipped test is named
 			case $line in
