@@ -350,7 +350,7 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return nil //nolint:nilerr // Run was stopped, and there is nothing to save
+		return nil // Run was stopped, and there is nothing to save
 	case err != nil:
 		return err
 	}

@@ -118,14 +118,13 @@ func (w *worker) ended(err error) {
 // define returns an agent that waits for a message until its next step is due.
 func (w *worker) define(name string) (agent.Config[state], agent.Step[state]) {
 	due := time.Now().Add(mathrand.N(meanPause))
-	alarm := w.outageBegun
-	if alarm.Err() != nil {
-		alarm = context.Background()
-	}
+	isBeforeOutage := w.outageBegun.Err() == nil
 	return agent.Config[state]{Name: name, OnEvent: w.countStarts()}, func(ctx context.Context, t *agent.Turn[state]) error {
 		waiting, cancel := context.WithDeadline(ctx, due)
 		defer cancel()
-		defer context.AfterFunc(alarm, cancel)() //nolint:contextcheck // the alarm is a signal
+		if isBeforeOutage {
+			defer context.AfterFunc(w.outageBegun, cancel)() //nolint:contextcheck // that context is only a signal
+		}
 		if _, err := t.Message(waiting); err != nil && (waiting.Err() == nil || ctx.Err() != nil) {
 			return err
 		}
@@ -133,9 +132,7 @@ func (w *worker) define(name string) (agent.Config[state], agent.Step[state]) {
 			return err
 		}
 		due = time.Now().Add(nextPause())
-		if alarm.Err() != nil {
-			alarm = context.Background()
-		}
+		isBeforeOutage = w.outageBegun.Err() == nil
 		return nil
 	}
 }
