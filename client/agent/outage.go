@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"time"
 
@@ -100,7 +99,7 @@ func (r *runner[S]) backoff(ctx, owned context.Context, claim *client.Claim, err
 		r.stalled = err.Error()
 		r.emit(Event{Kind: Stalled, Err: err})
 	}
-	pause := max(backoffAfter(err, r.pause/2+rand.N(r.pause/2+1)), transient.RetryAfter(err))
+	pause := max(backoffAfter(err, withJitter(r.pause)), transient.RetryAfter(err))
 	if async.Sleep(ctx, pause) && effect != nil {
 		r.awaitResolution(ctx, claim, effect)
 	}
