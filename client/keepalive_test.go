@@ -35,6 +35,19 @@ func (s slowRenewals) intercept(
 	return stream, err
 }
 
+// start starts a node, and returns a client whose renewals are slow. The caller closes the client.
+func (s slowRenewals) start(t *testing.T) *client.Client {
+	t.Helper()
+	c, err := simtest.Client(client.Config{
+		Endpoints:   []string{simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0)},
+		DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(s.intercept)},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
 type slowStream struct {
 	grpc.ClientStream
 	slow slowRenewals
@@ -59,13 +72,7 @@ func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		slow := slowRenewals{700 * time.Millisecond, make(chan struct{}, 100)}
-		c, err := simtest.Client(client.Config{
-			Endpoints:   []string{simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0)},
-			DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(slow.intercept)},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := slow.start(t)
 		defer func() { _ = c.Close() }()
 		own, err := c.Agent("a").Claim(t.Context(), client.TTL(15*time.Second))
 		if err != nil {
@@ -95,13 +102,7 @@ func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
 func TestClaim_LastsWhileRenewalsAreLate(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		slow := slowRenewals{1200 * time.Millisecond, make(chan struct{}, 100)}
-		c, err := simtest.Client(client.Config{
-			Endpoints:   []string{simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0)},
-			DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(slow.intercept)},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := slow.start(t)
 		defer func() { _ = c.Close() }()
 		own, err := c.Agent("a").Claim(t.Context())
 		if err != nil {
