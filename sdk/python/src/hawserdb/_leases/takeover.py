@@ -16,7 +16,7 @@ from typing import Any
 from .._base.errors import HawserError
 from .._base.monotonic import now
 from .._base.version import moment as parse_time
-from .hold import STALLED, Hold, Holder
+from .hold import STALLED, Hold
 from .lease import hang
 
 log = logging.getLogger("hawserdb")
@@ -45,7 +45,7 @@ def log_takeover(hold: Hold) -> None:
     epoch, _ = hold._epochs()
     if epoch <= 1 or not hold.lease:
         return
-    if cause := _lookups.setdefault(hold._db, _Lookups()).cause(hold):
+    if cause := _lookups.setdefault(hold._db._transport, _Lookups()).cause(hold):
         log.warning(
             "this process is taking over agent %r, and continues from its last save; "
             "if you did not stop the previous owner, check its log. Cause: %s",
@@ -77,7 +77,8 @@ class _Lookups:
         return cause
 
 
-_lookups: weakref.WeakKeyDictionary[Holder, _Lookups] = weakref.WeakKeyDictionary()
+# The transport identifies its client, because a subclass of the client may have no hash.
+_lookups: weakref.WeakKeyDictionary[object, _Lookups] = weakref.WeakKeyDictionary()
 
 
 def _previous_loss(hold: Hold) -> str:

@@ -30,6 +30,7 @@ CHANGED_AGAIN = (
 MAX_AGENTS = 100  # per client and hazard; further agents are not logged
 
 _lock = threading.Lock()
+# The transport identifies its client, because a subclass of the client may have no hash.
 _warned: weakref.WeakKeyDictionary[object, dict[str, set[str]]] = weakref.WeakKeyDictionary()
 
 
@@ -48,7 +49,7 @@ class KnownVersion:
 def warn_once(agent: Handle, hazard: str) -> None:
     """Log a hazard, unless the agent's client has already logged it for this agent."""
     with _lock:
-        names = _warned.setdefault(agent._db, {}).setdefault(hazard, set())
+        names = _warned.setdefault(agent._db._transport, {}).setdefault(hazard, set())
         if agent.name in names or len(names) == MAX_AGENTS:
             return
         names.add(agent.name)
