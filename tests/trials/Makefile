@@ -48,17 +48,20 @@ operator: ## an operator's chores under load for DURATION (1h), the faults of a 
 bench: ## run the benchmarks (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...
 
+# BASELINE names another hawser program, such as that of the last release, whose nodes run in alternating rounds.
+BASELINE_FLAG = $(if $(BASELINE),-baseline '$(abspath $(BASELINE))')
+
 # Takes some 15 minutes, and wants an idle machine with PostgreSQL and strace.
 bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; writes tools/bench/results/peers.md
 	$(GO) -C tools/bench run . -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),tools/bench/results))' -rounds $(or $(ROUNDS),3) \
-		-duration $(or $(DURATION),5s) $(if $(SYSTEMS),-systems $(SYSTEMS)) $(if $(WORKS),-works $(WORKS)) -fsyncs=$(or $(FSYNCS),true)
+		-duration $(or $(DURATION),5s) $(if $(SYSTEMS),-systems $(SYSTEMS)) $(if $(WORKS),-works $(WORKS)) -fsyncs=$(or $(FSYNCS),true) $(BASELINE_FLAG)
 
 ZONE_FLAGS = -delays -systems hawser,etcd,postgres -works save-1
-REGION_FLAGS = -round-trip $(RTT) -systems hawser,etcd -works save-1,restore-1,step-1,save-large,leader-killed,leader-frozen
+REGION_FLAGS = -round-trip $(RTT) -systems hawser,etcd -works save-1,restore-1,step-1,save-random,save-medium,save-large,save-beside,save-uploads,leader-killed,leader-frozen
 
 bench-delays: build ## compare a lone save with etcd's and PostgreSQL's, with 2 ms more per fsync and 0.5 ms per packet (as root; needs strace); RTT=150ms compares regions instead
 	$(GO) -C tools/bench run -exec 'unshare --net' . -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),$(DIST)/delays))' \
-		-rounds $(or $(ROUNDS),3) -duration $(or $(DURATION),5s) $(if $(RTT),$(REGION_FLAGS),$(ZONE_FLAGS))
+		-rounds $(or $(ROUNDS),3) -duration $(or $(DURATION),5s) $(if $(RTT),$(REGION_FLAGS),$(ZONE_FLAGS)) $(BASELINE_FLAG)
 
 # Each script in sdk/python/bench describes its own variables. STATES names a directory of recorded histories.
 bench-python: build ## compare the Python and TypeScript packages with PostgreSQL, DBOS and Aegra, ROUNDS (3) times; ONLY=states selects

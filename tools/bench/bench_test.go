@@ -60,7 +60,7 @@ func TestBench(t *testing.T) {
 	if why := r.Skipped["fsyncs"]; why != "" {
 		t.Logf("fsyncs were not counted: %s", why)
 	}
-	for _, s := range allSystems {
+	for _, s := range defaultSystems {
 		if !slices.Contains(strings.Split(*systems, ","), s.name) {
 			continue
 		}

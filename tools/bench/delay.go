@@ -27,19 +27,22 @@ const (
 const (
 	tunnel = "delay0"
 	// detour routes every packet that a local program sends through the tunnel, and accepts it when it
-	// comes back. Unlike netem, this needs no kernel module besides TUN.
+	// comes back. Unlike netem, this needs no kernel module besides TUN. The route selects CUBIC,
+	// which is Linux's default, so that the results do not depend on the machine's settings.
 	detour = `
 ip link set lo up
 ip link set ` + tunnel + ` mtu "$1" txqueuelen 10000 up
 cd /proc/sys/net/ipv4/conf
 echo 0 | tee all/rp_filter ` + tunnel + `/rp_filter
 echo 1 | tee all/route_localnet all/accept_local
-ip route add default dev ` + tunnel + ` src 127.0.0.1 table 100
+ip route add default dev ` + tunnel + ` src 127.0.0.1 table 100 congctl cubic
 ip rule add pref 1 iif lo lookup 100
 ip rule add pref 2 lookup local
 ip rule del pref 0`
 	// maxDelayed is the number of packets that can be on their way. The tunnel queues or drops the rest.
 	maxDelayed = 4096
+	// offloadHeader is the size of the header before each packet in the tunnel.
+	offloadHeader = 10
 )
 
 // delayPackets delays the IPv4 packets of this network namespace as l describes, until stop is called.
@@ -76,12 +79,16 @@ func openTunnel() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
+	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR)
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
 	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, request); err != nil {
+		return nil, errors.Join(err, unix.Close(fd))
+	}
+	// The tunnel passes whole bursts of TCP segments, because single segments would use up a core.
+	if err := unix.IoctlSetInt(fd, unix.TUNSETOFFLOAD, unix.TUN_F_CSUM|unix.TUN_F_TSO4); err != nil {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
 	return os.NewFile(uintptr(fd), tunnel), nil
@@ -94,13 +101,13 @@ type packet struct {
 
 func readPackets(device *os.File, l *link, packets chan<- packet) {
 	defer close(packets)
-	buffer := make([]byte, 1<<16)
+	buffer := make([]byte, offloadHeader+1<<16)
 	for {
 		n, err := device.Read(buffer)
 		if err != nil {
 			return
 		}
-		if l.isNear(buffer[:n]) {
+		if l.isNear(buffer[offloadHeader:n]) {
 			_, _ = device.Write(buffer[:n]) // the sender repeats a lost packet
 			continue
 		}

@@ -7,61 +7,16 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-const (
-	// largeStateSize is just below etcd's default limit.
-	largeStateSize = 1_400_000
-	// wanMTU is the packet size between regions. TCP's slow start counts packets.
-	wanMTU = 1500
-)
-
-// distanceWorkloads run only if -works names them.
-var distanceWorkloads = []workload{
-	{name: "restore-1", title: "restore 1 KiB, 1 client", clients: 1, job: restores},
-	{name: "step-1", title: "save 1 KiB as the owner, as a step does", clients: 1, job: ownerSaves},
-	{name: "save-large", title: "save 1.4 MB, 1 client", clients: 1, job: largeSaves},
-}
-
-func largeSaves(st store, _ int) job {
-	state, source := make([]byte, largeStateSize), rand.NewChaCha8([32]byte{})
-	save := func(ctx context.Context, n int) error {
-		_, _ = source.Read(state) // documented never to fail
-		return st.save(ctx, n, "large", state)
-	}
-	return job{
-		prepare: save,
-		call:    func(ctx context.Context, n, _ int) error { return save(ctx, n) },
-		calls:   7,
-		check:   func(ctx context.Context, n int) error { return checkState(ctx, st, n, "large", state) },
-	}
-}
-
-func ownerSaves(st store, clients int) job {
-	s, ok := st.(*hawserStore)
-	if !ok {
-		return job{}
-	}
-	var claim *client.Claim
-	save := func(ctx context.Context, _ int, state []byte) error {
-		_, err := claim.Save(ctx, state)
-		return err
-	}
-	j := randomSaves(clients, save, func(ctx context.Context, n int, state []byte) error { return checkState(ctx, st, n, "owned", state) })
-	j.prepare = func(ctx context.Context, n int) (err error) {
-		claim, err = s.agent(n, "owned").Claim(ctx)
-		return err
-	}
-	return j
-}
+// wanMTU is the packet size between regions. TCP's slow start counts packets.
+const wanMTU = 1500
 
 // link describes the network of a run with delays.
 type link struct {
@@ -106,13 +61,14 @@ func (o options) runDistant(ctx context.Context) error {
 	return o.run(ctx)
 }
 
-// roundTrips returns one line per workload and system, with the median latency in round trips.
+// roundTrips returns one line per workload and system, with the latencies in round trips.
 func (r *report) roundTrips(roundTrip time.Duration) string {
 	var b strings.Builder
 	for _, w := range allWorkloads {
 		for _, s := range allSystems {
 			if x, found := r.median(s.name, w.name); found && x.P50 > 0 && roundTrip > 0 {
-				fmt.Fprintf(&b, "%s: %s takes %.2f round trips\n", w.title, s.title, x.P50/loadgen.Millis(roundTrip))
+				trip := loadgen.Millis(roundTrip)
+				fmt.Fprintf(&b, "%s: %s takes %.2f round trips (p99 %.2f)\n", w.title, s.title, x.P50/trip, x.P99/trip)
 			}
 		}
 	}

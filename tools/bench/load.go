@@ -8,9 +8,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser/internal/loadgen"
@@ -21,6 +21,8 @@ const (
 	checksAtOnce = 8
 	// graceTime is the time by which a workload may exceed its requested duration.
 	graceTime = 2 * time.Minute
+	// untilStopped is the duration of a load that only job.isStopped ends.
+	untilStopped = 24 * time.Hour
 )
 
 // result holds the measurements of one workload on one system. Keys are stable: add, never rename.
@@ -142,6 +144,9 @@ func (w workload) load(ctx context.Context, j job, duration time.Duration) (*loa
 			if ctx.Err() != nil || j.calls == 0 && !more {
 				break
 			}
+			if j.isStopped != nil && j.isStopped() {
+				break
+			}
 			time.Sleep(time.Until(at))
 			l.Note(at, j.call(ctx, client, n))
 		}
@@ -167,9 +172,18 @@ func (w workload) schedule(begin time.Time, duration time.Duration) func() (time
 		}
 	}
 	end := begin.Add(duration)
-	var taken atomic.Int64
+	rng := rand.New(rand.NewPCG(1, 0)) // every system gets the same arrivals
+	next := begin
+	var mu sync.Mutex
 	return func() (time.Time, bool) {
-		at := begin.Add(time.Duration(taken.Add(1)-1) * time.Second / time.Duration(w.rate))
+		mu.Lock()
+		defer mu.Unlock()
+		interval := float64(time.Second) / float64(w.rate)
+		if w.isRandom {
+			interval *= rng.ExpFloat64()
+		}
+		at := next
+		next = next.Add(time.Duration(interval))
 		return at, at.Before(end)
 	}
 }

@@ -31,6 +31,7 @@ func main() {
 // options holds the parsed command-line flags.
 type options struct {
 	hawser         string
+	baseline       string
 	dir, out       string
 	systems, works []string
 	rounds         int
@@ -51,9 +52,10 @@ func run(ctx context.Context, args []string) error {
 	var systems, works string
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.StringVar(&o.hawser, "hawser", "", "the hawser `program` to measure (required)")
+	flags.StringVar(&o.baseline, "baseline", "", "also measure the nodes of this other hawser `program`, in alternating rounds")
 	flags.StringVar(&o.dir, "dir", "", "store the nodes' data under `DIR` during the run (default: the temporary directory)")
 	flags.StringVar(&o.out, "out", ".", "write peers.json, peers.md and peers.svg into `DIR`")
-	flags.StringVar(&systems, "systems", strings.Join(names(allSystems), ","), "measure these `SYSTEMS`")
+	flags.StringVar(&systems, "systems", strings.Join(names(defaultSystems), ","), "measure these `SYSTEMS`")
 	flags.StringVar(&works, "works", strings.Join(names(defaultWorkloads), ","), "run these `WORKLOADS`")
 	flags.BoolVar(&o.again, "again", false, "do not measure; regenerate peers.md and peers.svg from the peers.json in -out")
 	flags.BoolVar(&o.fsyncs, "fsyncs", true, "run one extra round per system, in which strace counts fsyncs")
@@ -70,6 +72,9 @@ func run(ctx context.Context, args []string) error {
 		return regenerate(o.out)
 	}
 	o.systems, o.works = strings.Split(systems, ","), strings.Split(works, ",")
+	if o.baseline != "" && !slices.Contains(o.systems, baseline) {
+		o.systems = append(o.systems, baseline)
+	}
 	if err := o.check(flags.Args()); err != nil {
 		return err
 	}
@@ -108,7 +113,7 @@ func (o options) check(rest []string) error {
 		errs = append(errs, errors.New("-rounds and -duration must be greater than 0"))
 	}
 	if o.roundTrip > 0 {
-		errs = append(errs, known("-systems with -round-trip", o.systems, []string{"hawser", "etcd"}))
+		errs = append(errs, known("-systems with -round-trip", o.systems, []string{"hawser", baseline, "etcd"}))
 	}
 	if o.roundTrip < 0 || (o.roundTrip > 0 && o.tracer.delays) {
 		errs = append(errs, errors.New("-round-trip must not be negative, and excludes -delays"))

@@ -76,7 +76,7 @@ func (o options) command() string {
 		return fmt.Sprintf("make bench-delays ROUNDS=%d DURATION=%s", o.rounds, o.duration)
 	}
 	line := fmt.Sprintf("make bench-peers ROUNDS=%d DURATION=%s", o.rounds, o.duration)
-	if len(o.systems) < len(allSystems) {
+	if !slices.Equal(o.systems, names(defaultSystems)) {
 		line += " SYSTEMS=" + strings.Join(o.systems, ",")
 	}
 	if !slices.Equal(o.works, names(defaultWorkloads)) {

@@ -23,7 +23,9 @@ type workload struct {
 	// rate is the number of calls started per second, regardless of earlier calls. If it is 0, each
 	// client starts its next call when the previous one returns.
 	rate int
-	job  func(st store, clients int) job
+	// isRandom makes the intervals between those starts random, as among independent agents.
+	isRandom bool
+	job      func(st store, clients int) job
 	// fault is the signal that a failover trial sends to the leader. Such a workload has no job.
 	fault syscall.Signal
 }
@@ -47,6 +49,8 @@ type job struct {
 	call func(ctx context.Context, client, n int) error
 	// calls is the number of calls per client, or 0 to run for the full duration.
 	calls int
+	// isStopped reports whether the clients must end early. It may be nil.
+	isStopped func() bool
 }
 
 // The workloads that replay agent histories come last, because the background work that they cause
@@ -73,10 +77,10 @@ var allWorkloads = slices.Concat(defaultWorkloads, distanceWorkloads)
 const stateSize = 1024
 
 // states returns a function that makes a new random state for each call of a client.
-func states(clients int) func(client int) []byte {
+func states(clients, size int) func(client int) []byte {
 	buffers, sources := make([][]byte, clients), make([]*rand.ChaCha8, clients)
 	for i := range buffers {
-		buffers[i], sources[i] = make([]byte, stateSize), rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)})
+		buffers[i], sources[i] = make([]byte, size), rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)})
 	}
 	return func(client int) []byte {
 		_, _ = sources[client].Read(buffers[client]) // documented never to fail
@@ -97,8 +101,8 @@ func checkState(ctx context.Context, st store, client int, agent string, want []
 type stateFunc func(ctx context.Context, client int, state []byte) error
 
 // randomSaves returns a job that saves random states, and checks the last state of each client.
-func randomSaves(clients int, save, check stateFunc) job {
-	next := states(clients)
+func randomSaves(clients, size int, save, check stateFunc) job {
+	next := states(clients, size)
 	saved := make([][]byte, clients)
 	return job{
 		call: func(ctx context.Context, client, _ int) error {
@@ -124,13 +128,13 @@ func saves(st store, clients int) job {
 	save := func(ctx context.Context, client int, state []byte) error {
 		return st.save(ctx, client, name(client), state)
 	}
-	return randomSaves(clients, save, func(ctx context.Context, client int, state []byte) error {
+	return randomSaves(clients, stateSize, save, func(ctx context.Context, client int, state []byte) error {
 		return checkState(ctx, st, client, name(client), state)
 	})
 }
 
 func restores(st store, clients int) job {
-	next := states(clients)
+	next := states(clients, stateSize)
 	saved := make([][]byte, clients)
 	name := func(client int) string { return fmt.Sprint("restores/", client) }
 	restore := func(ctx context.Context, client int) error {
@@ -153,7 +157,7 @@ func pairs(st store, clients int) job {
 	save := func(ctx context.Context, client int, state []byte) error {
 		return st.saveBoth(ctx, client, agentsOf(client), state)
 	}
-	return randomSaves(clients, save, func(ctx context.Context, client int, state []byte) error {
+	return randomSaves(clients, stateSize, save, func(ctx context.Context, client int, state []byte) error {
 		agents := agentsOf(client)
 		return errors.Join(checkState(ctx, st, client, agents[0], state), checkState(ctx, st, client, agents[1], state))
 	})
