@@ -53,6 +53,7 @@ var kinds = map[string]kind{
 	"bridge":         {targets: majority, do: (*injection).bridge},
 	"slow-links":     {targets: all, do: (*injection).slowLinks},
 	"poor-links":     {targets: all, do: (*injection).poorLinks},
+	"thin-links":     {targets: leader, do: (*injection).thinLinks},
 	"resets":         {targets: noNodes, do: (*injection).resets},
 	"lost-answers":   {targets: noNodes, do: (*injection).lostAnswers},
 	"unplug-clients": {targets: noNodes, do: (*injection).unplugClients},
@@ -79,6 +80,7 @@ var kinds = map[string]kind{
 	"drift-one": {targets: one, do: (*injection).drift, isClock: true}, "drift-leader": {targets: leader, do: (*injection).drift, isClock: true},
 
 	"slow-disk-one": {targets: one, do: (*injection).slowDisk}, "slow-disk-leader": {targets: leader, do: (*injection).slowDisk},
+	"slow-majority":    {targets: leader, do: (*injection).slowMajority},
 	"hung-disk-leader": {targets: leader, do: (*injection).hungDisk},
 	"full-disk-one":    {targets: one, do: (*injection).fullDisk}, "full-disk-all": {targets: all, do: (*injection).fullDisk},
 	"sync-error-one": {targets: one, do: (*injection).syncError},
@@ -214,6 +216,14 @@ func (h *injection) slowLinks(ctx context.Context) {
 	toAll := h.rng.IntN(2) == 0
 	defer h.net.Inject(simnet.Fault{Delay: between(h.rng, 10*time.Millisecond, 200*time.Millisecond), Matches: func(from, to netip.Addr) bool {
 		return h.isNode(from) && (to == h.victims[0].ip || toAll && h.isNode(to))
+	}})()
+	<-ctx.Done()
+}
+
+// thinLinks limits the bandwidth from the leader to the other nodes to 64 kbit/s, 2 Mbit/s or 10 Mbit/s.
+func (h *injection) thinLinks(ctx context.Context) {
+	defer h.net.Inject(simnet.Fault{Rate: pick(h.rng, 8_000, 250_000, 1_250_000), Matches: func(from, to netip.Addr) bool {
+		return from == h.victims[0].ip && h.isNode(to)
 	}})()
 	<-ctx.Done()
 }

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hawserdb/hawser/client"
@@ -156,6 +157,17 @@ func (h *injection) delayDisk(ctx context.Context, most time.Duration) {
 
 func (h *injection) slowDisk(ctx context.Context) {
 	h.delayDisk(ctx, between(h.rng, 0, 800*time.Millisecond))
+}
+
+// slowMajority slows the disks of all followers, so that every commit needs a slow follower.
+func (h *injection) slowMajority(ctx context.Context) {
+	var disks sync.WaitGroup
+	for _, n := range h.othersThan(h.victims[0]) {
+		follower := &injection{world: h.world, victims: []*node{n}}
+		delay := between(h.rng, 10*time.Millisecond, 200*time.Millisecond)
+		disks.Go(func() { follower.delayDisk(ctx, delay) })
+	}
+	disks.Wait()
 }
 
 func (h *injection) hungDisk(ctx context.Context) {
