@@ -7,10 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
 // Answer is a voter's reply to the leader's poll.
@@ -86,16 +88,22 @@ type Indexer struct {
 	// samples carries the requests of Sample. It is unbuffered, so either the loop accepts a
 	// request or the caller gives up.
 	samples chan sampleRequest
+	// roundTrip is the time.Duration behind Distance. It derives from toVoters, which serveLeader owns,
+	// or from toLeader, which askLeader owns.
+	roundTrip atomic.Int64
+	toVoters  voterTrips
+	toLeader  flowcontrol.RoundTrip
 }
 
 // New starts an Indexer. Call Close to stop it.
 func New(cfg Config) *Indexer {
 	x := &Indexer{
-		cfg:     cfg,
-		poller:  &poller{ask: cfg.Ask, onAnswer: cfg.OnAnswer, timeout: roundTimeout, inFlight: make(map[string]struct{})},
-		leader:  newBatcher(op, maxWaiting),
-		remote:  newBatcher(op, maxWaiting),
-		samples: make(chan sampleRequest),
+		cfg:      cfg,
+		poller:   &poller{ask: cfg.Ask, onAnswer: cfg.OnAnswer, timeout: roundTimeout, inFlight: make(map[string]struct{})},
+		leader:   newBatcher(op, maxWaiting),
+		remote:   newBatcher(op, maxWaiting),
+		samples:  make(chan sampleRequest),
+		toVoters: voterTrips{},
 	}
 	x.loops.Go(x.serveLeader)
 	x.loops.Go(func(ctx context.Context) { x.remote.serve(ctx, x.askLeader) })
@@ -156,8 +164,10 @@ func (x *Indexer) askLeader(ctx context.Context) (uint64, error) {
 	ctx, stop := async.WithCancelWhen(ctx, termPollInterval, func() bool { return x.cfg.Term() != term })
 	defer stop()
 
+	began := time.Now()
 	index, err := x.cfg.ReadIndexAtLeader(ctx)
 	if err == nil {
+		x.roundTrip.Store(int64(x.toLeader.Observe(time.Since(began), time.Now())))
 		return index, nil
 	}
 	// This context is internal, so its expiry must not look like a caller's deadline.

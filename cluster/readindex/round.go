@@ -53,7 +53,9 @@ func (x *Indexer) poll(ctx context.Context, term uint64, hedgeAfter time.Duratio
 	if len(others) < len(voters) {
 		missing--
 	}
+	x.toVoters.prune(others)
 	if missing <= 0 {
+		x.roundTrip.Store(0)
 		return nil
 	}
 	r := &round{term: term, voters: others, replies: make(chan reply, len(others)), asked: make([]bool, len(others))}
@@ -67,6 +69,7 @@ func (x *Indexer) poll(ctx context.Context, term uint64, hedgeAfter time.Duratio
 	defer x.poller.end()
 	late := time.NewTimer(hedgeAfter)
 	defer late.Stop()
+	var farthest time.Duration
 	for open := len(others); missing > 0; {
 		if open < missing {
 			return noMajority("too many voters are unreachable or behind")
@@ -89,11 +92,13 @@ func (x *Indexer) poll(ctx context.Context, term uint64, hedgeAfter time.Duratio
 			}
 			if counted {
 				missing--
+				farthest = max(farthest, x.toVoters.observe(answer))
 			} else {
 				x.poller.askRest(ctx, r)
 			}
 		}
 	}
+	x.roundTrip.Store(int64(farthest))
 	return nil
 }
 
@@ -165,7 +170,8 @@ type round struct {
 type reply struct {
 	voter string
 	Answer
-	err error
+	err  error
+	took time.Duration
 }
 
 // begin starts the poll r by asking the given number of voters, starting with the voter that last
@@ -226,11 +232,12 @@ func (a *poller) askLocked(ctx context.Context, r *round, i int) bool {
 func (a *poller) request(ctx context.Context, voter string, term uint64) reply {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
+	began := time.Now()
 	answer, err := a.ask(ctx, voter, term)
 	if err == nil && answer.Node == voter && a.onAnswer != nil {
 		a.onAnswer(voter, answer)
 	}
-	return reply{voter: voter, Answer: answer, err: err}
+	return reply{voter: voter, Answer: answer, err: err, took: time.Since(began)}
 }
 
 // answered marks the request to a voter as finished. If a newer poll needs that voter's answer,

@@ -4,6 +4,7 @@
 package service
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -25,6 +26,9 @@ const restoreMessageBytes = 256 << 10
 
 // Restore implements hawserv1.StateServer.
 func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamingServer[hawserv1.RestoreResponse]) error {
+	if err := mux.CheckResponseSize(stream.Context(), s.expectedSize(stream.Context(), r)); err != nil {
+		return err
+	}
 	agent, b, view, err := s.agentView(stream.Context(), r.GetAgent(), r.GetRead())
 	if err != nil {
 		return err
@@ -57,6 +61,34 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 		err = restore.effects()
 	}
 	return err
+}
+
+// expectedSize returns the size of this node's copy of a state, so that a restore that is too large for
+// a multiplexed call does not wait for two read indexes. The copy may be outdated, because the direct
+// call reads again. It returns 0 if the check would cost more than it saves, and after any error, which
+// the restore itself reports.
+func (s *Service) expectedSize(ctx context.Context, r *hawserv1.RestoreRequest) int64 {
+	b, err := s.open()
+	if err != nil {
+		return 0
+	}
+	if b.Reads.Distance() == 0 || r.GetBase() != nil || !mux.IsMultiplexed(ctx) {
+		return 0
+	}
+	agent, err := wire.AgentFromProto(r.GetAgent())
+	if err != nil {
+		return 0
+	}
+	view, err := b.Machine.View()
+	if err != nil {
+		return 0
+	}
+	defer closeView(view)
+	_, path, err := requestedPath(view, agent, r)
+	if err != nil {
+		return 0
+	}
+	return path.Chain.Keyframe + path.Chain.DeltaBytes
 }
 
 // requestedPath locates the version that r selects.

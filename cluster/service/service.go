@@ -39,6 +39,8 @@ type Reads interface {
 	// Wait returns when the machine reflects every write that was
 	// acknowledged anywhere before the call.
 	Wait(ctx context.Context) error
+	// Distance returns the time that Wait spends on the network, or 0 if the other nodes are near.
+	Distance() time.Duration
 }
 
 // Members changes the cluster configuration. Its methods run on the leader.

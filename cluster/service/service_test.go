@@ -71,6 +71,8 @@ type readsNow struct{ err error }
 
 func (r readsNow) Wait(context.Context) error { return r.err }
 
+func (readsNow) Distance() time.Duration { return 0 }
+
 type noMembers struct{ Members }
 
 // start returns a service whose node leads a cluster of one.

@@ -319,10 +319,22 @@ func (b *Backend) precheckSave(ctx context.Context, in incomingSave) (*hawserv1.
 	if in.vote != nil {
 		return b.voted(ctx, in.vote)
 	}
-	command := in.command
+	// The state machine checks the save again, so only an early answer needs a read index. A retry
+	// always waits for one, because that may spare it the upload.
+	if in.command.Request.Attempt == 0 {
+		if resp, err := b.precheckLocally(in); resp == nil && err == nil {
+			return nil, nil
+		}
+	}
 	if err := b.linearizable(ctx); err != nil {
 		return nil, err
 	}
+	return b.precheckLocally(in)
+}
+
+// precheckLocally is like precheckSave, but its result may be outdated.
+func (b *Backend) precheckLocally(in incomingSave) (*hawserv1.SaveResponse, error) {
+	command := in.command
 	view, err := b.Machine.View()
 	if err != nil {
 		return nil, err

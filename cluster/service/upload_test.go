@@ -455,3 +455,16 @@ func TestSaveParts_Bounded(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 }
+
+// Claim: a first attempt waits for a read index only before an early answer. Method: every read index fails.
+func TestSaveParts_ConfirmsOnlyEarlyAnswers(t *testing.T) {
+	s, _ := start(t)
+	s.backend.Load().Reads = readsNow{err: hawser.ErrRefused}
+	messages := inParts("a", noise(2*record.PartSize, 1), 0)
+	if _, err := saveParts(t, s, messages); err != nil {
+		t.Fatalf("the first attempt: %v", err)
+	}
+	if _, err := saveParts(t, s, messages); !errors.Is(err, hawser.ErrRefused) {
+		t.Errorf("the repeated save returned %v, want the error of the read index", err)
+	}
+}
