@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/consensus"
@@ -60,6 +61,7 @@ func (n *Node) openComponents() error {
 		Generation:  func() uint64 { _, g := n.dir.Node().State().Identity(); return g },
 		StorageFull: n.storageFull.Load, Held: n.digests.Held, Note: audit.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
 		ElectionReason: n.electionReason, IsLevelRising: func() bool { return n.upgrade().IsRising() },
+		Distance: func() time.Duration { return n.reads.Distance() },
 	})
 	n.replica.proposer = n.proposer
 	n.replica.history = n.newMemberRecorder()

@@ -81,6 +81,9 @@ type Config struct {
 	// once a majority has responded. A new leader calls it before its first entry. It may be nil,
 	// for example with a single voter.
 	Sample func(ctx context.Context, term uint64) error
+	// Distance returns the round trip to the nearest majority, or 0 if that majority is near. It
+	// affects only the pacing, and must return quickly. May be nil.
+	Distance func() time.Duration
 	// StorageFull reports whether fewer than a majority of the voters have free disk space. It must
 	// return quickly. May be nil.
 	StorageFull func() bool
@@ -111,7 +114,7 @@ type Config struct {
 	// entry. Larger batches delay the commands behind them.
 	maxBatchBytes int
 	// maxInFlight limits the entries that are proposed but not yet applied. It applies separately
-	// to normal commands and to bulk commands.
+	// to normal commands and to bulk commands. More may be in flight to a distant majority.
 	maxInFlight int
 	// fullCommands is the number of queued commands at which an entry is proposed even though
 	// another is in flight. fullBytes is the same threshold in bytes. Smaller batches wait for more
@@ -125,6 +128,9 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
+	if c.Distance == nil {
+		c.Distance = func() time.Duration { return 0 }
+	}
 	orDefault(&c.maxBatchBytes, defaultMaxBatchBytes)
 	orDefault(&c.maxInFlight, defaultMaxInFlight)
 	orDefault(&c.fullCommands, defaultFullCommands)

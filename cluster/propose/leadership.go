@@ -90,7 +90,8 @@ func (p *Proposer) stepDownLocked() (queued, handed []*proposal) {
 		delete(p.mu.registered, id)
 		handed = append(handed, b.proposals...)
 	}
-	p.mu.bulkOut = 0
+	p.mu.normalOut, p.mu.bulkOut = flight{}, flight{}
+	p.mu.overlap = newOverlap()
 	p.mu.stats.Unknown += uint64(len(handed))
 	p.signalIdleLocked()
 	return queued, handed

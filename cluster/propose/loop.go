@@ -84,16 +84,29 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 		b.proposals = append(b.proposals, c)
 		p.encoded = append(p.encoded, c.encoded)
 		size += len(c.encoded)
+		if c.onProposed != nil {
+			c.onProposed()
+		}
 	}
+	b.size = size
+	b.ahead = p.mu.normalOut.bytes + p.mu.bulkOut.bytes
 	id = p.nextIDLocked()
 	p.mu.registered[id] = b
-	if b.bulk {
-		p.mu.bulkOut++
-	}
+	out := p.flightLocked(b)
+	out.entries++
+	out.bytes += size
 	p.mu.stats.Batches++
 	p.mu.stats.Commands += uint64(len(b.proposals))
 	p.mu.stats.EntryBytes += uint64(size)
 	return id, size, true
+}
+
+// flightLocked returns the counts of b's lane.
+func (p *Proposer) flightLocked(b *batch) *flight {
+	if b.bulk {
+		return &p.mu.bulkOut
+	}
+	return &p.mu.normalOut
 }
 
 // nextLaneLocked returns the queue, normal or bulk, whose commands go into the next entry. It
@@ -102,11 +115,7 @@ func (p *Proposer) nextLaneLocked(now time.Time) *queue {
 	if due, ok := p.dueLocked(now); ok && !due.After(now) {
 		return &p.mu.normal
 	}
-	limit := p.cfg.maxInFlight
-	if p.mu.normal.first != nil {
-		limit = 1
-	}
-	if p.mu.bulk.first != nil && p.mu.bulkOut < limit {
+	if p.mu.bulk.first != nil && p.mayProposePartLocked(now) {
 		return &p.mu.bulk
 	}
 	return nil
@@ -116,7 +125,7 @@ func (p *Proposer) nextLaneLocked(now time.Time) *queue {
 // unless more arrive. It returns false if there are none, or if they must wait for an entry in
 // flight.
 func (p *Proposer) dueLocked(now time.Time) (due time.Time, ok bool) {
-	q, out := &p.mu.normal, len(p.mu.registered)-p.mu.bulkOut
+	q, out := &p.mu.normal, p.mu.normalOut.entries
 	full := q.count >= p.cfg.fullCommands || q.bytes >= min(fullBytes, p.cfg.maxBatchBytes)
 	switch {
 	case q.first == nil, out >= p.cfg.maxInFlight, out > 0 && !full:
@@ -159,9 +168,9 @@ func (p *Proposer) takeLocked(id fsm.BatchID) *batch {
 	b := p.mu.registered[id]
 	if b != nil {
 		delete(p.mu.registered, id)
-		if b.bulk {
-			p.mu.bulkOut--
-		}
+		out := p.flightLocked(b)
+		out.entries--
+		out.bytes -= b.size
 		p.signalIdleLocked()
 	}
 	return b
@@ -225,6 +234,9 @@ func (p *Proposer) OnApplied(applied []fsm.Applied) {
 		started := p.startedLocked(a)
 		now := time.Now()
 		if b != nil {
+			if distance := p.cfg.Distance(); distance > 0 {
+				p.mu.overlap.observe(b, distance, now)
+			}
 			if !b.bulk {
 				p.mu.pace.answer(b.proposals, a.Results, b.age(now), now)
 			}

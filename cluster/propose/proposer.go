@@ -57,14 +57,15 @@ type Proposer struct {
 		// normal and bulk are the two lanes, which are separate queues of commands. The bulk lane
 		// carries the parts of large contents; see [table.Traits].
 		normal, bulk queue
-		// registered holds the proposed but unapplied batches by ID: at most maxInFlight batches of
-		// normal commands, and as many of bulk commands. bulkOut counts the bulk batches.
-		registered map[fsm.BatchID]*batch
-		bulkOut    int
-		lastID     uint64
-		pauses     int // calls of Pause that Resume has not undone yet
-		closed     bool
-		pace       pacer
+		// registered holds the proposed but unapplied batches by ID. normalOut and bulkOut count them.
+		registered         map[fsm.BatchID]*batch
+		normalOut, bulkOut flight
+
+		lastID  uint64
+		pauses  int // calls of Pause that Resume has not undone yet
+		closed  bool
+		pace    pacer
+		overlap overlap
 		// alarm is the time of the loop's next scheduled wakeup.
 		alarm time.Time
 		// idle is closed once nothing is queued or registered. It is nil unless Pause is waiting.
@@ -96,6 +97,7 @@ func New(cfg Config) *Proposer {
 	p := &Proposer{cfg: cfg, wake: make(chan struct{}, 1), bulkSlots: make(chan struct{}, cfg.maxBulk)}
 	p.proposals.New = func() any { return &proposal{done: make(chan struct{}, 1)} }
 	p.mu.registered, p.mu.readyChanged = make(map[fsm.BatchID]*batch), make(chan struct{})
+	p.mu.overlap = newOverlap()
 	_, _ = rand.Read(p.instance[:]) // documented never to fail
 	p.tasks.Go(p.run)
 	return p
@@ -139,6 +141,9 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 	}
 	waiting := p.encode(c, note, traits.Bytes)
 	waiting.delay, waiting.agent, waiting.isLast = p.delayOf(ctx, c), traits.New.ID, false
+	if traits.Bulk {
+		waiting.onProposed, _ = ctx.Value(proposedKey{}).(func())
+	}
 	switch c := c.(type) {
 	case *twophase.BeginTxn, *stream.Append:
 		waiting.isLast = true
@@ -253,6 +258,7 @@ func (p *Proposer) reuse(c *proposal) {
 		c.encoded = nil
 	}
 	c.result, c.err = fsm.Result{}, nil
+	c.onProposed = nil
 	p.proposals.Put(c)
 }
 

@@ -28,6 +28,8 @@ type proposal struct {
 	// agent is the agent that saves or votes, or zero. The pacer uses it to detect callers that
 	// submit again after each result.
 	agent hawser.AgentID
+	// onProposed is the function of [WithProposed], or nil.
+	onProposed func()
 
 	// in is the queue that holds the proposal, or nil. since is the time when the proposal was
 	// queued. Both fields are guarded by Proposer.mu.
@@ -114,7 +116,13 @@ type batch struct {
 	deadline time.Time
 	// queued is the time that the batch's first proposal spent in the queue.
 	queued time.Duration
+	// size is the size of the batch's commands. ahead is the size of the batches that were already in
+	// flight when it was proposed.
+	size, ahead int
 }
+
+// flight counts the batches that one lane has in flight, and their bytes.
+type flight struct{ entries, bytes int }
 
 // age returns how long the batch has been in flight.
 func (b *batch) age(now time.Time) time.Duration { return now.Sub(b.deadline) + applyTimeout }

@@ -11,11 +11,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/cluster/propose"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/codec/record"
-	"github.com/hawserdb/hawser/internal/flowcontrol"
-	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // collector receives and verifies the parts of one keyframe or delta. It verifies a keyframe in
@@ -115,7 +113,8 @@ func (c *collector) finish(ctx context.Context, b *Backend, end *hawserv1.PartsE
 }
 
 // maxStaging is the maximum number of parts of one keyframe or delta in flight to the log. It is
-// enough to keep the log busy while the next parts arrive.
+// enough to keep the log busy while the next parts arrive. With a distant majority it counts only the
+// queued parts, and the proposer's window limits the others.
 const maxStaging = 4
 
 // stager stages the parts of one content, a few at a time. put, wait and close must be called from
@@ -150,16 +149,22 @@ func (s *stager) put(part []byte) error {
 	case <-s.ctx.Done():
 		return context.Cause(s.ctx)
 	}
-	staged := s.b.scheduler.take(s.ctx, &s.b.Machine.Disk().Pacer, s.last.Add(s.gap))
+	distance := s.b.Reads.Distance()
+	staged := s.b.scheduler.take(s.ctx, &s.b.Machine.Disk().Pacer, distance, s.last.Add(s.gap))
 	index := s.next
 	s.next, s.last = s.next+1, time.Now()
+	ctx := s.ctx
+	freeSlot := sync.OnceFunc(func() { <-s.slots })
+	if distance > 0 {
+		ctx = propose.WithProposed(ctx, freeSlot)
+	}
 	s.running.Go(func() {
-		defer func() { <-s.slots }()
+		defer freeSlot()
 		defer staged()
 		if s.isRetry && s.b.isPartStaged(s.upload, index, part) {
 			return
 		}
-		if err := s.b.stage(s.ctx, &history.Part{Upload: s.upload, Index: index, CRC32C: record.Checksum(part), Data: part}); err != nil {
+		if err := s.b.stage(ctx, &history.Part{Upload: s.upload, Index: index, CRC32C: record.Checksum(part), Data: part}); err != nil {
 			s.fail(err)
 		}
 	})
@@ -186,62 +191,4 @@ func (b *Backend) stage(ctx context.Context, part *history.Part) error {
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Msg: "a part differs from the one that an earlier attempt of this request sent", Err: err}
 	}
 	return err
-}
-
-const (
-	// maxPartGap is the longest delay that the node adds between two parts of a save. It
-	// corresponds to 4 MiB/s.
-	maxPartGap = 31 * time.Millisecond
-	// bufferedParts is twice the number of parts that the buffers between a client and the leader
-	// can hold. It bounds the delay per part, because the client sees no progress while the leader
-	// drains these buffers.
-	bufferedParts = 200
-)
-
-// uploadScheduler keeps large saves from delaying small commands. While small commands are being
-// committed, it lets the parts of large saves into the log one at a time, and pauses after each
-// part. A small command then waits behind at most one part, and the CPU and disk are idle half of
-// the time.
-type uploadScheduler struct {
-	// free is a channel of capacity 1 that serves as a lock. While no part is being staged, it
-	// holds the time at which the last pause ends.
-	free chan time.Time
-}
-
-func newUploadScheduler() *uploadScheduler {
-	t := &uploadScheduler{free: make(chan time.Time, 1)}
-	t.free <- time.Time{}
-	return t
-}
-
-// take waits until a part may be staged. It stops waiting at the time latest, or when ctx ends. The
-// caller must call staged when the part is done.
-func (t *uploadScheduler) take(ctx context.Context, p *flowcontrol.Pacer, latest time.Time) (staged func()) {
-	if !p.IsBusy() {
-		return func() {}
-	}
-	ctx, cancel := context.WithDeadline(ctx, latest)
-	defer cancel()
-	select {
-	case <-ctx.Done():
-		return func() {}
-	case rested := <-t.free:
-		_ = async.Sleep(ctx, time.Until(rested)) // the deadline may end the sleep early
-	}
-	began := time.Now()
-	return func() { t.free <- time.Now().Add(p.Pause(time.Since(began))) }
-}
-
-// gapFor returns the maximum delay between two parts of a save of size bytes, chosen so that the
-// caller does not time out. The delays total at most half of the time until the deadline.
-func gapFor(ctx context.Context, size uint64) time.Duration {
-	timeout, ok := wire.IdleTimeoutOf(ctx)
-	if !ok {
-		timeout = wire.ShortIdleTimeout
-	}
-	gap := min(maxPartGap, timeout/bufferedParts)
-	if deadline, ok := ctx.Deadline(); ok {
-		gap = min(gap, time.Until(deadline)/2/time.Duration(size/record.PartSize+1))
-	}
-	return gap
 }
