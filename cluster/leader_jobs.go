@@ -93,7 +93,7 @@ func (p *peerServer) Stand(ctx context.Context, r *peerpb.StandRequest) (*peerpb
 func (n *Node) leaderStats(leading time.Duration) policy.LeaderStats {
 	voters, commands := n.replica.voters(), n.proposer.Stats()
 	t := policy.LeaderStats{
-		Leading: leading, Waiting: commands.Waiting, Pending: commands.Pending,
+		Leading: leading, Waiting: commands.Waiting, WaitingBytes: commands.WaitingBytes, Pending: commands.Pending,
 		Append: fromRaft(n.replica, (*consensus.Replica).AppendTime), Voters: len(voters),
 	}
 	for _, id := range voters {

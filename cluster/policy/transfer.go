@@ -12,6 +12,10 @@ const (
 	// transferThreshold is the time for which a command must be pending before the leader counts as
 	// degraded. A disk stall of one second does not reach it.
 	transferThreshold = 2 * time.Second
+	// Large commands may also take their transfer time at minCommitRate bytes per second, up to
+	// maxTransferTime. That rate is half of what a link of 2 Mbit/s carries to two followers.
+	minCommitRate   = 64 << 10
+	maxTransferTime = 5 * time.Second
 	// minLeaderDuration is the min time that a node leads before a transfer, so that leadership does
 	// not keep rotating while all nodes are degraded.
 	minLeaderDuration = 3 * time.Second
@@ -27,6 +31,8 @@ type LeaderStats struct {
 	// Leading is the time since the node became leader. Waiting is the age of its oldest in-flight
 	// command.
 	Leading, Waiting time.Duration
+	// WaitingBytes is the size of the entries that had to reach the other voters in that time.
+	WaitingBytes int
 	// Pending is like Waiting, but includes the time that the command was queued before.
 	Pending time.Duration
 	// Append is the append latency of the leader's log.
@@ -34,6 +40,16 @@ type LeaderStats struct {
 	// Voters is the number of voters, including the leader.
 	Voters int
 	Others []Successor
+}
+
+// threshold returns the wait from which the leader counts as degraded. Uploads that fill a thin link
+// would slow any other leader too.
+func (t LeaderStats) threshold() time.Duration {
+	if t.Append >= slowAppend {
+		return transferThreshold
+	}
+	transfer := time.Duration(t.WaitingBytes) * time.Second / minCommitRate
+	return transferThreshold + min(transfer, maxTransferTime)
 }
 
 // Successor describes another voter, which could take over leadership.
@@ -58,7 +74,7 @@ func TransferTarget(t LeaderStats) (to, reason string) {
 	// A command waits for the previous append and then for its own. Any further time in the queue
 	// means overload, which another leader would have too.
 	waited := max(t.Waiting, min(t.Pending, 2*t.Append))
-	if waited < transferThreshold || t.Leading < minLeaderDuration {
+	if waited < t.threshold() || t.Leading < minLeaderDuration {
 		return "", ""
 	}
 	well, furthest := 0, uint64(0)

@@ -86,6 +86,8 @@ type Stats struct {
 	Queued, QueuedBytes, InFlight int
 	// Waiting is the age of the oldest batch in flight.
 	Waiting time.Duration
+	// WaitingBytes is the size of that batch, and of the batches that were in flight when it left.
+	WaitingBytes int
 	// Pending is the longest time since a command in flight was queued. It omits bulk commands, which
 	// wait on purpose.
 	Pending time.Duration
@@ -338,7 +340,9 @@ func (p *Proposer) Stats() Stats {
 	s.InFlight = len(p.mu.registered)
 	now := time.Now()
 	for _, b := range p.mu.registered {
-		s.Waiting = max(s.Waiting, b.age(now))
+		if b.age(now) > s.Waiting {
+			s.Waiting, s.WaitingBytes = b.age(now), b.ahead+b.size
+		}
 		if !b.bulk {
 			s.Pending = max(s.Pending, b.queued+b.age(now))
 		}
