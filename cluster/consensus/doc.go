@@ -11,7 +11,7 @@
 //     fsync is never retried. The replica stops participating after the first error or hang of a
 //     store; see failStop.
 //   - The leader replicates a command during its own fsync, but commits nothing that its own disk
-//     lacks; see earlyAppend.
+//     lacks; see feed.
 //   - Corruption is detected. A log entry keeps the leader's checksum on every disk that stores it.
 //     The term and vote, the list of log files and the end of the log have their own checksums.
 //   - An entry that is applied, committed or covered by a snapshot is never removed from the end of
@@ -37,7 +37,7 @@
 // NewRaft starts raft's goroutines, and raft's shutdown joins them. This package adds a dispatcher,
 // and one goroutine for each request that the dispatcher delays or answers itself
 // (transport_receive.go). One goroutine reports leadership changes (replica.go), and one takes
-// snapshots (snapshot.go). About two per peer send announcements and early appends (transport_own.go).
+// snapshots (snapshot.go). A leader has two per member, which send entries and receive responses (feed.go).
 // Short-lived goroutines end with the operation that they wait for. Close joins the package's
 // goroutines and waits a limited time for raft's.
 //

@@ -100,7 +100,7 @@ func (r *Replica) sendToSelf(ctx context.Context, request *raft.TimeoutNowReques
 const (
 	transferOp = "transfer leadership"
 	// maxTransferLag is the maximum number of entries by which the target of a leadership transfer
-	// may lag when the leader stops accepting proposals. It equals a few batches.
+	// may lag behind the log as it was at the start of the transfer. It equals a few batches.
 	maxTransferLag = 64
 	// transferPoll is the interval at which a transfer checks its progress.
 	transferPoll = 2 * time.Millisecond
@@ -120,8 +120,11 @@ func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
 	if len(r.Configuration().Voters()) < 2 {
 		return "", r.refuse(transferOp, id, "there is no other voter")
 	}
+	// A distant voter always lacks the many entries in flight. So the lag that counts is the time in which
+	// the voter reaches the current end of the log.
+	last := r.LastIndex()
 	to := ""
-	if r.poll(ctx, func() bool { to = r.bestSuccessor(id); return to != "" || !r.isLeading() }) && to != "" {
+	if r.poll(ctx, func() bool { to = r.bestSuccessor(id, last); return to != "" || !r.isLeading() }) && to != "" {
 		return to, nil
 	}
 	if id == "" {
@@ -197,15 +200,15 @@ func (r *Replica) poll(ctx context.Context, done func() bool) bool {
 }
 
 // bestSuccessor returns the voter with the highest match index among those that are replicating and
-// nearly caught up, or "" if there is none. If id is not empty, only that voter is considered.
-func (r *Replica) bestSuccessor(id string) (to string) {
+// nearly at the index last, or "" if there is none. If id is not empty, only that voter is considered.
+func (r *Replica) bestSuccessor(id string, last uint64) (to string) {
 	peers, maxMatch := r.trans.peers.all(), uint64(0)
 	for _, s := range r.Configuration().Servers {
 		p := peers[s.ID]
 		if !s.Voter || s.ID == r.cfg.ID || id != "" && s.ID != id {
 			continue
 		}
-		if time.Since(p.Followed) < r.cfg.Timeouts.Heartbeat && r.lag(s.ID) <= maxTransferLag && p.Match >= maxMatch {
+		if time.Since(p.Followed) < r.cfg.Timeouts.Heartbeat && p.Match+maxTransferLag >= last && p.Match >= maxMatch {
 			to, maxMatch = s.ID, p.Match
 		}
 	}

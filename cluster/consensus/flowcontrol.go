@@ -42,6 +42,13 @@ func (l *linkRate) transferTime(n int) time.Duration {
 	return time.Duration(float64(n) / l.rate * float64(time.Second))
 }
 
+// bytesIn returns the estimated number of bytes that the link carries within d.
+func (l *linkRate) bytesIn(d time.Duration) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return int(l.rate * d.Seconds())
+}
+
 // fit returns the longest prefix of entries that the link can carry within d, and its size. The
 // prefix includes at least the first entry.
 func (l *linkRate) fit(entries []*raft.Log, d time.Duration) ([]*raft.Log, int) {
@@ -111,8 +118,6 @@ type PeerProgress struct {
 	// committed holds the commit index and the leader's term that the last replication request
 	// carried. It is zero if the member did not accept that request.
 	committed entryID
-	// early is the request that raft has not asked for yet, or nil.
-	early *earlyAppend
 }
 
 func (p *peerProgress) with(id string, f func(*PeerProgress)) {
@@ -129,12 +134,19 @@ func (p *peerProgress) with(id string, f func(*PeerProgress)) {
 	f(peer)
 }
 
+// matched records that a peer has installed a snapshot that ends at index.
 func (p *peerProgress) matched(id string, index uint64, now time.Time) {
 	p.with(id, func(peer *PeerProgress) {
 		peer.Match, peer.Contact = max(peer.Match, index), now
-		if index > 0 { // a heartbeat has index 0 and confirms no entries
-			peer.Followed = now
-		}
+		peer.Followed = now
+	})
+}
+
+// accepted records that a peer has accepted a replication request at the time now.
+func (p *peerProgress) accepted(id string, req *raft.AppendEntriesRequest, now time.Time) {
+	p.with(id, func(peer *PeerProgress) {
+		peer.Contact, peer.Followed = now, now
+		peer.committed = entryID{req.LeaderCommitIndex, req.Term}
 	})
 }
 

@@ -18,15 +18,15 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// This test shows why pipelining is disabled. It runs unmodified raft and makes one follower's log
-// writes fail briefly. With maxRPCsInFlight, the follower must catch up soon afterwards. With
+// This test shows why raft gets no pipeline. It runs unmodified raft and makes one follower's log
+// writes fail briefly. With one RPC in flight, the follower must catch up soon afterwards. With
 // raft's default of two RPCs in flight, replication to the follower usually stops permanently. That
 // result depends on timing, so the test only logs it.
 func TestPipeline_FollowerThatRefusesIsNotWedged(t *testing.T) {
 	testutil.Medium(t)
 	t.Run("ours", func(t *testing.T) {
 		for range 3 {
-			if lag := lagAfterRefusals(t, maxRPCsInFlight, 10*time.Second); lag != 0 {
+			if lag := lagAfterRefusals(t, 1, 10*time.Second); lag != 0 {
 				t.Fatalf("the follower stays %d entries behind", lag)
 			}
 		}

@@ -21,27 +21,24 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
-// maxPool is the maximum number of idle connections per peer. Replication, heartbeats, announcements
-// and early appends can each use one at the same time.
+// maxPool is the maximum number of idle connections per peer. Replication, heartbeats and elections can
+// each use one at the same time. A feed keeps its connection.
 const maxPool = 4
 
-// maxRPCsInFlight is the maximum number of concurrent AppendEntries RPCs per peer. A higher value
-// enables pipelining, and a follower that rejects a pipelined entry can then block its replication
-// permanently (raft#612).
-const maxRPCsInFlight = 1
+// raftBatchEntries is the max number of entries that raft puts into a request. Raft ignores their
+// size, and its queue of unapplied entries grows with this number, so it suits the largest entries.
+const raftBatchEntries = 16
 
 // transport wraps raft's network transport to avoid its known problems:
 //
 //   - There is no fast path for heartbeats. Raft would handle them on another goroutine, which can
 //     raise the term while the node is becoming the leader, and the logs then diverge (raft#695).
-//   - Requests are not pipelined, because one rejected append permanently deadlocks the pipeline to
-//     a follower (raft#612).
+//   - Raft gets no pipeline, because one rejected append permanently deadlocks it (raft#612). The
+//     transport streams the entries itself, also while the leader writes them; see feed.
 //   - RPCs are retried if a pooled connection is stale. Raft would count a failed vote as a rejection
 //     and wait a whole election timeout.
 //   - Batch sizes and RPC timeouts adapt to the speed of the link; see linkRate.
-//   - A member that lags receives more entries per request than raft sends; see extendBatch.
 //   - Requests and heartbeats without new information are delayed; see transport_idle.go.
-//   - The leader sends commands while it writes them to its own log; see transport_early.go.
 //   - A request commits no entry that it does not confirm; see limitCommitIndex.
 //   - Entries are verified before raft sees them. Raft never receives a snapshot, after which it
 //     could reject all entries (raft#697); see transport_receive.go.
@@ -57,13 +54,11 @@ type transport struct {
 	// heartbeatDelay is the time after a replication request in which no heartbeat is sent.
 	idleDelay, heartbeatDelay time.Duration
 
-	failStop  *failStop
-	logger    *slog.Logger
-	receiver  receiver
-	peers     peerProgress
-	announcer announcer
-	// ownRequests runs the announcements and the early appends.
-	ownRequests requestGroup
+	failStop *failStop
+	logger   *slog.Logger
+	receiver receiver
+	peers    peerProgress
+	feeds    feedGroup
 	// offerTimeout is defaultOfferTimeout, except in tests.
 	offerTimeout time.Duration
 
@@ -84,13 +79,13 @@ func newTransport(c Config, l *failStop, r receiver) *transport {
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:          streams,
 			MaxPool:         maxPool,
-			MaxRPCsInFlight: maxRPCsInFlight,
+			MaxRPCsInFlight: maxFeedRequests + 2, // the pipeline buffers two requests less
 			Timeout:         c.Timeouts.RPC,
 			Logger:          logging.HCLog(newRaftLogHandler(c.Logger.Handler())).Named("raft-net"),
 		}),
 		id: raft.ServerID(c.ID), streams: streams, timeout: c.Timeouts.RPC, batchTime: c.Timeouts.Lease / 2,
 		idleDelay: c.Timeouts.Lease / idleDelayShare, heartbeatDelay: c.Timeouts.Lease / heartbeatDelayShare,
-		failStop: l, logger: c.Logger, receiver: r, ownRequests: requestGroup{idle: make(chan func())},
+		failStop: l, logger: c.Logger, receiver: r,
 		offerTimeout: defaultOfferTimeout, consumer: make(chan raft.RPC), stopping: make(chan struct{}),
 	}
 	t.wg.Go(t.dispatch)
@@ -100,6 +95,11 @@ func newTransport(c Config, l *failStop, r receiver) *transport {
 // SetHeartbeatHandler implements raft.Transport. It does nothing, which disables the heartbeat fast
 // path.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// AppendEntriesPipeline implements raft.Transport. It always refuses.
+func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
+}
 
 // Consumer implements raft.Transport.
 func (t *transport) Consumer() <-chan raft.RPC { return t.consumer }
@@ -112,7 +112,7 @@ func (t *transport) stop() error {
 	close(t.stopping)
 	err := t.NetworkTransport.Close()
 	t.CloseStreams()
-	t.ownRequests.stop()
+	t.feeds.stop()
 	t.wg.Wait()
 	return err
 }
@@ -132,14 +132,13 @@ func (t *transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args
 	return t.retryStale(func() error { return t.NetworkTransport.TimeoutNow(id, target, args, resp) })
 }
 
-// AppendEntries implements raft.Transport. It may shorten or extend args.Entries, and raft then
+// AppendEntries implements raft.Transport. It may shorten args.Entries, and raft then
 // continues after the last entry that was sent.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
 		t.delayHeartbeat(string(id), args.Term)
 	} else {
 		t.delayIfIdle(string(id), args)
-		t.extendBatch(target, args)
 	}
 	if err := t.failStop.Err(); err != nil {
 		return err
@@ -162,7 +161,7 @@ func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 }
 
 // send sends one AppendEntries RPC with as many of its entries as the link can carry, and records the
-// link rate.
+// link rate and the contact. A feed continues after an accepted replication request.
 func (t *transport) send(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	link, began := t.streams.links.get(string(target)), time.Now()
 	entries, size := link.fit(args.Entries, t.batchTime)
@@ -172,32 +171,37 @@ func (t *transport) send(id raft.ServerID, target raft.ServerAddress, args *raft
 	if took := time.Since(began); err == nil || took >= t.timeout {
 		link.observe(size, took, err != nil)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	if !resp.Success || isHeartbeat(args) {
+		t.peers.with(string(id), func(peer *PeerProgress) { peer.Contact = time.Now() })
+		return nil
+	}
+	t.peers.accepted(string(id), args, time.Now())
+	if t.receiver.SendsTo(string(id), args.Term) {
+		t.feeds.start(newFeed(t, string(id), args))
+	}
+	return nil
 }
 
 // append gets the peer's response to one of raft's requests, and records the peer's progress.
 func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	var err error
-	if early := t.peers.takeEarly(string(id), args); early != nil {
-		err = early.answer(args, resp)
-	} else {
+	err := errNoFeed
+	if f := t.feeds.get(string(id), args.Term); f != nil && !isHeartbeat(args) {
+		err = f.answer(args, resp)
+	}
+	if errors.Is(err, errNoFeed) {
 		err = t.send(id, target, args, resp)
 	}
-	switch {
-	case err != nil:
-	case resp.Success:
-		match := args.PrevLogEntry + uint64(len(args.Entries))
-		t.peers.matched(string(id), match, time.Now())
-		t.announce(string(id), match)
-	default:
-		t.peers.with(string(id), func(peer *PeerProgress) { peer.Contact = time.Now() })
-	}
-	switch {
-	case err != nil || !resp.Success: // the peer may have restarted and forgotten the commit index
-		t.peers.with(string(id), func(peer *PeerProgress) { peer.committed = entryID{} })
-	case !isHeartbeat(args):
-		t.peers.with(string(id), func(peer *PeerProgress) { peer.committed = entryID{args.LeaderCommitIndex, args.Term} })
-	}
+	t.peers.with(string(id), func(peer *PeerProgress) {
+		if err == nil && resp.Success {
+			// Match does not run ahead with the feed, because the log must keep the entries that raft reads next.
+			peer.Match = max(peer.Match, lastOf(args).index)
+		} else {
+			peer.committed = entryID{} // the peer may have restarted and forgotten the commit index
+		}
+	})
 	return err
 }
 

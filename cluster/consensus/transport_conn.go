@@ -95,7 +95,7 @@ type stallConn struct {
 	// link is set for a dialed connection, and nil for an accepted one.
 	link *linkRate
 	// deadline is raft's deadline for the current RPC, extended by the transfer time of the bytes
-	// written. Only one goroutine at a time uses a dialed connection.
+	// written. Only one goroutine at a time writes to a dialed connection.
 	deadline time.Time
 }
 
@@ -105,12 +105,25 @@ func (c *stallConn) SetDeadline(t time.Time) error {
 	return c.Conn.SetDeadline(t)
 }
 
+// SetWriteDeadline implements net.Conn. Only raft's pipeline calls it, before each request of a feed. The
+// feed has its own timeout, which depends on the request's size. So the connection ignores the deadline,
+// and clears that of its last RPC.
+func (c *stallConn) SetWriteDeadline(time.Time) error {
+	if c.deadline.IsZero() {
+		return nil
+	}
+	return c.SetDeadline(time.Time{})
+}
+
+// SetReadDeadline implements net.Conn. Like SetWriteDeadline, it ignores the deadline of raft's pipeline.
+func (c *stallConn) SetReadDeadline(time.Time) error { return nil }
+
 // Read implements net.Conn. It reports a stalled peer to raft as a closed connection.
 func (c *stallConn) Read(b []byte) (int, error) {
 	if c.link != nil {
 		return c.Conn.Read(b)
 	}
-	if err := c.SetReadDeadline(time.Now().Add(c.streams.stall)); err != nil {
+	if err := c.Conn.SetReadDeadline(time.Now().Add(c.streams.stall)); err != nil {
 		return 0, err
 	}
 	n, err := c.Conn.Read(b)
@@ -130,7 +143,7 @@ func (c *stallConn) Write(b []byte) (int, error) {
 	if stall.After(c.deadline) {
 		stall = c.deadline
 	}
-	if err := errors.Join(c.SetReadDeadline(c.deadline), c.SetWriteDeadline(stall)); err != nil {
+	if err := errors.Join(c.Conn.SetReadDeadline(c.deadline), c.Conn.SetWriteDeadline(stall)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Write(b)

@@ -32,6 +32,13 @@
 // otherwise at most maxInFlight parts are. So parts put only a few entries of 128 KiB ahead of a
 // command, and still make progress under any load of saves.
 //
+// # Distant majorities
+//
+// If the nearest majority is 5 ms or more away, waiting for an entry in flight costs more than another
+// entry does. Entries then overlap: about 16 are in flight, and a full entry leaves at once. Each lane has
+// a window in bytes, which aims at a queue of one round trip or 100 ms, whichever is less. That bounds the
+// wait of a small command behind large ones. On a thin link, a part travels alone.
+//
 // # Outcomes
 //
 // A command is in one of three states. It leaves each under Proposer.mu, so exactly one goroutine

@@ -73,6 +73,7 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 	b := &batch{bulk: lane == &p.mu.bulk, queued: now.Sub(lane.first.since), deadline: now.Add(applyTimeout)}
 	if !b.bulk {
 		p.mu.pace.leave(lane.count, now)
+		p.mu.overlap.lastProposed = now
 	}
 	p.encoded = p.encoded[:0]
 	for c := lane.first; c != nil; c = lane.first {
@@ -125,11 +126,15 @@ func (p *Proposer) nextLaneLocked(now time.Time) *queue {
 // unless more arrive. It returns false if there are none, or if they must wait for an entry in
 // flight.
 func (p *Proposer) dueLocked(now time.Time) (due time.Time, ok bool) {
-	q, out := &p.mu.normal, p.mu.normalOut.entries
-	full := q.count >= p.cfg.fullCommands || q.bytes >= min(fullBytes, p.cfg.maxBatchBytes)
-	switch {
-	case q.first == nil, out >= p.cfg.maxInFlight, out > 0 && !full:
+	q := &p.mu.normal
+	if q.first == nil {
 		return due, false
+	}
+	full := q.count >= p.cfg.fullCommands || q.bytes >= min(fullBytes, p.cfg.maxBatchBytes)
+	earliest, ok := p.earliestLocked(full, now)
+	switch {
+	case !ok, earliest.After(now):
+		return earliest, ok
 	case p.mu.pace.waits(now) && q.bytes < p.cfg.maxBatchBytes && p.mu.pauses == 0:
 		return p.mu.pace.until, true
 	case q.delayable == q.count && !full:
@@ -234,12 +239,7 @@ func (p *Proposer) OnApplied(applied []fsm.Applied) {
 		started := p.startedLocked(a)
 		now := time.Now()
 		if b != nil {
-			if distance := p.cfg.Distance(); distance > 0 {
-				p.mu.overlap.observe(b, distance, now)
-			}
-			if !b.bulk {
-				p.mu.pace.answer(b.proposals, a.Results, b.age(now), now)
-			}
+			p.observeLocked(b, a.Results, now)
 			p.maybeWakeLocked(now)
 		}
 		p.mu.Unlock()

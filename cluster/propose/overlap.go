@@ -7,10 +7,18 @@ import (
 	"context"
 	"time"
 
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
 const (
+	// Entries that are not full leave so far apart that about overlappingEntries are in flight, which
+	// raft can write with one sync. They leave at least minSpacing apart.
+	overlappingEntries = 16
+	minSpacing         = 2 * time.Millisecond
+	// maxOverlap limits the normal entries in flight, including the full ones.
+	maxOverlap = 3 * overlappingEntries
+
 	minWindow = 256 << 10
 	maxWindow = 8 << 20
 	// After idleTime without large entries, the window shrinks to at most idleWindow, because TCP's
@@ -32,6 +40,10 @@ type overlap struct {
 	measured time.Time
 	// arePartsFast is set if the last part took less than slowPart.
 	arePartsFast bool
+	// lastProposed is the time at which the last normal entry was proposed. latency is the time that the
+	// last applied entry took.
+	lastProposed time.Time
+	latency      time.Duration
 }
 
 func newOverlap() overlap {
@@ -49,13 +61,48 @@ func (o *overlap) maxBytes(now time.Time) int {
 // observe records that b was applied.
 func (o *overlap) observe(b *batch, distance time.Duration, now time.Time) {
 	took := max(b.age(now), distance)
+	o.latency = took
 	if b.bulk && b.size >= fullBytes {
 		o.arePartsFast = took < slowPart
 	}
 	if bytes := b.ahead + b.size; bytes >= fullBytes {
 		o.window.Size = o.maxBytes(now)
-		o.window.Observe(bytes, took, 2*distance+min(distance, maxQueueing))
+		o.window.Observe(bytes, took, distance+min(distance, maxQueueing))
 		o.measured = now
+	}
+}
+
+// spacing returns the time between overlapping entries that are not full.
+func (o *overlap) spacing(distance time.Duration) time.Duration {
+	return max(max(o.latency, distance)/overlappingEntries, minSpacing)
+}
+
+// earliestLocked returns the time from which the entries in flight allow another normal entry. It
+// returns false if one of them must be applied first.
+func (p *Proposer) earliestLocked(isFull bool, now time.Time) (time.Time, bool) {
+	out, o := p.mu.normalOut, &p.mu.overlap
+	if out.entries == 0 || (isFull && out.entries < p.cfg.maxInFlight) {
+		return now, true
+	}
+	distance := p.cfg.Distance()
+	if distance == 0 || out.entries >= maxOverlap || out.bytes >= o.maxBytes(now) {
+		return time.Time{}, false
+	}
+	if isFull {
+		return now, true
+	}
+	return o.lastProposed.Add(o.spacing(distance)), true
+}
+
+// observeLocked adapts the pacing to an applied batch.
+func (p *Proposer) observeLocked(b *batch, results []fsm.Result, now time.Time) {
+	maxWait := b.age(now)
+	if distance := p.cfg.Distance(); distance > 0 {
+		p.mu.overlap.observe(b, distance, now)
+		maxWait = minSpacing // a late caller does not wait for the next entry's round trip
+	}
+	if !b.bulk {
+		p.mu.pace.answer(b.proposals, results, maxWait, now)
 	}
 }
 

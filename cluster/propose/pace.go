@@ -49,8 +49,8 @@ type pacer struct {
 }
 
 // answer records that a log entry has just delivered results to the callers of proposals, who
-// may now submit again. took is the latency of that entry.
-func (p *pacer) answer(proposals []*proposal, results []fsm.Result, took time.Duration, now time.Time) {
+// may now submit again. The next entry waits for them for at most maxWait.
+func (p *pacer) answer(proposals []*proposal, results []fsm.Result, maxWait time.Duration, now time.Time) {
 	callers, voter := p.turns.advance(results)
 	for _, c := range proposals {
 		if !c.isLast {
@@ -66,7 +66,7 @@ func (p *pacer) answer(proposals []*proposal, results []fsm.Result, took time.Du
 		p.skip--
 	case callers > 1: // never delay the next entry to wait for a single caller
 		p.answered, p.probe = p.answered+callers, probe
-		p.until = now.Add(min(took, maxPace))
+		p.until = now.Add(min(maxWait, maxPace))
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -73,6 +74,21 @@ func TestStager_TakesTurns(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Claim: between regions, a busy node still spaces the parts, and does not wait for their results.
+func TestUploadScheduler_SpacesDistantParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		scheduler, began := newUploadScheduler(), time.Now()
+		var pacer flowcontrol.Pacer
+		pacer.Committed(time.Millisecond)
+		for range 5 {
+			scheduler.take(t.Context(), &pacer, 30*time.Millisecond, time.Now().Add(maxPartGap))
+		}
+		if took, want := time.Since(began), 4*2*partTime; took != want {
+			t.Errorf("five parts took %v, want %v", took, want)
+		}
+	})
 }
 
 // Claim: the node delays the parts of a large save only as far as the caller's timeout allows.

@@ -321,6 +321,29 @@ func All() []Mutant {
 			},
 		},
 		{
+			Name: "feed-ignores-term", Defect: "a deposed leader streams the entries and the commit index of a later term",
+			Test: "TestFeed_SendsNothingOfALaterTerm",
+			File: "cluster/consensus/feed_send.go", Change: []string{"!f.t.receiver.SendsTo(f.id, f.term)", "false"},
+		},
+		{
+			Name: "feed-checks-term-first", Defect: "the leader checks its term before it reads the entries to stream",
+			Test: "TestFeed_SendsNothingOfALaterTerm",
+			File: "cluster/consensus/feed_send.go", Change: []string{
+				"!f.t.receiver.SendsTo(f.id, f.term)", "!leads",
+				"req, err := f.prepare", "leads := f.t.receiver.SendsTo(f.id, f.term)\nreq, err := f.prepare",
+			},
+		},
+		{
+			Name: "feed-counts-rejection", Defect: "the leader counts entries that a follower has rejected",
+			Test: "TestFeed_EndsAtARejection",
+			File: "cluster/consensus/feed.go", Change: []string{" || !call.Response().Success", ""},
+		},
+		{
+			Name: "feed-stays-open", Defect: "a rejection leaves the sender of entries blocked on its connection",
+			Test: "TestFeed_EndsAtARejection",
+			File: "cluster/consensus/feed.go", Change: []string{"_ = pipe.Close()", "defer pipe.Close()"},
+		},
+		{
 			Name: "expires-by-old-term", Defect: "a lease expires on the timer of a deposed leader",
 			Test: "TestEndLease_ByTheTimeOfALeader",
 			File: "fsm/claim/lease.go", Change: []string{"case l.IsOpen() && e.Term != 0 && e.Term != c.State.LeaderTerm:", "case l.IsOpen() && e.Term != 0 && e.Term > c.State.LeaderTerm+1<<40:"},

@@ -47,13 +47,13 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 		{
 			Name: "early-entries-committed", Defect: "the leader announces entries as committed while it still syncs them",
 			By:   []string{Ended, "versions", "linearizable"},
-			File: "cluster/consensus/transport_early.go", Change: []string{"entries, r.CommitIndex())", "entries, entries[0].Index)"},
+			File: "cluster/consensus/feed_group.go", Change: []string{"entries, r.CommitIndex())", "entries, entries[0].Index)"},
 			Faults: []string{"power-unsynced"},
 		},
 		{
 			Name: "early-response-assumed", Defect: "the leader counts a follower's copy of an entry when it has only sent it",
 			By:   []string{Ended, "versions", "linearizable"},
-			File: "cluster/consensus/transport_early.go", Change: []string{"<-e.done //", "if resp.Success = true; resp.Success {\nreturn nil\n} //"},
+			File: "cluster/consensus/feed_send.go", Change: []string{"f.sent = lastOf(req)", "f.sent = lastOf(req)\nf.match = f.sent.index\nf.answered.Broadcast()"},
 			Faults: []string{"cut-leader"},
 		},
 		{

@@ -8,14 +8,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // Claim: followers store an entry while the leader is still writing it, and no replica commits or
 // applies the entry until the leader has synced it. If the leader loses the entry instead, the next
 // leader commits it, and the old leader rejoins with its shorter log.
-func TestEarlyAppend_CommitsAfterTheLeadersSync(t *testing.T) {
+func TestFeed_CommitsAfterTheLeadersSync(t *testing.T) {
 	t.Parallel()
 	for call, outcome := range map[string]error{"sync": nil, "write": errors.New("the disk lost power")} {
 		t.Run(call, func(t *testing.T) {
@@ -64,32 +62,5 @@ func TestEarlyAppend_CommitsAfterTheLeadersSync(t *testing.T) {
 			eventually(t, "the entry is applied", func() bool { return follower.count() == 2 })
 			g.same(follower)
 		})
-	}
-}
-
-// Claim: raft gets an early response once, only for the same term and position, and only for the
-// entries and the commit index that were sent.
-func TestEarlyAppend_AnswersOnlyWhatWasSent(t *testing.T) {
-	entries := []*raft.Log{{Index: 8, Term: 3}, {Index: 9, Term: 3}}
-	sent := &earlyAppend{
-		request:  raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 7, LeaderCommitIndex: 6, Entries: entries[:1]},
-		response: raft.AppendEntriesResponse{Success: true}, done: make(chan struct{}),
-	}
-	close(sent.done)
-	var peers peerProgress
-	peers.with("n2", func(peer *PeerProgress) { peer.early = sent })
-	for _, other := range []raft.AppendEntriesRequest{
-		{Term: 4, PrevLogEntry: 7, Entries: entries}, {Term: 3, PrevLogEntry: 8, Entries: entries[1:]}, {Term: 3, PrevLogEntry: 7},
-	} {
-		if peers.takeEarly("n2", &other) != nil {
-			t.Errorf("%+v got the response to another request", other)
-		}
-	}
-	args, resp := raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 7, LeaderCommitIndex: 7, Entries: entries}, raft.AppendEntriesResponse{}
-	if peers.takeEarly("n2", &args) != sent || peers.takeEarly("n2", &args) != nil {
-		t.Fatal("the response was not returned exactly once")
-	}
-	if err := sent.answer(&args, &resp); err != nil || !resp.Success || len(args.Entries) != 1 || args.LeaderCommitIndex != 6 {
-		t.Errorf("got %+v (%v) for %+v, want success for one entry and commit index 6", resp, err, args)
 	}
 }

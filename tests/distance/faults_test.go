@@ -1,0 +1,96 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package distance
+
+import (
+	"net/netip"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/testutil/simnet"
+)
+
+// Claim: followers with slow disks store many entries per sync, so no queue of syncs builds up.
+func TestSlowFollowers(t *testing.T) {
+	const meanSync = 10 * time.Millisecond
+	for _, roundTrip := range []time.Duration{time.Millisecond, nearRegions} {
+		inRegions(t, roundTrip, func(r *regions) {
+			for i, disk := range r.disks {
+				if i != r.Leader() {
+					disk.SetDelay(meanSync * 4 / 3)
+				}
+			}
+			syncTrips := float64(meanSync) / float64(roundTrip)
+			calls := r.saveAtRandom(300, func() { time.Sleep(15 * time.Second) })
+			calls.check("random arrivals", 50, 1+2.5*syncTrips)
+			calls.check("random arrivals", 99, 1+6*syncTrips)
+			clients := r.dialMany(16)
+			r.saveInLoops(clients, kb, 30).check("1 KB from 16 clients", 50, 1+2.5*syncTrips)
+			r.saveInLoops(clients, 100*kb, 10).check("100 KB from 16 clients", 50, 1+9*syncTrips)
+		})
+	}
+}
+
+// onThinLink runs load while each node sends at most 2 Mbit/s, and checks that no claim and no term ends.
+func (r *regions) onThinLink(load func()) {
+	claim, err := r.newAgent(r.dial()).Claim(r.t.Context())
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	term := r.term()
+	for i := range r.Size() {
+		r.net.Inject(simnet.Fault{Rate: 250 * kb, Matches: func(from, _ netip.Addr) bool { return from == senderIP(i) }})
+	}
+	load()
+	if err := claim.Err(); err != nil {
+		r.t.Errorf("the claim ended: %v", err)
+	}
+	if got := r.term(); got != term {
+		r.t.Errorf("the term rose from %d to %d", term, got)
+	}
+}
+
+func TestThinLink_Uploads(t *testing.T) {
+	atBothDistances(t, func(r *regions) {
+		clients := r.dialMany(2)
+		r.onThinLink(func() {
+			r.saveAtRandom(2, func() {
+				r.saveInLoops(clients[:1], 400*kb, 4)
+				r.saveInLoops(clients, 200*kb, 4)
+				r.saveInLoops(clients, 100*kb, 4)
+			})
+		})
+	})
+}
+
+func TestThinLink_CatchUp(t *testing.T) {
+	inRegions(t, farRegions, func(r *regions) {
+		clients := r.dialMany(1)
+		follower := (r.Leader() + 1) % 3
+		r.Kill(follower)
+		r.saveInLoops(clients, mb, 4)
+		r.onThinLink(func() {
+			r.saveAtRandom(2, func() { r.Restart(follower) })
+		})
+	})
+}
+
+// Claim: a leader with many entries in flight has a successor when it has stopped.
+func TestHandoverUnderLoad(t *testing.T) {
+	inRegions(t, farRegions, func(r *regions) {
+		clients := r.dialMany(4)
+		r.saveAtRandom(200, func() {
+			var uploads sync.WaitGroup
+			defer uploads.Wait()
+			uploads.Go(func() { r.saveInLoops(clients, 2*mb, 4) })
+			time.Sleep(10 * r.roundTrip)
+			leader, term := r.Leader(), r.term()
+			r.Stop(leader)
+			if got, _ := r.Node((leader + 1) % 3).Leadership(); got != term+1 {
+				r.t.Errorf("a follower is in term %d, want %d", got, term+1)
+			}
+		})
+	})
+}
