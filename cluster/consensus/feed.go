@@ -6,7 +6,6 @@ package consensus
 import (
 	"errors"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -18,9 +17,9 @@ var (
 	errFeedTimeout = errors.New("the member did not confirm entries in time")
 )
 
-// feed sends the log of one term's leader to one member, on one connection, and without waiting for
-// responses. It sends a voter's commands while the leader is still writing them to its own log
-// (section 10.2 of Ongaro's thesis). Decision record 0001 contains the safety argument.
+// feed sends the log of one term's leader to one member. To a distant member, it sends on one connection
+// without waiting for responses. It sends a voter's commands while the leader is still writing them to its
+// own log (section 10.2 of Ongaro's thesis). Decision record 0001 contains the safety argument.
 //
 // Raft does not know of the feed. It makes one call at a time, for entries that are on its own disk, and
 // the feed answers with the part that the member has confirmed. That answer may be old, so it must never
@@ -32,6 +31,8 @@ type feed struct {
 	t    *transport
 	id   string
 	term uint64
+	// isDistant is set if the feed uses a pipeline.
+	isDistant bool
 	// ended is closed when err is set.
 	ended chan struct{}
 
@@ -58,11 +59,12 @@ type feed struct {
 // newFeed returns a feed that continues after a request that the member has accepted.
 func newFeed(t *transport, id string, accepted *raft.AppendEntriesRequest) *feed {
 	last := lastOf(accepted)
+	link := t.streams.links.get(id)
 	f := &feed{
-		t: t, id: id, term: accepted.Term, ended: make(chan struct{}),
+		t: t, id: id, term: accepted.Term, isDistant: link.isDistant(), ended: make(chan struct{}),
 		last: last.index, sent: last, match: last.index,
 		commit: accepted.LeaderCommitIndex, sentCommit: accepted.LeaderCommitIndex,
-		flow: newFeedFlow(t.streams.links.get(id), t.batchTime),
+		flow: newFeedFlow(link, t.batchTime),
 	}
 	f.due.L = &f.mu
 	f.answered.L = &f.mu
@@ -120,8 +122,8 @@ func (f *feed) advanceLocked(last, commit uint64) {
 	f.wakeLocked()
 }
 
-// answer waits for the member, and reduces args to the entries that the member has confirmed. It returns
-// errNoFeed or errFeedTimeout if the feed ends first.
+// answer waits for the member, and reduces args to the entries that the member has confirmed. If the feed
+// ends first, it returns errNoFeed or the error of the connection.
 func (f *feed) answer(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -147,65 +149,4 @@ func (f *feed) answer(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesR
 	args.Entries = args.Entries[:min(last, f.match)-args.PrevLogEntry]
 	*resp = raft.AppendEntriesResponse{Term: f.term, LastLog: f.match, Success: true}
 	return nil
-}
-
-// run sends requests and receives responses until the feed ends.
-func (f *feed) run() {
-	pipe, err := f.t.NetworkTransport.AppendEntriesPipeline(raft.ServerID(f.id), raft.ServerAddress(f.id))
-	if err != nil {
-		f.end(errNoFeed)
-		return
-	}
-	var sender sync.WaitGroup
-	sender.Go(func() { f.send(pipe) })
-	f.end(f.receive(pipe))
-	// Closing unblocks the sender. Raft's own use of the pipeline lacks this step (raft#612).
-	_ = pipe.Close() // never fails
-	sender.Wait()
-}
-
-// feedChecks is the number of times per RPC timeout that a feed checks its deadline and the leadership.
-const feedChecks = 10
-
-// receive handles responses, and returns the reason to end the feed.
-func (f *feed) receive(pipe raft.AppendPipeline) error {
-	check := time.NewTicker(f.t.timeout / feedChecks)
-	defer check.Stop()
-	for {
-		select {
-		case <-f.ended:
-			return errNoFeed
-		case <-check.C:
-			if !f.t.receiver.SendsTo(f.id, f.term) {
-				return errNoFeed
-			}
-			if f.hasTimedOut() {
-				return errFeedTimeout
-			}
-		case call := <-pipe.Consumer():
-			if call.Error() != nil || !call.Response().Success || call.Response().Term != f.term {
-				return errNoFeed
-			}
-			f.confirm(call.Request())
-		}
-	}
-}
-
-func (f *feed) hasTimedOut() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.flow.expire(f.t.timeout, time.Now())
-}
-
-// confirm records that the member has accepted req, which is the oldest request in flight.
-func (f *feed) confirm(req *raft.AppendEntriesRequest) {
-	now := time.Now()
-	f.t.peers.accepted(f.id, req, now)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.flow.confirm(now)
-	f.match = lastOf(req).index
-	f.responses++
-	f.wakeLocked()
-	f.answered.Broadcast()
 }

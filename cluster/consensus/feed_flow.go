@@ -34,7 +34,6 @@ type feedFlow struct {
 	link        *linkRate
 	maxQueueing time.Duration
 	window      flowcontrol.Window
-	roundTrip   flowcontrol.RoundTrip
 	// syncTime estimates the time that the member needs for a request with entries.
 	syncTime time.Duration
 
@@ -71,8 +70,7 @@ func (w *feedFlow) admits(next *feedBatch) bool {
 	if w.syncs == 0 || len(next.entries) == 0 || next.isFull() {
 		return true
 	}
-	roundTrip := w.roundTrip.Estimate()
-	return roundTrip >= flowcontrol.MinDistance && time.Duration(w.syncs)*w.syncTime < roundTrip
+	return time.Duration(w.syncs)*w.syncTime < w.link.roundTrip()
 }
 
 // add records a new request.
@@ -89,7 +87,9 @@ func (w *feedFlow) confirm(now time.Time) {
 	r := w.requests[0]
 	w.requests = w.requests[1:]
 	took := now.Sub(r.sentAt)
-	roundTrip := w.roundTrip.Observe(took, now)
+	together := r.ahead + r.bytes
+	w.link.observe(together, took, false)
+	roundTrip := w.link.roundTrip()
 	// The member began with the request when it arrived, or after the previous request.
 	busy := min(took-roundTrip, now.Sub(w.lastResponse))
 	w.lastResponse = now
@@ -101,8 +101,6 @@ func (w *feedFlow) confirm(now time.Time) {
 	if r.bytes < syncSampleBytes || busy < w.syncTime {
 		w.syncTime += (busy - w.syncTime) / syncSmoothing
 	}
-	together := r.ahead + r.bytes
-	w.link.observe(together, took, false)
 	if together >= smallRPCBytes {
 		w.window.Observe(together, took, roundTrip+min(w.syncTime, 2*w.maxQueueing)+w.maxQueueing)
 	}

@@ -27,7 +27,7 @@ func TestFeedFlow_BoundsTheQueue(t *testing.T) {
 	} {
 		flow := newFeedFlow(&linkRate{rate: initialRate}, 600*ms)
 		now := time.Now()
-		flow.roundTrip.Observe(c.roundTrip, now)
+		flow.link.observe(0, c.roundTrip, false)
 		next := &feedBatch{entries: make([]*raft.Log, 1), bytes: c.bytes}
 		var latency time.Duration
 		var flight int

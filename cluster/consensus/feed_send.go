@@ -9,27 +9,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// send sends requests until the feed ends.
-func (f *feed) send(pipe raft.AppendPipeline) {
-	defer f.end(errNoFeed)
+// send passes requests to transmit, and returns the reason to end the feed.
+func (f *feed) send(transmit func(*raft.AppendEntriesRequest) error) error {
 	var next feedBatch
 	for f.awaitWork(&next) {
 		req, err := f.prepare(&next)
 		if err != nil {
-			return
+			return errNoFeed
 		}
 		// This check must follow prepare. It proves that the entries and the commit index are those of
 		// this term's leader. A later leader's commit index would commit entries that it has replaced.
 		if !f.t.receiver.SendsTo(f.id, f.term) {
-			return
+			return errNoFeed
 		}
 		if req == nil {
 			continue
 		}
-		if _, err := pipe.AppendEntries(req, &raft.AppendEntriesResponse{}); err != nil {
-			return
+		if err := transmit(req); err != nil {
+			return err
 		}
 	}
+	return errNoFeed
 }
 
 // feedBatch holds the entries that the sender has read but not sent. They follow feed.sent.

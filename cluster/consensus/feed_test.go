@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/storage/disk"
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
@@ -58,7 +59,7 @@ func (s simulatedStreams) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn
 	return s.host.DialContext(context.Background(), "tcp", string(to))
 }
 
-// feedRig is a running feed. The test plays raft and the member.
+// feedRig is a running feed to a distant member. The test plays raft and the member.
 type feedRig struct {
 	*feed
 
@@ -79,6 +80,7 @@ func withFeed(t *testing.T, log *endlessLog, test func(*testing.T, feedRig)) {
 		c := Config{ID: "leader", Dir: t.TempDir(), Streams: listen("127.0.0.1:1"), Logger: testLogger(t)}.withDefaults()
 		leader := newTransport(c, newFailStop(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), log)
 		member := raft.NewNetworkTransport(listen(feedMember), 1, time.Minute, t.Output())
+		leader.streams.links.get(feedMember).observe(0, flowcontrol.MinDistance, false)
 		f := newFeed(leader, feedMember, &raft.AppendEntriesRequest{Term: feedTerm, PrevLogEntry: feedStart, PrevLogTerm: feedTerm})
 		leader.feeds.start(f)
 		defer func() {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
 const (
@@ -31,9 +33,19 @@ const (
 // queue behind the batch. It also extends the timeout in proportion to the size. A linkRate is safe
 // for concurrent use.
 type linkRate struct {
-	mu   sync.Mutex
-	rate float64
+	mu    sync.Mutex
+	rate  float64
+	trips flowcontrol.RoundTrip
 }
+
+// roundTrip returns the duration of the shortest recent RPC, or 0 if there was none.
+func (l *linkRate) roundTrip() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.trips.Estimate()
+}
+
+func (l *linkRate) isDistant() bool { return l.roundTrip() >= flowcontrol.MinDistance }
 
 // transferTime returns the estimated time to send n bytes.
 func (l *linkRate) transferTime(n int) time.Duration {
@@ -70,6 +82,7 @@ func (l *linkRate) fit(entries []*raft.Log, d time.Duration) ([]*raft.Log, int) 
 func (l *linkRate) observe(n int, took time.Duration, timedOut bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.trips.Observe(took, time.Now())
 	measured := float64(n) / max(took, time.Microsecond).Seconds()
 	switch {
 	case n < smallRPCBytes && !timedOut:

@@ -22,7 +22,7 @@ import (
 )
 
 // maxPool is the maximum number of idle connections per peer. Replication, heartbeats and elections can
-// each use one at the same time. A feed keeps its connection.
+// each use one at the same time. A pipeline keeps its connection.
 const maxPool = 4
 
 // raftBatchEntries is the max number of entries that raft puts into a request. Raft ignores their
@@ -167,13 +167,10 @@ func (t *transport) send(id raft.ServerID, target raft.ServerAddress, args *raft
 	entries, size := link.fit(args.Entries, t.batchTime)
 	args.Entries = entries
 	limitCommitIndex(args)
-	err := t.retryStale(func() error { return t.NetworkTransport.AppendEntries(id, target, args, resp) })
-	if took := time.Since(began); err == nil || took >= t.timeout {
-		link.observe(size, took, err != nil)
-	}
-	if err != nil {
+	if err := t.call(id, target, args, resp); err != nil {
 		return err
 	}
+	link.observe(size, time.Since(began), false)
 	if !resp.Success || isHeartbeat(args) {
 		t.peers.with(string(id), func(peer *PeerProgress) { peer.Contact = time.Now() })
 		return nil
@@ -183,6 +180,20 @@ func (t *transport) send(id raft.ServerID, target raft.ServerAddress, args *raft
 		t.feeds.start(newFeed(t, string(id), args))
 	}
 	return nil
+}
+
+// call makes one AppendEntries RPC, and lowers the link rate if it times out.
+func (t *transport) call(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	began := time.Now()
+	err := t.retryStale(func() error { return t.NetworkTransport.AppendEntries(id, target, args, resp) })
+	if took := time.Since(began); err != nil && took >= t.timeout {
+		size := 0
+		for _, e := range args.Entries {
+			size += int(entryBytes(e))
+		}
+		t.streams.links.get(string(target)).observe(size, took, true)
+	}
+	return err
 }
 
 // append gets the peer's response to one of raft's requests, and records the peer's progress.

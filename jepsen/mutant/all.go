@@ -336,12 +336,12 @@ func All() []Mutant {
 		{
 			Name: "feed-counts-rejection", Defect: "the leader counts entries that a follower has rejected",
 			Test: "TestFeed_EndsAtARejection",
-			File: "cluster/consensus/feed.go", Change: []string{" || !call.Response().Success", ""},
+			File: "cluster/consensus/feed_run.go", Change: []string{" || !resp.Success", ""},
 		},
 		{
 			Name: "feed-stays-open", Defect: "a rejection leaves the sender of entries blocked on its connection",
 			Test: "TestFeed_EndsAtARejection",
-			File: "cluster/consensus/feed.go", Change: []string{"_ = pipe.Close()", "defer pipe.Close()"},
+			File: "cluster/consensus/feed_run.go", Change: []string{"_ = pipe.Close()", "sender.Wait()"},
 		},
 		{
 			Name: "expires-by-old-term", Defect: "a lease expires on the timer of a deposed leader",
