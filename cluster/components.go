@@ -61,7 +61,7 @@ func (n *Node) openComponents() error {
 		Generation:  func() uint64 { _, g := n.dir.Node().State().Identity(); return g },
 		StorageFull: n.storageFull.Load, Held: n.digests.Held, Note: audit.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
 		ElectionReason: n.electionReason, IsLevelRising: func() bool { return n.upgrade().IsRising() },
-		Distance: func() time.Duration { return n.reads.Distance() },
+		Distance: func() time.Duration { return n.reads.Distance() }, SyncTime: n.machine.Disk().Pacer.SyncTime,
 	})
 	n.replica.proposer = n.proposer
 	n.replica.history = n.newMemberRecorder()

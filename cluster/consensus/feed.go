@@ -25,8 +25,8 @@ var (
 // the feed answers with the part that the member has confirmed. That answer may be old, so it must never
 // serve as proof of leadership, as it would in raft's VerifyLeader.
 //
-// A feed handles only success, and ends at the first error or rejection. Raft's request is then really
-// sent, so raft itself finds the matching entry, learns of a newer term, or offers a snapshot.
+// A feed handles only success, and ends at the first error or rejection. Raft's request then fails
+// or is really sent, so raft itself finds the matching entry, learns of a newer term, or offers a snapshot.
 type feed struct {
 	t    *transport
 	id   string
@@ -131,9 +131,7 @@ func (f *feed) answer(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesR
 		f.endLocked(errNoFeed)
 	}
 	last := lastOf(args).index
-	// Raft must learn of each uncommitted entry at once. It can wait for all committed entries, and then
-	// reads none of them from the disk again.
-	wantedMatch := min(last, max(args.PrevLogEntry+1, args.LeaderCommitIndex))
+	wantedMatch := min(last, args.PrevLogEntry+1)
 	wantedResponses := f.responses
 	if len(args.Entries) == 0 { // raft takes the answer only as contact, so it must be new
 		wantedResponses++

@@ -12,7 +12,7 @@ import (
 const (
 	// A feed's request is full at maxBatchEntries or maxBatchBytes.
 	maxBatchEntries = 256
-	maxBatchBytes   = 512 << 10
+	maxBatchBytes   = 2 << 20
 	// A feed pauses while maxFeedRequests or maxFeedBytes are unanswered.
 	maxFeedRequests = 64
 	maxFeedBytes    = 8 << 20
@@ -20,8 +20,6 @@ const (
 	syncSampleBytes = 64 << 10
 	// syncSmoothing is the window of the moving average of syncs, in requests.
 	syncSmoothing = 8
-	// A feed's requests queue for about 1/queueingShare of the transport's batchTime.
-	queueingShare = 3
 )
 
 // feedFlow limits the unanswered requests of a feed. It affects only the pacing, and is guarded by
@@ -31,9 +29,9 @@ const (
 // limited to the syncs that fit into a round trip, because a member syncs once per request. Further
 // entries then collect in one request, instead of queueing for a sync each.
 type feedFlow struct {
-	link        *linkRate
-	maxQueueing time.Duration
-	window      flowcontrol.Window
+	link      *linkRate
+	batchTime time.Duration
+	window    flowcontrol.Window
 	// syncTime estimates the time that the member needs for a request with entries.
 	syncTime time.Duration
 
@@ -53,9 +51,9 @@ type feedRequest struct {
 func newFeedFlow(link *linkRate, batchTime time.Duration) feedFlow {
 	size := min(max(link.bytesIn(batchTime), smallRPCBytes), maxBatchBytes)
 	return feedFlow{
-		link:        link,
-		maxQueueing: batchTime / queueingShare,
-		window:      flowcontrol.Window{Size: size, Min: smallRPCBytes, Max: maxFeedBytes},
+		link:      link,
+		batchTime: batchTime,
+		window:    flowcontrol.Window{Size: size, Min: smallRPCBytes, Max: maxFeedBytes},
 	}
 }
 
@@ -102,8 +100,17 @@ func (w *feedFlow) confirm(now time.Time) {
 		w.syncTime += (busy - w.syncTime) / syncSmoothing
 	}
 	if together >= smallRPCBytes {
-		w.window.Observe(together, took, roundTrip+min(w.syncTime, 2*w.maxQueueing)+w.maxQueueing)
+		w.window.Observe(together, took, w.goal(roundTrip))
 	}
+}
+
+// goal returns the time in which the member should confirm a full window. A pipeline never lets the link's
+// queue drain, so it gets half of batchTime for queueing, and the other half only for a slow disk.
+func (w *feedFlow) goal(roundTrip time.Duration) time.Duration {
+	if roundTrip < flowcontrol.MinDistance {
+		return w.batchTime
+	}
+	return roundTrip + w.batchTime/2 + min(w.syncTime, w.batchTime/2)
 }
 
 // expire reports whether the oldest request is overdue, and then lowers the link's rate. The request has

@@ -37,6 +37,7 @@ func (g *feedGroup) start(f *feed) {
 	f.announce(g.announced)
 	g.running.Go(func() {
 		f.run()
+		f.t.logger.Debug("stream of entries ended", "peer", f.id, "term", f.term, "err", f.err)
 		g.remove(f)
 	})
 }

@@ -80,8 +80,7 @@ func (f *feed) prepare(next *feedBatch) (*raft.AppendEntriesRequest, error) {
 	if !f.flow.admits(next) {
 		return nil, nil
 	}
-	req := new(f.t.requestAfter(f.sent, f.commit))
-	req.Term = f.term
+	req := new(f.t.requestAfter(f.sent, f.term, f.commit))
 	req.Entries = next.entries
 	limitCommitIndex(req)
 	f.sent = lastOf(req)
@@ -92,11 +91,11 @@ func (f *feed) prepare(next *feedBatch) (*raft.AppendEntriesRequest, error) {
 	return req, nil
 }
 
-// requestAfter returns a request without entries, in the term of the previous entry.
-func (t *transport) requestAfter(previous entryID, committed uint64) raft.AppendEntriesRequest {
+// requestAfter returns a request of the leader of term, without entries.
+func (t *transport) requestAfter(previous entryID, term, committed uint64) raft.AppendEntriesRequest {
 	return raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id), Addr: t.EncodePeer(t.id, t.LocalAddr())},
-		Term:      previous.term, PrevLogEntry: previous.index, PrevLogTerm: previous.term, LeaderCommitIndex: committed,
+		Term:      term, PrevLogEntry: previous.index, PrevLogTerm: previous.term, LeaderCommitIndex: committed,
 	}
 }
 

@@ -87,7 +87,7 @@ func TestSend_CommitsOnlyConfirmedEntries(t *testing.T) {
 			if c.isSlowLink {
 				leader.batchTime = 0
 			}
-			req := leader.requestAfter(entryID{7, 3}, c.commit)
+			req := leader.requestAfter(entryID{7, 3}, 3, c.commit)
 			req.Entries = c.entries
 			sent := make(chan error, 1)
 			go func() { sent <- leader.AppendEntries("B", "B", &req, &raft.AppendEntriesResponse{}) }()

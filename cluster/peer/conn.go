@@ -18,6 +18,7 @@ type authConn struct {
 	*tls.Conn
 	below   *bufferedConn
 	remote  Identity
+	kind    kind
 	release func()
 }
 
@@ -27,6 +28,10 @@ func (s *authConn) Write(b []byte) (int, error) { return s.below.writeBatch(s.Co
 // Close closes the connection and takes it out of the registry.
 func (s *authConn) Close() error {
 	s.release()
+	if s.kind == kindRaft && s.below.isDialed {
+		// TLS's closing message would wait behind the entries that a slow member has not read.
+		return s.below.Close()
+	}
 	return s.Conn.Close()
 }
 
@@ -51,7 +56,7 @@ func (p *Port) register(raw *bufferedConn, c *tls.Conn, remote Identity, k kind,
 		raw.readBuf = make([]byte, readAhead)
 	}
 	release := sync.OnceFunc(func() { p.open.remove(e) })
-	return &authConn{Conn: c, below: raw, remote: remote, release: release}
+	return &authConn{Conn: c, below: raw, remote: remote, kind: k, release: release}
 }
 
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}

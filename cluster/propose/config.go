@@ -84,6 +84,9 @@ type Config struct {
 	// Distance returns the round trip to the nearest majority, or 0 if that majority is near. It
 	// affects only the pacing, and must return quickly. May be nil.
 	Distance func() time.Duration
+	// SyncTime returns the time that this node needs to append a small entry. It must return quickly, and
+	// may be nil only if Distance is nil.
+	SyncTime func() time.Duration
 	// StorageFull reports whether fewer than a majority of the voters have free disk space. It must
 	// return quickly. May be nil.
 	StorageFull func() bool

@@ -37,7 +37,8 @@
 // If the nearest majority is 5 ms or more away, waiting for an entry in flight costs more than another
 // entry does. Entries then overlap: about 16 are in flight, and a full entry leaves at once. Each lane has
 // a window in bytes, which aims at a queue of one round trip or 100 ms, whichever is less. That bounds the
-// wait of a small command behind large ones. On a thin link, a part travels alone.
+// wait of a small command behind large ones. On a thin link, a part travels alone. If the leader's sync
+// takes half a round trip or more, only full entries overlap.
 //
 // # Outcomes
 //

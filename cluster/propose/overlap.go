@@ -72,9 +72,16 @@ func (o *overlap) observe(b *batch, distance time.Duration, now time.Time) {
 	}
 }
 
-// spacing returns the time between overlapping entries that are not full.
-func (o *overlap) spacing(distance time.Duration) time.Duration {
-	return max(max(o.latency, distance)/overlappingEntries, minSpacing)
+// spacingLocked returns the time between overlapping entries that are not full. It returns false if
+// such entries do not overlap, because the majority is near or the leader's disk is the bottleneck.
+func (p *Proposer) spacingLocked(distance time.Duration) (time.Duration, bool) {
+	if distance == 0 {
+		return 0, false
+	}
+	// Raft commits nothing while it appends, so it must be idle half of the time.
+	forDisk := 2 * p.cfg.SyncTime()
+	share := max(p.mu.overlap.latency, distance) / overlappingEntries
+	return max(share, forDisk, minSpacing), forDisk < distance
 }
 
 // earliestLocked returns the time from which the entries in flight allow another normal entry. It
@@ -91,14 +98,18 @@ func (p *Proposer) earliestLocked(isFull bool, now time.Time) (time.Time, bool) 
 	if isFull {
 		return now, true
 	}
-	return o.lastProposed.Add(o.spacing(distance)), true
+	spacing, overlaps := p.spacingLocked(distance)
+	return o.lastProposed.Add(spacing), overlaps
 }
 
 // observeLocked adapts the pacing to an applied batch.
 func (p *Proposer) observeLocked(b *batch, results []fsm.Result, now time.Time) {
-	maxWait := b.age(now)
-	if distance := p.cfg.Distance(); distance > 0 {
+	distance := p.cfg.Distance()
+	if distance > 0 {
 		p.mu.overlap.observe(b, distance, now)
+	}
+	maxWait := b.age(now)
+	if _, overlaps := p.spacingLocked(distance); overlaps {
 		maxWait = minSpacing // a late caller does not wait for the next entry's round trip
 	}
 	if !b.bulk {
@@ -121,7 +132,7 @@ func (p *Proposer) mayProposePartLocked(now time.Time) bool {
 type proposedKey struct{}
 
 // WithProposed returns a context whose bulk command calls f when it leaves the Proposer's queue for
-// the log. f must not block or call the Proposer.
+// the log. f may be nil, and must not block or call the Proposer.
 func WithProposed(ctx context.Context, f func()) context.Context {
 	return context.WithValue(ctx, proposedKey{}, f)
 }

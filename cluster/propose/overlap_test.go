@@ -18,6 +18,7 @@ func newDistantRig(t *testing.T) *rig {
 	r := newRig(t, func(c *Config) {
 		c.fullCommands = defaultFullCommands
 		c.Distance = func() time.Duration { return testDistance }
+		c.SyncTime = func() time.Duration { return time.Millisecond }
 	})
 	t.Cleanup(r.Close)
 	r.lead(1)

@@ -60,7 +60,8 @@ func (t *uploadScheduler) take(ctx context.Context, p *flowcontrol.Pacer, distan
 	}
 	began := time.Now()
 	if distance > 0 {
-		t.free <- began.Add(partTime + p.Pause(distance)*partTime/distance)
+		parts := float64(distance) / float64(partTime)
+		t.free <- began.Add(partTime + time.Duration(float64(p.Pause(distance))/parts))
 		return func() {}
 	}
 	return func() { t.free <- time.Now().Add(p.Pause(time.Since(began))) }

@@ -153,10 +153,10 @@ func (s *stager) put(part []byte) error {
 	staged := s.b.scheduler.take(s.ctx, &s.b.Machine.Disk().Pacer, distance, s.last.Add(s.gap))
 	index := s.next
 	s.next, s.last = s.next+1, time.Now()
-	ctx := s.ctx
 	freeSlot := sync.OnceFunc(func() { <-s.slots })
+	var onProposed func()
 	if distance > 0 {
-		ctx = propose.WithProposed(ctx, freeSlot)
+		onProposed = freeSlot
 	}
 	s.running.Go(func() {
 		defer freeSlot()
@@ -164,6 +164,7 @@ func (s *stager) put(part []byte) error {
 		if s.isRetry && s.b.isPartStaged(s.upload, index, part) {
 			return
 		}
+		ctx := propose.WithProposed(s.ctx, onProposed)
 		if err := s.b.stage(ctx, &history.Part{Upload: s.upload, Index: index, CRC32C: record.Checksum(part), Data: part}); err != nil {
 			s.fail(err)
 		}

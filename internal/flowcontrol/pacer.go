@@ -46,6 +46,13 @@ func (p *Pacer) Committed(took time.Duration) {
 	p.last = now
 }
 
+// SyncTime returns the moving average of the times passed to Committed.
+func (p *Pacer) SyncTime() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.recent
+}
+
 // IsBusy reports whether the node has recently committed a small log entry, such as a save.
 func (p *Pacer) IsBusy() bool { return p.Pause(time.Nanosecond) > 0 }
 

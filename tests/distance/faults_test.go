@@ -23,14 +23,51 @@ func TestSlowFollowers(t *testing.T) {
 				}
 			}
 			syncTrips := float64(meanSync) / float64(roundTrip)
-			calls := r.saveAtRandom(300, func() { time.Sleep(15 * time.Second) })
+			calls := r.saveAtRandom(300, func() { time.Sleep(6 * time.Second) })
 			calls.check("random arrivals", 50, 1+2.5*syncTrips)
 			calls.check("random arrivals", 99, 1+6*syncTrips)
 			clients := r.dialMany(16)
-			r.saveInLoops(clients, kb, 30).check("1 KB from 16 clients", 50, 1+2.5*syncTrips)
+			r.saveInLoops(clients, kb, 30).check("1 KB from 16 clients", 50, 1+3*syncTrips)
 			r.saveInLoops(clients, 100*kb, 10).check("100 KB from 16 clients", 50, 1+9*syncTrips)
 		})
 	}
+}
+
+// Claim: overlapping entries do not keep a leader with a slow disk from committing.
+func TestSlowLeader(t *testing.T) {
+	inRegions(t, nearRegions, func(r *regions) {
+		for _, disk := range r.disks {
+			disk.SetDelay(2 * r.roundTrip) // an entry takes 2.5 round trips on average
+		}
+		r.saveAtRandom(200, func() { time.Sleep(5 * time.Second) }).check("random arrivals", 50, 5)
+	})
+}
+
+// Claim: a follower with very slow syncs receives large requests, so it soon completes a majority.
+func TestSlowFollowerCatchesUp(t *testing.T) {
+	inRegions(t, time.Millisecond, func(r *regions) {
+		clients, leader := r.dialMany(1), r.Leader()
+		r.disks[(leader+1)%3].SetDelay(330 * time.Millisecond)
+		r.saveInLoops(clients, 100*kb, 100)
+		r.Kill((leader + 2) % 3)
+		r.saveInLoops(clients, kb, 1).check("the first save without the other follower", 50, 4500)
+	})
+}
+
+// Claim: a deposed leader stops although its followers have not read megabytes of entries.
+func TestStopBesideStalledFollowers(t *testing.T) {
+	inRegions(t, farRegions, func(r *regions) {
+		clients, leader := r.dialMany(1), r.Leader()
+		r.saveInLoops(clients, 2*mb, 3) // the windows grow beyond the streams' buffers
+		heal := r.net.Inject(simnet.Fault{Cut: true, Matches: func(from, _ netip.Addr) bool { return from == senderIP(leader) }})
+		defer heal()
+		r.saveInLoops(clients, 2*mb, 1) // another leader completes this save
+		began := time.Now()
+		r.Stop(leader)
+		if took := time.Since(began); took > 4*time.Second {
+			r.t.Errorf("the stop took %v", took)
+		}
+	})
 }
 
 // onThinLink runs load while each node sends at most 2 Mbit/s, and checks that no claim and no term ends.

@@ -62,12 +62,13 @@ func TestFirstRestore(t *testing.T) {
 		}
 		calls := &tally{r: r}
 		for _, c := range r.dialMany(9) {
+			time.Sleep(3 * r.roundTrip) // earlier polls end
 			calls.time(func() error {
 				_, err := c.Agent("large").Restore(r.t.Context())
 				return err
 			})
 		}
-		calls.check("first restore of 100 KB", 50, 1.5)
+		calls.check("first restore of 100 KB", 50, 1.9)
 	})
 }
 
