@@ -46,6 +46,11 @@ const (
 	LabelLease = "hawser.lease"
 )
 
+// TopicVotes is the topic of the agents that have no owner, and must vote or acknowledge a decision.
+// From feature level 9 on, the cluster lists the agents of a prefix's empty topic there, once a worker
+// that serves the prefix has asked for this topic.
+const TopicVotes = "hawser.votes"
+
 // MaxDueClaims is the max number of due agents that one call claims.
 const MaxDueClaims = 64
 
@@ -60,9 +65,12 @@ const (
 	DueMessage
 	// DueExpired means that the agent's previous claim expired.
 	DueExpired
+	// DueVote means that a transaction waits for the agent; see [TopicVotes]. The claim counts under no
+	// limit, and its owner must run no step.
+	DueVote
 )
 
-// String returns "wake", "message" or "expired".
+// String returns "wake", "message", "expired" or "vote".
 func (r DueReason) String() string {
 	switch r {
 	case DueWake:
@@ -71,6 +79,8 @@ func (r DueReason) String() string {
 		return "message"
 	case DueExpired:
 		return "expired"
+	case DueVote:
+		return "vote"
 	}
 	return fmt.Sprintf("reason %d", uint8(r))
 }
@@ -114,8 +124,9 @@ type Queue struct {
 	// Served is set if the agents under Prefix are in this queue without [LabelQueue].
 	Served bool
 	// Due counts the agents that a worker can claim now. Sleeping counts those with a wake time or
-	// a postponement in the future. Running counts those that are claimed. Limited counts those
-	// that would be due without their concurrency limit or rate limit.
+	// a postponement in the future, and those whose step waits for a vote or its decision. Running
+	// counts those that are claimed. Limited counts those that would be due without their
+	// concurrency limit or rate limit.
 	Due, Sleeping, Running, Limited uint64
 	// OldestWait is the time for which the oldest due agent has waited.
 	OldestWait time.Duration

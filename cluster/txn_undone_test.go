@@ -116,7 +116,7 @@ func TestTransact_NamesServedAgents(t *testing.T) {
 			if !errors.Is(err, hawser.ErrTxnAborted) {
 				t.Fatalf("%s: %v, want an abort", name, err)
 			}
-			if got := strings.Contains(err.Error(), "served agents cannot vote"); got != want {
+			if got := strings.Contains(err.Error(), `no worker votes for the prefix "users"`); got != want {
 				t.Errorf("%s: %v; want the reason: %t", name, err, want)
 			}
 		}

@@ -134,6 +134,7 @@ var (
 		&queue.Admit{Agent: sampleSave.Agent, Prefix: "p", Fence: 300, Rate: "1/301"},
 		&queue.Postpone{Agent: sampleSave.Agent, Fence: 300, Delay: 301},
 		&queue.Serve{Prefix: sampleSave.Agent, WakeLabel: "due"},
+		&queue.Serve{Prefix: sampleSave.Agent, Votes: true},
 		&queue.Serve{Prefix: sampleSave.Agent, Owner: "acme"},
 		&history.Fork{Agent: sampleSave.Agent, Request: sampleSave.Request, Source: sampleRef.Agent, LimitScope: "runs/acme"},
 		&queue.Unserve{Prefix: sampleSave.Agent},

@@ -36,7 +36,9 @@ var notRules = []string{
 // not, across fsm and its subpackages, so a constant may move between them.
 func TestReleased_Rules(t *testing.T) {
 	testutil.Medium(t)
-	var lines []string
+	// Release 0.7.0 has recorded this text as a rule, but it is neither stored nor replicated.
+	lines := []string{`rule fsm.reasonServed = "it is under a served prefix, and served agents cannot vote; ` +
+		`send it a message from a step instead, or run it with an owner that votes"`}
 	below, err := filepath.Glob("*/doc.go")
 	if err != nil {
 		t.Fatal(err)

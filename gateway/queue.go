@@ -54,7 +54,7 @@ type dueAgent struct {
 	Agent        string             `json:"agent"`
 	Lease        nonce              `json:"lease" doc:"the lease that holds the claim; renew it, and end it to release the agent"`
 	Topic        string             `json:"topic"`
-	Reason       string             `json:"reason" enum:"wake,message,expired"`
+	Reason       string             `json:"reason" enum:"wake,message,expired,vote" doc:"only the topic hawser.votes has the reason vote"`
 	Failures     uint32             `json:"failures" doc:"number of postponements and expired claims since the agent's last save"`
 	Admission    string             `json:"admission" enum:"admitted,outdated,differs" doc:"unless admitted, the agent has another limit_definition, and the claim counts under no limit. Save your own limit. Then release an outdated agent, or else call /v1/queues/admit"`
 	Granted      bool               `json:"granted" doc:"always true, as in the response to a granted claim"`
@@ -148,9 +148,10 @@ func viewDue(c *hawserv1.DueClaim, generation hawser.Generation) dueAgent {
 type postponeRequest struct {
 	space
 	Postpone struct {
-		Agent string         `json:"agent" required:"true" exact:"true"`
-		Fence jsonview.Fence `json:"fence" required:"true" doc:"the fence of the caller's claim"`
-		Delay uint64         `json:"delay_ms" doc:"the agent is due after this time and not earlier, unless it is saved first; up to 366 days"`
+		Agent       string         `json:"agent" required:"true" exact:"true"`
+		Fence       jsonview.Fence `json:"fence" required:"true" doc:"the fence of the caller's claim"`
+		Delay       uint64         `json:"delay_ms" doc:"the agent is due after this time and not earlier, unless it is saved first; up to 366 days"`
+		VoteFailure string         `json:"vote_failure,omitempty" doc:"why the agent cannot vote, in up to 256 bytes. The transactions that wait for its vote name this reason if they time out"`
 	} `body:"json"`
 }
 
@@ -158,7 +159,7 @@ func (s *Server) postpone(ctx context.Context, in *postponeRequest) (*nothing, e
 	p := &in.Postpone
 	delay := &durationpb.Duration{Seconds: int64(p.Delay / 1000), Nanos: int32(p.Delay%1000) * int32(time.Millisecond)}
 	_, err := callNode(ctx, s.queues.Postpone, &hawserv1.PostponeRequest{
-		Agent: &hawserv1.Agent{Namespace: in.client.Namespace(), Name: p.Agent}, Fence: uint64(p.Fence), Delay: delay,
+		Agent: &hawserv1.Agent{Namespace: in.client.Namespace(), Name: p.Agent}, Fence: uint64(p.Fence), Delay: delay, VoteFailure: p.VoteFailure,
 	})
 	return nil, err
 }

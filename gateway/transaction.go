@@ -123,6 +123,7 @@ type dutiesAnswer struct {
 	jsonview.Payload
 	Head    uint64                 `json:"head" doc:"the number of the agent's newest version, on which the next state is based; 0 for none"`
 	Decided []jsonview.Transaction `json:"decided" doc:"decisions that the agent has not acknowledged, oldest first"`
+	Queued  uint64                 `json:"queued,omitempty" doc:"the number of the agent's undecided transactions"`
 }
 
 // duties returns an agent's pending vote and acknowledgements, and waits if there are none.
@@ -161,7 +162,7 @@ func (s *Server) awaitDuties(ctx, waiting context.Context, id hawser.AgentID) (*
 }
 
 func viewDuties(m *hawserv1.ParticipateResponse, id hawser.AgentID) *dutiesAnswer {
-	out := &dutiesAnswer{Head: m.GetHead().GetNumber(), Decided: jsonview.All(m.GetOpen(), viewTxn)}
+	out := &dutiesAnswer{Head: m.GetHead().GetNumber(), Decided: jsonview.All(m.GetOpen(), viewTxn), Queued: m.GetQueued()}
 	turn := wire.TxnFromProto(m.GetTurn())
 	voted := slices.ContainsFunc(turn.Participants, func(p hawser.TxnParticipant) bool { return p.Agent == id && p.Vote != hawser.VoteNone })
 	if m.GetTurn() != nil && !turn.State.Decided() && !voted {

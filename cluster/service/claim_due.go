@@ -60,6 +60,7 @@ func (s *Service) ClaimDue(r *hawserv1.ClaimDueRequest, stream dueStream) error 
 	}
 	ctx := stream.Context()
 	if req.Serve != nil {
+		serveVotes(&req, b.Machine.Info().Level)
 		ctx = audit.SourceFor(ctx, req.Serve)
 	}
 	conn, err := b.toLeader(ctx)
@@ -81,6 +82,19 @@ func (s *Service) ClaimDue(r *hawserv1.ClaimDueRequest, stream dueStream) error 
 		return err
 	}
 	return b.sendDue(stream, grants, grants.Proposed.Sub(began))
+}
+
+// serveVotes makes a request that asks for the topic of votes register its prefix for them. Below feature
+// level 9 it shortens the wait instead, so that the worker's next call registers soon after an upgrade.
+func serveVotes(req *dispatch.Request, level uint32) {
+	if !slices.ContainsFunc(req.Claim.Topics, func(t queue.Topic) bool { return t.Name == hawser.TopicVotes }) {
+		return
+	}
+	if level < table.Level9 {
+		req.Wait = min(req.Wait, time.Second)
+		return
+	}
+	req.Serve.Votes = true
 }
 
 // dueRequestOf validates r and converts it to a request for the dispatcher.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -25,6 +26,9 @@ const maxQueuesBytes = 900 << 10
 // maxRateText is the max length of the rate in an Admit call.
 const maxRateText = 64
 
+// maxFailureReports limits the transactions in which one Postpone call records a failure.
+const maxFailureReports = 128
+
 // Postpone implements hawserv1.QueuesServer.
 func (s *Service) Postpone(ctx context.Context, r *hawserv1.PostponeRequest) (*hawserv1.PostponeResponse, error) {
 	agent, err := wire.AgentFromProto(r.GetAgent())
@@ -38,9 +42,32 @@ func (s *Service) Postpone(ctx context.Context, r *hawserv1.PostponeRequest) (*h
 	case c.Delay < 0 || c.Delay > queue.MaxDelay:
 		return nil, invalid("postpone", agent, "the delay is %s, but must be between 0 and 366 days", c.Delay)
 	}
+	failure := r.GetVoteFailure()
+	if problem := wire.TextProblem(failure, hawser.MaxReason); problem != "" {
+		return nil, invalid("postpone", agent, "the vote failure %s", problem)
+	}
 	return execute(ctx, s, r, "postpone", agent.String(), c, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.PostponeResponse {
+		if failure != "" {
+			s.reportVoteFailure(ctx, c, failure)
+		}
 		return &hawserv1.PostponeResponse{Header: h}
 	})
+}
+
+// reportVoteFailure records on the leader why a postponed agent cannot vote. It ignores errors, because
+// the reason only explains a timeout, and the worker's next attempt repeats it.
+func (s *Service) reportVoteFailure(ctx context.Context, c *queue.Postpone, reason string) {
+	b, view, err := s.currentView()
+	if err != nil {
+		return
+	}
+	reports, _ := view.Txns().FailureReports(c.Agent, c.Fence, reason, maxFailureReports)
+	closeView(view)
+	var submitting sync.WaitGroup
+	for _, report := range reports {
+		submitting.Go(func() { _, _ = b.submit(ctx, report) })
+	}
+	submitting.Wait()
 }
 
 // Admit implements hawserv1.QueuesServer.

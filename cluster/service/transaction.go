@@ -279,7 +279,7 @@ func (b *Backend) work(view *fsm.View, agent hawser.AgentID) (*hawserv1.Particip
 	if err != nil {
 		return nil, err
 	}
-	resp := &hawserv1.ParticipateResponse{Header: b.headerOf(view), Payload: work.Payload}
+	resp := &hawserv1.ParticipateResponse{Header: b.headerOf(view), Payload: work.Payload, Queued: work.Queued}
 	for _, t := range work.Open {
 		resp.Open = append(resp.Open, wire.TxnToProto(t))
 	}

@@ -5,6 +5,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -62,14 +63,19 @@ func (s *Service) ListDecisions(ctx context.Context, r *hawserv1.ListDecisionsRe
 			return false
 		}
 		selected.OnSkip = continuesAfter
-		return resp, q.Txns().ScanLog(namespace, selected, func(at txnlog.Position, t hawser.TxnInfo) bool {
+		var explainErr error
+		err = q.Txns().ScanLog(namespace, selected, func(at txnlog.Position, t hawser.TxnInfo) bool {
 			if isVisible(t) {
+				if explainErr = q.Txns().ExplainServed(&t); explainErr != nil {
+					return false
+				}
 				m := wire.TxnToProto(t)
 				resp.Transactions = append(resp.Transactions, m)
 				size += proto.Size(m)
 			}
 			return continuesAfter(at)
 		})
+		return resp, errors.Join(err, explainErr)
 	})
 }
 

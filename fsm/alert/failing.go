@@ -26,7 +26,13 @@ const (
 // version.
 func FailureText(tx *table.Tx, a *table.Agent, head *table.VersionRecord) (text string, needsSignal bool, err error) {
 	failures, err := queue.Index{Tx: tx}.Failures(a, head)
+	if err != nil {
+		return "", false, err
+	}
+	voteFailures, err := queue.Index{Tx: tx}.VoteFailures(a)
 	switch isRun := strings.HasPrefix(a.ID.Name, Runs); {
+	case voteFailures >= minStepFailures && voteFailures > failures:
+		return "it repeatedly fails to vote, commit or roll back; the workers' logs give the reason", voteFailures >= signalStepFailures, err
 	case isRun && failures >= minRunFailures:
 		return "workers keep returning it to its queue; their logs give the reason", true, err
 	case !isRun && failures >= minStepFailures:

@@ -93,25 +93,18 @@ func (x Index) admit(id hawser.AgentID, e *entry) (bool, error) {
 }
 
 // labelled returns an entry with only the queue and the limit that an agent's labels set. The entry is
-// zero if the agent is finished or in no queue.
+// zero if the agent is finished, paused or in no queue.
 func (x Index) labelled(a *table.Agent) (e entry, err error) {
-	if a.Live == 0 {
-		return e, nil
-	}
-	head, err := x.Record(a.ID, a.Live)
-	if err != nil || head == nil {
-		return e, table.DamagedOr(err, "record", a.ID, a.Live)
-	}
-	r, ok, err := x.rulesOf(a.ID, head)
-	if ok && !r.isFinished {
-		e.prefix, e.topic, e.terms = r.prefix, r.topic, x.termsOf(a.ID.Name, r.prefix, head.Labels)
+	s, err := x.subjectOf(a, &entry{})
+	if r := s.rules; s.agent != nil && !r.isFinished && !s.pausesSteps() {
+		e.prefix, e.topic, e.terms = r.prefix, r.topic, x.termsOf(a.ID.Name, r.prefix, s.head.Labels)
 	}
 	return e, err
 }
 
 // Offer describes when a [Claim] can take the agent that it names.
 type Offer struct {
-	// Topic is nil if the agent has an owner, is finished, or is in none of the claim's queues.
+	// Topic is nil if the agent has an owner, is finished or paused, or is in none of the claim's queues.
 	Topic *Topic
 	// Time is the time from which the agent's limit allows the claim, in Unix nanoseconds.
 	Time      int64

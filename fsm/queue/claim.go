@@ -213,7 +213,7 @@ func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bo
 	if err != nil {
 		return err
 	}
-	wasFenced := a.Fenced
+	wasFenced, wasVoting := a.Fenced, a.Voting
 	res, err := (&claim.ClaimFree{Lease: lease, Namespace: id.Namespace, Names: []string{id.Name}}).Apply(s.Tx)
 	if err != nil || len(res.Claims) != 1 {
 		return table.DamagedOr(err, "index entry", id, 0)
@@ -235,7 +235,8 @@ func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bo
 	if err := s.Refresh(); err != nil {
 		return err
 	}
-	e, err := s.entry(id)
+	s.voter = hawser.AgentID{}
+	e, err := s.grantedEntry(a)
 	if s.command.Agent != "" {
 		e.reason = cmp.Or(e.reason, hawser.DueWake) // the agent may have had no due time
 	}
@@ -249,11 +250,13 @@ func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bo
 			from.granted, from.Running = from.granted+1, min(from.Running, math.MaxUint32-1)+1
 		}
 		from.isStale = from.isStale || from.Name == e.topic || e.limit != "" // claiming a limited agent can affect every topic, because topics share limits
+		from.isStale = from.isStale || wasVoting                             // the agent has left two queues
 	}
 	return err
 }
 
-// choose returns the next agent to claim, or the zero ID if no agent is due. It sets s.admission.
+// choose returns the next agent to claim, or the zero ID if no agent is due. It sets s.admission
+// and s.voter.
 func (s *selection) choose() (hawser.AgentID, error) {
 	if s.command.Agent != "" {
 		o, err := s.Offer(s.command)
@@ -268,6 +271,12 @@ func (s *selection) choose() (hawser.AgentID, error) {
 			return hawser.AgentID{}, err
 		}
 		id := hawser.AgentID{Namespace: s.command.Prefix.Namespace, Name: best.name}
+		if best.Name == hawser.TopicVotes {
+			if a, err := s.Agent(id); err != nil || a.Voting {
+				s.voter, s.admission = id, hawser.Admitted
+				return id, err
+			}
+		}
 		e, err := s.entry(id)
 		if s.admission = best.admission(e.definition); err != nil || s.admission != hawser.Admitted {
 			return id, err

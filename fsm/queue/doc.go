@@ -56,6 +56,17 @@
 // interval of that rate. Both times move the heads of lanes, as a rate does. If a hold is extended,
 // heads that are already on the timeline stay there until a [Claim] moves them.
 //
+// # Votes
+//
+// From level 9 on, these rules apply to the empty topic of a prefix that was served with [Serve].Votes:
+//
+//   - An unclaimed agent has a second entry, in the topic [hawser.TopicVotes], while it must vote or
+//     acknowledge a decision.
+//   - A claim from that topic is a vote claim. It counts under no limit, and its postponement or expiry
+//     changes only the vote entry.
+//   - The step entry is paused during a vote claim, and while an unclaimed agent is locked by its vote.
+//   - A commit neither ends the backoff of a step, nor moves a due step back in its queue.
+//
 // # Keys
 //
 // All keys begin with [table.PrefixDueIndex]. "queue" is "ns 0 prefix 0 topic 0", and "limit" is
@@ -71,6 +82,7 @@
 //	q queue                     counts of a queue
 //	s identity 0                number of prefixes that an identity has served
 //	t queue time name           agent on the timeline
+//	v ns 0 name                 vote entry of an agent
 //	w lease 0 ns 0 name         agent that is due when the lease ends
 //	x time digests              unused limit key, by the time at which its rate stops mattering
 //	z queue time name           agent whose time was in the future when it was indexed

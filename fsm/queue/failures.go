@@ -30,3 +30,9 @@ func (x Index) Failures(a *table.Agent, head *table.VersionRecord) (uint64, erro
 	// The label already includes the attempt that saved head.
 	return e.failures + max(parseCount(head.Labels[hawser.LabelRetries]), 1) - 1, nil
 }
+
+// VoteFailures returns the number of an agent's consecutive vote claims that were postponed or expired.
+func (x Index) VoteFailures(a *table.Agent) (uint64, error) {
+	e, err := x.voteEntry(a)
+	return e.failures, err
+}

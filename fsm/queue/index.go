@@ -4,6 +4,7 @@
 package queue
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hawserdb/hawser"
@@ -20,6 +21,8 @@ type Index struct {
 	isGranting bool
 	// admission applies to the claim that a [Claim] is granting.
 	admission hawser.Admission
+	// voter is the agent to which a [Claim] is granting a vote claim, or zero.
+	voter hawser.AgentID
 }
 
 // entry is the stored record of an agent in the index. The zero value means no entry.
@@ -44,6 +47,9 @@ type placement struct {
 	prefix, topic string
 	terms
 	isRunning bool
+	// isPaused is set while a transaction keeps the agent from its steps. The agent then counts as
+	// sleeping, and is in no list. The field is stored from [table.Level9] on.
+	isPaused bool
 	// lease is the lease named in the label [hawser.LabelLease], if the agent is running under that
 	// lease without a claim. Otherwise it is zero.
 	lease hawser.LeaseID
@@ -80,7 +86,8 @@ func (e *entry) Fields(f *table.Fields) {
 	f.Format()
 	f.String(&e.prefix, &e.topic, &e.limit)
 	e.bounds.Fields(f)
-	f.Bool(&e.isRunning, &e.isTimer, &e.isLaned, &e.isPostponed)
+	table.Flags(f, &e.isRunning, &e.isPaused)
+	f.Bool(&e.isTimer, &e.isLaned, &e.isPostponed)
 	f.Byte((*byte)(&e.reason))
 	f.Int63(&e.time, &e.expired, &e.notBefore)
 	f.Uint(&e.epoch, &e.failures, &e.version)
@@ -106,13 +113,13 @@ func (e *entry) Fields(f *table.Fields) {
 
 func (e *entry) exists() bool { return e.prefix != "" }
 
-func entryKey(id hawser.AgentID) []byte {
-	return append(keyOf(familyEntry, id.Namespace), id.Name...)
+func entryKey(family byte, id hawser.AgentID) []byte {
+	return append(keyOf(family, id.Namespace), id.Name...)
 }
 
 func (x Index) entry(id hawser.AgentID) (entry, error) {
 	var e entry
-	_, err := x.load(entryKey(id), &e)
+	_, err := x.load(entryKey(familyEntry, id), &e)
 	return e, err
 }
 
@@ -144,35 +151,80 @@ func (x Index) refresh(id hawser.AgentID, edit func(*attempts)) (changed bool, e
 			return false, table.DamagedOr(err, "index entry", id, 0)
 		}
 	}
-	e, granted, err := x.derive(a, &old, edit)
-	if err != nil || e == old {
+	oldVote, err := x.voteEntry(a)
+	if err != nil {
 		return false, err
 	}
-	if a.Indexed != e.exists() {
-		a.Indexed, a.Changed = e.exists(), true
+	s, err := x.subjectOf(a, &oldVote)
+	if err != nil {
+		return false, err
 	}
-	return true, x.replace(id, old, e, granted)
+	var editVote func(*attempts)
+	if oldVote.isRunning { // the postponement or the expiry belongs to a vote claim
+		edit, editVote = nil, edit
+	}
+	e, granted, err := x.derive(&s, &old, edit)
+	if err != nil {
+		return false, err
+	}
+	vote := x.deriveVote(&s, &oldVote, &e, editVote)
+	if e == old && vote == oldVote {
+		return false, nil
+	}
+	if a.Indexed != e.exists() || a.Voting != vote.exists() {
+		a.Indexed, a.Voting, a.Changed = e.exists(), vote.exists(), true
+	}
+	// A label can put the step entry into the topic of votes. The entry that leaves that topic is
+	// therefore replaced first, because both may have the same position.
+	if vote.exists() {
+		return true, cmp.Or(x.replace(familyEntry, id, old, e, granted), x.replace(familyVote, id, oldVote, vote, 0))
+	}
+	return true, cmp.Or(x.replace(familyVote, id, oldVote, vote, 0), x.replace(familyEntry, id, old, e, granted))
+}
+
+// subject holds the data from which an agent's entries are derived. It is zero for an agent in no queue.
+type subject struct {
+	agent *table.Agent
+	head  *table.VersionRecord
+	rules rules
+	// votes is set if transactions wake the agent. hasVoteClaim is set if it is claimed for them.
+	votes, hasVoteClaim bool
+}
+
+// subjectOf returns the subject for an agent with the given vote entry.
+func (x Index) subjectOf(a *table.Agent, vote *entry) (subject, error) {
+	if a.Live == 0 {
+		return subject{}, nil
+	}
+	head, err := x.Record(a.ID, a.Live)
+	if err != nil || head == nil {
+		return subject{}, table.DamagedOr(err, "record", a.ID, a.Live)
+	}
+	r, ok, err := x.rulesOf(a.ID, head)
+	if err != nil || !ok {
+		return subject{}, err
+	}
+	s := subject{agent: a, head: head, rules: r}
+	if s.votes, err = x.wakesForVotes(a.ID.Namespace, r); !s.votes {
+		return s, err
+	}
+	s.hasVoteClaim, err = x.hasVoteClaim(a, vote)
+	return s, err
 }
 
 // derive computes an agent's new entry in the index of due agents, given its previous entry old. If
 // the agent was claimed since old was computed, granted is the time of that claim. Otherwise
 // granted is 0.
-func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry, granted int64, err error) {
-	if a.Live == 0 {
+func (x Index) derive(s *subject, old *entry, edit func(*attempts)) (e entry, granted int64, err error) {
+	a, head, r := s.agent, s.head, s.rules
+	if a == nil {
 		return entry{}, 0, nil
 	}
-	head, err := x.Record(a.ID, a.Live)
-	if err != nil || head == nil {
-		return entry{}, 0, table.DamagedOr(err, "record", a.ID, a.Live)
-	}
-	r, ok, err := x.rulesOf(a.ID, head)
-	if err != nil || !ok {
-		return entry{}, 0, err
-	}
-	e.prefix, e.topic, e.isRunning = r.prefix, r.topic, a.Busy
+	e.isPaused = s.pausesSteps()
+	e.prefix, e.topic, e.isRunning = r.prefix, r.topic, a.Busy && !e.isPaused
 	e.terms = x.termsOf(a.ID.Name, r.prefix, head.Labels)
-	e.attempts = old.at(a.Live, edit)
-	if a.Busy {
+	e.attempts = s.stepAttempts(old).at(a.Live, edit)
+	if e.isRunning {
 		granted, err = x.deriveClaim(a, old, &e)
 		return e, granted, err
 	}
@@ -186,6 +238,7 @@ func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry
 	if e.time, e.reason, err = x.dueTime(a.ID, head, r, e.attempts); err != nil || e.time == never {
 		return entry{}, 0, err
 	}
+	e.time = x.keepPlace(s, old, &e)
 	if old.isRunning && !e.isPostponed && e.expired == 0 && e.time > x.State.Time && e.time > e.notBefore {
 		e.attempts = attempts{epoch: e.epoch} // the work that failed is gone, as after a dropped message, and the agent only sleeps
 	}
@@ -217,11 +270,10 @@ func (x Index) deriveClaim(a *table.Agent, old, e *entry) (granted int64, err er
 	return granted, x.checkHolder(a, old, e, granted != 0)
 }
 
-// at returns a copy of e.attempts, the agent's claim and postponement data, as it applies when the
+// at returns a copy of a, the agent's claim and postponement data, as it applies when the
 // agent's newest version has the given number. If that version is new, the postponement and the
 // failure count are reset. If edit is not nil, it may change the copy.
-func (e *entry) at(version uint64, edit func(*attempts)) attempts {
-	a := e.attempts
+func (a attempts) at(version uint64, edit func(*attempts)) attempts {
 	if a.version != version {
 		a.isPostponed, a.notBefore, a.failures = false, 0, 0
 	}
@@ -266,7 +318,10 @@ func (x Index) dueTime(id hawser.AgentID, head *table.VersionRecord, r rules, a 
 
 // replace stores e as the agent's index entry in place of old, and moves the agent to the queue
 // lists that match the new entry.
-func (x Index) replace(id hawser.AgentID, old, e entry, granted int64) error {
+func (x Index) replace(family byte, id hawser.AgentID, old, e entry, granted int64) error {
+	if e == old {
+		return nil
+	}
 	if e.placement != old.placement || granted != 0 {
 		if err := x.remove(id, &old, granted != 0); err != nil {
 			return err
@@ -276,9 +331,9 @@ func (x Index) replace(id hawser.AgentID, old, e entry, granted int64) error {
 		}
 	}
 	if e.exists() {
-		x.Put(entryKey(id), table.Encode(nil, &e))
+		x.Put(entryKey(family, id), table.Encode(nil, &e))
 	} else {
-		x.Drop(entryKey(id))
+		x.Drop(entryKey(family, id))
 	}
 	return nil
 }
@@ -292,6 +347,11 @@ func (x Index) remove(id hawser.AgentID, e *entry, isGranted bool) error {
 	q, err := x.queue(of)
 	if err != nil {
 		return err
+	}
+	if e.isPaused {
+		q.timers--
+		x.putQueue(of, q)
+		return nil
 	}
 	if !e.lease.IsZero() {
 		x.Drop(table.LeasedKey(e.lease, id))
@@ -334,6 +394,11 @@ func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
 	q, err := x.queue(of)
 	if err != nil {
 		return err
+	}
+	if e.isPaused {
+		q.timers++
+		x.putQueue(of, q)
+		return nil
 	}
 	if !e.lease.IsZero() {
 		x.PutListed(table.LeasedKey(e.lease, id), marker())

@@ -4,6 +4,7 @@
 package queue
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -23,7 +24,11 @@ const servedShare = 9
 
 // served is an agent name prefix that was registered with [Serve]. Its agents are in its queue even
 // without a queue label. owner is [Serve].Owner, and is stored from [table.Level5] on.
-type served struct{ prefix, wakeLabel, owner string }
+type served struct {
+	prefix, wakeLabel, owner string
+	// votes is [Serve].Votes, and is stored from [table.Level9] on.
+	votes bool
+}
 
 // servedRow holds the prefixes of a namespace that were registered with [Serve], in ascending
 // order.
@@ -53,11 +58,18 @@ func (r *servedRow) Fields(f *table.Fields) {
 		f.String(&r.prefixes[i].prefix, &r.prefixes[i].wakeLabel)
 	}
 	hasOwner := func(s served) bool { return s.owner != "" }
-	if f.More(slices.ContainsFunc(r.prefixes, hasOwner)) {
+	hasVotes := func() bool { return slices.ContainsFunc(r.prefixes, func(s served) bool { return s.votes }) }
+	if f.More(slices.ContainsFunc(r.prefixes, hasOwner) || hasVotes()) {
 		for i := range r.prefixes {
 			f.String(&r.prefixes[i].owner)
 		}
-		f.Check(slices.ContainsFunc(r.prefixes, hasOwner))
+		if f.More(hasVotes()) {
+			for i := range r.prefixes {
+				f.Bool(&r.prefixes[i].votes)
+			}
+			f.Check(hasVotes())
+		}
+		f.Check(slices.ContainsFunc(r.prefixes, hasOwner) || hasVotes())
 	}
 }
 
@@ -80,10 +92,14 @@ func (x Index) servedAbove(id hawser.AgentID) (s *served, err error) {
 	return s, err
 }
 
-// IsServed reports whether an agent is under a prefix that was registered with [Serve].
-func (x Index) IsServed(id hawser.AgentID) (bool, error) {
+// ServedPrefix returns the longest prefix of an agent's name that was registered with [Serve], or "".
+// votes reports whether it was registered for votes.
+func (x Index) ServedPrefix(id hawser.AgentID) (prefix string, votes bool, err error) {
 	s, err := x.servedAbove(id)
-	return s != nil, err
+	if s == nil {
+		return "", false, err
+	}
+	return s.prefix, s.votes, nil
 }
 
 // Serve registers an agent name prefix as a queue. The agents under the prefix are then in that
@@ -102,20 +118,30 @@ type Serve struct {
 	// Owner is the identity against whose share a new prefix counts. It is empty without access
 	// control, and needs [table.Level5].
 	Owner string
+	// Votes makes transactions wake the prefix's agents, until [Unserve]. If it is false, that setting
+	// stays unchanged. It needs [table.Level9].
+	Votes bool
 }
 
 // Fields implements [table.Record].
 func (s *Serve) Fields(f *table.Fields) {
 	f.Agent(&s.Prefix)
 	f.String(&s.WakeLabel)
-	if f.More(s.Owner != "") {
+	if f.More(s.FieldLevel() != 0) {
 		f.String(&s.Owner)
-		f.Check(s.Owner != "")
+		if f.More(s.Votes) {
+			f.Bool(&s.Votes)
+			f.Check(s.Votes)
+		}
+		f.Check(s.FieldLevel() != 0)
 	}
 }
 
 // FieldLevel returns the feature level that the command's fields need.
 func (s *Serve) FieldLevel() uint32 {
+	if s.Votes {
+		return table.Level9
+	}
 	if s.Owner != "" {
 		return table.Level5
 	}
@@ -138,7 +164,14 @@ func (s *Serve) IsDone(tx *table.Tx) (bool, error) {
 		return false, err
 	}
 	i, ok := row.find(s.Prefix.Name)
-	return ok && (s.WakeLabel == "" || s.WakeLabel == row.prefixes[i].wakeLabel), nil
+	return ok && s.update(row.prefixes[i]) == row.prefixes[i], nil
+}
+
+// update returns a registered prefix with the settings of s.
+func (s *Serve) update(p served) served {
+	p.wakeLabel = cmp.Or(s.WakeLabel, p.wakeLabel)
+	p.votes = p.votes || s.Votes
+	return p
 }
 
 // Apply implements fsm.Command.
@@ -155,7 +188,7 @@ func (s *Serve) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	switch i, ok := row.find(s.Prefix.Name); {
 	case ok:
-		row.prefixes[i].wakeLabel = s.WakeLabel
+		row.prefixes[i] = s.update(row.prefixes[i])
 	case len(row.prefixes) >= maxServedPerNamespace || tx.State.Served >= maxServed:
 		return tx.Refuse(hawser.Errorf(hawser.CodeRefused, "serve", s.Prefix.String(),
 			"the limit of %d served prefixes per namespace or %d per cluster is reached; serve a shorter prefix, or remove unused prefixes", maxServedPerNamespace, maxServed))
@@ -163,7 +196,7 @@ func (s *Serve) Apply(tx *table.Tx) (table.Result, error) {
 		if refusal, err := s.takeShare(Index{Tx: tx}, row); err != nil || refusal != nil {
 			return tx.RefuseOr(refusal, err)
 		}
-		row.prefixes = slices.Insert(row.prefixes, i, served{s.Prefix.Name, s.WakeLabel, s.Owner})
+		row.prefixes = slices.Insert(row.prefixes, i, served{s.Prefix.Name, s.WakeLabel, s.Owner, s.Votes})
 		tx.State.Served++
 	}
 	row.Changed = true

@@ -23,6 +23,7 @@ const (
 	familyQueue    = 'q'
 	familyServer   = 's'
 	familyTimeline = 't'
+	familyVote     = 'v'
 	familyUnused   = 'x'
 	familyTimer    = 'z'
 )
@@ -124,7 +125,8 @@ func damaged(key []byte) error {
 // numbers is not zero.
 type queueRecord struct {
 	// ready counts the unclaimed agents that were due when they were indexed, and timers counts the
-	// other unclaimed agents. laned counts the agents of either kind that wait for a concurrency or
+	// other unclaimed agents, including the paused ones.
+	// laned counts the agents of either kind that wait for a concurrency or
 	// rate limit in a [lane]. running counts the claimed agents.
 	ready, timers, laned, running uint64
 	// front and timerFront are lower bounds on the first position in two lists of the queue: the

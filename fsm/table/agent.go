@@ -64,6 +64,8 @@ type AgentRecord struct {
 	Journal uint64
 	// Indexed is set if the agent has an entry in the index of due agents, from [Level4] on.
 	Indexed bool
+	// Voting is set if the agent has a vote entry in that index, from [Level9] on.
+	Voting bool
 	// Streaming is set if the agent's output stream has an open turn: output without a step name
 	// that is not yet committed or reset. It is stored from [Level4] on.
 	Streaming bool
@@ -102,7 +104,7 @@ func (a *AgentRecord) Fields(f *Fields) {
 	f.Int(&a.Created, &a.Deleted)
 	f.Uint(&a.Epoch, &a.Queued, &a.Turn, &a.Open, &a.Journal)
 	f.Bool(&a.Fenced)
-	Flags(f, &a.Busy, &a.Streaming)
+	Flags(f, &a.Busy, &a.Streaming, &a.Voting)
 	isSpared := a.SparedUpTo != 0
 	hasInherited := a.Inherited != 0
 	wasClaimed := a.FirstEpoch != 0

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/txn"
 )
@@ -181,6 +182,7 @@ func (c Txns) begun(b *BeginTxn, rec table.TxnRecord) (table.Result, error) {
 			a.Turn = t.BegunRev
 		}
 		a.Queued, a.Changed = a.Queued+1, true
+		queue.TouchParticipant(c.Tx, a)
 		c.PutListed(queueKey(p.Agent, t.BegunRev), []byte(b.ID.ID))
 		if len(p.Payload) > 0 {
 			c.Key = payloadKey(c.Key[:0], b.ID, uint32(i))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/txn"
@@ -113,6 +114,7 @@ func (c Txns) openDecision(id hawser.AgentID, t *table.Txn, by int64) error {
 		return err
 	}
 	a.Open, a.Changed = a.Open+uint64(by), true
+	queue.TouchParticipant(c.Tx, a)
 	if key := openKey(id, t.DecidedRev); by > 0 {
 		c.PutListed(key, []byte(t.ID.ID))
 	} else {
@@ -150,6 +152,7 @@ func (c Txns) leaveQueue(t *table.Txn, id hawser.AgentID) error {
 		return table.DamagedKey("queue of transactions", id, 0)
 	}
 	a.Queued, a.Changed = a.Queued-1, true
+	queue.TouchParticipant(c.Tx, a)
 	c.Drop(queueKey(id, t.BegunRev))
 	if a.Turn != t.BegunRev {
 		return nil

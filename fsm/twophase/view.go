@@ -163,6 +163,8 @@ type Work struct {
 	// for the agent. The agent may already have voted.
 	Turn    *hawser.TxnInfo
 	Payload []byte
+	// Queued counts the agent's undecided transactions, including Turn.
+	Queued uint64
 	// Head is the agent's newest version, nil for none.
 	Head *hawser.Version
 }
@@ -181,7 +183,7 @@ func (c Txns) Work(agent hawser.AgentID) (Work, error) {
 	if err != nil {
 		return Work{}, err
 	}
-	work := Work{}
+	work := Work{Queued: a.Queued}
 	if work.Head, err = c.HeadOf(a); err == nil && a.Open > 0 {
 		work.Open, err = c.openDecisions(agent)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/txn"
 )
@@ -214,6 +215,7 @@ func (c Txns) lock(t *table.Txn, id hawser.AgentID, vote *table.StagedVote) erro
 		return table.DamagedKey("lock", id, 0)
 	}
 	a.Locked, a.Changed = true, true
+	queue.TouchParticipant(c.Tx, a)
 	c.Put(table.StagedKey(id), table.Encode(nil, vote))
 	if vote.Version == nil {
 		return nil

@@ -35,6 +35,8 @@ const (
 	DueReason_DUE_REASON_MESSAGE DueReason = 2
 	// The agent is due because its previous claim expired.
 	DueReason_DUE_REASON_EXPIRED DueReason = 3
+	// The agent must vote or acknowledge a decision. Only the topic "hawser.votes" has this reason.
+	DueReason_DUE_REASON_VOTE DueReason = 4
 )
 
 // Enum value maps for DueReason.
@@ -44,12 +46,14 @@ var (
 		1: "DUE_REASON_WAKE",
 		2: "DUE_REASON_MESSAGE",
 		3: "DUE_REASON_EXPIRED",
+		4: "DUE_REASON_VOTE",
 	}
 	DueReason_value = map[string]int32{
 		"DUE_REASON_UNSPECIFIED": 0,
 		"DUE_REASON_WAKE":        1,
 		"DUE_REASON_MESSAGE":     2,
 		"DUE_REASON_EXPIRED":     3,
+		"DUE_REASON_VOTE":        4,
 	}
 )
 
@@ -738,7 +742,10 @@ type PostponeRequest struct {
 	// The fencing token of the caller's claim.
 	Fence uint64 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
 	// The time until the agent is due again, at most 366 days.
-	Delay         *durationpb.Duration `protobuf:"bytes,3,opt,name=delay,proto3" json:"delay,omitempty"`
+	Delay *durationpb.Duration `protobuf:"bytes,3,opt,name=delay,proto3" json:"delay,omitempty"`
+	// Why the agent cannot vote, in up to 256 bytes. The transactions that wait for its vote name this
+	// reason if they time out.
+	VoteFailure   string `protobuf:"bytes,4,opt,name=vote_failure,json=voteFailure,proto3" json:"vote_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -792,6 +799,13 @@ func (x *PostponeRequest) GetDelay() *durationpb.Duration {
 		return x.Delay
 	}
 	return nil
+}
+
+func (x *PostponeRequest) GetVoteFailure() string {
+	if x != nil {
+		return x.VoteFailure
+	}
+	return ""
 }
 
 type PostponeResponse struct {
@@ -1223,11 +1237,12 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\rAdmitResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x1a\n" +
 	"\badmitted\x18\x02 \x01(\bR\badmitted\x12-\n" +
-	"\x04wait\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\x80\x01\n" +
+	"\x04wait\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\xa3\x01\n" +
 	"\x0fPostponeRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12/\n" +
-	"\x05delay\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05delay\"=\n" +
+	"\x05delay\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12!\n" +
+	"\fvote_failure\x18\x04 \x01(\tR\vvoteFailure\"=\n" +
 	"\x10PostponeResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"I\n" +
 	"\x11ListQueuesRequest\x12\x1c\n" +
@@ -1253,12 +1268,13 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"<\n" +
 	"\x0fUnserveResponse\x12)\n" +
-	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header*l\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header*\x81\x01\n" +
 	"\tDueReason\x12\x1a\n" +
 	"\x16DUE_REASON_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fDUE_REASON_WAKE\x10\x01\x12\x16\n" +
 	"\x12DUE_REASON_MESSAGE\x10\x02\x12\x16\n" +
-	"\x12DUE_REASON_EXPIRED\x10\x03*U\n" +
+	"\x12DUE_REASON_EXPIRED\x10\x03\x12\x13\n" +
+	"\x0fDUE_REASON_VOTE\x10\x04*U\n" +
 	"\tAdmission\x12\x19\n" +
 	"\x15ADMISSION_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12ADMISSION_OUTDATED\x10\x01\x12\x15\n" +

@@ -902,7 +902,10 @@ type ParticipateResponse struct {
 	Turn    *Transaction `protobuf:"bytes,3,opt,name=turn,proto3" json:"turn,omitempty"`
 	Payload []byte       `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`
 	// The agent's newest version. It is absent if the agent has no version.
-	Head          *Version `protobuf:"bytes,5,opt,name=head,proto3" json:"head,omitempty"`
+	Head *Version `protobuf:"bytes,5,opt,name=head,proto3" json:"head,omitempty"`
+	// The number of the agent's undecided transactions, including turn. A change of this number alone
+	// causes no message.
+	Queued        uint64 `protobuf:"varint,6,opt,name=queued,proto3" json:"queued,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -970,6 +973,13 @@ func (x *ParticipateResponse) GetHead() *Version {
 		return x.Head
 	}
 	return nil
+}
+
+func (x *ParticipateResponse) GetQueued() uint64 {
+	if x != nil {
+		return x.Queued
+	}
+	return 0
 }
 
 type VoteRequest struct {
@@ -2802,13 +2812,14 @@ const file_hawser_v1_transaction_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x128\n" +
 	"\vtransaction\x18\x02 \x01(\v2\x16.hawser.v1.TransactionR\vtransaction\"<\n" +
 	"\x12ParticipateRequest\x12&\n" +
-	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\"\xda\x01\n" +
+	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\"\xf2\x01\n" +
 	"\x13ParticipateResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12*\n" +
 	"\x04open\x18\x02 \x03(\v2\x16.hawser.v1.TransactionR\x04open\x12*\n" +
 	"\x04turn\x18\x03 \x01(\v2\x16.hawser.v1.TransactionR\x04turn\x12\x18\n" +
 	"\apayload\x18\x04 \x01(\fR\apayload\x12&\n" +
-	"\x04head\x18\x05 \x01(\v2\x12.hawser.v1.VersionR\x04head\"\xef\x01\n" +
+	"\x04head\x18\x05 \x01(\v2\x12.hawser.v1.VersionR\x04head\x12\x16\n" +
+	"\x06queued\x18\x06 \x01(\x04R\x06queued\"\xef\x01\n" +
 	"\vVoteRequest\x12(\n" +
 	"\x02id\x18\x01 \x01(\v2\x18.hawser.v1.TransactionIDR\x02id\x12&\n" +
 	"\x05agent\x18\x02 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x10\n" +

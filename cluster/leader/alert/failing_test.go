@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 const stepFails = "chat/a agent-crashed: its step repeatedly fails or leaves a message unread; the workers' logs give the reason"
@@ -75,6 +76,23 @@ func TestFinder_FailingStep(t *testing.T) {
 	l.after(0, 1)
 	l.attempt("chat", "", false, func() { l.save("chat/a") })
 	l.wantFailing(0)
+	l.after(0, 0)
+}
+
+// An agent whose vote claims keep failing raises a signal too. A successful vote claim ends it.
+func TestFinder_FailingVotes(t *testing.T) {
+	l := newTestLeader(t, table.Level9)
+	l.apply(&queue.Serve{Prefix: named("chat"), Votes: true})
+	l.save("chat/a")
+	l.apply(&twophase.BeginTxn{
+		ID: hawser.TxnID{Namespace: hawser.DefaultNamespace, ID: "t"}, Deadline: l.now.Add(time.Minute).UnixNano(),
+		Participants: []twophase.TxnTask{{Agent: named("chat/a")}},
+	})
+	l.fail("chat", hawser.TopicVotes, 6)
+	l.after(0, 0)
+	l.fail("chat", hawser.TopicVotes, 1)
+	l.after(0, 1, "chat/a agent-crashed: it repeatedly fails to vote, commit or roll back; the workers' logs give the reason")
+	l.attempt("chat", hawser.TopicVotes, false, nil)
 	l.after(0, 0)
 }
 

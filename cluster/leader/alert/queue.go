@@ -105,6 +105,8 @@ func missingWorker(tx *table.Tx, b queue.Backlog) (string, error) {
 	case b.Prefix == queue.Runs && b.Topic != "":
 	case b.IsBusy:
 		return "", nil
+	case b.Topic == hawser.TopicVotes:
+		return fmt.Sprintf("no worker votes for the prefix %q, so the transactions of its agents wait", b.Prefix), nil
 	case b.Topic != "":
 		return fmt.Sprintf("no worker serves the topic %q of the prefix %q, so its due agents wait", b.Topic, b.Prefix), nil
 	default:
