@@ -138,6 +138,7 @@ func (a *Agent) participate(ctx context.Context, p Participant, fence uint64) er
 	a.view.Store(view)
 	defer a.view.CompareAndSwap(view, nil)
 	w := &participantRunner{agent: a, fence: fence, participant: p, view: view, updates: newMailbox(), voter: stepping.VoterOf(ctx, a.id)}
+	w.served, _ = w.voter.(stepping.ServedVoter)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -157,7 +158,8 @@ type participantRunner struct {
 	participant Participant
 	view        *participantView
 	updates     *mailbox
-	voter       stepping.Voter // nil outside of package agent
+	voter       stepping.Voter       // nil outside of package agent
+	served      stepping.ServedVoter // nil outside of agent.Serve
 
 	// The fields below belong to the goroutine that runs [participantRunner.run].
 
@@ -210,7 +212,7 @@ func (w *participantRunner) listen(ctx context.Context) error {
 func (w *participantRunner) run(ctx context.Context) error {
 	w.finished = make(map[txnKey]bool)
 	for {
-		m, err := w.updates.next(ctx)
+		m, err := w.nextUpdate(ctx)
 		if err != nil {
 			return err
 		}
@@ -231,6 +233,15 @@ func (w *participantRunner) run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+func (w *participantRunner) nextUpdate(ctx context.Context) (*hawserv1.ParticipateResponse, error) {
+	if w.served == nil {
+		return w.updates.next(ctx)
+	}
+	ctx, cancel := w.served.Idle(ctx)
+	defer cancel()
+	return w.updates.next(ctx)
 }
 
 // updateVoter passes an update to package agent.
@@ -294,7 +305,7 @@ func (w *participantRunner) finish(ctx context.Context, t hawser.TxnInfo, genera
 	if w.finished[keyOf(t)] {
 		return nil
 	}
-	if err := w.retry(ctx, t.ID, func() error { return w.applyDecision(ctx, t) }); err != nil {
+	if err := w.retryDecision(ctx, t); err != nil {
 		return err
 	}
 	req := &hawserv1.AcknowledgeRequest{
@@ -310,6 +321,19 @@ func (w *participantRunner) finish(ctx context.Context, t hawser.TxnInfo, genera
 	}
 	w.finished[keyOf(t)] = true
 	return nil
+}
+
+// retryDecision calls applyDecision until it succeeds, ctx ends, or a served agent gives up.
+func (w *participantRunner) retryDecision(ctx context.Context, t hawser.TxnInfo) error {
+	failures := 0
+	return retry(ctx, func(err error) bool {
+		failures++
+		if w.served != nil && !w.served.RetriesDecision(failures) {
+			return false
+		}
+		w.noteFailure(t.ID, failures, err)
+		return true
+	}, func() error { return w.applyDecision(ctx, t) })
 }
 
 func (w *participantRunner) applyDecision(ctx context.Context, t hawser.TxnInfo) error {
@@ -373,7 +397,7 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case err != nil && preparing.Err() == nil && !isVoteTooLate(err):
+	case errors.Is(err, stepping.ErrLeft), err != nil && preparing.Err() == nil && !isVoteTooLate(err):
 		return err
 	}
 	w.voted = keyOf(t)
@@ -441,13 +465,16 @@ func (w *participantRunner) retry(ctx context.Context, id hawser.TxnID, f func()
 	failures := 0
 	return retry(ctx, func(err error) bool {
 		failures++
-		w.logFailure(id, failures, err)
+		w.noteFailure(id, failures, err)
 		return true
 	}, f)
 }
 
-// logFailure logs the 1st, 2nd, 4th, 8th and so on of a participant's consecutive failures.
-func (w *participantRunner) logFailure(id hawser.TxnID, failures int, err error) {
+// noteFailure announces a retry. It logs the 1st, 2nd, 4th, 8th and so on of the consecutive failures.
+func (w *participantRunner) noteFailure(id hawser.TxnID, failures int, err error) {
+	if w.served != nil {
+		w.served.Retrying()
+	}
 	if failures&(failures-1) != 0 {
 		return
 	}

@@ -219,11 +219,21 @@ func (c *Claim) Admit(ctx context.Context, prefix string) (bool, error) {
 // is 366 days. Call it directly before Release, because a save ends the postponement. It has no effect
 // on an agent that is in no queue.
 func (c *Claim) Postpone(ctx context.Context, delay time.Duration) error {
+	return c.PostponeVotes(ctx, delay, nil)
+}
+
+// PostponeVotes is like [Claim.Postpone], for a claim with the reason hawser.DueVote. If cause is not nil,
+// the transactions that wait for the agent's vote name it when they time out. While a transaction waits,
+// the delay is at most a second.
+func (c *Claim) PostponeVotes(ctx context.Context, delay time.Duration, cause error) error {
 	if err := c.check(); err != nil {
 		return err
 	}
 	a := c.agent
 	req := &hawserv1.PostponeRequest{Agent: wire.AgentToProto(a.id), Fence: c.grant.GetToken(), Delay: durationpb.New(delay)}
+	if cause != nil {
+		req.VoteFailure = failureText(cause)
+	}
 	_, err := hawserv1.NewQueuesClient(a.client.change("postpone", a.id.String())).Postpone(ctx, req)
 	return err
 }

@@ -115,6 +115,9 @@ func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 	defer reporter.close()
 	for failures, pauses := 0, 0; ctx.Err() == nil; {
 		state, err := b.w.participant.Prepare(ctx, b.req)
+		if errors.Is(err, stepping.ErrLeft) {
+			return false, err
+		}
 		if no, ok := errors.AsType[*voteNoError](err); ok {
 			err = b.voteNo(voting, no.reason)
 			return err == nil, err
@@ -135,7 +138,7 @@ func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 			}
 		} else if ctx.Err() == nil {
 			failures++
-			b.w.logFailure(b.id, failures, err)
+			b.w.noteFailure(b.id, failures, err)
 			reporter.report(ctx, err)
 		}
 		backOff(ctx, pauses, maxWorkBackoff)
@@ -185,6 +188,9 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	isAtHead := at.head == b.req.Head || at.seen == b.req.Head
 	if b.w.fence != 0 && isAtHead {
 		o.labels = map[string]string{labelLastSave: strconv.FormatUint(at.lastSave(), 10)}
+	}
+	if b.w.served != nil {
+		o.labels = labelOption(b.w.served.Labels()).add(o.labels)
 	}
 	if err := o.check(a, len(next)); err != nil {
 		return err

@@ -34,12 +34,15 @@ func (r *failureReporter) report(ctx context.Context, err error) {
 	if r.ballot.attempt == 0 { // the cluster is below feature level 7
 		return
 	}
-	r.last.Store(new(reasonOf(errors.New(config.RedactError(err.Error())))))
+	r.last.Store(new(failureText(err)))
 	if r.stop == nil {
 		ctx, r.stop = context.WithCancel(ctx)
 		r.sending.Go(func() { r.run(ctx) })
 	}
 }
+
+// failureText returns the text of an error as a reason that other callers may read.
+func failureText(err error) string { return reasonOf(errors.New(config.RedactError(err.Error()))) }
 
 // run sends the error whenever its text has changed, until ctx ends.
 func (r *failureReporter) run(ctx context.Context) {

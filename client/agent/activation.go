@@ -45,6 +45,10 @@ type activation struct {
 	client.DueClaim
 
 	slots *slots
+	// end releases the agent after a run that ended with err. Only its first call has an effect.
+	end func(err error)
+	// headLabels holds all labels of the version that was granted or last saved.
+	headLabels map[string]string
 	// clusterTime is the latest reading of the cluster's time, and readAt is the local time at which
 	// that reading arrived.
 	clusterTime, readAt time.Time
@@ -94,6 +98,10 @@ func newActivation(due client.DueClaim, slots *slots) *activation {
 	return a
 }
 
+// isForVotes reports whether the claim is a vote claim, under which no step runs. It returns false if
+// the receiver is nil.
+func (a *activation) isForVotes() bool { return a != nil && a.Reason == hawser.DueVote }
+
 // now estimates the cluster time.
 func (a *activation) now() time.Time { return a.clusterTime.Add(time.Since(a.readAt)) }
 
@@ -122,6 +130,7 @@ func (a *activation) saved(v hawser.Version) {
 	if v.Labels[hawser.LabelRetries] == "" {
 		a.retries.Store(0)
 	}
+	a.headLabels = v.Labels
 	a.labels, a.isUnfinished = map[string]string{}, v.Labels[labelUnfinished] != ""
 	for _, key := range keptLabels {
 		if value, ok := v.Labels[key]; ok {
@@ -260,8 +269,8 @@ func (a *activation) unreadDelay() time.Duration {
 }
 
 // servedStep wraps a step for an agent that [Serve] has claimed. If the step hangs, the wrapper
-// calls abandon.
-func servedStep[S any](a *activation, step Step[S], abandon func(error)) Step[S] {
+// releases the agent.
+func servedStep[S any](a *activation, step Step[S]) Step[S] {
 	return func(ctx context.Context, t *Turn[S]) (err error) {
 		a.steps++
 		needsMessage, taken := !a.isWoken && !a.isUnfinished, a.taken
@@ -269,8 +278,8 @@ func servedStep[S any](a *activation, step Step[S], abandon func(error)) Step[S]
 			t.With(client.Consume(a.answers[:min(len(a.answers), hawser.MaxConsumed)]...))
 			return nil
 		}
-		defer watchStep(t.ownership.tracker, func(problem string) {
-			abandon(&StepError{Agent: t.ownership.cfg.Name, Err: errors.New(problem)})
+		defer watchForHang(t.ownership.tracker.overdue, func(problem string) {
+			a.end(&StepError{Agent: t.ownership.cfg.Name, Err: errors.New(problem)})
 		})()
 		defer func() {
 			if p := recover(); p != nil {
@@ -285,8 +294,8 @@ func servedStep[S any](a *activation, step Step[S], abandon func(error)) Step[S]
 	}
 }
 
-// watchStep calls onHang if the running step exceeds its limit before stop is called.
-func watchStep(v *statusTracker, onHang func(problem string)) (stop func()) {
+// watchForHang calls onHang if overdue returns a problem before stop is called.
+func watchForHang(overdue func() string, onHang func(problem string)) (stop func()) {
 	stopped := make(chan struct{})
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
@@ -298,10 +307,7 @@ func watchStep(v *statusTracker, onHang func(problem string)) (stop func()) {
 				return
 			case <-ticker.C:
 			}
-			v.mu.Lock()
-			problem := v.overdueLocked()
-			v.mu.Unlock()
-			if problem != "" {
+			if problem := overdue(); problem != "" {
 				onHang(problem)
 				return
 			}

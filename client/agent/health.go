@@ -213,6 +213,12 @@ func (v *statusTracker) overdueLocked() string {
 	return fmt.Sprintf("a step shows no progress for %v", quiet)
 }
 
+func (v *statusTracker) overdue() string {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.overdueLocked()
+}
+
 func (v *statusTracker) isInStep() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -33,6 +33,8 @@ type ownership[S any] struct {
 	quit context.CancelCauseFunc
 	// stopping is closed when Run's context ends.
 	stopping <-chan struct{}
+	// leaving is closed when a served agent must begin no further vote. It is nil outside of [Serve].
+	leaving <-chan struct{}
 	// lock is held by the step or the transaction that may change the state.
 	lock *stateLock
 	// inbox delivers messages. Delivery starts when a step first waits for a message.
@@ -115,17 +117,25 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 		if err := t.lock.acquire(owned, nil, votesHolder); err != nil { // queued transactions precede the first step too
 			return err
 		}
-		t.tasks.Go(func() { cancel(t.participate(owned)) })
+		if r.served != nil {
+			return t.serveWithVotes(ctx, owned, found.version)
+		}
+		t.tasks.Go(func() { cancel(t.participate(owned, t, t.prepare)) })
 	}
-	r.commits.resume(claim, found.version)
-	if err = t.steps(ctx, owned); err != nil {
+	return t.runSteps(ctx, owned, found.version)
+}
+
+// runSteps runs the steps from a restored version, and saves them.
+func (t *ownership[S]) runSteps(ctx, owned context.Context, version uint64) error {
+	t.commits.resume(t.claim, version)
+	if err := t.steps(ctx, owned); err != nil {
 		if errors.Is(context.Cause(owned), ErrStopping) && !t.hasUnsaved() {
 			return nil
 		}
 		if owned.Err() != nil {
 			return joinCause(context.Cause(owned), err)
 		}
-		if r.isOutage(err) {
+		if t.isOutage(err) {
 			err = t.stall(ctx, owned, err)
 		}
 		return err
@@ -180,7 +190,7 @@ func outlast(parent, other context.Context, by time.Duration, onTimeout func()) 
 // steps runs the agent's steps until a step returns Done, ctx ends, or a served agent has no more
 // work. The results of the last steps may still be unsaved when the method returns.
 func (t *ownership[S]) steps(ctx, owned context.Context) error {
-	if t.served == nil {
+	if t.served == nil || t.cfg.Participant.Prepare != nil {
 		stepper := stepping.Stepper{Agent: t.claim.Agent().ID(), Observe: t.observeTxn}
 		if t.cfg.Participant.Prepare != nil {
 			stepper.Aside = t.awaitOwn

@@ -32,6 +32,9 @@ import (
 // If a vote would misplace a field that this build does not know ([SchemaError]), and another process
 // waits for the agent, the agent calls Rollback, releases its claim, and waits again. It does so once
 // per transaction.
+//
+// Under [Serve], Commit and Rollback often run in another process than Prepare, and a panic in any of them
+// counts as an error.
 type Participant[S any] struct {
 	// Prepare returns the state that the agent will have if the transaction commits, or nil for no
 	// change. It receives a copy of the state, which it may modify. Return [client.VoteNo] to vote
@@ -46,11 +49,11 @@ type Participant[S any] struct {
 }
 
 // participate takes part in transactions until the ownership ends.
-func (t *ownership[S]) participate(ctx context.Context) error {
+func (t *ownership[S]) participate(ctx context.Context, voter stepping.Voter, prepare func(context.Context, client.TxnRequest) ([]byte, error)) error {
 	defer t.tracker.callbacks.Reset()
-	ctx = stepping.WithVoter(ctx, t.claim.Agent().ID(), t)
+	ctx = stepping.WithVoter(ctx, t.claim.Agent().ID(), voter)
 	return t.claim.Participate(ctx, client.Participant{
-		Prepare: t.prepare, Commit: t.commit, Rollback: t.rollback,
+		Prepare: prepare, Commit: t.commit, Rollback: t.rollback,
 		Schema: t.cfg.Schema, ContentType: t.cfg.Codec.ContentType(),
 	})
 }
@@ -260,8 +263,8 @@ func (t *ownership[S]) acquireInTime(ctx context.Context) error {
 		waitCtx, cancel = context.WithDeadline(ctx, deadline.Add(-time.Until(deadline)/voteReserveDivisor))
 		defer cancel()
 	}
-	err := t.lock.acquire(waitCtx, nil, votesHolder)
-	if err != nil && ctx.Err() == nil && t.lock.heldBy(stepHolder) {
+	err := t.lock.acquire(waitCtx, t.leaving, votesHolder)
+	if waitCtx.Err() != nil && err != nil && ctx.Err() == nil && t.lock.heldBy(stepHolder) {
 		return client.VoteNo(t.tracker.busy())
 	}
 	return err
@@ -284,7 +287,7 @@ func (t *ownership[S]) commit(ctx context.Context, id hawser.TxnID, version uint
 	if err := t.checkHead(version); err != nil {
 		return err
 	}
-	if err := t.lock.acquire(ctx, nil, votesHolder); err != nil {
+	if err := t.lock.acquire(ctx, t.leaving, votesHolder); err != nil {
 		return err
 	}
 	if id.ID == t.round.first.ID {

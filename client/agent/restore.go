@@ -38,6 +38,9 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 	}
 	bad := err
 	if err == nil && r.isFinished(head.Version) {
+		if r.served.isForVotes() { // the agent only votes no and acknowledges decisions, so it needs no state
+			return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, version: head.Version.Number}, nil
+		}
 		r.emit(Event{Kind: Finished, Version: head.Version.Number})
 		return restored[S]{finished: true}, nil
 	}

@@ -230,6 +230,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 	tracker, unregister := register(cfg)
 	defer unregister()
 	r.tracker = tracker
+	defer r.watchCallbacks()()
 	if r.pooled != nil {
 		r.pooled.tracker.Store(tracker)
 		defer r.pooled.tracker.Store(nil)

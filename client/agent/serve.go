@@ -25,8 +25,9 @@ type Service[S any] struct {
 	Prefix string
 	// Concurrency is the max number of agents that this call runs at once. If zero, it is 100.
 	// Up to 500 more steps, or Concurrency more if that is higher, may wait in [Turn.Ask].
+	// With Config.Participant, as many further agents may be claimed only for their votes.
 	Concurrency int
-	// Config applies to every agent. Name, Every, Anomalies and Participant must be unset. Once,
+	// Config applies to every agent. Name, Every and Anomalies must be unset. Once,
 	// Interval, Priority, IsTransient and WaitForResolution have no effect. OnEvent and Report are
 	// called concurrently for different agents.
 	Config Config[S]
@@ -55,6 +56,9 @@ const (
 // retries the agent within 1 s, with a randomized backoff of up to a minute. Repeated crashes add the same
 // delays. A step that leaves all messages unread is saved, and the next step is delayed likewise.
 //
+// With Config.Participant, a transaction wakes its participants for their votes, from feature level 9 on.
+// A vote ignores the agent's wake time, limit and backoff, changes none of them, and causes no step.
+//
 // When ctx ends, running steps get Config.Grace to finish, and Serve returns nil. Serve returns an
 // error if the configuration is invalid, or if the cluster permanently refuses to grant claims.
 // While the cluster is unavailable or below feature level 4, Serve logs a warning and retries.
@@ -62,9 +66,26 @@ func Serve[S any](ctx context.Context, c *client.Client, s Service[S], step Step
 	if err := s.withDefaults(step); err != nil {
 		return err
 	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	if s.Config.Participant.Prepare == nil {
+		return s.serveTopic(ctx, c, "", step, stop)
+	}
+	s.Config.Participant = s.Config.Participant.recovering(s.Config.Logger)
+	// Votes continue until the last step has ended, because that step may wait for one.
+	voting, stopVoting := context.WithCancel(context.WithoutCancel(ctx))
+	voted := make(chan error, 1)
+	go func() { voted <- s.serveTopic(voting, c, hawser.TopicVotes, step, stop) }()
+	err := s.serveTopic(ctx, c, "", step, stop)
+	stopVoting()
+	return cmp.Or(err, <-voted)
+}
+
+// serveTopic runs the agents of one topic in slots of their own. After its last claim, it calls stop and
+// waits for the agents.
+func (s *Service[S]) serveTopic(ctx context.Context, c *client.Client, topic string, step Step[S], stop func()) error {
 	var agents sync.WaitGroup
 	defer agents.Wait()
-	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	slots := newSlots(s.Concurrency)
 	var losses roundtrip.Checker
@@ -73,7 +94,7 @@ func Serve[S any](ctx context.Context, c *client.Client, s Service[S], step Step
 		if free == 0 {
 			return nil
 		}
-		claims, err := s.claim(ctx, c, min(free, hawser.MaxDueClaims))
+		claims, err := s.claim(ctx, c, topic, min(free, hawser.MaxDueClaims))
 		if err != nil {
 			return err
 		}
@@ -93,9 +114,6 @@ func (s *Service[S]) withDefaults(step Step[S]) error {
 	switch {
 	case s.Prefix == "" || step == nil || s.Concurrency < 0:
 		return hawser.Errorf(hawser.CodeInvalid, "serve", s.Prefix, "Prefix and a step function are required, and Concurrency must not be negative")
-	case cfg.Participant.Prepare != nil:
-		return hawser.Errorf(hawser.CodeInvalid, "serve", s.Prefix,
-			"served agents cannot vote, so Serve does not support Config.Participant; send the change with Turn.Send, or use Run or RunPool")
 	case cfg.Name != "" || cfg.Every > 1 || cfg.Anomalies != nil:
 		return hawser.Errorf(hawser.CodeInvalid, "serve", s.Prefix, "Serve does not support Name, Every and Anomalies in Config; use Run or RunPool")
 	}
@@ -107,11 +125,12 @@ func (s *Service[S]) withDefaults(step Step[S]) error {
 }
 
 // claim waits for up to n due agents, and retries after transient errors. It may return no claims.
-func (s *Service[S]) claim(ctx context.Context, c *client.Client, n int) ([]client.DueClaim, error) {
+func (s *Service[S]) claim(ctx context.Context, c *client.Client, topic string, n int) ([]client.DueClaim, error) {
+	req := client.DueRequest{Prefix: s.Prefix, Serve: true, Topics: []client.Topic{{Name: topic}}, Max: n, TTL: s.Config.TTL, Wait: claimWait}
 	var replaced replacement
 	var logged string
 	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
-		claims, err := c.ClaimDue(ctx, client.DueRequest{Prefix: s.Prefix, Serve: true, Max: n, TTL: s.Config.TTL, Wait: claimWait})
+		claims, err := c.ClaimDue(ctx, req)
 		switch {
 		case err == nil:
 			return claims, nil
@@ -129,9 +148,13 @@ func (s *Service[S]) claim(ctx context.Context, c *client.Client, n int) ([]clie
 	return nil, nil
 }
 
-// activate runs the steps of a due agent, and releases the agent.
+// activate runs the steps or the votes of a due agent, and releases the agent.
 func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activation, step Step[S], losses *roundtrip.Checker) {
 	due, cfg := a.DueClaim, s.Config
+	if due.Topic == hawser.TopicVotes && !a.isForVotes() { // the agent's own label names that topic
+		releaseFor(ctx, due.Claim, maxRetry)
+		return
+	}
 	if due.Reason == hawser.DueExpired && due.Failures > 1 { // the agent's claims have expired repeatedly, so its step may be crashing processes; postpone it, so that other agents run first
 		releaseFor(ctx, due.Claim, failureDelay(nil, due.Failures-2))
 		return
@@ -140,28 +163,36 @@ func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activati
 	// A hung step may never return. The claim is therefore ended by whichever comes first: the
 	// goroutine that detects the hang, or this goroutine when the run returns.
 	var once sync.Once
-	end := func(err error) { once.Do(func() { s.end(ctx, a, err) }) }
-	end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step, end), losses: losses, claim: due.Claim, served: a}))
+	a.end = func(err error) { once.Do(func() { s.end(ctx, a, err) }) }
+	a.end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step), losses: losses, claim: due.Claim, served: a}))
 }
 
 // end releases an agent whose steps ended with err. It first postpones an agent that would otherwise be
 // retried at once.
 func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
+	if a.isForVotes() {
+		s.endVotes(ctx, a, err)
+		return
+	}
 	var delay time.Duration
 	if err != nil {
 		delay = failureDelay(err, a.Failures+max(int(a.retries.Load())-1, 0)) // both counts include the attempt that saved last
 		if _, isStep := errors.AsType[*StepError](err); !isStep && !isPermanent(err) {
 			delay = withJitter(firstRetry) // an outage of the cluster is not the agent's fault
 		}
-		name := a.Agent().ID().Name
-		s.Config.Logger.WarnContext(ctx, "serve: agent failed", "agent", name, "retry_in", delay, "error", config.RedactError(err.Error()))
-		if s.OnError != nil {
-			s.OnError(name, err)
-		}
+		s.reportFailure(ctx, a, delay, err)
 	} else if a.isIgnoring {
 		delay = a.unreadDelay()
 	}
 	releaseFor(ctx, a.Claim, delay)
+}
+
+func (s *Service[S]) reportFailure(ctx context.Context, a *activation, delay time.Duration, err error) {
+	name := a.Agent().ID().Name
+	s.Config.Logger.WarnContext(ctx, "serve: agent failed", "agent", name, "retry_in", delay, "error", config.RedactError(err.Error()))
+	if s.OnError != nil {
+		s.OnError(name, err)
+	}
 }
 
 // releaseFor releases a claim. If delay is positive, the agent is due after that delay.

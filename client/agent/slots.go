@@ -48,6 +48,12 @@ func (s *slots) awaitFree(ctx context.Context) int {
 	return 0
 }
 
+func (s *slots) isFull() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.running)-len(s.asking) >= s.size
+}
+
 // take gives a slot to an agent until the caller calls release.
 func (s *slots) take(a *activation) (release func()) {
 	s.change(func() { s.running[a] = true })

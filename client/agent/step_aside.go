@@ -17,6 +17,9 @@ import (
 // The runner then waits for the agent again. It releases the agent only once per transaction, so that
 // processes of one build do not pass it around.
 func (t *ownership[S]) stepAside(ctx context.Context, id hawser.TxnID, cause error) bool {
+	if t.served != nil {
+		return t.returnToQueue(ctx, id, cause)
+	}
 	if t.releasedFor == t.round.first || !t.round.canRelease {
 		t.warnOfBlocked(ctx, id, cause)
 		return false
@@ -42,6 +45,21 @@ func (t *ownership[S]) stepAside(ctx context.Context, id hawser.TxnID, cause err
 		return false
 	}
 	t.releasedFor = t.round.first
+	return true
+}
+
+// returnToQueue is stepAside under [Serve]. It ends a vote claim, so that another worker can get the
+// agent. The claim for a step ends after that step.
+func (t *ownership[S]) returnToQueue(ctx context.Context, id hawser.TxnID, cause error) bool {
+	if !t.served.isForVotes() {
+		t.warnOfBlocked(ctx, id, cause)
+		return false
+	}
+	if err := t.rollback(ctx, id); err != nil {
+		t.warnOfBlocked(ctx, id, err)
+		return false
+	}
+	t.quit(cause)
 	return true
 }
 

@@ -5,6 +5,7 @@ package stepping
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -19,6 +20,22 @@ type Voter interface {
 	// Update is called after the callbacks of all decided transactions, and before Prepare is called
 	// for q.First. An error ends the participation.
 	Update(q Queue) error
+}
+
+// ErrLeft ends a participation between two callbacks, when no prepared work lacks a vote.
+var ErrLeft = errors.New("the participant has left")
+
+// ServedVoter is a [Voter] that holds its agent only briefly. Its callbacks may return [ErrLeft].
+type ServedVoter interface {
+	// Labels returns the labels that a vote must keep.
+	Labels() map[string]string
+	// Idle returns the context in which to wait for the next update. It may end with [ErrLeft].
+	Idle(ctx context.Context) (context.Context, context.CancelFunc)
+	// Retrying is called when a callback has failed, and will be retried under this claim.
+	Retrying()
+	// RetriesDecision reports whether to retry a failed Commit or Rollback under this claim. Otherwise
+	// the participation ends with the error, and the cluster grants the agent again.
+	RetriesDecision(failures int) bool
 }
 
 // Queue describes an agent's transactions at one revision.

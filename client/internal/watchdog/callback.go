@@ -83,5 +83,15 @@ func (c *Callbacks) Stall(limit time.Duration) Stall {
 	return Stall{}
 }
 
+// Overdue describes the callback that has run for longer than limit. It returns "" if there is none.
+func (c *Callbacks) Overdue(limit time.Duration) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.began.IsZero() || time.Since(c.began) <= limit {
+		return ""
+	}
+	return fmt.Sprintf("%s has not returned within %v", c.name, limit)
+}
+
 // InTxn returns the name of a participant's callback in a transaction.
 func InTxn(callback, txn string) string { return fmt.Sprintf("%s of transaction %q", callback, txn) }
