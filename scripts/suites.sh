@@ -145,6 +145,11 @@ job_jepsen-short() { # jepsen with the committed seed and its neighbour, so that
 	"$GO" run ./jepsen -duration 30s -seed $((TEST_SEED ^ 1))
 }
 
+job_served-upgrade() { # sleeping accounts vote after a rolling upgrade from 0.7.0
+	build_release 0a433c7d # the last release that wakes no agent for a vote
+	"$GO" run ./jepsen -workloads served-bank,claims -faults upgrade,kill-client -previous "$temporary/hawser" -duration 1m -seed "$TEST_SEED"
+}
+
 job_jepsen-liveness() { # clients keep saving during lasting faults that leave a majority connected
 	"$GO" run ./jepsen -liveness -seed "$TEST_SEED"
 }

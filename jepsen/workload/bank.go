@@ -26,6 +26,7 @@ import (
 type Bank struct {
 	recorder *history.Recorder
 	site     Site
+	name     string
 }
 
 const (
@@ -40,6 +41,7 @@ const aborted = "aborted"
 // balance is the state of an account. Txn is the transfer that wrote it, and Read is the version
 // that the owner read for that transfer.
 type balance struct {
+	Account int
 	Balance int
 	Txn     string `json:",omitempty"`
 	Read    uint64 `json:",omitempty"`
@@ -48,12 +50,12 @@ type balance struct {
 func (b *Bank) account(i int) string { return nameIn(b, i) }
 
 // Name implements Workload.
-func (*Bank) Name() string { return "bank" }
+func (b *Bank) Name() string { return b.name }
 
 // Prepare implements Workload.
 func (b *Bank) Prepare(ctx context.Context, conn *client.Client) error {
 	for i := range accounts {
-		if _, err := client.SaveJSON(ctx, conn.Agent(b.account(i)), balance{Balance: money}); err != nil {
+		if _, err := client.SaveJSON(ctx, conn.Agent(b.account(i)), balance{Account: i, Balance: money}); err != nil {
 			return err
 		}
 	}
@@ -69,7 +71,7 @@ func (b *Bank) Run(ctx context.Context, id int, conn *client.Client, rng *rand.R
 		other := b.secondClient(ctx, id, conn)
 		defer func() { _ = other.Close() }()
 		for ctx.Err() == nil {
-			b.transfer(ctx, id, conn, other, rng)
+			b.transfer(ctx, id, conn, other, rng.IntN(accounts), rng)
 			pause(ctx, rng, 50*time.Millisecond)
 		}
 	default:
@@ -109,28 +111,34 @@ func (b *Bank) serve(ctx context.Context, id int, a *client.Agent) {
 		if err := json.Unmarshal(head.State, &now); err != nil {
 			return nil, err
 		}
-		var change int
-		if err := json.Unmarshal(req.Payload, &change); err != nil {
-			return nil, client.VoteNo(err.Error())
-		}
-		if now.Balance += change; now.Balance < 0 {
-			return nil, client.VoteNo("no funds")
-		}
-		now.Txn, now.Read = req.ID.ID, head.Version.Number
-		next, err := json.Marshal(now)
-		b.recorder.Record(history.Op{
-			Client: id, Kind: history.Vote, Agent: a.ID().Name, Value: now.Txn, Number: now.Read,
-			Key: hawser.Hash(sha256.Sum256(next)).String(), Outcome: history.OK,
-		})
-		return next, err
+		return b.stage(id, &now, head.Version.Number, req)
 	}})
 	_ = release(ctx, own) // on failure, the claim expires with its TTL
 }
 
+// stage applies a transfer to now, the state of the version read. It records the vote, and returns the
+// encoded state.
+func (b *Bank) stage(id int, now *balance, read uint64, req client.TxnRequest) ([]byte, error) {
+	var change int
+	if err := json.Unmarshal(req.Payload, &change); err != nil {
+		return nil, client.VoteNo(err.Error())
+	}
+	if now.Balance += change; now.Balance < 0 {
+		return nil, client.VoteNo("no funds")
+	}
+	now.Txn, now.Read = req.ID.ID, read
+	next, err := json.Marshal(now)
+	b.recorder.Record(history.Op{
+		Client: id, Kind: history.Vote, Agent: b.account(now.Account), Value: now.Txn, Number: now.Read,
+		Key: hawser.Hash(sha256.Sum256(next)).String(), Outcome: history.OK,
+	})
+	return next, err
+}
+
 // transfer starts a transfer. It fixes the deadline first, so that any client can retry the same
 // transaction.
-func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client, rng *rand.Rand) {
-	from, amount := rng.IntN(accounts), 1+rng.IntN(50)
+func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client, from int, rng *rand.Rand) {
+	amount := 1 + rng.IntN(50)
 	to := (from + 1 + rng.IntN(accounts-1)) % accounts
 	timeout, again := 2*transferTime, rng.IntN(4) == 0
 	if rng.IntN(3) == 0 {

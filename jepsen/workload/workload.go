@@ -100,12 +100,13 @@ func (s Site) anyVersion(rng *rand.Rand, last uint64) uint64 {
 func All(r *history.Recorder, site Site) []Workload {
 	toResource := func(ctx context.Context) (net.Conn, error) { return site.connect(ctx, Harness, "unix", site.Resource) }
 	return []Workload{
-		&Register{recorder: r, site: site}, &Claims{recorder: r}, &Bank{recorder: r, site: site},
+		&Register{recorder: r, site: site}, &Claims{recorder: r}, &Bank{recorder: r, site: site, name: "bank"},
 		&Locks{recorder: r, resource: fencedresource.Dial(toResource)},
 		&Leases{recorder: r}, &Messages{recorder: r}, &Effects{recorder: r, site: site}, &Cuts{recorder: r},
 		&Archives{recorder: r, site: site},
 		&Semaphores{recorder: r}, &Pools{recorder: r}, &Identities{recorder: r, site: site}, &Queues{recorder: r, site: site},
 		&Streams{recorder: r}, &Tags{recorder: r, site: site}, &Orders{recorder: r, site: site}, &Crews{recorder: r},
+		&ServedBank{Bank{recorder: r, site: site, name: ServedBankName}},
 	}
 }
 
