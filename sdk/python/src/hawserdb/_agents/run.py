@@ -600,9 +600,7 @@ class Runner(Generic[S]):
         detector.own(*own.hold._epochs())
         if self._prepare:
             await self._ensure_version(own)
-            self._voter = Voter(
-                own, self._saved, self._state_schema, self._prepare, self._warnings, self._unknown
-            )
+            self._voter = self._new_voter(own, self._prepare)
             spawn_background(self._voter.run(), "hawserdb votes", is_scheduled=await can_suspend())
         while True:
             await self._between_steps(own, None)
@@ -644,6 +642,9 @@ class Runner(Generic[S]):
             detector.saved()
             if done:
                 return self._decode()
+
+    def _new_voter(self, own: Owned, prepare: Prepare) -> Voter:
+        return Voter(own, self._saved, self._state_schema, prepare, self._warnings, self._unknown)
 
     def _check_cluster(self, own: Owned) -> None:
         """Refuse to restart from the initial state if a new local cluster has replaced the old."""

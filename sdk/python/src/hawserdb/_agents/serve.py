@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs the steps of one due agent, for :meth:`Hawser.serve`."""
+"""Runs the steps and votes of one due agent, for :meth:`Hawser.serve`."""
 
 from __future__ import annotations
 
@@ -12,18 +12,21 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
+from .._base.errors import Invalid, VoteNo
 from .._base.jitter import with_jitter
 from .._base.monotonic import now
-from .._base.version import FINISHED, Version
+from .._base.version import FINISHED, Version, is_finished
 from .._base.wake import QUEUE, WAKE, finite_seconds, millis
 from .._leases.takeover import log_takeover
 from .._store.agent import Owned
 from .._store.message import ANSWERS, NO_MESSAGES, Message, Messages
+from .._tasks.scheduler import spawn_background
 from .._tasks.waits import can_suspend
 from .._workers.health import HealthMonitor
 from .._workers.queue import CONCURRENCY, LIMIT, LISTEN, RATE, TOPIC, Grant
 from .question import MAX_CONSUMED
 from .run import Runner, Turn, log
+from .votes import Prepare, Voter
 
 S = TypeVar("S")
 
@@ -41,6 +44,8 @@ UNFINISHED_MESSAGE = "hawser.unfinished-message"
 # The number of consecutive claims that saved without finishing any work. Saves reset the cluster's
 # own count of failures.
 RETRIES = "hawser.retries"
+# The labels that a vote copies from the previous version.
+VOTED_LABELS = (*KEPT_LABELS, WAKE, UNFINISHED, UNFINISHED_MESSAGE, RETRIES)
 
 
 def retry_delay(failures: int) -> float:
@@ -63,6 +68,14 @@ def _precedes(message: Message, wake: float) -> bool:
     Both times are on the cluster's clock.
     """
     return message.sent_at.timestamp() < wake / 1000
+
+
+def _voted_labels(labels: Mapping[str, str]) -> dict[str, str]:
+    return {name: labels[name] for name in VOTED_LABELS if name in labels}
+
+
+def _refuse_as_finished(*_: object) -> None:
+    raise VoteNo("the agent has finished")
 
 
 class ServeTurn(Turn[S]):
@@ -118,6 +131,9 @@ class ServeTurn(Turn[S]):
             time, whose step comes first.
         """
         return None if self._is_full() else super().receive(timeout=timeout or 0)
+
+    def _voting(self) -> Voter:
+        raise Invalid("a step of serve() cannot wait for a transaction: pass a function to wait()")
 
     def _is_full(self) -> bool:
         return len(self._consumed) >= MAX_CONSUMED
@@ -181,11 +197,12 @@ class DueRunner(Runner[S]):
         schema: str,
         migrations: Mapping[str, Callable[[Any], Any]],
         check: Callable[[Any], object] | None,
+        prepare: Prepare | None,
     ) -> None:
         grant.own = self._own = own = _DueAgent(grant)
         # An agent has no standby, so only the limit ends a hang.
         health = HealthMonitor(own, failover=False, limit=limit)
-        options: dict[str, Any] = {"check": check, "health": health}
+        options: dict[str, Any] = {"check": check, "prepare": prepare, "health": health}
         super().__init__(
             own._db,
             own.name,
@@ -217,6 +234,21 @@ class DueRunner(Runner[S]):
         self._empty_until = self._wake if is_empty and self._wake is not None else -math.inf
         self.retries = max(int(_number(labels.get(RETRIES)) or 0), 0)
 
+    async def vote(self, may_wait: Callable[[], bool]) -> None:
+        """Run one round of votes, and no step. See :meth:`Voter.vote_on_demand`."""
+        own, version = self._own, self._grant.version
+        own.hold.progress(self._limit)
+        if self._prepare and not is_finished(version):
+            self._saved, prepare = self._restore(own, version), self._prepare
+        else:
+            self._saved, prepare = self._initial, _refuse_as_finished
+        await self._new_voter(own, prepare).vote_on_demand(may_wait, self._limit)
+
+    def _new_voter(self, own: Owned, prepare: Prepare) -> Voter:
+        voter = super()._new_voter(own, prepare)
+        voter.labels = _voted_labels(self._grant.version.labels)
+        return voter
+
     async def serve(self, is_stopped: Callable[[], bool]) -> float | None:
         """Run steps while the agent has work.
 
@@ -234,6 +266,10 @@ class DueRunner(Runner[S]):
             own.hold.progress(self._limit)  # the program's check and migrations can hang too
             self._saved = self._restore(own, self._grant.version)
             own.hold.progress(None)
+            if self._prepare:
+                self._voter = self._new_voter(own, self._prepare)
+                is_scheduled = await can_suspend()
+                spawn_background(self._voter.run(), "hawserdb votes", is_scheduled=is_scheduled)
             if self._grant.may_have_messages:
                 own._unread = own._inbox(0, 0)
             end = None
@@ -278,6 +314,7 @@ class DueRunner(Runner[S]):
         ``cause`` is the message that alone caused the step.
         """
         own = self._own
+        await self._between_steps(own, None)
         turn: ServeTurn[S] = ServeTurn(
             own,
             self._state_for_step(own),
@@ -285,6 +322,7 @@ class DueRunner(Runner[S]):
             self._limit,
         )
         turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
+        turn._voter = self._voter
         turn._questions.waiting = self._without_slot
         # A failed step would be repeated, with all of its calls, until the events expire.
         turn._stream.drops_if_full = True
@@ -308,6 +346,11 @@ class DueRunner(Runner[S]):
         )
         self._wake, self._is_unfinished, self.retries = turn._wake, False, retries
         return done
+
+    async def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
+        await super()._save(own, turn, labels)
+        if self._voter:
+            self._voter.labels = _voted_labels(labels)
 
     async def _save_unfinished(self, retries: int, turn: Any) -> None:
         """Save in the middle of a step.

@@ -9,6 +9,7 @@ import contextlib
 import dataclasses
 import json
 import logging
+import math
 import secrets
 import threading
 import time
@@ -17,6 +18,7 @@ from typing import Any
 
 from .._base.errors import (
     Conflict,
+    Corrupt,
     Fenced,
     HawserError,
     Invalid,
@@ -25,6 +27,7 @@ from .._base.errors import (
     OwnershipLost,
     VoteNo,
 )
+from .._base.monotonic import now
 from .._base.scrub import scrub
 from .._base.transient import is_transient
 from .._base.version import LAST_SAVE, Version, header_of, moment
@@ -53,11 +56,12 @@ OVERWRITTEN = (
     "wait first, and read turn.state in the next statement"
 )
 MIN_POLL, MAX_POLL = 0.005, 0.25  # seconds between two polls for a decision
+DECISION_WAIT = 0.1  # max seconds for which a vote claim waits for a decision
 
 
 @dataclasses.dataclass(frozen=True)
 class TxnRequest:
-    """A transaction's request to one agent, which ``prepare`` of :meth:`Hawser.run` receives."""
+    """A transaction's request to one agent, which its ``prepare`` function receives."""
 
     id: str
     """The id of the transaction."""
@@ -106,6 +110,8 @@ class Voter:
         )
         self.saved = saved
         """The state of the newest version."""
+        self.labels: Mapping[str, str] = {}
+        """The labels of that version which a vote must keep."""
         # The state of the waiting step, with the changes of transactions applied.
         self._unsaved = saved
         self._before: bytes | None = None  # that state when the step began to wait
@@ -286,6 +292,24 @@ class Voter:
                     self._is_open = self._is_open and not self._is_closing
                 self._changed.notify()
 
+    async def vote_on_demand(self, may_wait: Callable[[], bool], limit: float | None) -> None:
+        """Vote in the queued transactions, under a claim that runs no step.
+
+        A vote outlasts the claim. The voter therefore waits for a decision only briefly, if another
+        transaction follows, and if ``may_wait``. Each vote may take ``limit`` seconds.
+        """
+        duties = await self._poll_requests(0)
+        left = duties.get("queued", 0)
+        while duties.get("turn") and duties["head"] == self._own.head:
+            left -= 1
+            wait = DECISION_WAIT if left > 0 and may_wait() else 0
+            self._own.hold.progress(limit)
+            with blocking():
+                self._vote(duties, wait)
+            if not wait:
+                return
+            duties = await self._poll_requests(0)
+
     async def _poll_requests(self, wait: float) -> Any:
         """Return the agent's pending transaction requests.
 
@@ -339,10 +363,8 @@ class Voter:
                 cutoff = cutoff or cluster_time(self._own._db)
                 if moment(turn["begun_at"]) > cutoff:
                     return
-            attempt = Attempt.of(turn)
-            request = TxnRequest(attempt.txn, payload_of(duties, "payload"), attempt.number)
             with blocking():  # prepare and the decision may depend on other agents of this process
-                self._vote(attempt, request)
+                self._vote(duties)
             has_voted = True
 
     def _change(self, data: bytes, request: TxnRequest) -> bytes:
@@ -362,7 +384,10 @@ class Voter:
         self._state_schema.verify(self._state_schema.decode(data))
         return data
 
-    def _vote(self, attempt: Attempt, request: TxnRequest) -> None:
+    def _vote(self, duties: Any, wait: float = math.inf) -> None:
+        """Vote in the first transaction, and wait up to ``wait`` seconds for its decision."""
+        attempt = Attempt.of(duties["turn"])
+        request = TxnRequest(attempt.txn, payload_of(duties, "payload"), attempt.number)
         try:
             saved = self._change(self.saved, request)
             unsaved = saved if self._unsaved == self.saved else self._change(self._unsaved, request)
@@ -370,8 +395,7 @@ class Voter:
             if not isinstance(error, VoteNo):
                 self._own.check()
                 if is_transient(error):
-                    text = scrub(f"{type(error).__name__}: {error}")
-                    self._reporter.report(attempt, _one_line(text))
+                    self._reporter.report(attempt, failure_text(error))
                     raise
                 log.exception("agent %r votes no because prepare failed", self._own.name)
             reason = (
@@ -382,7 +406,7 @@ class Voter:
             self._cast("POST", attempt, {}, json.dumps({"reason": _one_line(reason)}).encode())
             return
         self._vote_yes(attempt, saved)
-        if self._settle(attempt):
+        if wait and self._settle(attempt, now() + wait):
             if self.is_exposed:
                 self._overlap.commit(attempt.txn, self._unsaved, unsaved)
             self.saved, self._unsaved = saved, unsaved
@@ -398,11 +422,12 @@ class Voter:
             "Idempotency-Key": secrets.token_hex(16),
             **({"Hawser-Schema": self._state_schema.schema} if self._state_schema.schema else {}),
         }
+        labels = {**self.labels, LAST_SAVE: str(own._last_save)}
         try:
-            self._cast(
-                "PUT", attempt, {**headers, **header_of({LAST_SAVE: str(own._last_save)})}, state
-            )
+            self._cast("PUT", attempt, {**headers, **header_of(labels)}, state)
         except Invalid:  # a node of an earlier release accepts no label
+            if self.labels:
+                raise
             self._cast("PUT", attempt, headers, state)
 
     def _cast(self, method: str, attempt: Attempt, headers: Mapping[str, str], body: bytes) -> None:
@@ -435,8 +460,8 @@ class Voter:
             else:
                 return
 
-    def _settle(self, attempt: Attempt) -> bool:
-        """Wait for the decision, and report whether it was a commit.
+    def _settle(self, attempt: Attempt, end: float) -> bool:
+        """Wait for the decision until the time ``end``, and report whether it was a commit.
 
         After a commit, move the handle to the new version.
         """
@@ -450,6 +475,8 @@ class Voter:
             except HawserError as error:
                 if error.retry == "never":
                     raise
+            if now() + pause > end:
+                return False
             time.sleep(pause)
             pause = min(2 * pause, MAX_POLL)
         newest = Version.of(answer.json()["version"])
@@ -467,6 +494,14 @@ class Voter:
         except NotFound:
             return False
         return Attempt.of(found) == attempt and found["state"] in ("PENDING", "PREPARED")
+
+
+def failure_text(error: BaseException) -> str:
+    """Describe an error that prevents a vote, for the transaction's initiator."""
+    is_foreign = isinstance(error, HawserError) and error.code == "schema"
+    is_unreadable = is_foreign or isinstance(error, Corrupt)
+    kind = "its state cannot be decoded" if is_unreadable else type(error).__name__
+    return _one_line(scrub(f"{kind}: {error}"))
 
 
 def _one_line(text: str) -> str:

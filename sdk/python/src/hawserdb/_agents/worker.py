@@ -23,9 +23,10 @@ from .._tasks.calls import in_thread
 from .._tasks.scheduler import spawn
 from .._workers.health import HealthMonitor
 from .._workers.loop import ClaimLoop, Offer, release_all
-from .._workers.queue import Claimer, Grant, checked_grace, postpone
+from .._workers.queue import VOTES, Claimer, Grant, Topic, checked_grace, postpone
 from .run import log, require_functions
 from .serve import MAX_DELAY, DueRunner, retry_delay
+from .votes import failure_text
 
 STEP_LIMIT, GRACE = 600.0, 30.0  # defaults, in seconds
 # Seconds between two checks for a stop; a signal handler must not set an event on which its own
@@ -43,6 +44,7 @@ class Worker:
     """One call of :meth:`Hawser.serve`. ``options`` are passed to :class:`DueRunner`.
 
     With ``is_scheduled``, the agents are tasks of the scheduler. Otherwise each agent has a thread.
+    With ``prepare``, a second worker claims the topic of votes, with slots of its own.
     """
 
     def __init__(
@@ -55,10 +57,12 @@ class Worker:
         grace: float,
         *,
         is_scheduled: bool = False,
+        topic: str = "",
         **options: Any,
     ) -> None:
-        require_functions(step=step, check=options["check"])
-        for what, function in (("the step", step), ("check", options["check"])):
+        check, prepare = options["check"], options["prepare"]
+        require_functions(step=step, check=check, prepare=prepare)
+        for what, function in (("the step", step), ("check", check), ("prepare", prepare)):
             if inspect.iscoroutinefunction(function):
                 raise TypeError(f"{what} is a coroutine function; use AsyncHawser.serve")
         if not isinstance(concurrency, int) or concurrency < 1:
@@ -82,26 +86,35 @@ class Worker:
         self._stuck: set[Grant] = set()
         # The open questions of each step that waits for an answer.
         self._asking = collections.Counter[Grant]()
+        self._topics = [Topic(topic)] if topic else []
+        self._votes: Worker | None = None
+        if prepare and not topic:
+            settings = {**options, "is_scheduled": is_scheduled, "topic": VOTES}
+            self._votes = Worker(db, prefix, step, concurrency, ttl, grace, **settings)
 
     def run(self, should_stop: Callable[[], bool]) -> None:
         """Serve until ``should_stop`` or an interrupt, and then wait for the running steps.
 
         A second interrupt ends the wait.
         """
+        # Votes stop last, because the last step may wait for one.
+        workers = [self, self._votes] if self._votes else [self]
         with self._health.running():
-            claiming = in_thread(self._claims.run, self._offer, self._start)
+            claiming = [in_thread(w._claims.run, w._offer, w._start) for w in workers]
             try:
-                while not (should_stop() or concurrent.futures.wait([claiming], POLL).done):
+                while not (should_stop() or concurrent.futures.wait(claiming, POLL).done):
                     pass
             finally:
-                self._claims.stop()
                 try:
-                    self._claims.join(self._grace)
-                    concurrent.futures.wait([claiming], self._grace)
+                    for worker, loop in zip(workers, claiming, strict=True):
+                        worker._claims.stop()
+                        worker._claims.join(self._grace)
+                        concurrent.futures.wait([loop], self._grace)
                 finally:
                     self.abort()
-            if claiming.done():
-                claiming.result()
+            for loop in claiming:
+                if loop.done():
+                    loop.result()
 
     def abort(self) -> None:
         """Stop claiming, and release the agents whose steps are still running."""
@@ -111,11 +124,18 @@ class Worker:
             grant.own.hold._lose("serve has stopped")
         # The remaining claims have expired by then.
         release_all(running, 2 * self._ttl, is_scheduled=self._is_scheduled)
+        if self._votes:
+            self._votes.abort()
 
     def _offer(self) -> Offer:
         running = self._claims.running
         busy = len(running) - len(running.intersection(self._asking))
-        return Offer(self._concurrency - busy - max(len(self._stuck) - MAX_STUCK, 0))
+        return Offer(self._concurrency - busy - max(len(self._stuck) - MAX_STUCK, 0), self._topics)
+
+    def _has_free_slot(self) -> bool:
+        """Report whether the worker would claim another agent."""
+        with self._changed:
+            return not self._claims.is_stopped and self._offer().agents > 0
 
     @contextlib.contextmanager
     def _without_slot(self, grant: Grant) -> Iterator[None]:
@@ -178,23 +198,28 @@ class Worker:
 
     async def _serve(self, grant: Grant) -> None:
         try:
-            delay = await self._run_steps(grant)
-            if delay is not None:
-                postpone(grant.own, delay)
+            if grant.topic == VOTES and grant.reason != "vote":
+                postpone(grant.own, MAX_DELAY)  # the agent's own label names that topic
+            else:
+                await self._run_agent(grant)
         finally:
             self._finish(grant)
 
-    async def _run_steps(self, grant: Grant) -> float | None:
-        """Return the seconds to postpone the agent, or None."""
+    async def _run_agent(self, grant: Grant) -> None:
+        """Run an agent's steps or votes, and postpone the agent if necessary."""
+        is_vote = grant.reason == "vote"
         runner = None
         try:
             runner = DueRunner(
                 grant, self._step, lambda: self._without_slot(grant), **self._options
             )
-            return await runner.serve(lambda: self._claims.is_stopped)
+            if is_vote:
+                await runner.vote(self._has_free_slot)
+            elif (delay := await runner.serve(lambda: self._claims.is_stopped)) is not None:
+                postpone(grant.own, delay)
         except BaseException as error:  # not even sys.exit() in a step may stop the other agents
             if grant.own.hold._reason:
-                return None
+                return
             delay = retry_delay(grant.failures + (runner.retries if runner else 0))
             is_outage = isinstance(error, Exception) and is_transient(error)
             delay = max(delay, retry_after(error)) if isinstance(error, Exception) else delay
@@ -206,4 +231,4 @@ class Worker:
                 reason,
                 exc_info=not is_outage,
             )
-            return delay
+            postpone(grant.own, delay, failure_text(error) if is_vote else "")

@@ -1055,6 +1055,7 @@ class AsyncHawser:
         schema: str = "",
         migrations: Mapping[str, Callable[[Any], Any]] | None = None,
         check: Callable[[S], object] | None = None,
+        prepare: Callable[[S, TxnRequest], Awaitable[S | None] | S | None] | None = None,
         stop: asyncio.Event | None = None,
         grace: float = GRACE,
     ) -> None:
@@ -1063,7 +1064,7 @@ class AsyncHawser:
         A step is cancelled when it loses its claim or exceeds ``step_limit``. ``stop`` lets the
         running steps finish, and cancelling this call cancels them at once.
         """
-        require_functions(step=step, check=check)
+        require_functions(step=step, check=check, prepare=prepare)
         loop = asyncio.get_running_loop()
 
         def start_step(turn: ServeTurn[S]) -> object:
@@ -1076,6 +1077,9 @@ class AsyncHawser:
             "migrations": migrations or {},
         }
         options["check"] = check and (lambda state: _LoopBridge(loop).call(check, state))
+        options["prepare"] = prepare and (
+            lambda state, request: _LoopBridge(loop).call(prepare, state, request)
+        )
         concurrency = CONCURRENCY if concurrency is None else concurrency
         worker = Worker(
             self.sync, prefix, start_step, concurrency, ttl, grace, is_scheduled=True, **options

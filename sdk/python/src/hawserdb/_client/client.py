@@ -514,6 +514,7 @@ class Hawser:
         schema: str = "",
         migrations: Mapping[str, Callable[[Any], Any]] | None = None,
         check: Callable[[S], object] | None = None,
+        prepare: Callable[[S, TxnRequest], S | None] | None = None,
         stop: threading.Event | None = None,
         grace: float = GRACE,
     ) -> None:
@@ -549,6 +550,8 @@ class Hawser:
             schema: The name of the state's format, which is stored with each version.
             migrations: A function for each older schema, which converts a state to ``schema``.
             check: Validates a restored state, as in :meth:`Hawser.run`.
+            prepare: Votes in transactions, as in :meth:`Hawser.run`. A transaction wakes its idle
+                participants for their votes, which cause no step and ignore the agents' limits.
             stop: Set this event to stop. ``KeyboardInterrupt`` stops in the same way, and is then
                 raised.
             grace: The seconds that running steps get to finish after a stop.
@@ -572,6 +575,7 @@ class Hawser:
             ttl,
             grace,
             check=check,
+            prepare=prepare,
             **options,
         )
         worker.run((stop or threading.Event()).is_set)

@@ -155,7 +155,8 @@ def _decline_if_quarantined(grant: Grant) -> bool:
     except HawserError as error:
         delay = min(PAUSE * 2 ** min(grant.failures, 10), MAX_QUARANTINE_DELAY)
         log.warning("agent %r will retry in %.0f s: %s", grant.own.name, delay, error)
-        postpone(grant.own, delay)
+        blocks_votes = grant.reason == "vote" and error.code == "quarantined"
+        postpone(grant.own, delay, "the agent is quarantined" if blocks_votes else "")
         grant.release()
         return True
     return False

@@ -38,6 +38,7 @@ LIMIT, CONCURRENCY, RATE = "hawser.limit", "hawser.concurrency", "hawser.rate"
 DEFINITION, NO_LIMIT = "hawser.limit-definition", "none"
 # Values of Grant.admission. A limit is outdated if no worker has its definition.
 ADMITTED, OUTDATED = "admitted", "outdated"
+VOTES = "hawser.votes"  # the topic of the agents that transactions wait for
 
 MAX_CLAIMS = 64  # agents per call
 MAX_DELAY = 366 * 86400.0  # the longest postponement, in seconds
@@ -70,7 +71,7 @@ class Grant:
         self.version = Version.of(found["version"])
         self.topic: str = found.get("topic", "")
         self.reason: str = found["reason"]
-        """Why the agent was due: ``"wake"``, ``"message"`` or ``"expired"``."""
+        """Why the agent was due: ``"wake"``, ``"message"``, ``"expired"`` or ``"vote"``."""
         self.failures: int = found.get("failures", 0)
         """The number of postponements and expired claims since the agent's last save."""
         self.admission: str = found.get("admission", ADMITTED)
@@ -110,16 +111,18 @@ def checked_grace(grace: float) -> float:
     return min(grace, threading.TIMEOUT_MAX)
 
 
-def postpone(own: Owned, seconds: float) -> None:
+def postpone(own: Owned, seconds: float, vote_failure: str = "") -> None:
     """Make an agent due after a delay, and not earlier.
 
     Call it after the last save, directly before the release. A failure is only logged, because the
-    agent is then merely due sooner.
+    agent is then merely due sooner. ``vote_failure`` is the reason why a vote claim has failed,
+    which the waiting transactions name if they time out.
     """
     body = {
         "agent": own.name,
         "fence": own.hold.fence,
         "delay_ms": math.ceil(1000 * min(max(seconds, 0), MAX_DELAY)),
+        **({"vote_failure": vote_failure} if vote_failure else {}),
     }
     try:
         own.check()
