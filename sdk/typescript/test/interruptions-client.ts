@@ -132,6 +132,17 @@ const functions: Record<string, () => Promise<unknown>> = {
       turn.state.n++;
       return true;
     }),
+  served_vote() {
+    const stop = new AbortController();
+    const step = async (turn: ServeTurn<State>) => {
+      await turn.receive();
+      count("step");
+      stop.abort();
+    };
+    const prepare: RunOptions<State>["prepare"] = ({ n }, request) => ({ n: n + request.json<number>() });
+    const options = { start: { n: 0 }, prepare, ttl, signal: stop.signal, grace: timeout };
+    return db.serve<State>("a", step, options);
+  },
   crowd: () =>
     serveUntil(async (turn) => {
       await turn.receive();

@@ -151,6 +151,8 @@ export class Turn<S> {
   readonly signal: AbortSignal;
   /** @internal Votes while the step waits. */
   voter: Voter | undefined;
+  /** @internal Whether the step runs under `serve`. */
+  isServed = false;
   /**
    * @internal Whether the step has failed. After a failure, an effect that is still running must
    *   not set a new progress deadline, because the deadline could expire during the pause before
@@ -309,6 +311,7 @@ export class Turn<S> {
   async wait(call?: () => unknown): Promise<unknown> {
     const { voter } = this;
     if (call) return this.#allowTransactions(call);
+    if (this.isServed) throw invalid("a step of serve() cannot wait for a transaction: pass a function to wait()");
     if (!voter) throw invalid("no transaction can change this agent: pass prepare to run(), or pass a function to wait()");
     return this.#allowTransactions(() => this.#wait("a transaction", () => voter.change()), false);
   }
@@ -433,7 +436,7 @@ export class Runner<S> {
   #pause = minBackoff;
   #steps = 0;
   #lastFailure = "";
-  #voter: Voter | undefined;
+  protected voter: Voter | undefined;
   readonly #warnings = new StepWarnings((message) => this.warn(message));
   #commits = new StepCommits(this.#warnings);
   #lastOwned: Owned | undefined;
@@ -538,15 +541,16 @@ export class Runner<S> {
     if (newest && this.#isFinished(newest, before)) return this.state();
     const { detector } = this.monitor;
     detector.own(...own.hold.epochs);
-    this.#voter = await this.#vote(own);
+    this.voter = await this.newVoter(own);
+    this.voter?.start();
     for (;;) {
-      await this.#betweenSteps(own, async () => {});
+      await this.betweenSteps(own, async () => {});
       this.options.signal?.throwIfAborted();
       let firstSave: Promise<void> | undefined; // saves the agent's first version at most once, however many questions the step asks
       const found = () => (firstSave ??= this.#ensureVersion(own));
       const save = (turn: Turn<S>) => this.save(own, turn);
       const turn = new Turn(own, this.stateForStep(own), save, this.options.stepLimit, this.warn, found);
-      turn.voter = this.#voter;
+      turn.voter = this.voter;
       let isLast: boolean;
       try {
         isLast =
@@ -566,7 +570,7 @@ export class Runner<S> {
           if (!this.options.signal?.aborted) this.#commits.warnOfSkipped();
           throw error;
         }
-        await this.#betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.backOff(error, own)));
+        await this.betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.backOff(error, own)));
         continue;
       } finally {
         turn.voter = undefined;
@@ -580,12 +584,9 @@ export class Runner<S> {
     }
   }
 
-  /**
-   * Starts voting in transactions on the agent's behalf, if the program has passed a `prepare`
-   * function.
-   */
-  async #vote(own: Owned): Promise<Voter | undefined> {
-    const { prepare, schema } = this.options;
+  /** Returns a voter for the saved state, if there is a `prepare` function. */
+  protected async newVoter(own: Owned, prepare: RunOptions<S>["prepare"] = this.options.prepare): Promise<Voter | undefined> {
+    const { schema } = this.options;
     if (!prepare) return undefined;
     await this.#ensureVersion(own);
     const change = async (before: Encoded, request: TxnRequest) => {
@@ -612,11 +613,11 @@ export class Runner<S> {
   }
 
   /** Runs a pause between steps, during which transactions may change the saved state. */
-  async #betweenSteps(own: Owned, rest: () => Promise<void>): Promise<void> {
-    if (!this.#voter) return rest();
+  protected async betweenSteps(own: Owned, rest: () => Promise<void>): Promise<void> {
+    if (!this.voter) return rest();
     own.hold.progress();
     try {
-      this.saved = await this.#voter.betweenSteps(rest);
+      this.saved = await this.voter.betweenSteps(rest);
     } catch (error) {
       this.#check(own);
       throw error;
@@ -746,7 +747,7 @@ export class Runner<S> {
     );
     this.saved = state;
     this.#commits.saved();
-    this.#voter?.recordSave(turn.checkedState, state);
+    this.voter?.recordSave(turn.checkedState, state);
     this.#pause = minBackoff;
     this.#steps++;
     this.#lastFailure = "";

@@ -7,7 +7,7 @@ import { hex, sha256 } from "../base/bytes.js";
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
 import { isTransient, retryAfterMs } from "../base/transient.js";
-import { finished, type Version } from "../base/version.js";
+import { finished, isFinished, type Version } from "../base/version.js";
 import { checkedPrefix, millis, queueLabel, wakeLabel } from "../base/wake.js";
 import { type Encoded, encode } from "../codec/state.js";
 import { logLoss, logTakeover } from "../leases/takeover.js";
@@ -16,10 +16,11 @@ import type { Saving } from "../store/batch.js";
 import type { StoreConnection } from "../store/handle.js";
 import { answers, type Message } from "../store/message.js";
 import { unlessAborted } from "../tasks/waits.js";
-import { claimDue, type Grant } from "../workers/due.js";
+import { claimDue, type DueOptions, type Grant } from "../workers/due.js";
 import { HealthMonitor } from "../workers/health.js";
 import { maxConsumed } from "./question.js";
 import { type Done, done, Runner, type RunOptions, type Step, Turn } from "./run.js";
+import { failureText, VoteNo } from "./votes.js";
 
 /** The context of one step of `Hawser.serve`: a `Turn` with a wake time. */
 export interface ServeTurn<S> extends Omit<Turn<S>, "receive"> {
@@ -46,8 +47,9 @@ export interface ServeTurn<S> extends Omit<Turn<S>, "receive"> {
 export type ServeStep<S> = (turn: ServeTurn<S>) => ReturnType<Step<S>>;
 
 /** Options for `Hawser.serve`. */
-export interface ServeOptions<S> extends Pick<RunOptions<S>, "start" | "parse" | "check" | "schema" | "migrations" | "ttl"> {
-  /** The number of agents that this call runs at a time. Default: 100. */
+export interface ServeOptions<S>
+  extends Pick<RunOptions<S>, "start" | "parse" | "check" | "schema" | "migrations" | "ttl" | "prepare"> {
+  /** The number of agents that this call runs at a time. With `prepare`, as many more may vote. Default: 100. */
   concurrency?: number;
   /**
    * The time in ms that a step may show no progress before it loses the agent and is repeated.
@@ -76,6 +78,10 @@ const unfinishedLabel = "hawser.unfinished";
 const unfinishedMessageLabel = "hawser.unfinished-message";
 /** The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures. */
 const retriesLabel = "hawser.retries";
+/** The labels that a vote copies from the previous version. */
+const votedLabels = [...keptLabels, wakeLabel, unfinishedLabel, unfinishedMessageLabel, retriesLabel];
+/** The topic of the agents that transactions wait for. */
+const votesTopic = "hawser.votes";
 
 /** Serves the agents below a prefix until the signal aborts. */
 export async function serve<S>(db: StoreConnection, given: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void> {
@@ -84,6 +90,7 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
   const prefix = checkedPrefix(given);
   if (typeof step !== "function") throw new TypeError("the step must be a function");
   if (options.check && typeof options.check !== "function") throw new TypeError("check must be a single function");
+  if (options.prepare && typeof options.prepare !== "function") throw new TypeError("prepare must be a single function");
   if (!(concurrency >= 1)) throw invalid(`concurrency must be at least 1, not ${concurrency}`);
   if (!(stepLimit > 0 && grace >= 0))
     throw invalid(`stepLimit must be above 0 and grace at least 0, not ${stepLimit} and ${grace}`);
@@ -100,13 +107,40 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
   // Disable failover, because no standby process waits for a served agent. Only stepLimit ends a
   // step that hangs.
   const runOptions = { ...options, stepLimit, log, failover: false, isTransient: () => false };
-  const handle = (grant: Grant, beginAsking: () => () => void) => {
+  const handle: DueOptions["handle"] = (grant, beginAsking, hasFreeSlot) => {
     logged = "";
-    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, beginAsking).serve();
+    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, beginAsking).serve(hasFreeSlot);
   };
   // This monitor lets the readiness probe pass while the worker runs no agent.
   const idle = new HealthMonitor(new Agent(db, prefix), { failover: false });
-  await idle.running(() => claimDue(db, { prefix, ttl, concurrency, signal, grace, onError, onDeclined, handle }));
+  const claim = options.prepare ? claimStepsAndVotes : claimDue;
+  await idle.running(() => claim(db, { prefix, ttl, concurrency, signal, grace, onError, onDeclined, handle }));
+}
+
+/** Like `claimDue`, and also claims agents for their votes, with separate slots. If one loop fails, both end. */
+async function claimStepsAndVotes(db: StoreConnection, options: DueOptions): Promise<void> {
+  const [stepping, voting] = [new AbortController(), new AbortController()];
+  const stop = () => stepping.abort();
+  if (options.signal?.aborted) return;
+  options.signal?.addEventListener("abort", stop);
+  // A grant has another reason if the agent's own label names the topic.
+  const handle: DueOptions["handle"] = async (grant, ...slot) =>
+    grant.reason === "vote" ? options.handle(grant, ...slot) : maxDelay;
+  const loops = [
+    claimDue(db, { ...options, signal: stepping.signal }).finally(() => voting.abort()), // the last step may wait for a vote
+    claimDue(db, { ...options, signal: voting.signal, topic: votesTopic, handle }).finally(stop),
+  ];
+  await Promise.allSettled(loops);
+  options.signal?.removeEventListener("abort", stop);
+  await Promise.all(loops);
+}
+
+function pick(labels: Record<string, string>, names: string[]): Record<string, string> {
+  return Object.fromEntries(Object.entries(labels).filter(([name]) => names.includes(name)));
+}
+
+function refuseAsFinished(): never {
+  throw new VoteNo("the agent has finished");
 }
 
 function retryDelay(failures: number): number {
@@ -193,7 +227,7 @@ class DueRunner<S> extends Runner<S> {
     this.#own = own;
     this.#grant = grant;
     this.#step = step;
-    this.#kept = Object.fromEntries(Object.entries(labels).filter(([name]) => keptLabels.includes(name)));
+    this.#kept = pick(labels, keptLabels);
     this.#wake = numberOf(labels[unfinishedLabel] ?? labels[wakeLabel]);
     this.#isUnfinished = unfinishedLabel in labels;
     this.#retries = Math.max(numberOf(labels[retriesLabel]) ?? 0, 0);
@@ -204,10 +238,10 @@ class DueRunner<S> extends Runner<S> {
   }
 
   /**
-   * Runs steps while the agent has work, and returns the ms to postpone the agent. It returns at
+   * Runs steps or votes while the agent has work, and returns the ms to postpone the agent. It returns at
    * the loss of the claim, because a step that hangs may never end.
    */
-  async serve(): Promise<number | undefined> {
+  async serve(hasFreeSlot: () => boolean): Promise<number | undefined> {
     const own = this.#own;
     const { reason, failures } = this.#grant;
     // Postpone an agent whose claims keep expiring, so that a step that hangs or crashes does not
@@ -217,7 +251,7 @@ class DueRunner<S> extends Runner<S> {
     logLoss(own, this.warn);
     try {
       return await unlessAborted(
-        this.monitor.running(() => this.#work()),
+        reason === "vote" ? this.#vote(hasFreeSlot) : this.monitor.running(() => this.#work()),
         own.signal,
       );
     } catch (error) {
@@ -225,8 +259,32 @@ class DueRunner<S> extends Runner<S> {
       const delay = Math.max(retryDelay(failures + this.#retries), retryAfterMs(error));
       const text = error instanceof Error && !isTransient(error) ? (error.stack ?? error) : error;
       this.warn(`will retry in ${(delay / 1000).toFixed(1)} s: ${scrub(String(text))}`);
+      if (reason === "vote") this.#grant.voteFailure = failureText(error);
       return delay;
     }
+  }
+
+  /** Runs one round of votes, and no step. */
+  async #vote(mayWait: () => boolean): Promise<undefined> {
+    const own = this.#own;
+    const { version } = this.#grant;
+    const { start, prepare, stepLimit } = this.options;
+    own.hold.progress(stepLimit);
+    const hasFinished = isFinished(version);
+    this.saved = hasFinished ? encode(start) : await this.restore(own, version);
+    this.voter = await this.newVoter(own, hasFinished ? refuseAsFinished : prepare);
+    this.#keepInVotes(version.labels);
+    await this.voter?.voteOnDemand(mayWait, stepLimit);
+    return undefined;
+  }
+
+  #keepInVotes(labels: Record<string, string>): void {
+    if (this.voter) this.voter.labels = pick(labels, votedLabels);
+  }
+
+  protected override async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
+    await super.save(own, turn, labels);
+    this.#keepInVotes(labels);
   }
 
   async #work(): Promise<number | undefined> {
@@ -236,6 +294,9 @@ class DueRunner<S> extends Runner<S> {
     own.hold.progress(this.options.stepLimit); // stepLimit also covers the program's `check` of the restored state
     this.saved = await this.restore(own, version);
     own.hold.progress();
+    this.voter = await this.newVoter(own);
+    this.#keepInVotes(version.labels);
+    this.voter?.start();
     if (hasMoreMessages) own.unread = await own.inbox(0, 0);
     for (const end = clock() + timeSlice; !this.options.signal?.aborted && clock() < end; ) {
       const woke = await this.#isWakeNext();
@@ -274,6 +335,7 @@ class DueRunner<S> extends Runner<S> {
    */
   async #takeTurn(woke: boolean, cause: number): Promise<Done | undefined> {
     const own = this.#own;
+    await this.betweenSteps(own, async () => {});
     let wake = woke ? null : this.#wake;
     if (woke) this.#handled = this.#wake ?? this.#handled;
     // With a test clock, `sleepFor` reads the node's time, and the save uses this corrected wake time.
@@ -287,6 +349,8 @@ class DueRunner<S> extends Runner<S> {
       return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), ...labels });
     };
     const turn = new Turn(own, this.stateForStep(own), saveUnfinished, this.options.stepLimit, this.warn);
+    turn.voter = this.voter;
+    turn.isServed = true;
     turn.output.dropsIfFull = true;
     turn.questions.beginWait = this.#beginAsking;
     const receive = turn.receive.bind(turn);
@@ -313,10 +377,12 @@ class DueRunner<S> extends Runner<S> {
     let isLast: boolean;
     try {
       isLast = (await this.monitor.detector.stepping(false, () => this.#step(served))) === done;
+      await turn.resume(); // the step may have left a wait unfinished
     } catch (error) {
       await turn.output.reset();
       throw error;
     } finally {
+      turn.voter = undefined;
       turn.hasFailed = true; // an effect that the step has left running must not set a deadline
       own.hold.progress();
       own.rewindInbox();

@@ -22,6 +22,7 @@ const reportInterval = 1000; // min ms between two reports of a failed `prepare`
 const maxReason = 256; // max bytes of the reason for a no vote
 const minPollInterval = 5; // ms between the first polls for a decision
 const maxPollInterval = 250;
+const decisionWait = 100; // max ms for which a vote claim waits for a decision
 
 /** A transaction's request to one agent. */
 export interface TxnRequest {
@@ -38,7 +39,14 @@ export interface TxnRequest {
 /** Thrown by `prepare` to abort a transaction. The initiator receives the message. */
 export class VoteNo extends Error {}
 
-type VoteRequests = { turn?: TxnInfo; payload?: string; payload_base64?: string; head: number; decided: TxnInfo[] };
+type VoteRequests = {
+  turn?: TxnInfo;
+  payload?: string;
+  payload_base64?: string;
+  head: number;
+  queued?: number;
+  decided: TxnInfo[];
+};
 
 /** The functions and settings of `Hawser.run` that a `Voter` needs. */
 export interface Voting {
@@ -68,6 +76,8 @@ export interface Voting {
 export class Voter {
   /** The state of the newest version. */
   saved: Encoded;
+  /** The labels of that version which a vote must keep. */
+  labels: Record<string, string> = {};
   /** Whether the step has accessed its state, so that it may keep a value across a wait. */
   isExposed = false;
   #overlap: Overlap;
@@ -106,7 +116,26 @@ export class Voter {
     this.#start = own.head;
     this.#overlap = new Overlap(run.warnings);
     this.saved = this.#unsaved = saved;
+  }
+
+  /** Votes in the background until the claim ends. */
+  start(): void {
     void this.#voteLoop();
+  }
+
+  /**
+   * Votes in the queued transactions, under a claim that runs no step. A vote outlasts the claim. The voter therefore
+   * waits for a decision only briefly, if another transaction follows, and if `mayWait`. Each vote may take `limit` ms.
+   */
+  async voteOnDemand(mayWait: () => boolean, limit: number | undefined): Promise<void> {
+    let duties = await this.#pollRequests(0);
+    for (let left = duties.queued ?? 0; duties.turn && duties.head === this.#own.head; left--) {
+      const wait = left > 1 && mayWait() ? decisionWait : 0;
+      this.#own.hold.progress(limit);
+      await this.#vote(duties.turn, duties, wait);
+      if (!wait) return;
+      duties = await this.#pollRequests(0);
+    }
   }
 
   /**
@@ -264,19 +293,22 @@ export class Voter {
     await this.#await(() => this.#isOpen);
     let cutoff: number | undefined;
     for (let hasVoted = false; ; hasVoted = true) {
-      const { turn, head, payload: text, payload_base64 = "" } = await this.#pollRequests(0); // ask again, because the transaction may have ended while the step was running
+      const duties = await this.#pollRequests(0); // ask again, because the transaction may have ended while the step was running
+      const { turn, head } = duties;
       if (head > own.head) return own.hold.lose(overtaken(head));
       if (!turn) return;
       if (hasVoted && this.#isClosing) {
         cutoff ??= Date.parse((await clusterStatus(own.db)).machine_time);
         if (Date.parse(turn.begun_at) > cutoff || own.stop?.aborted) return;
       }
-      const payload = text === undefined ? fromBase64(payload_base64) : new TextEncoder().encode(text);
-      await this.#vote(turn, { id: turn.txn, attempt: turn.attempt ?? 0, payload, json: <T>() => decodeJson(payload) as T });
+      await this.#vote(turn, duties, Number.POSITIVE_INFINITY);
     }
   }
 
-  async #vote(turn: TxnInfo, request: TxnRequest): Promise<void> {
+  /** Votes in a transaction, and waits up to `wait` ms for its decision. */
+  async #vote(turn: TxnInfo, { payload: text, payload_base64 = "" }: VoteRequests, wait: number): Promise<void> {
+    const payload = text === undefined ? fromBase64(payload_base64) : new TextEncoder().encode(text);
+    const request = { id: turn.txn, attempt: turn.attempt ?? 0, payload, json: <T>() => decodeJson(payload) as T };
     let saved: Encoded;
     let unsaved: Encoded;
     try {
@@ -293,7 +325,7 @@ export class Voter {
       return this.#cast("POST", turn, {}, JSON.stringify({ reason: reasonOf(reason) }));
     }
     await this.#voteYes(turn, saved);
-    if (!(await this.#settle(turn))) return;
+    if (!(await this.#settle(turn, performance.now() + wait))) return;
     if (this.isExposed) this.#overlap.commit(turn.txn, this.#unsaved, unsaved);
     this.saved = saved;
     this.#unsaved = unsaved;
@@ -302,7 +334,7 @@ export class Voter {
   /** Logs an error of `prepare`, and reports it to a node, which names it if the transaction times out. */
   #reportFailure({ txn, attempt, begun_at }: TxnInfo, error: unknown): void {
     const last = this.#reported;
-    const report = { key: `${txn} ${begun_at}`, reason: reasonOf(scrub(String(error))), at: performance.now() };
+    const report = { key: `${txn} ${begun_at}`, reason: failureText(error), at: performance.now() };
     if (last?.key === report.key && (last.reason === report.reason || report.at - last.at < reportInterval)) return;
     this.#reported = report;
     this.#run.warn(`prepare failed in transaction ${txn}, and will be retried: ${report.reason}`);
@@ -330,9 +362,9 @@ export class Voter {
       ...(schema && { "Hawser-Schema": schema }),
     };
     try {
-      await this.#cast("PUT", txn, { ...headers, ...labelHeader({ [lastSave]: String(own.lastSave) }) }, data);
+      await this.#cast("PUT", txn, { ...headers, ...labelHeader({ ...this.labels, [lastSave]: String(own.lastSave) }) }, data);
     } catch (error) {
-      if (!hasCode(error, "invalid")) throw error;
+      if (!hasCode(error, "invalid") || Object.keys(this.labels).length > 0) throw error;
       await this.#cast("PUT", txn, headers, data); // retry without the label, which a node of an earlier release rejects
     }
   }
@@ -363,12 +395,13 @@ export class Voter {
   }
 
   /**
-   * Waits for the transaction's decision. After a commit, it bases the agent's next save on the
-   * committed version, and returns true.
+   * Waits for the transaction's decision until the time `end`. After a commit, it bases the agent's next
+   * save on the committed version, and returns true.
    */
-  async #settle({ txn, begun_at }: TxnInfo): Promise<boolean> {
+  async #settle({ txn, begun_at }: TxnInfo, end: number): Promise<boolean> {
     const own = this.#own;
     for (let pause = minPollInterval; ; pause = Math.min(2 * pause, maxPollInterval)) {
+      if (performance.now() + pause > end) return false;
       await sleep(pause, own.signal);
       try {
         if (await this.#isUndecided(txn, begun_at)) continue;
@@ -392,6 +425,11 @@ export class Voter {
  * version of the agent.
  */
 export const overtaken = (version?: number) => `version ${version}, which a previous owner voted for, must be loaded first`;
+
+/** Describes an error that prevents a vote, for the transaction's initiator. */
+export function failureText(error: unknown): string {
+  return reasonOf(scrub(hasCode(error, "schema", "corrupt") ? `its state cannot be decoded: ${error.message}` : String(error)));
+}
 
 /** Truncates a reason and removes control characters, so that a node accepts it. */
 function reasonOf(text: string): string {

@@ -25,7 +25,9 @@ const maxQuarantineDelay = 60_000; // max ms until a quarantined agent is checke
 export interface Grant {
   hold: Hold;
   version: Version;
-  reason: "wake" | "message" | "expired";
+  reason: "wake" | "message" | "expired" | "vote";
+  /** Why the agent cannot vote. The handler of a vote claim sets it, and the waiting transactions name it if they time out. */
+  voteFailure?: string;
   /** The number of postponements and expired claims since the agent's last save. */
   failures: number;
   /** The agent's state, or `undefined` if it was too large to be sent with the claim. */
@@ -79,8 +81,9 @@ export interface DueOptions {
   /**
    * Handles a claimed agent, and returns the delay in ms until the agent may be due again. It must
    * not throw. `beginAsking` frees the agent's slot during a wait for an answer, until its result is called.
+   * `hasFreeSlot` reports whether the worker would claim another agent.
    */
-  handle(grant: Grant, beginAsking: () => () => void): Promise<number | undefined>;
+  handle(grant: Grant, beginAsking: () => () => void, hasFreeSlot: () => boolean): Promise<number | undefined>;
 }
 
 /** Handles the due agents below a prefix until the signal aborts, and waits for the running handlers. */
@@ -90,6 +93,7 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
   const asking = new Map<Hold, number>(); // the open questions of each handler that waits for an answer
   let onFree = () => {};
   const freeSlots = () => concurrency - running.size + asking.size;
+  const hasFreeSlot = () => freeSlots() > 0 && !signal?.aborted;
   // After the answer, a handler continues without waiting for a slot: it may hold a lock that the other handlers need.
   const beginAsking = (hold: Hold) => {
     const limit = options.maxWaiting ?? Math.max(maxAsking, concurrency);
@@ -116,7 +120,8 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
           await (signal ? unlessAborted(free, signal) : free);
         }
         for (const grant of await claimOnce(db, options, Math.ceil(freeSlots()))) {
-          const handled = handle(db, options, grant, () => beginAsking(grant.hold)).finally(() => {
+          const work = () => options.handle(grant, () => beginAsking(grant.hold), hasFreeSlot);
+          const handled = handle(db, options, grant, work).finally(() => {
             asking.delete(grant.hold);
             running.delete(grant.hold);
             onFree();
@@ -191,12 +196,13 @@ export async function claimOnce(
 }
 
 /** Makes a claimed agent due after a delay in ms, and not earlier. */
-export async function postpone(db: LeaseConnection, hold: Hold, delay: number): Promise<void> {
+export async function postpone(db: LeaseConnection, hold: Hold, delay: number, voteFailure?: string): Promise<void> {
   if (hold.left <= 0) return;
   const body = JSON.stringify({
     agent: hold.name,
     fence: hold.fence,
     delay_ms: Math.ceil(Math.min(Math.max(delay, 0), maxDelay)),
+    vote_failure: voteFailure,
   });
   await db.call("POST", "queues/postpone", { body, timeout: hold.ttl }).catch(() => {}); // on failure, the agent is due sooner
 }
@@ -212,16 +218,22 @@ export async function quarantineDelay(
     return undefined;
   } catch (error) {
     options.onDeclined(error);
+    if (grant.reason === "vote" && hasCode(error, "quarantined")) grant.voteFailure = "the agent is quarantined";
     return Math.min(pause * 2 ** grant.failures, maxQuarantineDelay);
   }
 }
 
-async function handle(db: LeaseConnection, options: DueOptions, grant: Grant, beginAsking: () => () => void): Promise<void> {
+async function handle(
+  db: LeaseConnection,
+  options: DueOptions,
+  grant: Grant,
+  work: () => Promise<number | undefined>,
+): Promise<void> {
   const { hold } = grant;
   try {
     let delay = await quarantineDelay(db, options, grant);
-    if (delay === undefined && !options.signal?.aborted && hold.left > 0) delay = await options.handle(grant, beginAsking);
-    if (delay !== undefined) await postpone(db, hold, delay);
+    if (delay === undefined && !options.signal?.aborted && hold.left > 0) delay = await work();
+    if (delay !== undefined) await postpone(db, hold, delay, grant.voteFailure);
   } finally {
     if (hold.times.end !== "stalled") await release(db, hold); // a stalled claim expires, which counts as a failure
   }

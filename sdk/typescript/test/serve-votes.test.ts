@@ -1,0 +1,142 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { type Agent, done, type ServeOptions, type ServeStep, type TxnRequest, VoteNo } from "../src/index.js";
+import { type Server, startServer } from "../src/testing.js";
+import { useLongLeases } from "./leases.js";
+import { until } from "./relay.js";
+
+let hawser: Server;
+before(async () => {
+  useLongLeases();
+  hawser = await startServer();
+});
+after(() => hawser.stop());
+
+const long = 120_000; // no claim or transaction expires on a busy machine
+
+function note(state: string[], request: TxnRequest) {
+  if (request.json() === "no") throw new VoteNo("refused");
+  state.push(request.json());
+}
+
+/** Pays the agent that a message names, fails, and books the payment in the repeat. */
+const pay: ServeStep<string[]> = async (turn) => {
+  const { name } = turn.agent;
+  if (turn.state.includes(name)) return void turn.state.push("booked");
+  const payee = String((await turn.receive())?.json());
+  await turn.save();
+  await turn.transact({ [name]: name, [payee]: name }, { timeout: long });
+  throw new Error("the step fails after its commit");
+};
+
+function serving(prefix: string, options: Partial<ServeOptions<string[]>> = {}, step = pay) {
+  const stop = new AbortController();
+  const defaults = { start: [], ttl: long, concurrency: 1, prepare: note, signal: stop.signal, log: () => {} };
+  const served = hawser.serve(prefix, step, { ...defaults, ...options });
+  return {
+    [Symbol.asyncDispose]() {
+      stop.abort();
+      return served;
+    },
+  };
+}
+
+async function account(name: string, options = {}) {
+  const agent = hawser.agent(name);
+  await agent.save([], options);
+  return agent;
+}
+
+const stateOf = async (agent: Agent) => (await agent.load()) as string[];
+
+function transact(agents: Agent[], payload = "paid", timeout = long) {
+  return hawser.transact(Object.fromEntries(agents.map(({ name }) => [name, payload])), { timeout });
+}
+
+test("sleeping agents vote with one slot, and keep their timers", async () => {
+  const wake = { queue: "sleep", at: Date.now() + 3_600_000 };
+  const all = await Promise.all([0, 1, 2, 3].map((n) => account(`sleep/${n}`, { wake })));
+  await using _ = serving("sleep");
+  await transact(all);
+  await assert.rejects(transact(all, "no"), /refused/);
+  for (const agent of all) {
+    assert.deepEqual(await stateOf(agent), ["paid"]);
+    assert.equal((await agent.show()).version?.labels["hawser.wake"], String(wake.at));
+  }
+});
+
+test("served steps that pay each other finish with one slot", async () => {
+  const all = await Promise.all([0, 1, 2, 3].map((n) => account(`ring/${n}`)));
+  for (const [n, agent] of all.entries()) await agent.send(`ring/${(n + 1) % all.length}`);
+  await using _ = serving("ring");
+  for (const agent of all) await until(async () => (await stateOf(agent)).includes("booked"));
+  for (const agent of all) assert.equal((await stateOf(agent)).length, 3);
+});
+
+test("a served agent commits every transaction of a burst", async () => {
+  const agent = await account("burst/a");
+  const calls = [0, 1, 2, 3].map(() => transact([agent]));
+  await until(async () => ((await agent.db.call("GET", "votes/burst/a")).json() as { queued?: number }).queued === 4);
+  await using _ = serving("burst", { concurrency: 2 });
+  await Promise.all(calls);
+  assert.equal((await stateOf(agent)).length, 4);
+});
+
+test("a failing prepare is retried, and blocks no other served agent", async () => {
+  const [first, second] = [await account("retry/a"), await account("retry/b")];
+  let hasFailed = false;
+  const prepare = async (state: string[], request: TxnRequest) => {
+    if (request.json() === "late" && (await stateOf(second)).length === 0) {
+      hasFailed = true;
+      throw Object.assign(new Error("the database is down"), { transient: true });
+    }
+    note(state, request);
+  };
+  await using _ = serving("retry", { prepare });
+  const late = transact([first], "late");
+  await until(async () => hasFailed);
+  await transact([second]);
+  await late;
+  assert.deepEqual(await stateOf(first), ["late"]);
+});
+
+test("a served step cannot wait for a commit, and a finished agent votes no", async () => {
+  const agent = await account("finish/a");
+  await agent.send("close");
+  await using _ = serving("finish", {}, async (turn) => {
+    await assert.rejects(turn.wait(), /pass a function/);
+    turn.state.push("closed");
+    return done;
+  });
+  await until(async () => (await stateOf(agent)).length > 0);
+  await assert.rejects(transact([agent]), /the agent has finished/);
+});
+
+test("a stopping worker votes for the partners of its last step", async () => {
+  const [payer, payee] = [await account("stop/a"), await account("stop/b")];
+  await payer.send("pay");
+  const stop = new AbortController();
+  const step: ServeStep<string[]> = async (turn) => {
+    await turn.receive();
+    stop.abort();
+    await turn.transact({ "stop/a": "paid", "stop/b": "paid" }, { timeout: long });
+    turn.state.push("booked");
+  };
+  await hawser.serve("stop", step, { start: [], ttl: long, grace: long, prepare: note, signal: stop.signal });
+  assert.deepEqual([await stateOf(payer), await stateOf(payee)], [["paid", "booked"], ["paid"]]);
+});
+
+test("a timeout names why a served agent cannot vote", async () => {
+  const reasons = new Map([
+    [await account("why/a"), "the agent is quarantined"],
+    [await account("why/b", { schema: "newer" }), "its state cannot be decoded"],
+  ]);
+  await hawser.agent("recovery/why/a").save({ quarantined: true });
+  await using _ = serving("why");
+  // On a busy machine, the worker may miss a transaction.
+  for (const [agent, reason] of reasons)
+    await until(async () => String(await transact([agent], "paid", 1000).catch(String)).includes(reason));
+});
