@@ -63,6 +63,10 @@ def vote(request: Requests, peer: Callable[[Scene], None]) -> Program:
     return Program("vote", request, peer=peer, cue=request, waits=scenes.EXPIRY)
 
 
+def served_vote(request: Requests, peer: Callable[[Scene], None]) -> Program:
+    return Program("served_vote", request, peer=peer, cue=request, waits=scenes.TTL)
+
+
 PROGRAMS = {
     "load": Program("load", Requests("GET state", "Restore")),
     "save": Program("save", SAVE),
@@ -171,6 +175,11 @@ PROGRAMS = {
     "no_abort": vote(NO, scenes.abort_after_no),
     "no_expire": vote(NO, scenes.expire_after_no),
     "failure_expire": vote(FAILURE, scenes.expire_after_failure),
+    # The table interrupts Go's Participate as a wait, which outlasts a vote claim.
+    "served_request": served_vote(Requests("GET votes at once"), scenes.commit),
+    "served_commit": served_vote(YES, scenes.commit),
+    "served_abort": served_vote(YES, scenes.abort),
+    "served_release": served_vote(Requests("DELETE leases", "EndLease"), scenes.commit),
     "acknowledge": Program(
         "vote",
         Requests("DELETE votes", "Acknowledge"),

@@ -58,6 +58,7 @@ var functions = map[string]func(*program, context.Context) (any, error){
 	"ask":              (*program).ask,
 	"vote":             (*program).vote,
 	"serve":            (*program).serve,
+	"served_vote":      (*program).servedVote,
 	"pool":             (*program).pool,
 }
 

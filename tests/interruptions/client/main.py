@@ -189,6 +189,20 @@ def serve():
     db.serve("crew", step, start={"n": 0}, ttl=TTL, stop=stop, grace=TIMEOUT)
 
 
+def served_vote():
+    stop = threading.Event()
+
+    def step(turn):
+        turn.receive()
+        count("step")
+        stop.set()
+
+    def add(state, request):
+        state["n"] += request.json()
+
+    db.serve("a", step, start={"n": 0}, prepare=add, ttl=TTL, stop=stop, grace=TIMEOUT)
+
+
 def crowd():
     stop, together = threading.Event(), threading.Barrier(CROWD)
 

@@ -114,6 +114,14 @@ func (p *program) serve(ctx context.Context) (any, error) {
 	}))
 }
 
+func (p *program) servedVote(ctx context.Context) (any, error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	service := agent.Service[state]{Prefix: "a", Config: p.stopping(stop)}
+	service.Config.Participant.Prepare = prepare
+	return true, agent.Serve(ctx, p.db, service, p.once(receive))
+}
+
 func (p *program) pool(ctx context.Context) (any, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

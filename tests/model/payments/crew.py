@@ -44,8 +44,10 @@ class Report:
 class Crew:
     """One process for each member."""
 
-    def __init__(self, stage: Stage, members: dict[str, str]) -> None:
+    def __init__(self, stage: Stage, members: dict[str, str], served: list[str]) -> None:
         self.members = members
+        self.served = [name for name in members if name in served]
+        """The members that run on demand, and otherwise sleep."""
         self._stage = stage
         self._processes: dict[str, Process] = {}
         self._reports: list[Report] = []
@@ -64,9 +66,11 @@ class Crew:
             "go": [toolchain.go_worker(HERE)],
         }[language]
         env = {"HAWSER_ENDPOINTS": self._stage.node.endpoint} if language == "go" else {}
+        mode = "serve" if name in self.served else "run"
+        arguments = [*command, name, rejected, mode]
         with self._stage.lock:
-            self._processes[name] = self._stage.start(name, [*command, name, rejected], env=env)
-        self._stage.count(language)
+            self._processes[name] = self._stage.start(name, arguments, env=env)
+        self._stage.count(f"{language} under {mode}")
 
     def restart(self, name: str, rejected: str = "none") -> None:
         """Kill a member's process, end its claim, and start another process."""

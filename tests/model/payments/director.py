@@ -61,6 +61,7 @@ class Director:
                 self._respond(report)
             if is_reached():
                 return None
+            self._wake_served()
             return Violation(Invariant.PROGRESS, "stuck", f"this does not happen: {goal}")
 
         self._stage.until(pending, extra=TTL)
@@ -74,6 +75,7 @@ class Director:
         def is_marked() -> bool:
             idle = [report for report in self._crew.waiting() if report.kind == "idle"]
             marked.update(each.agent for each in idle if each.value["mark"] == self._mark)
+            marked.update(filter(self._has_saved_mark, self._crew.served))
             return marked == self._crew.members.keys()
 
         self.until("every member saves a step", is_marked)
@@ -86,6 +88,19 @@ class Director:
     def rollback(self, back: int = 0) -> None:
         self._stage.node.cli("cut", "rollback", self._cuts[-1 - back % len(self._cuts)])
         self.rolled_back.update(self._crew.members)
+
+    def _has_saved_mark(self, name: str) -> bool:
+        return self._stage.hawser.agent(name).load()["mark"] == self._mark
+
+    def _wake_served(self) -> None:
+        """Send a message to each served member that has a job. A payee sleeps until its vote."""
+        wanted = {self.held, *(order.by for order in self._orders)}
+        for name in self._crew.served:
+            agent = self._stage.hawser.agent(name)
+            if agent._inbox(0, 0) or agent.show().owner:
+                continue
+            if name in wanted or not self._has_saved_mark(name):
+                agent.send("wake")
 
     def _respond(self, report: Report) -> None:
         if report.kind == "idle":
@@ -104,7 +119,7 @@ class Director:
         if order:
             job = {"name": order.name, "to": order.to, "amount": order.amount}
             self._crew.respond(report, order.kind, order=job)
-        elif is_due or report.value["mark"] != self._mark:
+        elif is_due or report.agent in self._crew.served or report.value["mark"] != self._mark:
             kind = "spoil" if report.agent == self.spoiler else "rest"
             self._crew.respond(report, kind, mark=self._mark)
 

@@ -11,7 +11,7 @@ from typing import Any
 from model.payments.audit import TOO_MUCH
 from model.plans import Plan
 
-OPTIONAL = {"stops", "back", "c"}
+OPTIONAL = {"stops", "back", "c", "served"}
 LANGUAGES = ["python", "go", "typescript"]
 KINDS = ["burst", "careless", "spoil", "deploy", "cut", "rollback"]
 POINTS = ["decided", "saved", "asked", "paid", "booked"]
@@ -47,7 +47,11 @@ def generate(rng: random.Random) -> Plan:
         return {}
 
     chosen = rng.choices(kinds, k=rng.randint(4, 8))
-    return {"members": members, "events": [{"kind": kind, **event(kind)} for kind in chosen]}
+    events = [{"kind": kind, **event(kind)} for kind in chosen]
+    # A served member cannot keep a spoiled state, because each claim checks it.
+    spoilers = {each["by"] for each in events if each["kind"] == "spoil"}
+    served = [name for name in members if name not in spoilers and rng.random() < 0.5]
+    return {"members": members, "served": served, "events": events}
 
 
 def sources(_: Plan) -> dict[str, str]:

@@ -31,7 +31,7 @@ def play(plan: Plan, stage: Stage) -> None:
                 raise Invalid
     callers = ThreadPoolExecutor(MAX_BURST)
     try:
-        player = _Player(stage, Crew(stage, plan["members"]), callers)
+        player = _Player(stage, Crew(stage, plan["members"], plan.get("served", [])), callers)
         for event in plan["events"]:
             player.play(event)
     finally:

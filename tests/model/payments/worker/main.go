@@ -40,8 +40,8 @@ func main() {
 }
 
 func work(ctx context.Context, args []string) error {
-	if len(args) != 2 {
-		return errors.New("usage: worker AGENT REJECTED_TXN")
+	if len(args) != 3 {
+		return errors.New("usage: worker AGENT REJECTED_TXN run|serve")
 	}
 	settings, err := client.ConfigFromEnv()
 	if err != nil {
@@ -55,7 +55,16 @@ func work(ctx context.Context, args []string) error {
 	m := member{client: c, name: args[0], rejected: args[1]}
 	cfg := agent.Config[state]{Name: m.name, TTL: time.Minute, StepLimit: long, Check: m.check}
 	cfg.Participant.Prepare = m.prepare
-	return agent.Run(ctx, c, cfg, m.step)
+	if args[2] == "run" {
+		return agent.Run(ctx, c, cfg, m.step)
+	}
+	cfg.Name = ""
+	return agent.Serve(ctx, c, agent.Service[state]{Prefix: m.name, Config: cfg}, func(ctx context.Context, t *agent.Turn[state]) error {
+		if _, err := t.Message(ctx); err != nil && !errors.Is(err, agent.ErrNoMessage) {
+			return err
+		}
+		return m.step(ctx, t)
+	})
 }
 
 // report waits for the world's response, even after ctx has ended.

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The TypeScript member of a crew that pays: main.mjs AGENT REJECTED_TXN. See ../README.md.
+// The TypeScript member of a crew that pays: main.mjs AGENT REJECTED_TXN MODE. See ../README.md.
 
 import { connect } from "node:net";
 import { isDeepStrictEqual } from "node:util";
@@ -9,7 +9,7 @@ import { Hawser, VoteNo } from "hawserdb";
 
 const TTL = 60_000;
 const LONG = 300_000; // no step or transfer may expire on a busy machine
-const [agent, rejected] = process.argv.slice(2);
+const [agent, rejected, mode] = process.argv.slice(2);
 
 async function report(kind, value) {
   const socket = connect(Number(process.env.WORLD), "127.0.0.1");
@@ -25,6 +25,7 @@ async function report(kind, value) {
 }
 
 async function step(turn) {
+  if (mode === "serve") await turn.receive();
   const { state } = turn;
   const held = [state.accounts.spent, state.pages[0], state.total];
   let job = await report("begin", state);
@@ -81,4 +82,4 @@ async function prepare(state, request) {
 
 const check = (state) => !state.spoiled && state.receipts.every(({ txn }) => txn !== rejected);
 
-await new Hawser().run(agent, step, { start: {}, prepare, check, ttl: TTL, stepLimit: LONG, log: console.error });
+await new Hawser()[mode](agent, step, { start: {}, prepare, check, ttl: TTL, stepLimit: LONG, log: console.error });

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The Python member of a crew that pays: main.py AGENT REJECTED_TXN. See ../README.md."""
+"""The Python member of a crew that pays: main.py AGENT REJECTED_TXN MODE. See ../README.md."""
 
 from __future__ import annotations
 
@@ -24,6 +24,8 @@ def report(kind: str, value: object) -> dict[str, Any]:
 
 
 def step(turn: Turn[Any]) -> None:
+    if sys.argv[3] == "serve":
+        turn.receive()
     state = turn.state
     held = [state["accounts"]["spent"], state["pages"][0], state["total"]]
     job = report("begin", state)
@@ -90,6 +92,5 @@ def check(state: Any) -> bool:
 
 
 if __name__ == "__main__":
-    Hawser().run(
-        sys.argv[1], step, start={}, prepare=prepare, check=check, ttl=TTL, step_limit=LONG
-    )
+    start = getattr(Hawser(), sys.argv[3])
+    start(sys.argv[1], step, start={}, prepare=prepare, check=check, ttl=TTL, step_limit=LONG)
