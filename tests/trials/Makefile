@@ -118,3 +118,6 @@ streams: ## measure a first chunk, STREAMS (500) streams for ROUNDS (2) of DURAT
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser
 	cd gateway/console && bash ../../scripts/install-npm-packages.sh && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/large.run.js
+
+votes: ## compare the costs of a transfer under Run, and among 1,000 and AGENTS (100000) sleeping accounts
+	$(GO) test -count=1 -v -timeout 30m -run '^TestVoteCosts$$' ./tests/trials -args -votes.accounts=$(or $(AGENTS),100000)

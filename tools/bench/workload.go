@@ -66,6 +66,7 @@ var defaultWorkloads = []workload{
 	{name: "both-16", title: "save 1 KiB of two agents together, 16 clients", clients: 16, job: pairs},
 	{name: "transfer-16", title: "transfer in one transaction, 16 clients", clients: 16, job: transfers},
 	{name: "two-phase-16", title: "transfer by two-phase commit, 16 clients", clients: 16, job: twoPhaseTransfers},
+	{name: "served-16", title: "transfer between sleeping agents, 16 clients", clients: 16, job: servedTransfers},
 	{name: "histories-9", title: "histories of 9 agents", clients: 9, job: histories},
 	{name: "histories-64", title: "histories of 64 agents", clients: 64, job: histories},
 	{name: "leader-killed", title: "gap in writes when the leader is killed", fault: syscall.SIGKILL},
