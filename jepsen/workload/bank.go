@@ -169,6 +169,9 @@ func (b *Bank) transact(ctx context.Context, id int, conn *client.Client, txn cl
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	info, err := conn.Transact(ctx, txn)
+	if info.State == hawser.TxnCommitted { // a step that has lost its agent also gets an error after a commit
+		err = nil
+	}
 	op.Outcome, op.Error = outcome(err)
 	op.Code = hawser.CodeOf(err)
 	_, received := errors.AsType[*hawser.TxnAbortedError](err)
