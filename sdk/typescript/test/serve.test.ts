@@ -262,6 +262,12 @@ test("fields that parse drops survive, until a migration removes them", async ()
     await using _ = serving("fields", collect, { parse: parseOld });
     await idle(agent, [{ n: 0, paid: true }, { n: 1 }, { n: 2 }]);
   }
+  // Until the node notices the stop, it may grant the agent to the stopped worker for a whole ttl.
+  await until(async () => {
+    const answer = await hawser.call("GET", "queues", { query: { prefix: "fields" } });
+    const { queues } = answer.json() as { queues: { waiting_workers: number }[] };
+    return queues.every((queue) => queue.waiting_workers === 0);
+  });
   await using _ = serving("fields", collect, { parse: parseOld, schema: "2", migrations: { "": parseOld } });
   await agent.send({ n: 3 });
   await idle(agent, [{ n: 0 }, { n: 1 }, { n: 2 }, { n: 3 }]);
