@@ -4,11 +4,8 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -79,26 +76,11 @@ func (s *Server) rollbackPlan(ctx context.Context, in *rollbackPlanRequest) (*ro
 		}
 		versions = append(versions, hawser.VersionRef{Agent: id, Number: ref.Version})
 	}
-	if err := checkVersions(ctx, in.client, versions); err != nil {
+	report, err := checker(in.client).Rollbacks(ctx, versions)
+	if err != nil {
 		return nil, err
 	}
-	return &rollbackPlanAnswer{checker(in.client).Rollbacks(ctx, versions)}, nil
-}
-
-// checkVersions returns the error of the first version that the client cannot read.
-func checkVersions(ctx context.Context, c *client.Client, versions []hawser.VersionRef) error {
-	const concurrency = 16
-	errs := make([]error, len(versions))
-	var group errgroup.Group
-	group.SetLimit(concurrency)
-	for i, ref := range versions {
-		group.Go(func() error {
-			_, errs[i] = c.Agent(ref.Agent.Name).ShowVersion(ctx, ref.Number)
-			return nil
-		})
-	}
-	_ = group.Wait() // no call returns an error
-	return cmp.Or(errs...)
+	return &rollbackPlanAnswer{report}, nil
 }
 
 type forkRequest struct {

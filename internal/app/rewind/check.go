@@ -9,11 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/warning"
 )
 
@@ -72,17 +71,12 @@ const concurrency = 16
 
 // each calls f concurrently with the indexes below n.
 func (c Checker) each(ctx context.Context, n int, f func(context.Context, int)) {
-	var group errgroup.Group
-	group.SetLimit(concurrency)
-	for i := range n {
-		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-			defer cancel()
-			f(ctx, i)
-			return nil
-		})
-	}
-	_ = group.Wait() // no call returns an error
+	_ = async.Each(n, concurrency, func(i int) error { // no call returns an error
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		f(ctx, i)
+		return nil
+	})
 }
 
 // Check returns the report for a command that changes all the targets. The result is never nil.

@@ -42,12 +42,11 @@ func (c Checker) RecheckRollback(ctx context.Context, before hawser.Agent, numbe
 	name := made.Agent.Name
 	readCtx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	t, err := rollbackTarget(readCtx, c.Client.Agent(name), number)
+	v, err := c.Client.Agent(name).ShowVersion(readCtx, number)
 	if err != nil {
 		return Report{unchecked(name, err)}
 	}
-	t.Live = before
-	return c.Recheck(ctx, []Target{t}, map[string]hawser.Version{name: made})
+	return c.Recheck(ctx, []Target{rollbackTarget(before, v)}, map[string]hawser.Version{name: made})
 }
 
 // HasSavedSince reports whether made has replaced another version than the newest one in before.

@@ -14,30 +14,31 @@ import (
 	"github.com/hawserdb/hawser/internal/warning"
 )
 
-// rollbackTarget describes the rollback of one agent to a version.
-func rollbackTarget(ctx context.Context, agent *client.Agent, number uint64) (Target, error) {
-	live, err := agent.Show(ctx)
-	if err != nil {
-		return Target{}, err
-	}
-	v, err := agent.ShowVersion(ctx, number)
-	if err != nil {
-		return Target{}, err
-	}
+// rollbackTarget describes the rollback of the agent live to its version v.
+func rollbackTarget(live hawser.Agent, v hawser.Version) Target {
 	v.Origin = hawser.VersionRef{Agent: v.Agent, Number: v.Number}
 	v.Resumes = 0
-	return Target{Name: agent.ID().Name, Live: live, Version: v, Own: v.Number}, nil
+	return Target{Name: v.Agent.Name, Live: live, Version: v, Own: v.Number}
 }
 
-// Rollbacks returns the report for rollbacks of single agents to the given versions.
-func (c Checker) Rollbacks(ctx context.Context, versions []hawser.VersionRef) Report {
+// Rollbacks returns the report for rollbacks of single agents to the given versions, and the error of the
+// first version that it cannot read. The report is valid despite an error, and contains that error too.
+func (c Checker) Rollbacks(ctx context.Context, versions []hawser.VersionRef) (Report, error) {
 	names := make([]string, len(versions))
 	for i, ref := range versions {
 		names[i] = ref.Agent.Name
 	}
-	return c.load(ctx, names, func(ctx context.Context, agent *client.Agent, i int) (Target, error) {
-		return rollbackTarget(ctx, agent, versions[i].Number)
+	errs := make([]error, len(versions))
+	report := c.load(ctx, names, func(ctx context.Context, agent *client.Agent, i int) (Target, error) {
+		v, err := agent.ShowVersion(ctx, versions[i].Number)
+		if err != nil {
+			errs[i] = err
+			return Target{}, err
+		}
+		live, err := agent.Show(ctx)
+		return rollbackTarget(live, v), err
 	})
+	return report, cmp.Or(errs...)
 }
 
 // Cut returns the report for a rollback to a cut, given the node's result of that rollback or of its dry run.

@@ -7,7 +7,7 @@ import (
 	"context"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // concurrency is the number of agents that an operation reads or changes at once.
@@ -16,16 +16,15 @@ const concurrency = 16
 // collect calls find for all items concurrently. It returns their results in the order of items, and the
 // first error. An error cancels no other call.
 func collect[T, R any](ctx context.Context, items []T, find func(context.Context, T) ([]R, error)) ([]R, error) {
-	var group errgroup.Group
-	group.SetLimit(concurrency)
 	results := make([][]R, len(items))
-	for i := 0; i < len(items) && ctx.Err() == nil; i++ {
-		group.Go(func() (err error) {
-			results[i], err = find(ctx, items[i])
+	err := async.Each(len(items), concurrency, func(i int) (err error) {
+		if err := ctx.Err(); err != nil {
 			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
+		}
+		results[i], err = find(ctx, items[i])
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	return slices.Concat(results...), ctx.Err()

@@ -11,13 +11,13 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/rewind"
 	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const flagPurge = "purge"
@@ -225,19 +225,14 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 // executeDelete is like [executeBatch], but first names the agents whose pending messages it discards.
 func executeDelete(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller, b batch) error {
 	names := b.names()
-	var group errgroup.Group
-	group.SetLimit(batchConcurrency)
-	for i, name := range names {
-		group.Go(func() error {
-			return call(func(ctx context.Context) error {
-				if !hasMessages(ctx, conn.Agent(name)) {
-					names[i] = ""
-				}
-				return nil
-			})
+	_ = async.Each(len(names), batchConcurrency, func(i int) error { // no call returns an error
+		return call(func(ctx context.Context) error {
+			if !hasMessages(ctx, conn.Agent(names[i])) {
+				names[i] = ""
+			}
+			return nil
 		})
-	}
-	_ = group.Wait() // no call returns an error
+	})
 	b.left.DiscardedInboxes = slices.DeleteFunc(names, func(name string) bool { return name == "" })
 	warnAbout(env, b.left.DiscardedInboxes, "warning: the pending messages of these agents are discarded, and an undelete does not restore them: %s")
 	_, err := executeBatch(env, c, call, b)

@@ -76,7 +76,8 @@ func rollback(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmduti
 		return err
 	}
 	checker := cmdutil.Checker(c, conn)
-	report := checker.Rollbacks(c.Context, []hawser.VersionRef{{Agent: p.agent.ID(), Number: p.number}})
+	// The report contains any error, and the rollback itself may still succeed.
+	report, _ := checker.Rollbacks(c.Context, []hawser.VersionRef{{Agent: p.agent.ID(), Number: p.number}})
 	var v hawser.Version
 	run := func(step func(context.Context) (hawser.Version, error)) error {
 		return call(func(ctx context.Context) (err error) {
