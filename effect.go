@@ -147,9 +147,7 @@ const EffectResultNotKept = "hawser: this effect has happened, and its result is
 // journal. The error matches [ErrEffectResultGone].
 func EffectResultGoneError(agent AgentID, id string) error {
 	flags := []string{"--done", "-f", "FILE", "--reason", "TEXT"}
-	if agent.Namespace != DefaultNamespace {
-		flags = append(flags, "--namespace", agent.Namespace)
-	}
+	flags = append(flags, namespaceFlags(agent.Namespace)...)
 	return &Error{
 		Code: CodeEffectResultGone, Op: "effect", Key: agent.String() + " " + id,
 		Msg: "the effect has happened and will not run again, but its result has expired or could not be stored; continue without the result, or supply one: " + Suggest("hawser effect resolve", []string{agent.Name, id}, flags...).InText(),

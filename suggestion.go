@@ -97,9 +97,13 @@ func (s Suggestion) InText() string {
 
 // showTxn suggests the command that shows a transaction.
 func showTxn(id TxnID) Suggestion {
-	var flags []string
-	if id.Namespace != "" && id.Namespace != DefaultNamespace {
-		flags = []string{"--namespace", id.Namespace}
+	return Suggest("hawser txn show", []string{id.ID}, namespaceFlags(id.Namespace)...)
+}
+
+// namespaceFlags is NamespaceFlags of internal/suggest, which this package may not import.
+func namespaceFlags(namespace string) []string {
+	if namespace == "" || namespace == DefaultNamespace {
+		return nil
 	}
-	return Suggest("hawser txn show", []string{id.ID}, flags...)
+	return []string{"--namespace", namespace}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/suggest"
 	"github.com/hawserdb/hawser/txn"
 )
 
@@ -114,7 +115,7 @@ func (b *BeginTxn) answerUndone(c Txns, asked *table.TxnRecord, used *uses) (res
 	switch {
 	case hasRecord && used.live.Kept():
 		res, err = c.Refuse(hawser.Errorf(hawser.CodeTxnUndone, opBegin, b.ID.String(),
-			`the undone commit was resolved manually, and occupies this id until you run "%s"`, suggest("hawser txn forget", b.ID)))
+			`the undone commit was resolved manually, and occupies this id until you run "%s"`, suggestFor("hawser txn forget", b.ID)))
 	case hasRecord || b.Deadline <= newest.Repeat.Joined:
 		res, err = c.Refuse(b.inUse("an undone commit", newest))
 	default:
@@ -168,16 +169,9 @@ func (c Txns) abortIfRedone(t *table.Txn) error {
 	return err
 }
 
-// suggest returns the command with a transaction as its argument.
-func suggest(command string, id hawser.TxnID) hawser.Suggestion {
-	return hawser.Suggest(command, []string{id.ID}, namespaceFlags(id.Namespace)...)
-}
-
-func namespaceFlags(namespace string) []string {
-	if namespace == hawser.DefaultNamespace {
-		return nil
-	}
-	return []string{"--namespace", namespace}
+// suggestFor returns the command with a transaction as its argument.
+func suggestFor(command string, id hawser.TxnID) hawser.Suggestion {
+	return hawser.Suggest(command, []string{id.ID}, suggest.NamespaceFlags(id.Namespace)...)
 }
 
 // quoteParticipants lists the participants whose version is undone, or those whose version is not.
@@ -200,5 +194,5 @@ func undoneAdvice(t hawser.TxnInfo) string {
 	case t.Permitted:
 		remedy = `"%s" applies only to a request with a new deadline, and only while every commit of the id is undone`
 	}
-	return "a rollback has since undone it for " + quoteParticipants(t, true) + "; " + fmt.Sprintf(remedy, suggest("hawser txn permit", t.ID))
+	return "a rollback has since undone it for " + quoteParticipants(t, true) + "; " + fmt.Sprintf(remedy, suggestFor("hawser txn permit", t.ID))
 }

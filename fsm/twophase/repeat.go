@@ -134,7 +134,7 @@ func (b *BeginTxn) refuseDifferent(c Txns, commit *table.TxnRecord) (table.Resul
 		advice = `check it with "hawser txn show"`
 	}
 	if info.Undone {
-		advice = fmt.Sprintf(`a rollback has since undone it, and "%s" lets the id commit once more`, suggest("hawser txn permit", b.ID))
+		advice = fmt.Sprintf(`a rollback has since undone it, and "%s" lets the id commit once more`, suggestFor("hawser txn permit", b.ID))
 	}
 	return c.RefuseOr(b.mismatch("a transaction with this id has committed, "+why+"; "+advice), err)
 }

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/suggest"
 )
 
 // Role is a level of permission on the agents that a rule covers. Each role includes the lower
@@ -136,9 +137,7 @@ func (r Rule) Grant() string {
 		if r.Prefix != "" {
 			arguments = append(arguments, r.Prefix)
 		}
-		if r.Namespace != hawser.DefaultNamespace {
-			flags = []string{"--namespace", r.Namespace}
-		}
+		flags = suggest.NamespaceFlags(r.Namespace)
 	}
 	return string(hawser.Suggest("hawser access grant", arguments, flags...))
 }

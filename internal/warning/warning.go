@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/suggest"
 )
 
 // Kind classifies a warning. The values appear in JSON: add, never rename.
@@ -79,10 +80,7 @@ func KindOf(text string) Kind {
 // be empty. revision is that of the rollback, or 0 if it is not known.
 func Blocked(namespace string, ids []string, revision uint64) string {
 	const maxNamed = 10
-	var flags []string
-	if namespace != hawser.DefaultNamespace {
-		flags = []string{"--namespace", namespace}
-	}
+	flags := suggest.NamespaceFlags(namespace)
 	if len(ids) == 1 {
 		command := hawser.Suggest("hawser txn permit", ids, flags...)
 		return fmt.Sprintf(blockedStart+` %s cannot commit again until all participants are rolled back and you run "%s"`, ids[0], command)

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/layout"
+	"github.com/hawserdb/hawser/internal/suggest"
 )
 
 // CheckNotReused returns hawser.ErrRefused if an undelete of name would add data of a deleted thread of the
@@ -118,9 +119,7 @@ func CreatedAt(state []byte) time.Time {
 // reuseError returns the refusal to undelete an agent of a thread, with the remedies.
 func reuseError(c *client.Client, t layout.Thread, name, problem string) error {
 	flags := []string{"--as", layout.Checkpoints + "/NEW_ID"}
-	if c.Namespace() != hawser.DefaultNamespace {
-		flags = append(flags, "--namespace", c.Namespace())
-	}
+	flags = append(flags, suggest.NamespaceFlags(c.Namespace())...)
 	return hawser.Errorf(hawser.CodeRefused, "undelete", c.Agent(name).ID().String(),
 		"%s; force the undelete to accept that, or create an empty thread and copy the last deleted conversation into it: %s",
 		problem, hawser.Suggest("hawser agent undelete", []string{t.Checkpoints()}, flags...))
