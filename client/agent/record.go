@@ -20,7 +20,7 @@ import (
 // RecordPrefix is the name prefix of the agents that store recovery records. For example, the agent
 // recovery/crew/a stores the record of the agent crew/a, with one version for each recovery
 // decision.
-const RecordPrefix = "recovery/"
+const RecordPrefix = layout.RecordPrefix
 
 // RecordName returns the name of the agent that stores the record of the named agent. A name that
 // is too long to fit under [RecordPrefix] is replaced by its SHA-256 hash.

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/auth"
 	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -230,7 +230,7 @@ func (b *Backend) checkNewName(n table.NewName) error {
 // agent or to an agent's record. Depending on the kind of n, it is also in use if it names a held
 // resource, a cut, or a prefix of existing agents.
 func isInUse(view *fsm.View, n table.NewName) (bool, error) {
-	for _, name := range []string{n.ID.Name, strings.TrimPrefix(n.ID.Name, auth.RecordPrefix)} {
+	for _, name := range []string{n.ID.Name, strings.TrimPrefix(n.ID.Name, layout.RecordPrefix)} {
 		if _, family, err := table.ReadAgent(view.Snap, new([]byte), hawser.AgentID{Namespace: n.ID.Namespace, Name: name}); err != nil || family != 0 {
 			return true, err
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/layout"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 	// one such lock for each workflow that it can run.
 	Workers = Runs + "workflows/"
 	// Records is the name prefix under which supervisors store their records of agents.
-	Records = "recovery/"
+	Records = layout.RecordPrefix
 	// HangAfter is the time without progress after which a run counts as hung.
 	HangAfter = 10 * time.Minute
 	// lineLength is the maximum length of a message excerpt. lockLength is the maximum length of

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/suggest"
 )
 
@@ -95,10 +96,6 @@ func NewRule(identity string, role Role, namespace, prefix string) (Rule, error)
 	return Rule{Identity: identity, Role: role, Namespace: namespace, Prefix: strings.TrimSuffix(prefix, "/")}, nil
 }
 
-// RecordPrefix is the prefix under which programs store recovery records. The record for crew/a is
-// recovery/crew/a; see client/agent.
-const RecordPrefix = "recovery/"
-
 // Covers reports whether r applies to all agents under prefix in namespace. Prefixes match whole
 // segments: "crew" covers "crew" and "crew/a", but not "crew2". A rule for an agent also covers its
 // recovery record, because the process that runs crew/a writes recovery/crew/a. An empty namespace
@@ -107,7 +104,7 @@ func (r Rule) Covers(namespace, prefix string) bool {
 	if r.Namespace == "" {
 		return true
 	}
-	return r.Namespace == namespace && (within(r.Prefix, prefix) || within(r.Prefix, strings.TrimPrefix(prefix, RecordPrefix)))
+	return r.Namespace == namespace && (within(r.Prefix, prefix) || within(r.Prefix, strings.TrimPrefix(prefix, layout.RecordPrefix)))
 }
 
 // within reports whether name is prefix or lies below it.
@@ -210,7 +207,7 @@ func (r *Rules) Parts(identity string, need Role, namespace, prefix string) []st
 	var found, parts []string
 	for _, rule := range r.byIdentity[identity] {
 		if rule.Role >= need && rule.Namespace == namespace {
-			found = append(found, rule.Prefix, RecordPrefix+rule.Prefix)
+			found = append(found, rule.Prefix, layout.RecordPrefix+rule.Prefix)
 		}
 	}
 	slices.Sort(found) // sorting puts each prefix before the longer prefixes under it

@@ -10,14 +10,14 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// records is the name prefix of the agents that store recovery records.
-const records = "recovery/"
+// RecordPrefix is the name prefix of the agents that store recovery records.
+const RecordPrefix = "recovery/"
 
 // RecordName returns the name of the agent that stores the recovery record of the named agent. A name
 // that is too long for the prefix is replaced by its SHA-256 hash.
 func RecordName(name string) string {
-	if full := records + name; len(full) <= hawser.MaxAgentName {
+	if full := RecordPrefix + name; len(full) <= hawser.MaxAgentName {
 		return full
 	}
-	return fmt.Sprintf("%s~%x", records, sha256.Sum256([]byte(name)))
+	return fmt.Sprintf("%s~%x", RecordPrefix, sha256.Sum256([]byte(name)))
 }
