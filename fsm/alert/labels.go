@@ -49,7 +49,7 @@ func (l Labels) Question(name string) (text string, asks bool) {
 }
 
 // IsQuarantine reports whether the labels of a supervisor's record put its agent in quarantine.
-func (l Labels) IsQuarantine() bool { return l["action"] == "quarantine" }
+func (l Labels) IsQuarantine() bool { return layout.IsQuarantine(l) }
 
 // CrashText returns the description of an agent that is no longer resumed, or "" if head is
 // not the version of such an agent. A rollback or a fork of such a version does not count.

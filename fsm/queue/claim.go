@@ -354,6 +354,8 @@ func (x Index) advanceFronts(of ID) error {
 
 // Postpone makes a claimed agent due after a delay, and not earlier. The agent's next version ends the
 // postponement. The command does nothing for an agent in no queue, and does not change the revision.
+//
+// From [table.Level9] on, the postponements of a quarantined agent count as at most one failure.
 type Postpone struct {
 	Agent hawser.AgentID
 	Fence uint64
@@ -381,11 +383,22 @@ func (p *Postpone) Apply(tx *table.Tx) (table.Result, error) {
 	if _, refusal, err := (claim.Claims{Tx: tx}).Authorise("postpone", agent, claim.Authority{Fence: p.Fence}); err != nil || refusal != nil {
 		return tx.RefuseOr(refusal, err)
 	}
-	_, err = Index{Tx: tx}.refresh(p.Agent, func(a *attempts) {
-		if !a.isPostponed && p.Delay > 0 { // a retry of the command must not count as a second failure
+	x := Index{Tx: tx}
+	minDelay, isQuarantined, err := x.quarantineDelay(p.Agent)
+	if err != nil {
+		return table.Result{}, err
+	}
+	_, err = x.refresh(p.Agent, func(a *attempts) {
+		delay := p.Delay
+		switch {
+		case delay <= 0:
+		case isQuarantined:
+			a.failures = max(a.failures, 1) // workers take 0 as proof that the agent was not postponed
+			delay = max(delay, minDelay)
+		case !a.isPostponed: // a retry of the command must not count as a second failure
 			a.failures++
 		}
-		a.isPostponed, a.notBefore = true, max(tx.State.Time+int64(p.Delay), 1)
+		a.isPostponed, a.notBefore = true, max(tx.State.Time+int64(delay), 1)
 	})
 	return tx.Result(), err
 }

@@ -21,3 +21,7 @@ func RecordName(name string) string {
 	}
 	return fmt.Sprintf("%s~%x", RecordPrefix, sha256.Sum256([]byte(name)))
 }
+
+// IsQuarantine reports whether the labels of a recovery record put its agent in quarantine. Like
+// [RecordName], it is part of a replicated rule, and must not change.
+func IsQuarantine(labels map[string]string) bool { return labels["action"] == "quarantine" }
