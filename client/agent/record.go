@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/harmless"
 	"github.com/hawserdb/hawser/internal/layout"
+	"github.com/hawserdb/hawser/internal/suggest"
 )
 
 // RecordPrefix is the name prefix of the agents that store recovery records. For example, the agent
@@ -57,13 +58,17 @@ type Decision struct {
 type QuarantinedError struct {
 	Agent  string
 	Record Record
+	// Namespace is the namespace of the agent.
+	Namespace string
 }
 
 // Error implements error.
 func (e *QuarantinedError) Error() string {
+	flags := suggest.NamespaceFlags(e.Namespace)
+	events := hawser.Suggest("hawser agent events", []string{e.Agent}, flags...)
+	lift := hawser.Suggest("hawser agent unquarantine", []string{e.Agent}, append(flags, "--reason", "TEXT")...)
 	return fmt.Sprintf("agent %q has been quarantined since %s: %s; see %s, and lift the quarantine with %s",
-		e.Agent, e.Record.Last.At.UTC().Format(time.RFC3339), e.Record.Reason,
-		hawser.Suggest("hawser agent events", []string{e.Agent}).InText(), hawser.Suggest("hawser agent unquarantine", []string{e.Agent}).InText())
+		e.Agent, e.Record.Last.At.UTC().Format(time.RFC3339), e.Record.Reason, events.InText(), lift.InText())
 }
 
 // ReadRecord returns the record of an agent, or the zero value if no decision was ever recorded.
@@ -98,7 +103,7 @@ func decodeRecord(name string, cp client.Checkpoint, r *Record) error {
 func Allowed(ctx context.Context, c *client.Client, name string) error {
 	record, err := ReadRecord(ctx, c, name)
 	if err == nil && record.Quarantined {
-		err = &QuarantinedError{Agent: name, Record: record}
+		err = &QuarantinedError{Agent: name, Record: record, Namespace: c.Namespace()}
 	}
 	return err
 }

@@ -327,7 +327,7 @@ func (s *supervisor) quarantine(ctx context.Context, kind Failure, d agent.Decis
 	}
 	if kind == Forbidden { // already quarantined, so there is nothing to record
 		if kept, err := agent.ReadRecord(ctx, s.Client, s.Agent); err == nil && kept.Quarantined {
-			return &agent.QuarantinedError{Agent: s.Agent, Record: kept}
+			return &agent.QuarantinedError{Agent: s.Agent, Record: kept, Namespace: s.Client.Namespace()}
 		}
 	}
 	reason := d.Failure + ": " + strings.Join(d.Evidence, "; ")
@@ -340,7 +340,7 @@ func (s *supervisor) quarantine(ctx context.Context, kind Failure, d agent.Decis
 		async.Sleep(ctx, s.Pause)
 		stopErr = s.Subject.Act(ctx, Stop, d)
 	}
-	return &agent.QuarantinedError{Agent: s.Agent, Record: r}
+	return &agent.QuarantinedError{Agent: s.Agent, Record: r, Namespace: s.Client.Namespace()}
 }
 
 // report logs and stores a decision, and returns the record. A non-empty reason quarantines the

@@ -311,7 +311,7 @@ func TestHolding_Quarantine(t *testing.T) {
 		t.Helper()
 		return f.Want(t, code, "", slices.Concat([]string{"agent", "run", "a"}, flags, []string{"--", "sh", "-c", `echo "$HAWSER_FENCE" >> ` + file + `; exit 3`})...)
 	}
-	if got := run(77, "--restart", "on-failure", "--attempts", "2"); !strings.Contains(got.Stderr, `lift the quarantine with "hawser agent unquarantine a"`) {
+	if got := run(77, "--restart", "on-failure", "--attempts", "2"); !strings.Contains(got.Stderr, `lift the quarantine with "hawser agent unquarantine a --reason TEXT"`) {
 		t.Errorf("told: %s", got.Stderr)
 	}
 	fencesOf(t, file, 3)
