@@ -32,9 +32,9 @@ func (p *Plan) Apply(ctx context.Context) error {
 	if err := p.restoreJournals(ctx); err != nil {
 		return fmt.Errorf("no state was restored: %w", err)
 	}
-	isPlanned := map[string]bool{}
-	for _, name := range p.names() {
-		isPlanned[name] = true
+	p.stepOf = map[string]*Step{}
+	for _, s := range p.Steps {
+		p.stepOf[s.To.ID.Name] = s
 	}
 	var done []string
 	defer func() { thread.Wake(ctx, p.conn, done...) }()
@@ -50,7 +50,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 	}
 	for _, s := range steps {
 		if s.Version.ContentType == thread.ContentType && s.To.Version != nil {
-			if err := p.emptyLaterSubgraphs(ctx, s.To, isPlanned); err != nil {
+			if err := p.emptyLaterSubgraphs(ctx, s.To); err != nil {
 				return err
 			}
 		}
@@ -147,9 +147,11 @@ func (p *Plan) refresh(ctx context.Context, s *Step) (client.SaveOption, error) 
 // isInFencedThread reports whether s restores a subgraph of a restored thread whose saves need a claim.
 // The thread's owner also saves the subgraph.
 func (p *Plan) isInFencedThread(s *Step) bool {
-	return s.Version.ContentType == thread.ContentType && slices.ContainsFunc(p.Steps, func(root *Step) bool {
-		return root.To.Fenced && layout.IsSubgraph(root.To.ID.Name, s.To.ID.Name)
-	})
+	root := p.stepOf[layout.Parent(s.To.ID.Name)]
+	if root == nil || s.Version.ContentType != thread.ContentType {
+		return false
+	}
+	return root.To.Fenced && layout.IsSubgraph(root.To.ID.Name, s.To.ID.Name)
 }
 
 // labels returns the archived labels that the restored version keeps.
@@ -192,12 +194,12 @@ func archiveLabel(sha hawser.Hash, from hawser.VersionRef) string {
 }
 
 // emptyLaterSubgraphs empties the subgraphs of a restored thread that the restore does not cover,
-// because they were created later. restored holds the names of all agents that the restore covers.
-func (p *Plan) emptyLaterSubgraphs(ctx context.Context, root hawser.Agent, restored map[string]bool) error {
+// because they were created later.
+func (p *Plan) emptyLaterSubgraphs(ctx context.Context, root hawser.Agent) error {
 	listCtx, cancel := context.WithTimeout(ctx, p.req.Timeout)
 	defer cancel()
 	heads, err := thread.Subgraphs(listCtx, p.conn, root.ID.Name)
-	for _, head := range slices.DeleteFunc(heads, func(v hawser.Version) bool { return restored[v.Agent.Name] || thread.IsEmpty(v) }) {
+	for _, head := range slices.DeleteFunc(heads, func(v hawser.Version) bool { return p.stepOf[v.Agent.Name] != nil || thread.IsEmpty(v) }) {
 		ctx, cancel := context.WithTimeout(ctx, p.req.Timeout)
 		_, failure := thread.EmptyOver(ctx, p.conn, head, p.req.Force && root.Fenced)
 		cancel()

@@ -53,6 +53,8 @@ type Plan struct {
 	conn    *client.Client
 	work    *archiveview.Work
 	targets []rewind.Target
+	// stepOf holds the steps by the names of their receiving agents. Apply sets it.
+	stepOf map[string]*Step
 	// lacksJournals is set if the cluster is too old to restore journals.
 	lacksJournals bool
 }

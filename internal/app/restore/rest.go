@@ -35,7 +35,11 @@ func (p *Plan) isErased(ctx context.Context, s *Step) bool {
 	ctx, cancel := p.transferContext(ctx)
 	defer cancel()
 	agent := p.conn.Agent(s.From.Name)
-	if info, _ := agent.Show(ctx); info.Version != nil && info.CreatedAt.Before(p.archive.Header().CreatedAt) { // this avoids reading the state
+	info := s.To
+	if s.From != s.To.ID {
+		info, _ = agent.Show(ctx)
+	}
+	if info.Version != nil && info.CreatedAt.Before(p.archive.Header().CreatedAt) { // this avoids reading the state
 		return false
 	}
 	_, err := agent.Restore(ctx, client.AtVersion(s.Version.Number))

@@ -8,16 +8,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/app/archiveview"
 	"github.com/hawserdb/hawser/internal/app/thread"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/layout"
 	"github.com/hawserdb/hawser/internal/versiontime"
 	"github.com/hawserdb/hawser/snapshot"
 )
+
+// concurrency is the number of agents that a plan reads at once.
+const concurrency = 16
 
 // selectEntries returns the entries that the request names. An empty selection is an error.
 func (p *Plan) selectEntries() ([]snapshot.Entry, error) {
@@ -70,6 +73,7 @@ func (p *Plan) planSteps(ctx context.Context, entries []snapshot.Entry) error {
 		return err
 	}
 	targets, clusterErr := p.findTargets(ctx, entries)
+	isNested := nestedNames(entries)
 	tooNew := 0
 	for i, e := range entries {
 		which := p.req.Selector
@@ -80,7 +84,7 @@ func (p *Plan) planSteps(ctx context.Context, entries []snapshot.Entry) error {
 		switch {
 		case errors.Is(err, versiontime.ErrTooEarly) && e.ID.Name != p.req.Agent:
 			tooNew++
-		case errors.Is(err, hawser.ErrVersionGone) && p.req.Agent == "" && canSkip(p.archive, entries, e):
+		case errors.Is(err, hawser.ErrVersionGone) && p.req.Agent == "" && canSkip(p.archive, e, isNested[e.ID.Name]):
 			p.notef("warning: skipped %s", err)
 		case err != nil:
 			return err
@@ -105,11 +109,17 @@ func (p *Plan) findTargets(ctx context.Context, entries []snapshot.Entry) ([]haw
 		if err != nil {
 			return nil, err
 		}
-		if targets[i], err = p.show(ctx, id); err != nil {
-			return nil, err
-		}
+		targets[i].ID = id
 	}
-	return targets, nil
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	err := async.Each(len(targets), concurrency, func(i int) (err error) {
+		if targets[i], err = p.show(ctx, targets[i].ID); err != nil {
+			cancel(err) // otherwise each further read would wait for a dead cluster
+		}
+		return context.Cause(ctx)
+	})
+	return targets, err
 }
 
 // renamed returns the name that an archived agent gets in the cluster.
@@ -151,7 +161,7 @@ func (p *Plan) rebuild(ctx context.Context, id hawser.AgentID, which Selector) (
 
 // canSkip reports whether a restore of several entries can omit e. A LangGraph thread and its
 // subgraphs must be restored to the same time.
-func canSkip(a *snapshot.Archive, entries []snapshot.Entry, e snapshot.Entry) bool {
+func canSkip(a *snapshot.Archive, e snapshot.Entry, isNested bool) bool {
 	h, err := a.History(e)
 	if err != nil {
 		return false
@@ -160,7 +170,21 @@ func canSkip(a *snapshot.Archive, entries []snapshot.Entry, e snapshot.Entry) bo
 	if err != nil {
 		return false
 	}
-	return v.ContentType != thread.ContentType || !slices.ContainsFunc(entries, func(other snapshot.Entry) bool {
-		return layout.IsSubgraph(other.ID.Name, e.ID.Name) || layout.IsSubgraph(e.ID.Name, other.ID.Name)
-	})
+	return v.ContentType != thread.ContentType || !isNested
+}
+
+// nestedNames returns the entries whose names make them the thread or a subgraph of another entry.
+func nestedNames(entries []snapshot.Entry) map[string]bool {
+	exists := map[string]bool{}
+	for _, e := range entries {
+		exists[e.ID.Name] = true
+	}
+	isNested := map[string]bool{}
+	for name := range exists {
+		if parent := layout.Parent(name); exists[parent] && layout.IsSubgraph(parent, name) {
+			isNested[parent] = true
+			isNested[name] = true
+		}
+	}
+	return isNested
 }
