@@ -119,6 +119,9 @@ func (l *linkRates) get(id string) *linkRate {
 type peerProgress struct {
 	mu    sync.Mutex
 	peers map[string]*PeerProgress
+	// term is the last term that this replica has led, and since is the start of that leadership.
+	term  uint64
+	since time.Time
 }
 
 // PeerProgress is a member's replication progress, as seen by the leader.
@@ -164,10 +167,26 @@ func (p *peerProgress) accepted(id string, req *raft.AppendEntriesRequest, now t
 }
 
 // reset clears all progress when this replica becomes the leader in a new term.
-func (p *peerProgress) reset() {
+func (p *peerProgress) reset(term uint64, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.peers)
+	p.term = term
+	p.since = now
+}
+
+// silence returns the time for which a member has not answered the leader of term. The time before the
+// election does not count, because only a leader calls the members.
+func (p *peerProgress) silence(id string, term uint64) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if term != p.term { // the election is so recent that reset has not been called
+		return 0
+	}
+	if peer := p.peers[id]; peer != nil && peer.Contact.After(p.since) {
+		return time.Since(peer.Contact)
+	}
+	return time.Since(p.since)
 }
 
 // all returns a copy of the progress of all peers.

@@ -288,7 +288,7 @@ func (r *Replica) report(seen *reportedState, now Leadership) {
 		}
 	}
 	if now.Leader && now != was { // the last call may have seen this term's candidate
-		r.trans.peers.reset()
+		r.trans.peers.reset(now.Term, time.Now())
 	}
 	seen.leadership = now
 	if conf := r.Configuration(); conf.Index != seen.configuration {

@@ -175,19 +175,28 @@ func TestReplica_KeepsLogForLaggingFollower(t *testing.T) {
 	}
 }
 
-// A standby that does not answer does not make the leader keep its log.
+// A new leader keeps its log for a standby that has not answered yet, but only for maxStandbySilence.
 func TestReplica_KeepsNoLogForSilentStandby(t *testing.T) {
 	g := newGroup(t, 1, func(c *Config) { smallRetention(c); c.Retention.KeepBehindBytes = 1 << 30 })
 	leader := g.leader()
-	if err := leader.replica.AddStandby(t.Context(), "n2"); err != nil {
+	r := leader.replica
+	if err := r.AddStandby(t.Context(), "n2"); err != nil {
 		t.Fatal(err)
 	}
-	g.propose(leader, 30, 1000)
-	if err := leader.replica.Snapshot(); err != nil {
-		t.Fatal(err)
+	eventually(t, "the leader counts the silence", func() bool { return r.trans.peers.silence("n2", r.Term()) > 0 })
+	firstIndexAfter := func(leading time.Duration) uint64 {
+		g.propose(leader, 30, 1000)
+		r.trans.peers.reset(r.Term(), time.Now().Add(-leading))
+		if err := r.Snapshot(); err != nil {
+			t.Fatal(err)
+		}
+		return r.Stats().FirstIndex
 	}
-	if first := leader.replica.Stats().FirstIndex; first < 10 {
-		t.Errorf("the log begins at %d, want at least 10", first)
+	if first := firstIndexAfter(0); first >= 10 {
+		t.Errorf("after the election, the log begins at %d, want less than 10", first)
+	}
+	if first := firstIndexAfter(2 * maxStandbySilence); first < 10 {
+		t.Errorf("later, the log begins at %d, want at least 10", first)
 	}
 }
 

@@ -183,7 +183,7 @@ func (r *Replica) minMatchIndex() uint64 {
 	peers := r.trans.peers.all()
 	_, lowest := r.logs.bounds()
 	for _, s := range r.Configuration().Servers {
-		isSilentStandby := !s.Voter && time.Since(peers[s.ID].Contact) > maxStandbySilence
+		isSilentStandby := !s.Voter && r.trans.peers.silence(s.ID, r.Term()) > maxStandbySilence
 		if s.ID != r.cfg.ID && !isSilentStandby {
 			lowest = min(lowest, peers[s.ID].Match)
 		}
