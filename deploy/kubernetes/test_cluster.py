@@ -206,6 +206,30 @@ def test_renew_certificate(site, watched):
     assert site.release.processes() == before
 
 
+def test_pod_identity(site, watched):
+    def check_one_pod() -> None:
+        assert len(shell.json("kubectl get pods -l app=crew")["items"]) == 1
+
+    shell, uri = site.shell, f"spiffe://cluster.local/ns/{NAMESPACE}/sa/crew"
+    issue = "openssl req -x509 -newkey rsa:2048 -nodes -days 1"
+    shell.run(f"{issue} -subj /CN=issuer -keyout client-ca.key -out client-ca.pem")
+    shell.run(
+        f"{issue} -subj /O=crew -keyout crew.key -out crew.pem "
+        "-CA client-ca.pem -CAkey client-ca.key -addext basicConstraints=CA:FALSE "
+        f"-addext extendedKeyUsage=clientAuth -addext subjectAltName=URI:{uri}"
+    )
+    shell.run("kubectl create secret tls crew-identity --cert crew.pem --key crew.key")
+    trust, switch = manual("Use certificates as the pods' identity")
+    with watched():
+        shell.type(trust)
+    site.size = 0  # the other scenarios need an agent that uses its token
+    shell.type(switch)
+    eventually(check_one_pod)
+    site.saver.await_progress()
+    program = "import hawserdb; hawserdb.Hawser().agent('other').show()"
+    assert uri in shell.refused(f'kubectl exec deployment/crew -- python -c "{program}"')
+
+
 def test_enlarge(site, watched):
     shell = site.shell
     # Kubernetes then accepts the larger claims. The test does not need a driver that resizes them.
