@@ -49,7 +49,16 @@ func Environment() []string {
 
 // MaxCPUTime returns the CPU time after which a run is killed as an infinite loop. A wall-clock limit
 // would be unreliable on a busy machine.
-func MaxCPUTime(plan Plan) time.Duration { return time.Minute + 3*plan.Duration }
+func MaxCPUTime(plan Plan) time.Duration {
+	const idleSpeedup = 20 // a cluster without clients runs about 200 times as fast as real time
+	limit := time.Minute + 3*plan.Duration
+	for _, f := range plan.Faults {
+		if kinds[f.Kind].isLong {
+			limit += f.For / idleSpeedup
+		}
+	}
+	return limit
+}
 
 // Main runs a plan and exits. The program must have been built with [goruntime.Link]. Main prints
 // the [Result] as JSON, logs to standard error, and writes one history per cluster and
