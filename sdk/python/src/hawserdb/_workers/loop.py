@@ -154,7 +154,7 @@ def _decline_if_quarantined(grant: Grant) -> bool:
         check_quarantine(grant.own)
     except HawserError as error:
         delay = min(PAUSE * 2 ** min(grant.failures, 10), MAX_QUARANTINE_DELAY)
-        log.warning("agent %r will retry in %.0f s: %s", grant.own.name, delay, error)
+        log.warning("agent %r will retry within a minute: %s", grant.own.name, error)
         blocks_votes = grant.reason == "vote" and error.code == "quarantined"
         postpone(grant.own, delay, "the agent is quarantined" if blocks_votes else "")
         grant.release()
