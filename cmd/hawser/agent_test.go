@@ -30,6 +30,9 @@ func TestProcesses_Quarantine(t *testing.T) {
 		t.Errorf("events of one that nothing was decided about: %s", out)
 	}
 	f.Want(t, 2, "", "agent", "quarantine", "a")
+	if got := f.Want(t, 2, "", "agent", "quarantine", "a/", "--reason", "wild").Stderr; !strings.Contains(got, `"a/"`) {
+		t.Errorf("got the error %q, want the name as it was typed", got)
+	}
 	f.Want(t, 1, "", "agent", "release", "a", "--reason", "it is not in there")
 	if told := f.Want(t, 0, "", "agent", "quarantine", "a", "--reason", "spends too much").Stderr; !strings.Contains(told, `"a" is in quarantine`) {
 		t.Errorf("quarantine says %q", told)

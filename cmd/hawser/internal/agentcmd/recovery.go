@@ -125,6 +125,9 @@ func manualDecision(
 		}
 		return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
 			name := c.Args().First()
+			if _, err := hawser.NewAgentID(conn.Namespace(), name); err != nil { // otherwise the error would name the record
+				return err
+			}
 			if err := do(ctx, conn, name, conn.Instance(), c.String(cmdutil.FlagReason)); err != nil {
 				return err
 			}
