@@ -101,7 +101,7 @@ zones: ## upgrade a cluster in zones, and time its recovery from the loss of a n
 	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
 	$(GO) test -count=1 -v -run '^TestZones$$' ./tests/trials -args -zones.released="$$old/hawser"
 
-lost-zone: ## simulate the loss of a zone for DURATION (24h) of virtual time, and its return
+lost-zone: ## simulate the loss of a zone for DURATION (24h) of virtual time, and its return; a day takes about 7 CPU minutes
 	$(GO) run ./jepsen/sim -seed 1 -duration 10s -drift 0 -voters 3 -standbys 1 -round-trip 2ms -workloads register -faults lose-zone@2s+$(or $(DURATION),24h)
 
 queues: ## compare workers with AGENTS (1000000) finished runs or sleeping agents and with none, and a wake-up with a save; PART=sleeping runs one part
