@@ -37,7 +37,7 @@ const (
 // DrillCommand returns the "hawser drill" command.
 func DrillCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "drill", Usage: "kill and freeze the processes of a crew, and measure how soon its agents resume", ArgsUsage: "PREFIX",
+		Name: "drill", Usage: "kill and freeze the processes of agents, and measure how soon the agents resume", ArgsUsage: "PREFIX",
 		Description: `Kills (SIGKILL) or freezes (SIGSTOP) the processes that own agents below PREFIX,
 one at a time. After each fault the drill waits until the affected agents resume. An agent
 has resumed when it saves, completes a step, or waits for a message. If an agent does not
