@@ -189,7 +189,11 @@ func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
 
 func (s *Service[S]) reportFailure(ctx context.Context, a *activation, delay time.Duration, err error) {
 	name := a.Agent().ID().Name
-	s.Config.Logger.WarnContext(ctx, "serve: agent failed", "agent", name, "retry_in", delay, "error", config.RedactError(err.Error()))
+	logger := s.Config.Logger.With("agent", name)
+	if _, isQuarantined := errors.AsType[*QuarantinedError](err); !isQuarantined { // the node sets the delay of a quarantine
+		logger = logger.With("retry_in", delay)
+	}
+	logger.WarnContext(ctx, "serve: agent failed", "error", config.RedactError(err.Error()))
 	if s.OnError != nil {
 		s.OnError(name, err)
 	}
