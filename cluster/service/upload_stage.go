@@ -161,15 +161,20 @@ func (s *stager) put(part []byte) error {
 	s.running.Go(func() {
 		defer freeSlot()
 		defer staged()
-		if s.isRetry && s.b.isPartStaged(s.upload, index, part) {
-			return
-		}
-		ctx := propose.WithProposed(s.ctx, onProposed)
-		if err := s.b.stage(ctx, &history.Part{Upload: s.upload, Index: index, CRC32C: record.Checksum(part), Data: part}); err != nil {
-			s.fail(err)
-		}
+		s.stagePart(s.ctx, index, part, onProposed)
 	})
 	return nil
+}
+
+// stagePart stages a part, unless an earlier attempt has done so. onProposed may be nil.
+func (s *stager) stagePart(ctx context.Context, index uint32, data []byte, onProposed func()) {
+	if s.isRetry && s.b.isPartStaged(s.upload, index, data) {
+		return
+	}
+	part := &history.Part{Upload: s.upload, Index: index, CRC32C: record.Checksum(data), Data: data}
+	if err := s.b.stage(propose.WithProposed(ctx, onProposed), part); err != nil {
+		s.fail(err)
+	}
 }
 
 // wait returns when all parts are staged or one has failed.
