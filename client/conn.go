@@ -35,6 +35,8 @@ type conn struct {
 	// window limits the number of throttled calls in flight. Throttled calls are those that many
 	// agents make at once, such as saves.
 	window *window
+	// staleWindow does the same for stale reads, which must not wait behind calls that need a quorum.
+	staleWindow *window
 	// onSwitch is called with the reason when the client switches to another cluster.
 	onSwitch func(why string)
 
@@ -60,7 +62,7 @@ func newConn(cfg Config) (*conn, error) {
 	if id, err := wire.ParseCluster(cfg.Cluster); err == nil { // the ID was validated earlier, so parsing fails only if it is empty
 		r.setCluster(id, nil)
 	}
-	c := &conn{cfg: cfg, router: r, token: token, discoverSem: make(chan struct{}, 1), window: newWindow()}
+	c := &conn{cfg: cfg, router: r, token: token, discoverSem: make(chan struct{}, 1), window: newWindow(), staleWindow: newWindow()}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil
 }

@@ -147,12 +147,20 @@ func (cl *call) do(ctx context.Context, f sendFunc) error {
 func (cl *call) queue(ctx context.Context) callState {
 	err := ctx.Err()
 	if err == nil && cl.throttled && cl.bytes <= record.MaxInline {
-		cl.permit, err = cl.conn.window.acquire(ctx, cl.bytes)
+		cl.permit, err = cl.window().acquire(ctx, cl.bytes)
 	}
 	if err != nil {
 		return callEnded
 	}
 	return callChecking
+}
+
+// window returns the congestion window in which a throttled call waits.
+func (cl *call) window() *window {
+	if cl.kind == readOnly && !cl.order.leader {
+		return cl.conn.staleWindow
+	}
+	return cl.conn.window
 }
 
 // check determines the client's cluster with [conn.discoverCluster]. While the client may be using
