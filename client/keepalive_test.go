@@ -5,7 +5,6 @@ package client_test
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,11 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// slowRenewals delays the responses to renewals, and signals each one that arrives.
-type slowRenewals struct {
-	by      time.Duration
-	arrived chan struct{}
-}
+// slowRenewals delays the responses to renewals.
+type slowRenewals struct{ by time.Duration }
 
 func (s slowRenewals) intercept(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
@@ -35,8 +31,8 @@ func (s slowRenewals) intercept(
 	return stream, err
 }
 
-// start starts a node, and returns a client whose renewals are slow. The caller closes the client.
-func (s slowRenewals) start(t *testing.T) *client.Client {
+// keepClaim checks that a client whose renewals are slow keeps a claim for ten TTLs.
+func (s slowRenewals) keepClaim(t *testing.T, ttl time.Duration) {
 	t.Helper()
 	c, err := simtest.Client(client.Config{
 		Endpoints:   []string{simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0)},
@@ -45,7 +41,15 @@ func (s slowRenewals) start(t *testing.T) *client.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c
+	defer func() { _ = c.Close() }()
+	own, err := c.Agent("a").Claim(t.Context(), client.TTL(ttl))
+	if err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(10 * ttl)
+	if err := own.Err(); err != nil {
+		t.Error(err)
+	}
 }
 
 type slowStream struct {
@@ -62,57 +66,19 @@ func (s slowStream) RecvMsg(m any) error {
 	case <-s.Context().Done():
 		return s.Context().Err()
 	}
-	s.slow.arrived <- struct{}{}
 	return nil
 }
 
-// Claim: leases stay valid, with time to spare, even if renewals take longer than the initial
-// renewal timeout.
+// Claim: the timeout of renewals grows until a slow cluster can meet it. Method: responses take longer than
+// the initial timeout and the wait for a late response together.
 func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
 	testutil.Medium(t)
-	simtest.Run(t, func(t *testing.T) {
-		slow := slowRenewals{700 * time.Millisecond, make(chan struct{}, 100)}
-		c := slow.start(t)
-		defer func() { _ = c.Close() }()
-		own, err := c.Agent("a").Claim(t.Context(), client.TTL(15*time.Second))
-		if err != nil {
-			t.Fatal(err)
-		}
-		lost := make(chan error)
-		go func() {
-			lost <- own.Do(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) })
-		}()
-		for range 2 {
-			select {
-			case <-slow.arrived:
-			case err := <-lost:
-				t.Fatalf("no renewal arrived: %v", err)
-			}
-		}
-		if err := own.Release(t.Context()); err != nil {
-			t.Error(err)
-		}
-		if err := <-lost; !errors.Is(err, hawser.ErrOwnershipLost) {
-			t.Error(err)
-		}
-	})
+	simtest.Run(t, func(t *testing.T) { slowRenewals{3 * time.Second}.keepClaim(t, 15*time.Second) })
 }
 
 // Claim: a response that arrives after its renewal's timeout still keeps the claim.
 func TestClaim_LastsWhileRenewalsAreLate(t *testing.T) {
-	simtest.Run(t, func(t *testing.T) {
-		slow := slowRenewals{1200 * time.Millisecond, make(chan struct{}, 100)}
-		c := slow.start(t)
-		defer func() { _ = c.Close() }()
-		own, err := c.Agent("a").Claim(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(10 * hawser.DefaultTTL)
-		if err := own.Err(); err != nil {
-			t.Error(err)
-		}
-	})
+	simtest.Run(t, func(t *testing.T) { slowRenewals{1200 * time.Millisecond}.keepClaim(t, hawser.DefaultTTL) })
 }
 
 // cloggedStream is a stream that receives no response while a simulated large transfer occupies its
