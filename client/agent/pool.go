@@ -6,13 +6,13 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/auth"
 )
 
 // Pool configures this process as a member of a pool: a group of processes that together run all
@@ -91,7 +92,7 @@ func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 	if p.Logger == nil {
 		p.Logger = slog.Default()
 	}
-	f := &poolRunner[S]{Pool: p, client: c, starting: make(chan struct{}, maxStarting), level: shed.Level()}
+	f := &poolRunner[S]{Pool: p, client: c, restoring: make(chan struct{}, maxStarting), level: shed.Level()}
 	var replaced replacement
 	for ctx.Err() == nil {
 		err := f.serve(ctx)
@@ -115,8 +116,8 @@ type poolRunner[S any] struct {
 
 	client *client.Client
 	losses roundtrip.Checker
-	// starting is a semaphore that limits how many agents start concurrently.
-	starting chan struct{}
+	// restoring is the pool's semaphore for the reads between a grant and the first step.
+	restoring chan struct{}
 	// began is the earliest known time at which the pool had members, in Unix nanoseconds of the
 	// cluster's clock, or 0 if unknown.
 	began atomic.Int64
@@ -159,6 +160,22 @@ func (f *poolRunner[S]) release(ctx context.Context, lease *client.Lease) {
 // of the pool.
 func (f *poolRunner[S]) lockPrefix() string { return "pool/" + strings.TrimSuffix(f.Prefix, "/") }
 
+// explainDenial replaces the denial of a call on the members' locks with an error that names the rule that a
+// pool needs. The node suggests a rule for that one call, which is not enough. Other errors are unchanged.
+func (f *poolRunner[S]) explainDenial(ctx context.Context, err error) error {
+	if !errors.Is(err, hawser.ErrPermissionDenied) {
+		return err
+	}
+	access, explainErr := f.client.Access().Explain(ctx, "", "acquire", f.lockPrefix())
+	if explainErr != nil || access.Allowed {
+		return err
+	}
+	rule := auth.Rule{Identity: access.Identity, Role: auth.Write, Namespace: f.client.Namespace(), Prefix: f.lockPrefix()}
+	return hawser.Errorf(hawser.CodePermissionDenied, "run pool", f.Prefix,
+		"%s lacks the role write for %q, where the pool's members hold their locks; an administrator can grant it: %s",
+		rule.Identity, rule.Prefix, rule.Grant())
+}
+
 // isLater reports whether v was saved after the pool's first member started.
 func (f *poolRunner[S]) isLater(v hawser.Version) bool {
 	began := f.began.Load()
@@ -196,7 +213,7 @@ func (f *poolRunner[S]) members(ctx context.Context) (members []poolMember, err 
 	seen := map[string]bool{}
 	for h, err := range f.client.Holdings(ctx, hawser.ResourceLock, f.lockPrefix()) {
 		if err != nil {
-			return nil, err
+			return nil, f.explainDenial(ctx, err)
 		}
 		segment, ok := strings.CutPrefix(h.Resource.Name.Name, f.lockPrefix()+"/")
 		limit, member, split := strings.Cut(segment, "-")
@@ -314,29 +331,19 @@ func wait(ctx context.Context, claim *client.Claim, until <-chan time.Time) bool
 }
 
 func (f *poolRunner[S]) runOne(ctx context.Context, name string, m *pooledAgent, isRestart bool) error {
-	claim := m.claim
 	cfg, step := f.New(name)
 	cfg.Name, cfg.TTL = name, f.TTL
 	if step == nil {
 		return fmt.Errorf("agent %q: Pool.New returned a nil step", name)
 	}
-	select {
-	case f.starting <- struct{}{}:
-	case <-claim.Done():
-		return claim.Err()
-	case <-ctx.Done():
-		return nil
+	r := &runner[S]{
+		cfg: &cfg, client: f.client, step: step, losses: &f.losses, claim: m.claim, pooled: m,
+		isRestart: isRestart, isLater: f.isLater, restoring: permit{semaphore: f.restoring},
 	}
-	begun := sync.OnceFunc(func() { <-f.starting })
-	defer begun()
-	onEvent := cfg.OnEvent
-	cfg.OnEvent = func(e Event) {
-		if e.Kind == Restored {
-			begun()
-		}
-		if onEvent != nil {
-			onEvent(e)
-		}
+	defer r.restoring.End()
+	// Wait before the run begins, so that thousands of queued agents send no health reports.
+	if err := m.claim.Do(ctx, r.restoring.Begin); err != nil {
+		return err
 	}
-	return run(ctx, &runner[S]{cfg: &cfg, client: f.client, step: step, losses: &f.losses, claim: claim, pooled: m, isRestart: isRestart, isLater: f.isLater})
+	return run(ctx, r)
 }

@@ -78,6 +78,7 @@ func (w *poolMonitor[S]) join(ctx context.Context) {
 		var lock *client.Lock
 		if err == nil {
 			lock, err = w.client.Lock(harmless.Mark(ctx), w.lockName(), client.Under(w.lease))
+			err = w.explainDenial(ctx, err)
 		}
 		if err != nil {
 			if ctx.Err() == nil && w.lease.Err() == nil {

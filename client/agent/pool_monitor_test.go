@@ -28,7 +28,7 @@ func TestPoolMonitor_Cleanup(t *testing.T) {
 			t.Fatal(err)
 		}
 		quiet := slog.New(slog.DiscardHandler)
-		f := &poolRunner[struct{}]{client: c, starting: make(chan struct{}, maxStarting), Pool: Pool[struct{}]{
+		f := &poolRunner[struct{}]{client: c, restoring: make(chan struct{}, maxStarting), Pool: Pool[struct{}]{
 			Prefix: "crew", TTL: time.Minute, Logger: quiet,
 			New: func(string) (Config[struct{}], Step[struct{}]) {
 				return Config[struct{}]{Logger: quiet}, func(context.Context, *Turn[struct{}]) error { return Done }

@@ -286,7 +286,8 @@ type runner[S any] struct {
 	// served describes why [Serve] has claimed the agent: its unread messages and its wake time. It
 	// is nil under Run and RunPool.
 	served *activation
-	// claiming, restoring and lookups are the runner's part of the [startLimits]. Only Run sets them.
+	// claiming, restoring and lookups are the runner's part of the [startLimits]. A pool sets only
+	// restoring, and Serve sets none.
 	claiming, restoring permit
 	lookups             *lookupBudget
 	// isLater reports whether a version was saved after this process, or its pool, started. The
