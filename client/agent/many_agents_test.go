@@ -119,15 +119,16 @@ func (w *worker) callsOf(method string) int {
 	return w.calls[method]
 }
 
-// run starts the agents with the numbers from first up to end.
-func (w *worker) run(t *testing.T, first, end int) {
+// run starts the agents with the numbers from first up to end. stop returns when they are released.
+func (w *worker) run(t *testing.T, first, end int) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	var agents sync.WaitGroup
-	t.Cleanup(func() {
+	stop = func() {
 		cancel()
 		agents.Wait()
-	})
+	}
+	t.Cleanup(stop)
 	for i := first; i < end; i++ {
 		isActive := false
 		cfg := agent.Config[tally]{Name: fmt.Sprint("crew/", i), Logger: w.takeovers.logger()}
@@ -148,6 +149,7 @@ func (w *worker) run(t *testing.T, first, end int) {
 			}
 		})
 	}
+	return stop
 }
 
 func (w *worker) await(t *testing.T, agents int) {
@@ -215,6 +217,28 @@ func TestRun_ManyTakeovers(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Claim: many released agents are not logged as takeovers, and do not hide a takeover that follows them.
+func TestRun_LogsATakeoverAfterManyReleases(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		const released = 100
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		simtest.AwaitLevel(t, cluster.Client())
+		owner, twin := newWorker(t, cluster), newWorker(t, cluster)
+		release := owner.run(t, 0, released)
+		owner.run(t, released, released+1)
+		owner.await(t, released+1)
+		twin.run(t, 0, released+1)
+		time.Sleep(time.Second)
+		release()
+		twin.await(t, released)
+		owner.setCut(true)
+		twin.await(t, released+1)
+		if logged := twin.takeovers.count.Load(); logged != 1 {
+			t.Errorf("%d takeovers are logged, want 1", logged)
+		}
+	})
 }
 
 // Claim: an agent says so if a node refuses its wait for messages, and does not repeat that at each retry.

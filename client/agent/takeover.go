@@ -33,89 +33,86 @@ func (r *runner[S]) logTakeover(ctx context.Context, claim *client.Claim) {
 	if epoch, _ := epochsOf(claim); epoch <= 1 || r.claim != nil {
 		return
 	}
-	reason, isLoss := r.lookups.do(func() (string, bool) { return r.previousLoss(ctx, claim) })
-	if isLoss {
-		r.cfg.Logger.WarnContext(ctx, "agent: this process is taking over, and continues from the last save; if you did not stop the previous owner, check its log",
-			"agent", r.cfg.Name, "reason", reason)
+	reason := notLookedUp
+	if r.lookups.take() {
+		var err error
+		if reason, err = r.previousLoss(ctx, claim); err != nil {
+			return // do not retry, because the result is only logged
+		}
 	}
+	if reason == "" {
+		r.lookups.refund()
+		return
+	}
+	r.cfg.Logger.WarnContext(ctx, "agent: this process is taking over, and continues from the last save; if you did not stop the previous owner, check its log",
+		"agent", r.cfg.Name, "reason", reason)
 }
 
-// previousLoss returns why the owner before claim lost the agent. The boolean result is false if that owner
-// released it, or if the lookup fails.
-func (r *runner[S]) previousLoss(ctx context.Context, claim *client.Claim) (string, bool) {
+// previousLoss returns why the owner before claim lost the agent, or "" if that owner released it.
+func (r *runner[S]) previousLoss(ctx context.Context, claim *client.Claim) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
 	defer cancel()
 	holding, err := claim.Agent().Owner(ctx)
 	if err != nil || len(holding.Holders) == 0 {
-		return "", false
+		return "", err
 	}
 	granted := holding.Holders[0].Since
-	m, ok := r.firstOwnerChange(ctx, client.HistoryQuery{Since: granted})
-	if ok && m.Kind == hawser.MomentTakenOver { // the takeover event is not the cause; look for the earlier event in which the previous owner lost the claim
-		m, ok = r.firstOwnerChange(ctx, client.HistoryQuery{Since: m.Since, Before: granted})
+	m, err := r.firstOwnerChange(ctx, client.HistoryQuery{Since: granted})
+	if m.Kind == hawser.MomentTakenOver { // the takeover event is not the cause; look for the earlier event in which the previous owner lost the claim
+		m, err = r.firstOwnerChange(ctx, client.HistoryQuery{Since: m.Since, Before: granted})
 	}
-	return m.Text, ok
+	return m.Text, err
 }
 
-// lookupPeriod is the time in which a client looks up the reasons for at most maxStarting takeovers. Each
-// lookup scans the cluster's history, which grows with each takeover.
-const lookupPeriod = 10 * time.Second
+// firstOwnerChange returns the first loss or takeover of the agent that q selects, or the zero value.
+func (r *runner[S]) firstOwnerChange(ctx context.Context, q client.HistoryQuery) (client.Moment, error) {
+	q.Agent = r.client.Agent(r.cfg.Name).ID().Name
+	for m, err := range r.client.Cluster().History(ctx, q) {
+		if err != nil {
+			return client.Moment{}, err
+		}
+		if m.Kind == hawser.MomentClaimLost || m.Kind == hawser.MomentTakenOver {
+			return m, nil
+		}
+	}
+	return client.Moment{}, nil
+}
 
-// lookupBudget limits the lookups of one client. It is safe for concurrent use.
+const (
+	// lookupPeriod is the time in which a client looks up the reasons for at most maxStarting takeovers. Each
+	// lookup scans the cluster's history, which grows with each takeover.
+	lookupPeriod = 10 * time.Second
+	// notLookedUp is the reason that is logged for further claims.
+	notLookedUp = "not looked up, because this process takes over many agents at once; the previous owner may have released this one"
+)
+
+// lookupBudget limits the lookups of one client. A lookup that finds a release is refunded, and at most
+// maxStarting run at once, so releases alone never use up the budget. It is safe for concurrent use.
 type lookupBudget struct {
 	mu    sync.Mutex // guards the fields below
 	since time.Time
 	used  int
-	// latest is the lookup that began last.
-	latest *lookup
 }
 
-// lookup is one search for the reason of a takeover. isLoss is valid once done is closed.
-type lookup struct {
-	done   chan struct{}
-	isLoss bool
-}
-
-// do returns the result of find, if the budget allows another lookup. Otherwise the latest lookup decides
-// whether the takeover counts as a loss.
-func (b *lookupBudget) do(find func() (string, bool)) (reason string, isLoss bool) {
-	l, isOwn := b.begin()
-	if !isOwn {
-		<-l.done // a lookup ends within noteTimeout
-		return "not looked up, because this process takes over many agents at once", l.isLoss
-	}
-	defer close(l.done)
-	reason, l.isLoss = find()
-	return reason, l.isLoss
-}
-
-// begin returns a new lookup and true, or the latest one if the budget is used up.
-func (b *lookupBudget) begin() (*lookup, bool) {
+// take reports whether the budget allows another lookup, and counts that lookup.
+func (b *lookupBudget) take() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if time.Since(b.since) >= lookupPeriod {
-		b.since, b.used = time.Now(), 0
+		b.since = time.Now()
+		b.used = 0
 	}
 	if b.used == maxStarting {
-		return b.latest, false
+		return false
 	}
 	b.used++
-	b.latest = &lookup{done: make(chan struct{})}
-	return b.latest, true
+	return true
 }
 
-// firstOwnerChange returns the first loss or takeover of the agent that q selects.
-func (r *runner[S]) firstOwnerChange(ctx context.Context, q client.HistoryQuery) (client.Moment, bool) {
-	q.Agent = r.client.Agent(r.cfg.Name).ID().Name
-	for m, err := range r.client.Cluster().History(ctx, q) {
-		if err != nil {
-			break // do not retry, because the result is only logged
-		}
-		if m.Kind == hawser.MomentClaimLost || m.Kind == hawser.MomentTakenOver {
-			return m, true
-		}
-	}
-	return client.Moment{}, false
+func (b *lookupBudget) refund() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.used = max(b.used-1, 0)
 }
 
 // logLoss watches the claim until stop is called. If the claim is lost and the step keeps running,
