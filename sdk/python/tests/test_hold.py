@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -17,7 +18,7 @@ from relay import Relay
 from wait import until
 
 from hawserdb import Agent, Busy, Fenced, Hawser, OwnershipLost, testing
-from hawserdb._leases import hold, takeover
+from hawserdb._leases import hold, lease, takeover
 
 pytestmark = pytest.mark.usefixtures("long_leases")
 
@@ -81,8 +82,7 @@ def test_one_loss_leaves_the_others(hawser: testing.Server) -> None:
 def test_a_loss_ends_a_long_poll_for_messages(
     agent: Agent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(hold, "MANY_CLAIMS", 0)
-    monkeypatch.setattr("hawserdb._store.agent.LONG_POLL", 600.0)
+    monkeypatch.setattr(hold.Keeper, "min_poll", 600.0)
     with agent.claim() as own, ThreadPoolExecutor(1) as pool:
         waiting = pool.submit(own.receive)
         until(lambda: own.hold._on_end)
@@ -91,12 +91,27 @@ def test_a_loss_ends_a_long_poll_for_messages(
         assert own.hold._on_end == []
 
 
+@pytest.mark.parametrize(("claims", "seconds"), [(1, 3), (150, 3), (500, 10), (5000, 20)])
+def test_polls_for_messages_lengthen_with_the_claims(
+    agent: Agent, monkeypatch: pytest.MonkeyPatch, claims: int, seconds: float
+) -> None:
+    with agent.claim() as own, monkeypatch.context() as patch:
+        keeper = hold.Keeper(own.hold._db._transport)
+        keeper._claims = {str(number) for number in range(claims)}
+        patch.setattr(own.hold._db, "_keeper", keeper)
+        patch.setattr(own, "_poll", hold.TTL)
+        assert own._message_poll() == seconds
+
+
 def test_only_some_of_many_takeovers_cause_a_lookup(
     hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(takeover, "MAX_LOOKUPS", 1)
     monkeypatch.setattr(takeover, "LOOKUP_PERIOD", 600.0)
     with Hawser(hawser.url) as old, Hawser(hawser.url) as new:
+        for _ in range(3):  # releases are not logged, and leave the limit unused
+            with new.agent("takeovers/released").claim() as own:
+                takeover.log_takeover(own.hold)
         for name in ("takeovers/a", "takeovers/b"):
             with old.agent(name).claim() as own:
                 own.save(1)
@@ -105,6 +120,40 @@ def test_only_some_of_many_takeovers_cause_a_lookup(
                 takeover.log_takeover(own.hold)
     lines = [line for line in caplog.messages if "is taking over" in line]
     assert [takeover.NOT_LOOKED_UP in line for line in lines] == [False, True]
+
+
+def reporting_agents(hawser: testing.Server, prefix: str) -> list[str]:
+    instances = hawser.call("GET", "health", query={"prefix": prefix}).json()["instances"]
+    return sorted(one["agent"] for one in instances if one.get("steps"))
+
+
+def test_agents_take_turns_if_their_reports_do_not_fit(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(hold, "MANY_CLAIMS", 0)
+    monkeypatch.setattr(hold, "MAX_REPORTS", 1)
+    monkeypatch.setattr(lease, "MAX_REPORTS", 1)
+    names = ["turns/a", "turns/b", "turns/c"]
+    with Hawser(hawser.url) as client:
+        with contextlib.ExitStack() as claims:
+            for name in names:
+                claims.enter_context(client.agent(name).claim()).hold._report = lambda: {"steps": 1}
+            until(lambda: reporting_agents(hawser, "turns") == names)
+        assert not client._keeper.has_many
+
+
+def test_a_hung_step_is_among_the_reports_that_fit(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(lease, "MAX_REPORTS", 1)
+    with hawser.agent("fit/a").claim() as healthy, hawser.agent("fit/b").claim() as hung:
+        leases = [healthy.hold.lease, hung.hold.lease]
+        reports = [
+            {"lease": leases[0], "agent": "fit/a", "steps": 1, "silence": None},
+            {"lease": leases[1], "agent": "fit/b", "steps": 1, "silence": (0, 0)},
+        ]
+        lease.renew(hawser._transport, leases, reports, 100)
+        until(lambda: reporting_agents(hawser, "fit") == ["fit/b"])
 
 
 def test_writes_nothing_when_cut_off(hawser: testing.Server, agent: Agent) -> None:

@@ -6,13 +6,12 @@
 from __future__ import annotations
 
 import contextlib
-import itertools
 import logging
 import math
 import os
 import secrets
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Protocol
 
 from .._base.errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
@@ -26,6 +25,7 @@ from .lease import (
     DUE,
     ENDED,
     MAX_RENEWALS,
+    MAX_REPORTS,
     OWN,
     RENEW_FRACTION,
     SAFE_FRACTION,
@@ -48,6 +48,10 @@ LONG_POLL = 20.0
 KEEPER_LINGER = 1.0
 # A client with more claims than this saves requests at the cost of some delays.
 MANY_CLAIMS = 64
+# Min seconds between two reports of an agent in such a client. With the default TTL, every second
+# renewal carries the report.
+MIN_REPORT_INTERVAL = 0.75
+MAX_POLL_RATE = 50  # polls for messages per second in such a client, until each lasts LONG_POLL
 LOG_WAIT_AFTER = 5.0  # seconds after which a wait without a timeout logs the current holders
 MAX_LATE_GRANTS = 3  # expired grants after which a wait that is past its timeout fails
 # Seconds that a blocked process stays in a queue; a hung process must not keep what it is granted.
@@ -99,6 +103,7 @@ class Hold:
         self.waits_for = ""
         """What the owner is waiting for, as shown in health reports."""
         self._report: Callable[[], dict[str, Any]] | None = None
+        self._reported_at = -math.inf  # when a renewal last carried the report
         self._hang_detector = HangDetector(math.inf)  # monitors the steps that run under this hold
         self._due = math.inf
         self._pid = os.getpid()
@@ -142,9 +147,11 @@ class Hold:
         """Mark the ownership as lost if the lease has expired or the work shows no progress."""
         if now() >= self._due:
             self._lose(STALLED)
+        elif self.left > 0:
+            return
         elif self._covered() == ENDED:
             self._lose("the cluster ended the lease while this process was busy")
-        elif self.left <= 0:
+        else:
             hint = (
                 f" (leases are not renewed while the interpreter is blocked: {renewer.absent})"
                 if renewer.absent
@@ -421,6 +428,7 @@ class Keeper:
     def _reset(self) -> None:
         self._pid = os.getpid()
         self._holds: dict[str, Hold] = {}
+        self._claims: set[str] = set()  # the keys of _holds that belong to claims, not to locks
         self._changed = threading.Condition()
         self._running = False
         self._wakes_at = -math.inf  # when the waiting thread checks the holds next
@@ -428,8 +436,12 @@ class Keeper:
     @property
     def has_many(self) -> bool:
         """Whether the client holds or awaits more than MANY_CLAIMS claims."""
-        claims = (hold for hold in tuple(self._holds.values()) if hold._path.startswith("claims/"))
-        return any(itertools.islice(claims, MANY_CLAIMS, None))
+        return len(self._claims) > MANY_CLAIMS
+
+    @property
+    def min_poll(self) -> float:
+        """The seconds that each agent's poll must last to keep the client within MAX_POLL_RATE."""
+        return min(len(self._claims) / MAX_POLL_RATE, LONG_POLL) if self.has_many else 0
 
     def add(self, hold: Hold) -> None:
         """Start renewing a hold."""
@@ -437,9 +449,9 @@ class Keeper:
             self._reset()
         with self._changed:
             self._holds[hold.lease] = hold
-            due = min(hold._confirmed + RENEW_FRACTION * hold.ttl, hold._due)
-            # An early first report costs a renewal of all holds.
-            if (hold._report and not self.has_many) or due < self._wakes_at:
+            if hold._path.startswith("claims/"):
+                self._claims.add(hold.lease)
+            if self._needs_early_round(hold):
                 self._changed.notify()
             was_running, self._running = self._running, True
         # Outside the lock: start() switches greenlets, and a lock from before gevent's patching
@@ -449,12 +461,25 @@ class Keeper:
                 target=self._run, args=(self._changed,), name="hawserdb renewals", daemon=True
             ).start()
 
+    def _needs_early_round(self, hold: Hold) -> bool:
+        """Report whether a new hold cannot wait until the thread wakes.
+
+        A round renews all holds. Among many, a first report therefore waits, and so does a first
+        renewal that would be at most one interval late.
+        """
+        if hold._report and not self.has_many:
+            return True
+        intervals = 2 if self.has_many else 1
+        due = hold._confirmed + intervals * RENEW_FRACTION * hold.ttl
+        return min(due, hold._due) < self._wakes_at
+
     def remove(self, hold: Hold) -> None:
         """Stop renewing a hold."""
         hold._unshare()
         if self._pid == os.getpid():
             with self._changed:
                 self._holds.pop(hold.lease, None)
+                self._claims.discard(hold.lease)
                 may_linger = hold._is_adopted and self._wakes_at <= now() + KEEPER_LINGER
                 if not self._holds and not may_linger:
                     self._changed.notify()
@@ -481,6 +506,7 @@ class Keeper:
                 self._holds = {
                     lease: hold for lease, hold in self._holds.items() if not hold._reason
                 }
+                self._claims.intersection_update(self._holds)
             if stalled:
                 # The other holds need renewals.
                 limit = min(hold.ttl / 3 for hold in [*stalled, *dict(holds).values()])
@@ -501,10 +527,24 @@ class Keeper:
                 self._wakes_at = now() + pause
                 changed.wait(max(pause, 0.001))
 
+    def _take_reports(self, holds: Iterable[Hold]) -> list[dict[str, Any]]:
+        """Return the reports for one renewal. If not all fit, the holds take turns."""
+        at, cluster = now(), self._transport.settings_with_addresses()
+        if self.has_many:
+            due = (hold for hold in holds if at - hold._reported_at >= MIN_REPORT_INTERVAL)
+            holds = sorted(due, key=lambda hold: hold._reported_at)
+        reports = []
+        for hold in holds:
+            hold._reported_at = at
+            if report := hold._sync_report(cluster):
+                reports.append(report)
+            if len(reports) == MAX_REPORTS:
+                break
+        return reports
+
     def _renew(self, holds: dict[str, Hold]) -> None:
         """Renew leases in one request, with a timeout short enough to detect an expiry in time."""
-        cluster = self._transport.settings_with_addresses()
-        reports = [report for hold in holds.values() if (report := hold._sync_report(cluster))]
+        reports = self._take_reports(holds.values())
         limit = min(min(hold.left, hold.ttl / 3) for hold in holds.values())
         sent = now()
         lost = renew(self._transport, list(holds), reports, limit)

@@ -53,12 +53,10 @@ def renew(
 
     Return the lost leases with their reasons, or None if no node confirms in time.
     """
-    body = json.dumps(
-        {
-            "leases": leases,
-            "reports": [_with_hang_check(report) for report in reports[:MAX_REPORTS]],
-        }
-    ).encode()
+    checked = [_with_hang_check(report) for report in reports]
+    if len(checked) > MAX_REPORTS:  # a hung step must be among the reports that fit
+        checked.sort(key=lambda report: not report.get("problem"))
+    body = json.dumps({"leases": leases, "reports": checked[:MAX_REPORTS]}).encode()
     limit = max(limit, 0.01)
     try:
         answer = transport.call("POST", "renew", body=body, timeout=limit, attempt=limit / 2)

@@ -9,8 +9,9 @@ import contextlib
 import datetime
 import logging
 import math
+import os
+import threading
 import weakref
-from concurrent.futures import Future, wait
 from typing import Any
 
 from .._base.errors import HawserError
@@ -25,9 +26,12 @@ TIMEOUT = 2.0  # seconds per lookup; logging must not delay the agent
 # A problem within this time before an owner's last renewal explains the owner's silence.
 LOOKBACK = datetime.timedelta(seconds=10)
 # A lookup scans the cluster's history, which grows with each takeover. A client therefore makes at
-# most MAX_LOOKUPS in LOOKUP_PERIOD seconds.
+# most MAX_LOOKUPS in LOOKUP_PERIOD seconds, apart from those that find a release.
 MAX_LOOKUPS, LOOKUP_PERIOD = 64, 10.0
-NOT_LOOKED_UP = "not looked up, because this process takes over many agents at once"
+NOT_LOOKED_UP = (
+    "not looked up, because this process takes over many agents at once; "
+    "the previous owner may have released this one"
+)
 
 
 def log_loss(hold: Hold, reason: str) -> None:
@@ -45,7 +49,10 @@ def log_takeover(hold: Hold) -> None:
     epoch, _ = hold._epochs()
     if epoch <= 1 or not hold.lease:
         return
-    if cause := _lookups.setdefault(hold._db._transport, _Lookups()).cause(hold):
+    lookups = _lookups.get(hold._db._transport)
+    if not lookups or lookups.pid != os.getpid():  # a fork does not copy the running lookups
+        lookups = _lookups[hold._db._transport] = _Lookups()
+    if cause := lookups.cause(hold):
         log.warning(
             "this process is taking over agent %r, and continues from its last save; "
             "if you did not stop the previous owner, check its log. Cause: %s",
@@ -58,23 +65,26 @@ class _Lookups:
     """Limits the lookups of one client. A race between threads only changes the count a little."""
 
     def __init__(self) -> None:
+        self.pid = os.getpid()
         self._since, self._used = -math.inf, 0
-        self._latest: Future[str] = Future()
+        # Keeps lookups that will be refunded from using up the limit while they run.
+        self._running = threading.Semaphore(MAX_LOOKUPS)
 
     def cause(self, hold: Hold) -> str:
-        """Return the cause of a takeover, or "". Beyond the limit, the latest lookup decides."""
-        if now() - self._since >= LOOKUP_PERIOD:
-            self._since, self._used = now(), 0
-        if self._used >= MAX_LOOKUPS:
-            done, _ = wait([self._latest], 4 * TIMEOUT)
-            return NOT_LOOKED_UP if any(lookup.result() for lookup in done) else ""
-        lookup: Future[str] = Future()
-        self._latest, self._used, cause = lookup, self._used + 1, ""
-        try:
-            cause = _previous_loss(hold)
-        finally:
-            lookup.set_result(cause)
-        return cause
+        """Return the cause of a takeover, or "" after a release or a failed lookup."""
+        with self._running:
+            if now() - self._since >= LOOKUP_PERIOD:
+                self._since, self._used = now(), 0
+            if self._used >= MAX_LOOKUPS:
+                return NOT_LOOKED_UP
+            self._used += 1
+            try:
+                cause = _previous_loss(hold)
+            except HawserError:
+                return ""
+            if not cause:
+                self._used -= 1
+            return cause
 
 
 # The transport identifies its client, because a subclass of the client may have no hash.
@@ -82,14 +92,13 @@ _lookups: weakref.WeakKeyDictionary[object, _Lookups] = weakref.WeakKeyDictionar
 
 
 def _previous_loss(hold: Hold) -> str:
-    """Return why the previous owner lost the agent, or "" after a release or a failed lookup."""
-    with contextlib.suppress(HawserError):
-        for holder in hold._db.call("GET", hold._path, timeout=TIMEOUT).json()["holders"]:
-            event = _first_owner_change(hold, since=holder["since"])
-            if event and event["kind"] == "TAKEN_OVER":  # the claim was lost before the grant
-                event = _first_owner_change(hold, since=event["since"], until=holder["since"])
-            if event:
-                return f"{event['text']}{_last_problem(hold, event)}"
+    """Return why the previous owner lost the agent, or "" if that owner released it."""
+    for holder in hold._db.call("GET", hold._path, timeout=TIMEOUT).json()["holders"]:
+        event = _first_owner_change(hold, since=holder["since"])
+        if event and event["kind"] == "TAKEN_OVER":  # the claim was lost before the grant
+            event = _first_owner_change(hold, since=event["since"], until=holder["since"])
+        if event:
+            return f"{event['text']}{_last_problem(hold, event)}"
     return ""
 
 

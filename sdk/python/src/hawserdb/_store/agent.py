@@ -1134,4 +1134,4 @@ class Owned(Agent):
 
         A short poll soon leaves a frozen node, but costs too much CPU time for many agents.
         """
-        return max(self._poll, LONG_POLL) if self.hold._db._keeper.has_many else self._poll
+        return max(self._poll, self.hold._db._keeper.min_poll)
