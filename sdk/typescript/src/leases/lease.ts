@@ -333,6 +333,7 @@ export class LeaseKeeper {
   readonly #late: number;
   readonly #client = clients++;
   readonly #holds = new Map<Hold, string | undefined>(); // maps each claim or lock to the health report last sent to the renewer thread
+  readonly #reportedAt = new WeakMap<Hold, number>(); // when a renewal last carried each health report
   #running = false;
   #wake = () => {};
 
@@ -426,16 +427,27 @@ export class LeaseKeeper {
     await this.#transport.call("POST", "renew", call).catch(() => {}); // on failure, the lease ends without a recorded reason
   }
 
+  /** Returns the health reports for one renewal. If not all fit, the agents take turns. */
+  #takeReports(holds: Hold[]): object[] {
+    const at = performance.now();
+    const reportedAt = (held: Hold) => this.#reportedAt.get(held) ?? 0;
+    const reports: object[] = [];
+    for (const held of [...holds].sort((a, b) => reportedAt(a) - reportedAt(b))) {
+      this.#reportedAt.set(held, at);
+      const report = this.report(held);
+      if (report) reports.push({ lease: held.lease, ...wireReport(report) });
+      if (reports.length === maxReports) break;
+    }
+    return reports;
+  }
+
   /** Renews leases in one request, whose timeout is short enough to notice an expiry in time. */
   async #renew(holds: Hold[], omitted: { warnings?: undefined } = {}): Promise<void> {
     const limit = Math.max(Math.min(...holds.map((held) => Math.min(held.left, held.ttl / 3))), 10);
     const sent = now();
     for (const held of holds) held.lastSent = sent;
-    const reports = holds.flatMap((held) => {
-      const report = this.report(held);
-      return report ? [{ lease: held.lease, ...wireReport(report), ...omitted }] : [];
-    });
-    const body = JSON.stringify({ leases: holds.map((held) => held.lease), reports: reports.slice(0, maxReports) });
+    const reports = this.#takeReports(holds).map((report) => ({ ...report, ...omitted }));
+    const body = JSON.stringify({ leases: holds.map((held) => held.lease), reports });
     const signal = AbortSignal.timeout(Math.ceil(1.5 * limit)); // a hard deadline: unlike other calls, a renewal gets no extra time after the event loop was blocked
     const call = { body, headers: { "Content-Type": json }, timeout: limit, attempt: limit / 2, signal };
     try {

@@ -4,6 +4,7 @@
 // Logs why an agent moved to another process, in both processes.
 
 import type { HawserError } from "../base/errors.js";
+import { Gate } from "../tasks/gate.js";
 import { hang } from "./hang.js";
 import type { Hold, LeaseConnection } from "./lease.js";
 
@@ -16,18 +17,37 @@ export const lookup = { timeout: 2000 };
 const lookback = 10_000;
 /**
  * A lookup scans the cluster's history, which grows with each takeover. A client therefore makes at
- * most `maxLookups` in `lookupPeriod` ms.
+ * most `maxLookups` in `lookupPeriod` ms, apart from those that find a release.
  */
 const maxLookups = 64;
 const lookupPeriod = 10_000;
-const notLookedUp = "not looked up, because this process takes over many agents at once";
+const notLookedUp =
+  "not looked up, because this process takes over many agents at once; the previous owner may have released this one";
 
-/** The lookups of one client in the current period. */
-interface Lookups {
-  since: number;
-  used: number;
-  /** The result of the latest lookup, which also decides whether a takeover without one is logged. */
-  latest?: Promise<string>;
+/** Limits the lookups of one client. */
+class Lookups {
+  #since = Number.NEGATIVE_INFINITY;
+  #used = 0;
+  /** Keeps lookups that will be refunded from using up the limit while they run. */
+  readonly #running = new Gate(maxLookups);
+
+  /** Returns the cause of a takeover, or "" after a release. */
+  async cause(owner: Owner): Promise<string> {
+    const leave = await this.#running.enter(owner.stop);
+    try {
+      if (performance.now() - this.#since >= lookupPeriod) {
+        this.#since = performance.now();
+        this.#used = 0;
+      }
+      if (this.#used >= maxLookups) return notLookedUp;
+      this.#used++;
+      const cause = await previousLoss(owner);
+      if (!cause) this.#used--;
+      return cause;
+    } finally {
+      leave();
+    }
+  }
 }
 
 const lookupsOf = new WeakMap<LeaseConnection, Lookups>();
@@ -69,18 +89,13 @@ const takingOver =
 export async function logTakeover(owner: Owner, log: (message: string) => void): Promise<void> {
   const [epoch] = owner.hold.epochs;
   if (epoch <= 1 || !owner.hold.lease) return;
-  let lookups = lookupsOf.get(owner.db);
-  if (!lookups || performance.now() - lookups.since >= lookupPeriod) {
-    lookups = { since: performance.now(), used: 0 };
-    lookupsOf.set(owner.db, lookups);
-  }
-  const isLookedUp = ++lookups.used <= maxLookups;
-  if (isLookedUp) lookups.latest = previousLoss(owner);
-  const cause = await lookups.latest;
-  if (cause) log(`${takingOver} Cause: ${isLookedUp ? cause : notLookedUp}`);
+  const lookups = lookupsOf.get(owner.db) ?? new Lookups();
+  lookupsOf.set(owner.db, lookups);
+  const cause = await lookups.cause(owner).catch(() => ""); // ignore errors, because the log message is optional
+  if (cause) log(`${takingOver} Cause: ${cause}`);
 }
 
-/** Returns why the previous owner lost the agent, or "" after a release or a failed lookup. */
+/** Returns why the previous owner lost the agent, or "" if that owner released it. */
 async function previousLoss({ db, name, stop }: Owner): Promise<string> {
   const { timeout } = lookup;
   const history = async (since: string | undefined, until?: string) => {
@@ -96,13 +111,11 @@ async function previousLoss({ db, name, stop }: Owner): Promise<string> {
     const last = moments.findLast(({ kind, instance }) => ["UNHEALTHY", "HEALTHY"].includes(kind) && instance === loss.instance);
     return last?.kind === "UNHEALTHY" ? `; before that, ${last.text}` : "";
   };
-  try {
-    const claim = await db.call("GET", `claims/${name}`, { timeout, signal: stop });
-    for (const { since } of (claim.json() as { holders: { since: string }[] }).holders) {
-      let moment = await firstOwnerChange(since);
-      if (moment?.kind === "TAKEN_OVER") moment = await firstOwnerChange(moment.since, since); // the previous owner lost its claim earlier, so look up that loss
-      if (moment) return `${moment.text}${await lastProblem(moment)}`;
-    }
-  } catch {} // ignore errors, because the log message is optional
+  const claim = await db.call("GET", `claims/${name}`, { timeout, signal: stop });
+  for (const { since } of (claim.json() as { holders: { since: string }[] }).holders) {
+    let moment = await firstOwnerChange(since);
+    if (moment?.kind === "TAKEN_OVER") moment = await firstOwnerChange(moment.since, since); // the previous owner lost its claim earlier, so look up that loss
+    if (moment) return `${moment.text}${await lastProblem(moment)}`;
+  }
   return "";
 }
