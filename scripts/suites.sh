@@ -6,6 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/lib/jobs.sh
+source scripts/lib/release.sh
 
 lint_module() { # FOLDER: runs every linter, also those that `make lint` omits there
 	local config=$PWD/.golangci.yml
@@ -26,8 +27,7 @@ test_with_sdks() { # FOLDER: tests and lints a module that imports the model SDK
 }
 
 build_release() { # COMMIT: builds $temporary/hawser
-	git archive "$1" | tar -x -C "$temporary"
-	"$GO" build -C "$temporary" -o hawser ./cmd/hawser
+	"$GO" build -C "$(tree_of "$temporary" "$1")" -o "$temporary/hawser" ./cmd/hawser
 }
 
 # Go.
