@@ -24,6 +24,9 @@ outages: ## 20 agents while services, processes and nodes fail, for DURATION (10
 fleet: ## thousands of live agents through overloads; ONLY selects trials, and NODES and CLIENTS name a release (needs Node.js)
 	bash tests/fleet/run.sh $(if $(AGENTS),--agents $(AGENTS)) $(ONLY)
 
+fleet-guards: ## the delays of one agent and of fifty, in virtual time, beside those of the release BASELINE
+	bash tests/fleet/guards/run.sh
+
 pool-takeover: ## cut off one of 5 processes with 1,000 agents, kill one of MEMBERS (20) with AGENTS (10000), and measure how soon the agents run again
 	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool$$' ./client/agent -args -pool.agents=1000 -pool.members=5 -pool.nodes=3
 	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool_Processes$$' ./client/agent -args -fleet.agents=$(or $(AGENTS),10000) -fleet.members=$(or $(MEMBERS),20) -fleet.nodes=3
