@@ -6,12 +6,13 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 
 from nodes import Nodes
-from workers import Counts, Worker, cpu_seconds, create_agents, megabytes
+from workers import Counts, Worker, cpu_seconds, megabytes, run_once
 
 CALM = 4.0  # seconds without a start, after which a complete fleet counts as settled
 POLL = 0.25  # seconds
@@ -35,11 +36,17 @@ class Fleet:
         self._settled_at: float | None = None
 
     def create(self, agents: int) -> None:
-        create_agents(self.nodes, agents)
+        run_once(self.nodes, "create", agents)
+
+    def begin_outage(self, agents: int) -> None:
+        """Let the model fail, and make the live agents due. A Go worker does both itself."""
+        self.send("outage")
+        if self._runner in ("python", "typescript"):
+            run_once(self.nodes, "wake", agents)
 
     def add_workers(self, agents: range, processes: int) -> list[Worker]:
         """Start processes that divide the agents among them."""
-        size = len(agents) // processes
+        size = math.ceil(len(agents) / processes)
         before = len(self.workers)
         for part in range(processes):
             own = agents[part * size : (part + 1) * size]

@@ -9,6 +9,7 @@ import argparse
 import contextlib
 import resource
 import shutil
+import signal
 import sys
 import tempfile
 import time
@@ -49,7 +50,7 @@ def idle(fleet: Fleet, _: int) -> None:
 def outage(seconds: float) -> Callable[[Fleet, int], None]:
     def play(fleet: Fleet, agents: int) -> None:
         with fleet.event(f"the model returns 429 for {seconds:g} s", Limits()):
-            fleet.send("outage")
+            fleet.begin_outage(agents)
             time.sleep(seconds)
         with fleet.event("the model works again", Limits()):
             fleet.send("repair")
@@ -64,6 +65,10 @@ def kill_worker(fleet: Fleet, agents: int) -> None:
     with fleet.event("a worker dies", Limits(starts=victim.counts.active)):
         victim.kill()
         fleet.settle(agents, 10)
+    if not fleet.misses:
+        with fleet.event("it returns as their twin", Limits()):
+            fleet.add_workers(victim.agents, 1)
+            fleet.await_twins(agents, TIMEOUT)
 
 
 def kill_leader(fleet: Fleet, agents: int) -> None:
@@ -111,8 +116,19 @@ TRIALS = {
     "death": Trial("run", 3000, twins=True, events=[kill_worker]),
     "freeze": Trial("run", 3000, twins=True, events=[kill_leader, freeze]),
     "overload": Trial("run", 3000, twins=True, events=[overload]),
+    "start-pool": Trial("pool", 10000, twins=False, events=[]),
     **{f"idle-{runner}": Trial(runner, 1000, twins=False, events=[idle]) for runner in COMMANDS},
 }
+
+
+def trial_of(name: str) -> Trial:
+    """Return a trial. A name such as "death+freeze" plays several in one fleet."""
+    if unknown := set(name.split("+")) - set(TRIALS):
+        raise ValueError(f"no trial is named {', '.join(map(repr, unknown))}")
+    parts = [TRIALS[part] for part in name.split("+")]
+    if len({(part.runner, part.twins) for part in parts}) > 1:
+        raise ValueError(f"the trials of {name} need different fleets")
+    return parts[0]._replace(events=[event for part in parts for event in part.events])
 
 
 def play(trial: Trial, folder: Path) -> list[str]:
@@ -134,14 +150,20 @@ def main() -> int:
     parser.add_argument("--agents", type=int, help="replaces each trial's number of agents")
     parser.add_argument("--logs", type=Path, help="a folder that keeps the logs of each trial")
     args = parser.parse_args()
-    if unknown := set(args.names) - set(TRIALS):
-        parser.error(f"no trial is named {', '.join(unknown)}")
+    if args.agents is not None and args.agents < 1:
+        parser.error("--agents must be at least 1")
+    try:
+        trials = [(name, trial_of(name)) for name in args.names or TRIALS]
+    except ValueError as error:
+        parser.error(str(error))
+    # Without this, a terminated trial would leave its nodes running.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     max_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
 
     has_missed = False
-    for name in args.names or TRIALS:
-        trial = TRIALS[name]._replace(agents=args.agents or TRIALS[name].agents)
+    for name, default in trials:
+        trial = default._replace(agents=args.agents or default.agents)
         print(f"{name}: {trial.agents} agents{' with twins' * trial.twins}", flush=True)
         with tempfile.TemporaryDirectory() as folder:
             misses = play(trial, Path(folder))

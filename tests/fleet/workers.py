@@ -11,7 +11,7 @@ import subprocess
 import sys
 import threading
 from pathlib import Path
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from nodes import TIMEOUT, Nodes
 
@@ -33,8 +33,9 @@ class Counts(NamedTuple):
     failures: int = 0  # how often a runner has ended
 
 
-def create_agents(nodes: Nodes, count: int) -> None:
-    command = [*GO, "create", "0", str(count)]
+def run_once(nodes: Nodes, action: Literal["create", "wake"], count: int) -> None:
+    """Create the first ``count`` agents, or send each of them a message."""
+    command = [*GO, action, "0", str(count)]
     subprocess.run(command, env=nodes.variables, check=True, timeout=TIMEOUT)
 
 
@@ -46,6 +47,7 @@ class Worker:
     """
 
     def __init__(self, nodes: Nodes, name: str, runner: str, agents: range) -> None:
+        self.agents = agents
         self.counts = Counts()
         variables = {
             **nodes.variables,

@@ -29,8 +29,8 @@ const (
 	// meanPause is the mean time between two steps of an agent.
 	meanPause      = 45 * time.Second
 	reportInterval = 250 * time.Millisecond
-	// maxCreating limits the agents that are created at once.
-	maxCreating = 64
+	// maxCallers limits the agents that are created or woken at once.
+	maxCallers = 64
 )
 
 type state struct{ Answers []string }
@@ -50,8 +50,12 @@ func main() {
 	first, count := must(strconv.Atoi(os.Args[2])), must(strconv.Atoi(os.Args[3]))
 	outageBegun, beginOutage := context.WithCancel(context.Background())
 	w := &worker{client: must(client.Dial(must(client.ConfigFromEnv()))), outageBegun: outageBegun}
-	if runner == "create" {
-		w.create(context.Background(), count)
+	switch runner {
+	case "create":
+		forEach(count, func(name string) { must(w.client.Agent(name).Save(context.Background(), []byte("{}"))) })
+		return
+	case "wake":
+		forEach(count, func(name string) { must(client.SendJSON(context.Background(), w.client, name, "wake")) })
 		return
 	}
 	go w.run(context.Background(), runner, first, count)
@@ -71,16 +75,17 @@ func must[T any](v T, err error) T {
 
 func nameOf(number int) string { return fmt.Sprintf("%s/%05d", prefix, number) }
 
-func (w *worker) create(ctx context.Context, count int) {
-	var creators sync.WaitGroup
-	for offset := range maxCreating {
-		creators.Go(func() {
-			for i := offset; i < count; i += maxCreating {
-				must(w.client.Agent(nameOf(i)).Save(ctx, []byte("{}")))
+// forEach calls f with the names of the first count agents.
+func forEach(count int, f func(name string)) {
+	var callers sync.WaitGroup
+	for offset := range maxCallers {
+		callers.Go(func() {
+			for i := offset; i < count; i += maxCallers {
+				f(nameOf(i))
 			}
 		})
 	}
-	creators.Wait()
+	callers.Wait()
 }
 
 func (w *worker) report() {
