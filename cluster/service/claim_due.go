@@ -237,11 +237,13 @@ func dueToProto(view *fsm.View, c table.DueClaim, withContent bool) *hawserv1.Du
 	if !withContent {
 		return m
 	}
-	page, err := view.Inboxes().List(c.Agent, 0, inboxPage, inboxBytes)
-	if err != nil {
-		return m
+	if c.Reason != hawser.DueVote { // a vote needs no messages
+		page, err := view.Inboxes().List(c.Agent, 0, inboxPage, inboxBytes)
+		if err != nil {
+			return m
+		}
+		m.Messages, m.MoreMessages = messagesToProto(page.Messages), page.More
 	}
-	m.Messages, m.MoreMessages = messagesToProto(page.Messages), page.More
 	head, path, err := view.Path(c.Agent, 0)
 	if err != nil || head.Number != c.Head.Number || head.Size > maxDueState || path.Chain.Keyframe > 2*maxDueState {
 		return m

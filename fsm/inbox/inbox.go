@@ -140,19 +140,24 @@ func messageNumber(key []byte) (number uint64, ok bool) {
 // inbox returns the inbox of an agent. If the agent never got a message, its message numbers
 // continue from the namespace's starting number.
 func (c Inboxes) inbox(id hawser.AgentID) (inboxRecord, error) {
-	value, err := c.Get(inboxKey(id))
-	if err != nil {
-		return inboxRecord{}, err
+	if rec, found, err := c.storedInbox(id); found || err != nil {
+		return rec, err
 	}
-	if value == nil {
-		floor, err := c.inboxFloor(id.Namespace)
-		return startInbox(floor), err
+	floor, err := c.inboxFloor(id.Namespace)
+	return startInbox(floor), err
+}
+
+// storedInbox returns an agent's inbox, and reports whether it has a record.
+func (c Inboxes) storedInbox(id hawser.AgentID) (inboxRecord, bool, error) {
+	value, err := c.Get(inboxKey(id))
+	if err != nil || value == nil {
+		return inboxRecord{}, false, err
 	}
 	rec, err := table.Parse[inboxRecord](value)
 	if err != nil {
-		return inboxRecord{}, table.DamagedKey("inbox", id, 0)
+		return inboxRecord{}, false, table.DamagedKey("inbox", id, 0)
 	}
-	return *rec, nil
+	return *rec, true, nil
 }
 
 func (c Inboxes) putInbox(id hawser.AgentID, rec inboxRecord) {
@@ -194,7 +199,7 @@ func (c Inboxes) Sender(id hawser.AgentID, number uint64) (hawser.VersionRef, er
 // OldestSent returns the time at which the oldest message of an inbox was sent. ok is false if the
 // inbox is empty.
 func (c Inboxes) OldestSent(id hawser.AgentID) (sent int64, ok bool, err error) {
-	box, err := c.inbox(id)
+	box, _, err := c.storedInbox(id)
 	if err != nil || box.count == 0 {
 		return 0, false, err
 	}

@@ -221,6 +221,9 @@ func (x Index) derive(s *subject, old *entry, edit func(*attempts)) (e entry, gr
 		return entry{}, 0, nil
 	}
 	e.isPaused = s.pausesSteps()
+	if e.isPaused && !old.exists() { // there is no place or backoff to keep
+		return entry{}, 0, nil
+	}
 	e.prefix, e.topic, e.isRunning = r.prefix, r.topic, a.Busy && !e.isPaused
 	e.terms = x.termsOf(a.ID.Name, r.prefix, head.Labels)
 	e.attempts = s.stepAttempts(old).at(a.Live, edit)
