@@ -101,7 +101,8 @@ func TestTransact_Undone(t *testing.T) {
 	})
 }
 
-// Claim: the error of a transaction that waits in vain for a served agent gives that reason.
+// Claim: the error of a transaction that waits in vain for a served agent gives that reason, and so
+// does the error of its retry.
 func TestTransact_NamesServedAgents(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c, ctx := simtest.StartCluster(t, 1, simtest.InMemory).Client(), t.Context()
@@ -112,12 +113,16 @@ func TestTransact_NamesServedAgents(t *testing.T) {
 			_ = agent.Serve(ctx, c, agent.Service[int]{Prefix: "users"}, func(context.Context, *agent.Turn[int]) error { return nil })
 		})
 		for name, want := range map[string]bool{"users/ann": true, "down": false} {
-			_, err := c.Transact(ctx, client.Txn{Participants: tasks(name)})
+			info, err := c.Transact(ctx, client.Txn{Participants: tasks(name)})
 			if !errors.Is(err, hawser.ErrTxnAborted) {
 				t.Fatalf("%s: %v, want an abort", name, err)
 			}
 			if got := strings.Contains(err.Error(), `no worker votes for the prefix "users"`); got != want {
 				t.Errorf("%s: %v; want the reason: %t", name, err, want)
+			}
+			_, again := c.Transact(ctx, client.Txn{ID: info.ID.ID, Deadline: info.DeadlineAt, Participants: tasks(name)})
+			if again == nil || again.Error() != err.Error() {
+				t.Errorf("%s: the retry got %v, want %v", name, again, err)
 			}
 		}
 	})

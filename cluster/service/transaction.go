@@ -53,6 +53,7 @@ func (s *Service) Transact(r *hawserv1.TransactRequest, stream grpc.ServerStream
 			return err
 		}
 	}
+	b.explainAbort(begun)
 	if isForwarded(ctx) || hawser.TxnState(begun.GetTransaction().GetState()).Decided() {
 		return wire.FromStatus(stream.Send(begun))
 	}
@@ -60,6 +61,23 @@ func (s *Service) Transact(r *hawserv1.TransactRequest, stream grpc.ServerStream
 		notifyAt = time.Now() // notify the initiator at once, because the transaction is waiting for the initiator's decision
 	}
 	return s.streamDecision(stream, command, begun, notifyAt)
+}
+
+// explainAbort adds the reasons of served participants for a retry that finds its transaction aborted. It
+// ignores errors, because they must not hide the decision.
+func (b *Backend) explainAbort(resp *hawserv1.TransactResponse) {
+	if hawser.TxnState(resp.GetTransaction().GetState()) != hawser.TxnAborted {
+		return
+	}
+	view, err := b.Machine.View()
+	if err != nil {
+		return
+	}
+	defer closeView(view)
+	t := wire.TxnFromProto(resp.GetTransaction())
+	if view.Txns().ExplainServed(&t) == nil {
+		resp.Transaction = wire.TxnToProto(t)
+	}
 }
 
 // beginCommand validates r and returns its command.
