@@ -384,7 +384,7 @@ func (p *Postpone) Apply(tx *table.Tx) (table.Result, error) {
 		return tx.RefuseOr(refusal, err)
 	}
 	x := Index{Tx: tx}
-	minDelay, isQuarantined, err := x.quarantineDelay(p.Agent)
+	minDelay, isQuarantined, err := x.quarantineDelay(agent)
 	if err != nil {
 		return table.Result{}, err
 	}

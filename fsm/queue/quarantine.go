@@ -15,13 +15,14 @@ import (
 const maxQuarantineDelay = time.Minute
 
 // quarantineDelay returns the min postponement of a quarantined agent. Workers derive their backoff from
-// the failures, which do not grow in a quarantine. The delay is therefore the age of the agent's recovery
-// record, which doubles from one postponement to the next. isQuarantined is false below [table.Level9].
-func (x Index) quarantineDelay(id hawser.AgentID) (delay time.Duration, isQuarantined bool, err error) {
+// the failures, which do not grow in a quarantine. The delay is therefore the time for which the agent's work
+// has waited in the quarantine, which doubles from one postponement to the next. isQuarantined is false below
+// [table.Level9].
+func (x Index) quarantineDelay(a *table.Agent) (delay time.Duration, isQuarantined bool, err error) {
 	if x.State.Level < table.Level9 {
 		return 0, false, nil
 	}
-	id.Name = layout.RecordName(id.Name)
+	id := hawser.AgentID{Namespace: a.ID.Namespace, Name: layout.RecordName(a.ID.Name)}
 	record, err := x.Agent(id)
 	if err != nil || record.Live == 0 {
 		return 0, false, err
@@ -33,5 +34,27 @@ func (x Index) quarantineDelay(id hawser.AgentID) (delay time.Duration, isQuaran
 	if !layout.IsQuarantine(head.Labels) {
 		return 0, false, nil
 	}
-	return min(time.Duration(x.State.Time-head.Created), maxQuarantineDelay), true, nil
+	since, err := x.waitingSince(a)
+	if err != nil {
+		return 0, false, err
+	}
+	waited := time.Duration(x.State.Time - max(since, head.Created))
+	return min(waited, maxQuarantineDelay), true, nil
+}
+
+// waitingSince returns the time at which an agent became due, or the time of its newest version if that is
+// later or no step is due. It returns 0 for an agent in no queue.
+func (x Index) waitingSince(a *table.Agent) (int64, error) {
+	s, err := x.subjectOf(a, &entry{})
+	if err != nil || s.agent == nil {
+		return 0, err
+	}
+	due, _, err := x.dueTime(a.ID, s.head, s.rules, attempts{})
+	if err != nil {
+		return 0, err
+	}
+	if due > x.State.Time {
+		return s.head.Created, nil
+	}
+	return max(due, s.head.Created), nil
 }

@@ -62,6 +62,17 @@ func TestFinder_QuarantineIsNoFailure(t *testing.T) {
 	l.wantFailing(1)
 }
 
+// A repair restarts the backoff of a quarantined agent, as any save does.
+func TestFinder_RepairInQuarantine(t *testing.T) {
+	l := newQuarantine(t, table.Level9)
+	l.now = l.now.Add(time.Hour)
+	l.save("chat/a", "hawser.wake=0")
+	grantedAt, _ := l.decline(10)
+	if want := []int{1, 2, 4, 8}; !slices.Equal(grantedAt, want) {
+		t.Errorf("got grants at the seconds %v, want %v", grantedAt, want)
+	}
+}
+
 // Below level 9, each postponement counts, as it does on the older nodes of the cluster.
 func TestFinder_QuarantineAtLevel8(t *testing.T) {
 	if _, failures := newQuarantine(t, table.Level8).decline(10); failures != 9 {
