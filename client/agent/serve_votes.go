@@ -20,6 +20,9 @@ const (
 	decisionWait = 100 * time.Millisecond
 	// decisionAttempts is the number of calls of a failing Commit or Rollback before a waiting step fails.
 	decisionAttempts = 8
+	// prepareRetryTime is the time for which a vote claim retries a failing Prepare. The claim then ends, so
+	// that the agent's steps can run, and another worker can vote.
+	prepareRetryTime = time.Second
 )
 
 // votedLabels lists the labels that a vote copies from the previous version.
@@ -32,8 +35,9 @@ type servedVoter[S any] struct {
 	// staying ends with the claim's last step, or when the worker of a vote claim stops.
 	staying   context.Context //nolint:containedctx // Idle derives its contexts from it
 	hasUpdate bool
-	// failed is the last transaction for which Prepare has returned an error.
-	failed stepping.Attempt
+	// failed is the last transaction for which Prepare has returned an error, first at failedAt.
+	failed   stepping.Attempt
+	failedAt time.Time
 }
 
 // serveWithVotes votes, and also runs the steps unless the claim is a vote claim. It returns only between
@@ -74,7 +78,7 @@ func (v *servedVoter[S]) prepare(ctx context.Context, req client.TxnRequest) ([]
 		return nil, client.VoteNo("the agent has finished")
 	}
 	mayHaveVoted := v.staged != nil
-	if isClosed(v.leaving) && !mayHaveVoted {
+	if !mayHaveVoted && (isClosed(v.leaving) || v.isRetryTimeOver()) {
 		return nil, v.leave(ctx, req.ID)
 	}
 	if err := v.acquireInTime(ctx); errors.Is(err, ErrStopping) {
@@ -83,10 +87,16 @@ func (v *servedVoter[S]) prepare(ctx context.Context, req client.TxnRequest) ([]
 		return nil, err
 	}
 	next, err := v.ownership.prepare(ctx, req)
-	if err != nil {
+	if err != nil && v.failed != v.round.first {
 		v.failed = v.round.first
+		v.failedAt = time.Now()
 	}
 	return next, err
+}
+
+// isRetryTimeOver reports whether a vote claim has retried the current Prepare for prepareRetryTime.
+func (v *servedVoter[S]) isRetryTimeOver() bool {
+	return v.served.isForVotes() && v.failed == v.round.first && time.Since(v.failedAt) >= prepareRetryTime
 }
 
 // leave ends the participation without a vote. It first undoes the partial work of a failed Prepare,

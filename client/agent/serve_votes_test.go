@@ -231,6 +231,52 @@ func TestServe_PrepareStalls(t *testing.T) {
 	}
 }
 
+// Claim: an agent's steps run while its Prepare keeps failing, as under Run. The transaction can still commit.
+func TestServe_StepsRunWhilePrepareFails(t *testing.T) {
+	withSleepers(t, func(t *testing.T, c *client.Client, s agent.Service[tally]) {
+		prepare := s.Config.Participant.Prepare
+		s.Config.Participant.Prepare = func(ctx context.Context, state *tally, req client.TxnRequest) (*tally, error) {
+			if len(state.Heard) == 0 {
+				return nil, errors.New("no step has run")
+			}
+			return prepare(ctx, state, req)
+		}
+		serve(t, c, s, hear)
+		decided := make(chan error, 1)
+		go func() { decided <- transactAll(t.Context(), c, "paid", "chat/a") }()
+		time.Sleep(500 * time.Millisecond)
+		post(t, c, "chat/a", "step")
+		if err := <-decided; err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		expectIdle(t, c, "chat/a", 0, "step", "paid")
+	})
+}
+
+// Claim: the age of a quarantine delays neither a recent message nor a vote once the quarantine is lifted.
+func TestServe_AfterALongQuarantine(t *testing.T) {
+	withSleepers(t, func(t *testing.T, c *client.Client, s agent.Service[tally]) {
+		if err := agent.Quarantine(t.Context(), c, "chat/a", "ada", "loops"); err != nil {
+			t.Fatal(err)
+		}
+		serve(t, c, s, hear)
+		time.Sleep(30 * time.Second)
+		post(t, c, "chat/a", "step")
+		decided := make(chan error, 1)
+		go func() { decided <- transactAll(t.Context(), c, "paid", "chat/a") }()
+		time.Sleep(time.Second)
+		if err := agent.Unquarantine(t.Context(), c, "chat/a", "ada", "fixed"); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-decided; err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		expectIdle(t, c, "chat/a", 0, "paid", "step")
+	})
+}
+
 // Claim: every transaction that waits for a quarantined or undecodable agent names that cause.
 func TestServe_NamesWhyAnAgentCannotVote(t *testing.T) {
 	withSleepers(t, func(t *testing.T, c *client.Client, s agent.Service[tally]) {
