@@ -65,7 +65,8 @@ func pay(ctx context.Context, c *client.Client, name string, t *agent.Turn[accou
 		}
 	}
 	o := a.Open
-	if a.LastPaid != o.Number {
+	isToSelf := o.To == name // the credit would replace the debit in the map
+	if a.LastPaid != o.Number && !isToSelf {
 		changes := map[string]change{name: {Amount: -o.Amount, Order: o}, o.To: {Amount: o.Amount}}
 		_, err := client.TransactJSON(ctx, c, client.Txn{}, changes)
 		isRefusal := errors.Is(err, hawser.ErrTxnAborted) && !agent.IsTransient(err)
