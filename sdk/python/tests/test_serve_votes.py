@@ -172,7 +172,7 @@ def test_a_timeout_names_why_the_agent_cannot_vote(hawser, agent, reason):
     def is_named():
         with pytest.raises(Aborted) as aborted:
             transact(hawser, [account], timeout=1)
-        return reason in str(aborted.value)
+        return reason in str(aborted.value) and "An owner votes only" not in str(aborted.value)
 
     with serving(hawser, agent.name):
         until(is_named)  # on a busy machine, the worker may miss a transaction

@@ -138,5 +138,8 @@ test("a timeout names why a served agent cannot vote", async () => {
   await using _ = serving("why");
   // On a busy machine, the worker may miss a transaction.
   for (const [agent, reason] of reasons)
-    await until(async () => String(await transact([agent], "paid", 1000).catch(String)).includes(reason));
+    await until(async () => {
+      const text = String(await transact([agent], "paid", 1000).catch(String));
+      return text.includes(reason) && !text.includes("An owner votes only");
+    });
 });

@@ -174,6 +174,9 @@ async function aborted(db: Connection, id: string, detail: string): Promise<Haws
   const against = txn?.participants.find(({ vote, reason }) => vote === "no" && !reason?.startsWith(inStep));
   if (against)
     return new HawserError({ code: "txn_aborted", retry: "never", detail, agent: against.agent, reason: against.reason ?? "" });
+  const missing = txn?.participants.filter(({ vote }) => vote === "none") ?? [];
+  const isExplained = missing.length > 0 && missing.every(({ reason }) => reason);
+  if (isExplained) return new HawserError({ code: "txn_aborted", retry: "backoff", detail });
   const hint =
     "An owner votes only if it runs with prepare. It votes between steps, and in turn.wait, turn.receive and turn.transact";
   return new HawserError({ code: "txn_aborted", retry: "backoff", detail: `${detail}. ${hint}` });

@@ -222,6 +222,9 @@ def _aborted(db: Connection, txn: str, detail: str) -> Aborted:
         if vote["vote"] == "no" and not vote.get("reason", "").startswith(IN_STEP)
     ]
     if not against:
+        missing = [vote for vote in votes if vote["vote"] == "none"]
+        if missing and all(vote.get("reason") for vote in missing):  # detail names each cause
+            return Aborted(detail, retry="backoff")
         hint = (
             "An owner votes only if it runs with prepare=. "
             "It votes between steps, and in turn.wait, turn.receive and turn.transact"
