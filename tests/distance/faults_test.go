@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
 
 // Claim: followers with slow disks store many entries per sync, so no queue of syncs builds up.
 func TestSlowFollowers(t *testing.T) {
+	testutil.Medium(t)
 	const meanSync = 10 * time.Millisecond
 	for _, roundTrip := range []time.Duration{time.Millisecond, nearRegions} {
 		inRegions(t, roundTrip, func(r *regions) {
@@ -35,6 +37,7 @@ func TestSlowFollowers(t *testing.T) {
 
 // Claim: overlapping entries do not keep a leader with a slow disk from committing.
 func TestSlowLeader(t *testing.T) {
+	testutil.Medium(t)
 	inRegions(t, nearRegions, func(r *regions) {
 		for _, disk := range r.disks {
 			disk.SetDelay(2 * r.roundTrip) // an entry takes 2.5 round trips on average
@@ -45,6 +48,7 @@ func TestSlowLeader(t *testing.T) {
 
 // Claim: a follower with very slow syncs receives large requests, so it soon completes a majority.
 func TestSlowFollowerCatchesUp(t *testing.T) {
+	testutil.Medium(t)
 	inRegions(t, time.Millisecond, func(r *regions) {
 		clients, leader := r.dialMany(1), r.Leader()
 		r.disks[(leader+1)%3].SetDelay(330 * time.Millisecond)
@@ -56,6 +60,7 @@ func TestSlowFollowerCatchesUp(t *testing.T) {
 
 // Claim: a deposed leader stops although its followers have not read megabytes of entries.
 func TestStopBesideStalledFollowers(t *testing.T) {
+	testutil.Medium(t)
 	inRegions(t, farRegions, func(r *regions) {
 		clients, leader := r.dialMany(1), r.Leader()
 		r.saveInLoops(clients, 2*mb, 3) // the windows grow beyond the streams' buffers
@@ -90,6 +95,7 @@ func (r *regions) onThinLink(load func()) {
 }
 
 func TestThinLink_Uploads(t *testing.T) {
+	testutil.Medium(t)
 	atBothDistances(t, func(r *regions) {
 		clients := r.dialMany(2)
 		r.onThinLink(func() {
@@ -103,6 +109,7 @@ func TestThinLink_Uploads(t *testing.T) {
 }
 
 func TestThinLink_CatchUp(t *testing.T) {
+	testutil.Medium(t)
 	inRegions(t, farRegions, func(r *regions) {
 		clients := r.dialMany(1)
 		follower := (r.Leader() + 1) % 3
@@ -116,6 +123,7 @@ func TestThinLink_CatchUp(t *testing.T) {
 
 // Claim: a leader with many entries in flight has a successor when it has stopped.
 func TestHandoverUnderLoad(t *testing.T) {
+	testutil.Medium(t)
 	inRegions(t, farRegions, func(r *regions) {
 		clients := r.dialMany(4)
 		r.saveAtRandom(200, func() {

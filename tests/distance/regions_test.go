@@ -24,7 +24,6 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
@@ -67,7 +66,6 @@ type regions struct {
 // inRegions runs test in virtual time.
 func inRegions(t *testing.T, roundTrip time.Duration, test func(*regions)) {
 	t.Helper()
-	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		t.Helper()
 		r := &regions{t: t, net: simnet.New(0), roundTrip: roundTrip}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 const (
@@ -28,6 +29,7 @@ func atBothDistances(t *testing.T, test func(*regions)) {
 
 // Claim: a small save does not wait for the round trip of another save.
 func TestSmallSaves(t *testing.T) {
+	testutil.Medium(t)
 	atBothDistances(t, func(r *regions) {
 		calls := r.saveAtRandom(100, func() { time.Sleep(4 * time.Second) })
 		calls.check("random arrivals", 50, 1.1)
@@ -37,6 +39,7 @@ func TestSmallSaves(t *testing.T) {
 
 // Claim: large saves share their round trips, and delay small saves little.
 func TestLargeSaves(t *testing.T) {
+	testutil.Medium(t)
 	atBothDistances(t, func(r *regions) {
 		clients := r.dialMany(16)
 		r.saveInLoops(clients, 100*kb, 10).check("100 KB from 16 clients", 50, 1.5)
@@ -49,6 +52,7 @@ func TestLargeSaves(t *testing.T) {
 
 // Claim: no save of a burst fails, although a node admits only 16 uploads at once.
 func TestBurstOfUploads(t *testing.T) {
+	testutil.Medium(t)
 	inRegions(t, farRegions, func(r *regions) {
 		r.saveInLoops(r.dialMany(64), 200*kb, 1).check("64 saves of 200 KB", 50, 20)
 	})
@@ -56,6 +60,7 @@ func TestBurstOfUploads(t *testing.T) {
 
 // Claim: a client that does not know a state's size waits for only one read index.
 func TestFirstRestore(t *testing.T) {
+	testutil.Medium(t)
 	inRegions(t, farRegions, func(r *regions) {
 		if err := r.save(r.dial().Agent("large"), 100*kb); err != nil {
 			r.t.Fatal(err)
@@ -74,6 +79,7 @@ func TestFirstRestore(t *testing.T) {
 
 // Claim: concurrent two-phase commits take little more than their two round trips.
 func TestTwoPhaseCommits(t *testing.T) {
+	testutil.Medium(t)
 	atBothDistances(t, func(r *regions) {
 		calls := &tally{r: r}
 		var callers sync.WaitGroup
