@@ -141,7 +141,8 @@ func (w *poolMonitor[S]) rebalance(ctx context.Context) error {
 	return nil
 }
 
-// claimShare claims free agents until this member has its share, or no agent is free.
+// claimShare claims free agents until this member has its share, or no agent is free. It also ends when the
+// members change, because the first of several starting members would otherwise claim the whole pool.
 func (w *poolMonitor[S]) claimShare(ctx context.Context, members []poolMember) error {
 	for {
 		free := w.missing(members)
@@ -158,7 +159,9 @@ func (w *poolMonitor[S]) claimShare(ctx context.Context, members []poolMember) e
 			}
 			w.start(ctx, claim)
 		}
-		if w.missing(members) <= 0 || len(claims) == 0 && !more {
+		isNoneFree := len(claims) == 0 && !more
+		isShareOutdated := len(w.changed) > 0
+		if w.missing(members) <= 0 || isNoneFree || isShareOutdated {
 			w.setPause(len(claims) > 0 && free > 0, members)
 			return nil
 		}

@@ -5,6 +5,7 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"testing"
 	"time"
@@ -73,6 +74,38 @@ func TestPoolMonitor_Cleanup(t *testing.T) {
 		}
 		for h, err := range c.Holdings(t.Context(), hawser.ResourceClaim, "crew/deleted") {
 			t.Errorf("%+v, %v", h, err)
+		}
+	})
+}
+
+// Claim: a member does not claim the rest of a share that a new member has made too large.
+func TestPoolMonitor_StopsClaimingWhenMembersChange(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		const agents, perCall = 300, 256
+		c := simtest.Start(t)
+		for i := range agents {
+			if _, err := c.Agent(fmt.Sprint("crew/", i)).Save(t.Context(), []byte("{}")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		lease, err := c.OpenLease(t.Context(), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f := &poolRunner[struct{}]{client: c, restoring: make(chan struct{}, maxStarting), Pool: Pool[struct{}]{
+			Prefix: "crew", TTL: time.Minute, Logger: slog.New(slog.DiscardHandler),
+			New: func(string) (Config[struct{}], Step[struct{}]) {
+				return Config[struct{}]{}, func(context.Context, *Turn[struct{}]) error { return Done }
+			},
+		}}
+		w := &poolMonitor[struct{}]{poolRunner: f, lease: lease, running: map[string]*pooledAgent{}, agents: agents, changed: make(chan struct{}, 1)}
+		t.Cleanup(w.tasks.Wait)
+		w.changed <- struct{}{}
+		if err := w.claimShare(t.Context(), []poolMember{{instance: c.Instance()}}); err != nil {
+			t.Fatal(err)
+		}
+		if len(w.running) != perCall {
+			t.Errorf("the member has claimed %d agents, want the %d of one call", len(w.running), perCall)
 		}
 	})
 }
