@@ -19,6 +19,8 @@ import (
 const (
 	warmUp       = time.Second
 	checksAtOnce = 8
+	// settleTrips is the number of round trips in which the followers of a new cluster connect to each other.
+	settleTrips = 30
 	// graceTime is the time by which a workload may exceed its requested duration.
 	graceTime = 2 * time.Minute
 	// untilStopped is the duration of a load that only job.isStopped ends.
@@ -67,6 +69,7 @@ func measure(ctx context.Context, st store, w workload, o options) (x result, er
 	ctx, cancel := context.WithTimeout(ctx, o.duration+graceTime)
 	defer cancel()
 	if w.isFailover() {
+		time.Sleep(settleTrips * o.roundTrip)
 		return measureFailover(ctx, st, w.fault)
 	}
 	j := w.job(st, w.clients)
