@@ -315,7 +315,7 @@ func TestDependencies(t *testing.T) {
 		"/internal/auth", "/internal/codec/delta", "/internal/codec/record", "/internal/codec/zframe",
 		"/internal/config", "/internal/config/contexts", "/internal/config/fileurl", "/internal/config/strictjson", "/internal/config/tlsutil",
 		"/internal/flowcontrol", "/internal/oldtext", "/internal/rpc/hosts", "/internal/rpc/mux", "/internal/rpc/pagetoken", "/internal/rpc/wire",
-		"/internal/storage/atomicfile", "/internal/versiontime",
+		"/internal/layout", "/internal/storage/atomicfile", "/internal/suggest", "/internal/versiontime",
 	}
 	found := 0
 	for dep := range strings.Lines(string(out)) {
