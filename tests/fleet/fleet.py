@@ -79,6 +79,16 @@ class Fleet:
                 return
             time.sleep(POLL)
 
+    def await_steps(self, steps: int, seconds: float) -> None:
+        """Wait for further steps, because agents can keep their claims and still be stuck."""
+        end = time.monotonic() + seconds
+        before = self.counts().steps
+        while (made := self.counts().steps - before) < steps:
+            if time.monotonic() > end:
+                self.misses.append(f"{made} of {steps} steps after {seconds:g} s")
+                return
+            time.sleep(POLL)
+
     def await_twins(self, agents: int, seconds: float) -> None:
         end = time.monotonic() + seconds
         while (instances := self.nodes.instances()) < 2 * agents:

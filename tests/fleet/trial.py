@@ -54,7 +54,7 @@ def outage(seconds: float) -> Callable[[Fleet, int], None]:
             time.sleep(seconds)
         with fleet.event("the model works again", Limits()):
             fleet.send("repair")
-            time.sleep(5)  # every agent retries within this time
+            fleet.await_steps(agents, TIMEOUT)
             fleet.settle(agents, TIMEOUT)
 
     return play

@@ -44,6 +44,22 @@ function beginStart(db: object, signal: AbortSignal | undefined): Promise<() => 
   return gate.enter(signal);
 }
 
+/** The ms after which a retried step no longer counts as starting, because steps may be long. */
+const maxRetryStart = 1000;
+
+/**
+ * Like `beginStart`, for the retry of a step. If a thousand agents retried at once, each would open
+ * a connection, and the handshakes would make their calls fail even after the outage.
+ */
+async function beginRetry(db: object, signal: AbortSignal | undefined): Promise<() => void> {
+  const endStart = await beginStart(db, signal);
+  const timer = setTimeout(endStart, maxRetryStart);
+  return () => {
+    clearTimeout(timer);
+    endStart();
+  };
+}
+
 /** The type of `done`. */
 export interface Done {
   /** Marks the agent as done. */
@@ -434,6 +450,8 @@ export class Runner<S> {
   /** The restored state and its decoded form, until a step gets it. */
   #restored: [Encoded, S] | undefined;
   #pause = minBackoff;
+  /** Lets another agent of the client retry its step. */
+  #endRetry: (() => void) | undefined;
   #steps = 0;
   #lastFailure = "";
   protected voter: Voter | undefined;
@@ -558,7 +576,9 @@ export class Runner<S> {
         await turn.resume(); // the step may have left a wait pending
         own.hold.progress(); // stepLimit does not apply to the wait for the cluster
         await turn.output.close();
+        this.#endRetry?.();
       } catch (error) {
+        this.#endRetry?.();
         turn.voter = undefined;
         this.#check(own); // throw if the claim was lost, which may be what caused the error
         if (hasCode(error, "fenced") && !(await isConfirmed(own))) throw new OwnershipMoved(error.detail);
@@ -810,6 +830,12 @@ export class Runner<S> {
     this.#log(`will retry ${requested > maxBackoff ? `in ${Math.round(requested / 1000)} s` : "shortly"}: ${reason}`);
     this.#lastFailure = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, maxReason);
     await this.#sleep(Math.max(this.#nextPause(), requested), own);
+    if (!own) return;
+    try {
+      this.#endRetry = await beginRetry(own.db, own.stop);
+    } finally {
+      this.#check(own);
+    }
   }
 
   #nextPause(): number {
