@@ -47,6 +47,8 @@ type worker struct {
 	// starts counts how often an agent has started, and active the agents that run now.
 	starts, active atomic.Int64
 	takeovers      lineCounter
+	// slowHistory delays each scan of the history, so that the lookups of takeovers overlap.
+	slowHistory atomic.Bool
 
 	mu    sync.Mutex
 	calls map[string]int
@@ -95,6 +97,9 @@ func (w *worker) setCut(isCut bool) {
 
 func (w *worker) countCall(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	w.count(method)
+	if method == hawserv1.Cluster_History_FullMethodName && w.slowHistory.Load() {
+		time.Sleep(100 * time.Millisecond)
+	}
 	return invoke(ctx, method, req, reply, conn, opts...)
 }
 
@@ -186,7 +191,8 @@ func TestRun_FleetRecoversUnderARateLimit(t *testing.T) {
 	})
 }
 
-// Claim: waiting instances do not delay other starts. Each takeover is logged, but only 64 cause a lookup.
+// Claim: waiting instances do not delay other starts. Each takeover is logged, but the lookups end after
+// 64 losses, apart from those in flight.
 func TestRun_ManyTakeovers(t *testing.T) {
 	testutil.Medium(t)
 	for _, agents := range []int{1, 50, 200} {
@@ -211,7 +217,7 @@ func TestRun_ManyTakeovers(t *testing.T) {
 				if logged := twin.takeovers.count.Load(); logged != int64(agents) {
 					t.Errorf("%d of %d takeovers are logged", logged, agents)
 				}
-				if scans := twin.callsOf(hawserv1.Cluster_History_FullMethodName); scans > 2*64 {
+				if scans := twin.callsOf(hawserv1.Cluster_History_FullMethodName); scans > 2*2*64 {
 					t.Errorf("%d scans of the history", scans)
 				}
 			})
@@ -237,6 +243,67 @@ func TestRun_LogsATakeoverAfterManyReleases(t *testing.T) {
 		twin.await(t, released+1)
 		if logged := twin.takeovers.count.Load(); logged != 1 {
 			t.Errorf("%d takeovers are logged, want 1", logged)
+		}
+	})
+}
+
+// Claim: one takeover does not make the releases that follow it look like takeovers.
+func TestRun_LogsNoReleaseAfterATakeover(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		const released = 200
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		simtest.AwaitLevel(t, cluster.Client())
+		crashed, deployed, twin := newWorker(t, cluster), newWorker(t, cluster), newWorker(t, cluster)
+		release := deployed.run(t, 0, released)
+		crashed.run(t, released, released+1)
+		deployed.await(t, released)
+		crashed.await(t, 1)
+		twin.run(t, 0, released+1)
+		time.Sleep(time.Second)
+		crashed.setCut(true)
+		twin.await(t, 1)
+		twin.slowHistory.Store(true)
+		release()
+		twin.await(t, released+1)
+		if logged := twin.takeovers.count.Load(); logged != 1 {
+			t.Errorf("%d takeovers are logged, want 1", logged)
+		}
+	})
+}
+
+// Claim: a pool checks at most 64 states at once.
+func TestRunPool_LimitsSlowChecks(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		const agents = 100
+		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
+		for i := range agents {
+			if _, err := c.Agent(fmt.Sprint("crew/", i)).Save(t.Context(), []byte("{}")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var member sync.WaitGroup
+		defer member.Wait()
+		defer cancel()
+		var checks atomic.Int64
+		cfg := agent.Config[tally]{Logger: slog.New(slog.DiscardHandler), Check: func(*tally) error {
+			checks.Add(1)
+			time.Sleep(20 * time.Second)
+			return nil
+		}}
+		pool := agent.Pool[tally]{Prefix: "crew", New: func(string) (agent.Config[tally], agent.Step[tally]) { return cfg, awaitMessage }}
+		member.Go(func() {
+			if err := agent.RunPool(ctx, c, pool); err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(15 * time.Second)
+		if n := checks.Load(); n != 64 {
+			t.Errorf("%d checks run at once, want 64", n)
+		}
+		time.Sleep(15 * time.Second)
+		if n := checks.Load(); n != agents {
+			t.Errorf("%d checks have begun, want %d", n, agents)
 		}
 	})
 }

@@ -31,9 +31,11 @@ type restored[S any] struct {
 // agent back to the newest valid version.
 func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[S], error) {
 	head, err := r.head(ctx, claim)
-	r.restoring.End() // the program's own callbacks follow, and may be slow
+	if r.pooled == nil {
+		r.restoring.End() // only a pool also limits the program's checks and migrations, which may be slow
+	}
 	if errors.Is(err, hawser.ErrNotFound) {
-		r.emit(Event{Kind: Restored})
+		r.endRestore(0)
 		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, isNew: true}, nil
 	}
 	bad := err
@@ -45,13 +47,13 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 		return restored[S]{finished: true}, nil
 	}
 	if err == nil && r.startsAnew(head.Version) {
-		r.emit(Event{Kind: Restored, Version: head.Version.Number})
+		r.endRestore(head.Version.Number)
 		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, version: head.Version.Number, effects: head.Effects, isNew: true}, nil
 	}
 	if err == nil {
 		state, err := r.decode(head)
 		if err == nil {
-			r.emit(Event{Kind: Restored, Version: head.Version.Number})
+			r.endRestore(head.Version.Number)
 			return restored[S]{decoded: state, version: head.Version.Number, effects: head.Effects}, nil
 		}
 		bad = err
@@ -66,6 +68,12 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 		return restored[S]{}, bad
 	}
 	return r.walkBack(ctx, claim, bad)
+}
+
+// endRestore lets another agent restore its state, and reports the version from which this agent resumes.
+func (r *runner[S]) endRestore(version uint64) {
+	r.restoring.End()
+	r.emit(Event{Kind: Restored, Version: version})
 }
 
 // head returns the agent's newest version. It reads nothing if the grant of the claim contains that
@@ -170,7 +178,7 @@ func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, new
 	if err != nil {
 		return restored[S]{}, err
 	}
-	r.emit(Event{Kind: Restored, Version: cp.Version.Number})
+	r.endRestore(cp.Version.Number)
 	return restored[S]{decoded: state, version: cp.Version.Number, effects: cp.Effects}, nil
 }
 

@@ -33,15 +33,8 @@ func (r *runner[S]) logTakeover(ctx context.Context, claim *client.Claim) {
 	if epoch, _ := epochsOf(claim); epoch <= 1 || r.claim != nil {
 		return
 	}
-	reason := notLookedUp
-	if r.lookups.take() {
-		var err error
-		if reason, err = r.previousLoss(ctx, claim); err != nil {
-			return // do not retry, because the result is only logged
-		}
-	}
+	reason := r.lookups.reason(func() (string, error) { return r.previousLoss(ctx, claim) })
 	if reason == "" {
-		r.lookups.refund()
 		return
 	}
 	r.cfg.Logger.WarnContext(ctx, "agent: this process is taking over, and continues from the last save; if you did not stop the previous owner, check its log",
@@ -79,40 +72,56 @@ func (r *runner[S]) firstOwnerChange(ctx context.Context, q client.HistoryQuery)
 }
 
 const (
-	// lookupPeriod is the time in which a client looks up the reasons for at most maxStarting takeovers. Each
-	// lookup scans the cluster's history, which grows with each takeover.
+	// A client begins no lookup after maxLookups have found a loss, or have failed, within lookupPeriod.
+	// Each lookup scans the cluster's history, which grows with each takeover.
+	maxLookups   = 64
 	lookupPeriod = 10 * time.Second
-	// notLookedUp is the reason that is logged for further claims.
+	// notLookedUp is the reason that is logged for the claims after those losses.
 	notLookedUp = "not looked up, because this process takes over many agents at once; the previous owner may have released this one"
 )
 
-// lookupBudget limits the lookups of one client. A lookup that finds a release is refunded, and at most
-// maxStarting run at once, so releases alone never use up the budget. It is safe for concurrent use.
+// lookupBudget limits the lookups of one client. A lookup that finds a release is free. lookupBudget is safe
+// for concurrent use.
 type lookupBudget struct {
-	mu    sync.Mutex // guards the fields below
-	since time.Time
-	used  int
+	mu       sync.Mutex // guards the fields below
+	since    time.Time
+	losses   int
+	failures int
 }
 
-// take reports whether the budget allows another lookup, and counts that lookup.
-func (b *lookupBudget) take() bool {
+// reason returns the reason to log for a claim, or "" if the claim is not known to be a takeover. It calls
+// lookUp unless the budget is used up.
+func (b *lookupBudget) reason(lookUp func() (string, error)) string {
+	losses, failures := b.counts()
+	if losses >= maxLookups {
+		return notLookedUp
+	}
+	if failures >= maxLookups {
+		return ""
+	}
+	reason, err := lookUp()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err != nil {
+		b.failures++
+		return "" // do not retry, because the result is only logged
+	}
+	if reason != "" {
+		b.losses++
+	}
+	return reason
+}
+
+// counts returns the results of the current period.
+func (b *lookupBudget) counts() (losses, failures int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if time.Since(b.since) >= lookupPeriod {
 		b.since = time.Now()
-		b.used = 0
+		b.losses = 0
+		b.failures = 0
 	}
-	if b.used == maxStarting {
-		return false
-	}
-	b.used++
-	return true
-}
-
-func (b *lookupBudget) refund() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.used = max(b.used-1, 0)
+	return b.losses, b.failures
 }
 
 // logLoss watches the claim until stop is called. If the claim is lost and the step keeps running,
