@@ -59,14 +59,20 @@ func (s simulatedStreams) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn
 	return s.host.DialContext(context.Background(), "tcp", string(to))
 }
 
-// feedRig is a running feed to a distant member. The test plays raft and the member.
+// feedRig is a running feed to a member. The test plays raft and the member.
 type feedRig struct {
 	*feed
 
 	requests <-chan raft.RPC
 }
 
+// withFeed runs test with a feed to a distant member.
 func withFeed(t *testing.T, log *endlessLog, test func(*testing.T, feedRig)) {
+	t.Helper()
+	withFeedAt(t, flowcontrol.MinDistance, log, test)
+}
+
+func withFeedAt(t *testing.T, roundTrip time.Duration, log *endlessLog, test func(*testing.T, feedRig)) {
 	t.Helper()
 	simnet.Test(t, func(t *testing.T, host *simnet.Host) {
 		t.Helper()
@@ -80,7 +86,7 @@ func withFeed(t *testing.T, log *endlessLog, test func(*testing.T, feedRig)) {
 		c := Config{ID: "leader", Dir: t.TempDir(), Streams: listen("127.0.0.1:1"), Logger: testLogger(t)}.withDefaults()
 		leader := newTransport(c, newFailStop(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), log)
 		member := raft.NewNetworkTransport(listen(feedMember), 1, time.Minute, t.Output())
-		leader.streams.links.get(feedMember).observe(0, flowcontrol.MinDistance, false)
+		leader.streams.links.get(feedMember).observe(0, roundTrip, false)
 		f := newFeed(leader, feedMember, &raft.AppendEntriesRequest{Term: feedTerm, PrevLogEntry: feedStart, PrevLogTerm: feedTerm})
 		leader.feeds.start(f)
 		defer func() {
@@ -169,13 +175,18 @@ func TestFeed_SendsNothingOfALaterTerm(t *testing.T) {
 	})
 }
 
-// Claim: anything except success ends a feed and its goroutines, although the sender is blocked (raft#612).
-func TestFeed_EndsAtARejection(t *testing.T) {
-	for name, response := range map[string]raft.RPCResponse{
+// failedResponses returns each kind of response that confirms nothing.
+func failedResponses() map[string]raft.RPCResponse {
+	return map[string]raft.RPCResponse{
 		"rejection":  {Response: &raft.AppendEntriesResponse{Term: feedTerm}},
 		"other term": {Response: &raft.AppendEntriesResponse{Term: feedTerm + 1, Success: true}},
 		"error":      {Response: &raft.AppendEntriesResponse{Term: feedTerm, Success: true}, Error: errors.New("injected")},
-	} {
+	}
+}
+
+// Claim: anything except success ends a feed and its goroutines, although the sender is blocked (raft#612).
+func TestFeed_EndsAtARejection(t *testing.T) {
+	for name, response := range failedResponses() {
 		withFeed(t, &endlessLog{entryBytes: maxBatchBytes}, func(t *testing.T, r feedRig) {
 			t.Helper()
 			r.ask(7, 8, 1000)
@@ -186,6 +197,29 @@ func TestFeed_EndsAtARejection(t *testing.T) {
 				t.Errorf("%s: raft got %+v, want errNoFeed", name, got)
 			}
 			settle()
+			if len(r.t.feeds.byMember) > 0 {
+				t.Errorf("%s: the feed still runs", name)
+			}
+		})
+	}
+}
+
+// Claim: a feed to a near member, which uses no pipeline, also confirms nothing after a failure, and ends.
+func TestFeed_EndsAtANearRejection(t *testing.T) {
+	for name, response := range failedResponses() {
+		withFeedAt(t, time.Millisecond, &endlessLog{}, func(t *testing.T, r feedRig) {
+			t.Helper()
+			if r.isDistant {
+				t.Fatal("the feed uses a pipeline")
+			}
+			answer := r.ask(7, 8, 7)
+			for len(answer) == 0 { // the transport repeats a failed call on a new connection
+				(<-r.requests).RespChan <- response
+				settle()
+			}
+			if got := <-answer; got.err == nil {
+				t.Errorf("%s: raft got %+v, want an error", name, got)
+			}
 			if len(r.t.feeds.byMember) > 0 {
 				t.Errorf("%s: the feed still runs", name)
 			}
