@@ -14,6 +14,8 @@ export interface Relay extends AsyncDisposable {
    * response.
    */
   faults: ("lose" | "page" | object)[];
+  /** Is awaited before each request is passed on, and may return a node's response to send instead. */
+  intercept?: (path: string) => Promise<object | undefined> | object | undefined;
   /** The paths and headers of the received requests. */
   readonly requests: ({ path: string } & IncomingHttpHeaders)[];
   /** The number of executed requests whose response was dropped. */
@@ -27,9 +29,9 @@ export interface Relay extends AsyncDisposable {
 /** Passes requests on to a node. */
 export async function relayTo(node: string): Promise<Relay> {
   const requests: Relay["requests"] = [];
-  const server = createServer((incoming, answer) => {
+  const server = createServer(async (incoming, answer) => {
     requests.push({ path: incoming.url ?? "", ...incoming.headers });
-    const fault = relay.faults.shift();
+    const fault = relay.faults.shift() ?? (await relay.intercept?.(incoming.url ?? ""));
     if (fault && fault !== "lose") {
       incoming.resume();
       const [status, type, body] =
@@ -65,6 +67,8 @@ export async function relayTo(node: string): Promise<Relay> {
   };
   return relay;
 }
+
+const { setTimeout } = globalThis; // some tests mock the global timers
 
 /** Returns when the condition holds; fails the test if that takes too long. */
 export async function until(condition: () => unknown | Promise<unknown>, seconds = 30): Promise<void> {

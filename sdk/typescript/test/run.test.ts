@@ -191,28 +191,3 @@ test("a fenced effect waits for the claim", async () => {
   );
   assert.deepEqual(state, { paid: 2 });
 });
-
-test("only 64 agents retry at once, and a long retry frees its place after a second", async () => {
-  const agents = 65;
-  const retriedAt: number[] = [];
-  let attempts = 0;
-  let failedAt = 0;
-  const run = (number: number) => {
-    let hasFailed = false;
-    const step = async () => {
-      if (!hasFailed) {
-        hasFailed = true;
-        if (++attempts === agents) failedAt = performance.now();
-        await until(() => attempts === agents);
-        throw Object.assign(new Error("busy"), { transient: true });
-      }
-      retriedAt.push(performance.now());
-      await until(() => retriedAt.length === agents);
-      return done;
-    };
-    return hawser.run(`crowd/${number}`, step, { start: {} });
-  };
-  await Promise.all(Array.from({ length: agents }, (_, number) => run(number)));
-  const waited = Math.max(...retriedAt) - failedAt;
-  assert.ok(waited >= 1000, `the last agent retried after ${waited} ms`);
-});

@@ -44,20 +44,19 @@ function beginStart(db: object, signal: AbortSignal | undefined): Promise<() => 
   return gate.enter(signal);
 }
 
-/** The ms after which a retried step no longer counts as starting, because steps may be long. */
-const maxRetryStart = 1000;
-
 /**
- * Like `beginStart`, for the retry of a step. If a thousand agents retried at once, each would open
- * a connection, and the handshakes would make their calls fail even after the outage.
+ * The max number of requests with which a client's retried steps begin effects or save at once. After a
+ * model's outage, each of a thousand agents would otherwise open a connection, and the handshakes would
+ * make their calls fail again. No place is held while the program's own code runs.
  */
-async function beginRetry(db: object, signal: AbortSignal | undefined): Promise<() => void> {
-  const endStart = await beginStart(db, signal);
-  const timer = setTimeout(endStart, maxRetryStart);
-  return () => {
-    clearTimeout(timer);
-    endStart();
-  };
+const maxRetryRequests = 64;
+const retryGates = new WeakMap<object, Gate>();
+
+/** Waits until a retried step may send a request, and returns the function that frees its place. */
+function admitRetry({ db, signal }: Owned): Promise<() => void> {
+  const gate = retryGates.get(db) ?? new Gate(maxRetryRequests);
+  retryGates.set(db, gate);
+  return gate.enter(signal);
 }
 
 /** The type of `done`. */
@@ -450,8 +449,6 @@ export class Runner<S> {
   /** The restored state and its decoded form, until a step gets it. */
   #restored: [Encoded, S] | undefined;
   #pause = minBackoff;
-  /** Lets another agent of the client retry its step. */
-  #endRetry: (() => void) | undefined;
   #steps = 0;
   #lastFailure = "";
   protected voter: Voter | undefined;
@@ -576,9 +573,7 @@ export class Runner<S> {
         await turn.resume(); // the step may have left a wait pending
         own.hold.progress(); // stepLimit does not apply to the wait for the cluster
         await turn.output.close();
-        this.#endRetry?.();
       } catch (error) {
-        this.#endRetry?.();
         turn.voter = undefined;
         this.#check(own); // throw if the claim was lost, which may be what caused the error
         if (hasCode(error, "fenced") && !(await isConfirmed(own))) throw new OwnershipMoved(error.detail);
@@ -771,6 +766,7 @@ export class Runner<S> {
     this.#pause = minBackoff;
     this.#steps++;
     this.#lastFailure = "";
+    own.admit = undefined;
   }
 
   /** Saves, and retries transient errors until the claim is lost. */
@@ -830,12 +826,7 @@ export class Runner<S> {
     this.#log(`will retry ${requested > maxBackoff ? `in ${Math.round(requested / 1000)} s` : "shortly"}: ${reason}`);
     this.#lastFailure = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, maxReason);
     await this.#sleep(Math.max(this.#nextPause(), requested), own);
-    if (!own) return;
-    try {
-      this.#endRetry = await beginRetry(own.db, own.stop);
-    } finally {
-      this.#check(own);
-    }
+    if (own) own.admit = () => admitRetry(own);
   }
 
   #nextPause(): number {

@@ -12,7 +12,7 @@ import { SaveCache } from "../codec/save-cache.js";
 import { decode, type Encoded, encode, json } from "../codec/state.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "../leases/lease.js";
 import { inEffect } from "../tasks/watched.js";
-import { type Answer, type Call, timeFor } from "../transport/http.js";
+import { type Admit, type Answer, type Call, timeFor } from "../transport/http.js";
 import { type Saving, type Sending, saveAll } from "./batch.js";
 import {
   type AnyEffectOptions,
@@ -89,6 +89,8 @@ export class Agent {
   readonly cache = new SaveCache();
   /** @internal */
   known = new KnownVersion();
+  /** @internal If set, saves and the beginnings of effects wait for a place. The outcome of an effect never waits. */
+  admit: Admit | undefined;
   #head = 0;
   #seen: string | undefined;
   /** A save whose response was lost. The next save finds out whether it was applied. */
@@ -256,6 +258,7 @@ export class Agent {
       headers: all,
       write: true,
       wait,
+      admit: this.admit,
       ...(body !== undefined && { body }),
     });
   }

@@ -50,7 +50,7 @@ export async function saveAll(db: Connection, savings: [Handle, Saving][], missi
     return [new TextEncoder().encode(`${JSON.stringify(head)}\n`), data];
   });
   const headers = { "Idempotency-Key": random(16), "Hawser-Instance": db.instance };
-  const answer = await db.call("POST", "save-all", { headers, body: join(parts), write: true });
+  const answer = await db.call("POST", "save-all", { headers, body: join(parts), write: true, admit: savings[0]?.[0].admit });
   const { versions } = answer.json() as { versions: (Version & { seen: string })[] };
   return versions.map(({ seen, ...version }, i) => {
     savings[i]?.[0].setBase(version.version, seen, savings[i]?.[1].data, version.schema);

@@ -182,9 +182,8 @@ class Attempt {
     if (receipt.stage === "nothing") Object.assign(receipt, { stage: "not called", outcome: {} });
     const headers = { ...this.#headers(), "Hawser-Instance": this.#agent.db.instance };
     const query = { id: this.#id, policy: onUnknown, description };
-    const known = (
-      await this.#agent.db.call("POST", `effects/${this.#agent.name}`, { query, headers, body, write: true })
-    ).json() as Effect;
+    const { db, name, admit } = this.#agent;
+    const known = (await db.call("POST", `effects/${name}`, { query, headers, body, write: true, admit })).json() as Effect;
     if (known.run) Object.assign(receipt, { stage: "not called", outcome: {} });
     else if (receipt.stage === "not called") receipt.stage = "nothing";
     return known;

@@ -6,6 +6,7 @@
 
 import type { Bytes } from "../base/bytes.js";
 import type { Hold, LeaseConnection } from "../leases/lease.js";
+import type { Admit } from "../transport/http.js";
 import type { Sender } from "./message.js";
 import type { StreamSender } from "./stream-sender.js";
 
@@ -22,6 +23,7 @@ export interface StoreConnection extends LeaseConnection {
 export interface Handle {
   readonly name: string;
   readonly db: StoreConnection;
+  readonly admit: Admit | undefined;
   fence(): Record<string, string>;
   condition(): object;
   setBase(head: number, seen?: string | null, state?: Bytes, schema?: string): void;

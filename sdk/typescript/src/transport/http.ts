@@ -35,6 +35,9 @@ const sentOnce = /^(POST (erase\/|undelete\/|open\/|resolve\/|clock\/advance$)|D
 /** The temporary errors that do not prove that a request had no effect. */
 const maybeExecuted = ["outcome_unknown", "deadline", "canceled"];
 
+/** Waits for a place, and returns an idempotent function that frees it. */
+export type Admit = () => Promise<() => void>;
+
 /** Options for a request to the HTTP API. */
 export interface Call {
   /** Query parameters. */
@@ -63,6 +66,11 @@ export interface Call {
   silence?: number;
   /** @internal If false, an unknown outcome that a node reports is thrown at once. */
   retriesUnknown?: boolean;
+  /**
+   * @internal Limits concurrent calls. The timeout begins after the wait for a place. Only the first
+   *   attempt holds the place, so a call that backs off delays no other call.
+   */
+  admit?: Admit | undefined;
 }
 
 /** A node's response. */
@@ -144,15 +152,20 @@ export class Transport {
     if (!this.#hasCalled) prefetch(this.#urls);
     this.#hasCalled = true;
     const dials = new Map<string, Dial>();
+    const leave = call.admit && (await call.admit());
     try {
-      return await this.#retry(method, path, call, dials);
+      return await this.#retry(method, path, call, dials, leave);
     } finally {
+      leave?.();
       for (const dial of dials.values()) dial.close();
     }
   }
 
-  /** Makes the attempts of a call. `dials` holds the connections that they are opening, by URL. */
-  async #retry(method: string, path: string, call: Call, dials: Map<string, Dial>): Promise<Answer> {
+  /**
+   * Makes the attempts of a call. `dials` holds the connections that they are opening, by URL. `leave`
+   * frees the call's place.
+   */
+  async #retry(method: string, path: string, call: Call, dials: Map<string, Dial>, leave?: () => void): Promise<Answer> {
     const segments = path.split("/");
     if (segments.includes(".") || segments.includes("..")) {
       // fetch would resolve these segments, and the request would reach another agent.
@@ -227,6 +240,7 @@ export class Transport {
         pending = keepOpen(pending, idleTimeout, dial, `${method} ${url}${target}`);
       }
       const result = await pending;
+      leave?.();
       const { answer, error, reached, delay, cluster } = result;
       overdue = result.overdue;
       if (cluster && this.cluster === pin) this.cluster = cluster; // keep the cluster id if another call has changed it meanwhile
