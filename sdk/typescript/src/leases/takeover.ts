@@ -16,8 +16,9 @@ export const lookup = { timeout: 2000 };
  */
 const lookback = 10_000;
 /**
- * A lookup scans the cluster's history, which grows with each takeover. A client therefore makes at
- * most `maxLookups` in `lookupPeriod` ms, apart from those that find a release.
+ * A lookup scans the cluster's history, which grows with each takeover. A client therefore runs at
+ * most `maxLookups` at once. It skips the remaining lookups of a `lookupPeriod` after `maxLookups`
+ * have found a loss, or after `maxLookups` have failed. A lookup that finds a release does not count.
  */
 const maxLookups = 64;
 const lookupPeriod = 10_000;
@@ -26,27 +27,31 @@ const notLookedUp =
 
 /** Limits the lookups of one client. */
 class Lookups {
-  #since = Number.NEGATIVE_INFINITY;
-  #used = 0;
-  /** Keeps lookups that will be refunded from using up the limit while they run. */
+  #period = { since: Number.NEGATIVE_INFINITY, losses: 0, failures: 0 };
   readonly #running = new Gate(maxLookups);
 
-  /** Returns the cause of a takeover, or "" after a release. */
+  /** Returns the cause of a takeover. It returns "" after a release, and if lookups fail. */
   async cause(owner: Owner): Promise<string> {
     const leave = await this.#running.enter(owner.stop);
     try {
-      if (performance.now() - this.#since >= lookupPeriod) {
-        this.#since = performance.now();
-        this.#used = 0;
-      }
-      if (this.#used >= maxLookups) return notLookedUp;
-      this.#used++;
+      const { losses, failures } = this.#currentPeriod();
+      if (losses >= maxLookups) return notLookedUp;
+      if (failures >= maxLookups) return "";
       const cause = await previousLoss(owner);
-      if (!cause) this.#used--;
+      if (cause) this.#currentPeriod().losses++;
       return cause;
+    } catch {
+      this.#currentPeriod().failures++;
+      return "";
     } finally {
       leave();
     }
+  }
+
+  #currentPeriod(): { losses: number; failures: number } {
+    const now = performance.now();
+    if (now - this.#period.since >= lookupPeriod) this.#period = { since: now, losses: 0, failures: 0 };
+    return this.#period;
   }
 }
 
