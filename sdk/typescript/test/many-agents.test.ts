@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before, type TestContext, test } from "node:test";
 import { done } from "../src/index.js";
 import { Hold, LeaseKeeper, timing } from "../src/leases/lease.js";
 import { type Server, startServer } from "../src/testing.js";
@@ -33,21 +33,47 @@ test("many released agents are not logged as takeovers, and do not hide one", as
   assert.match(takeovers.join(), /a test says so/);
 });
 
-test("agents take turns if their health reports do not fit into one renewal", async (t) => {
-  const renewals: { lease: string }[][] = [];
+const manyLeases = 2100;
+
+/** Keeps many leases with reports, and returns the keeper's requests. `respond` may delay the response to each. */
+function keepMany(t: TestContext, respond: (leases: string[]) => unknown) {
+  const requests: { leases: string[]; reports: { lease: string }[] }[] = [];
   const call = async (_method: string, _path: string, { body }: { body: string }) => {
-    renewals.push(JSON.parse(body).reports);
+    const request = JSON.parse(body);
+    requests.push(request);
+    await respond(request.leases);
     return { json: () => ({ lost: [] }) };
   };
   // A keeper with a delay does not notify the renewer thread.
   const keeper = new LeaseKeeper({ call } as unknown as Transport, Number.MIN_VALUE);
-  for (let i = 0; i < 1100; i++) {
-    const held = Object.assign(new Hold(`turns/${i}`, timing.ttl), { lease: String(i), report: () => ({ steps: 1 }) });
+  for (let i = 0; i < manyLeases; i++) {
+    const held = Object.assign(new Hold(`many/${i}`, timing.ttl), { lease: String(i), report: () => ({ steps: 1 }) });
     held.renewed(held.lastSent);
     keeper.add(held);
     t.after(() => keeper.remove(held));
   }
-  await until(() => renewals.length >= 3);
-  assert.equal(Math.max(...renewals.map((reports) => reports.length)), 1024);
-  assert.equal(new Set(renewals.flat().map((report) => report.lease)).size, 1100);
+  const rounds = () => requests.filter(({ leases }) => leases.length === manyLeases);
+  return { requests, rounds };
+}
+
+test("each round of renewals sends every health report", async (t) => {
+  const { requests, rounds } = keepMany(t, () => {});
+  await until(() => rounds().length >= 3);
+  const [, second, third] = rounds().map((round) => requests.indexOf(round));
+  const round = requests.slice(second, third);
+  const reported = round.flatMap(({ reports }) => reports.map(({ lease }) => lease));
+  assert.equal(reported.length, manyLeases);
+  assert.equal(new Set(reported).size, manyLeases);
+  for (const { leases, reports } of round) {
+    assert.ok(reports.length <= 1024, `a request has ${reports.length} reports`);
+    const renewed = new Set(leases);
+    const ignored = reports.filter(({ lease }) => !renewed.has(lease)); // a node ignores these reports
+    assert.deepEqual(ignored, []);
+  }
+});
+
+test("renewals continue while a request with further reports hangs", async (t) => {
+  const { requests, rounds } = keepMany(t, (leases) => leases.length < manyLeases && new Promise(() => {}));
+  await until(() => rounds().length >= 3);
+  assert.equal(requests.length - rounds().length, 1);
 });

@@ -61,7 +61,7 @@ export const timing = { ttl: 3000, renewals: 6 };
 const safeFraction = 0.9; // the fraction of the TTL that is relied on, to allow for clock drift
 export const longPoll = 20_000;
 const maxRenewals = 4096; // max leases that one request renews
-const maxReports = 1024;
+const maxReports = 1024; // max health reports in one request
 const unhealthyAfter = 3; // consecutive reports with a problem after which the leader marks an instance unhealthy
 const queueTimeout = 60_000; // ms for which a blocked process keeps its place among the waiters; the limit stops a hung process from keeping a claim or lock
 const selfDeadlockDelay = 5000; // ms after which a wait without a timeout checks for a self-deadlock
@@ -333,8 +333,8 @@ export class LeaseKeeper {
   readonly #late: number;
   readonly #client = clients++;
   readonly #holds = new Map<Hold, string | undefined>(); // maps each claim or lock to the health report last sent to the renewer thread
-  readonly #reportedAt = new WeakMap<Hold, number>(); // when a renewal last carried each health report
   #running = false;
+  #isReporting = false; // whether #sendReports is running
   #wake = () => {};
 
   /**
@@ -387,7 +387,7 @@ export class LeaseKeeper {
       if (owned.length === 0) break;
       const rest = Math.min(...owned.map((held) => this.#nextDelay(held)));
       if (rest > 0) await this.#pause(rest);
-      else for (let i = 0; i < owned.length; i += maxRenewals) await this.#renew(owned.slice(i, i + maxRenewals));
+      else await this.#renewAll(owned);
     }
     this.#running = false;
   }
@@ -427,13 +427,33 @@ export class LeaseKeeper {
     await this.#transport.call("POST", "renew", call).catch(() => {}); // on failure, the lease ends without a recorded reason
   }
 
-  /** Returns the health reports for one renewal. If not all fit, the agents take turns. */
-  #takeReports(holds: Hold[]): object[] {
-    const at = performance.now();
-    const reportedAt = (held: Hold) => this.#reportedAt.get(held) ?? 0;
+  /** Renews leases, and then sends the health reports that did not fit, without waiting for them. */
+  async #renewAll(holds: Hold[]): Promise<void> {
+    const unreported: Hold[] = [];
+    for (let i = 0; i < holds.length; i += maxRenewals) {
+      const batch = holds.slice(i, i + maxRenewals);
+      const sent = now();
+      for (const held of batch) held.lastSent = sent;
+      unreported.push(...batch.filter((held) => held.report).slice(maxReports));
+      await this.#renew(batch);
+    }
+    if (!this.#isReporting) void this.#sendReports(unreported);
+  }
+
+  /** Sends health reports, one request at a time. A node accepts a report only with a renewal of its lease. */
+  async #sendReports(holds: Hold[]): Promise<void> {
+    this.#isReporting = true;
+    for (let i = 0; i < holds.length; i += maxReports) {
+      const batch = holds.slice(i, i + maxReports).filter((held) => held.left > 0);
+      if (batch.length > 0) await this.#renew(batch);
+    }
+    this.#isReporting = false;
+  }
+
+  /** Returns the first health reports, as many as fit into one request. */
+  #firstReports(holds: Hold[]): object[] {
     const reports: object[] = [];
-    for (const held of [...holds].sort((a, b) => reportedAt(a) - reportedAt(b))) {
-      this.#reportedAt.set(held, at);
+    for (const held of holds) {
       const report = this.report(held);
       if (report) reports.push({ lease: held.lease, ...wireReport(report) });
       if (reports.length === maxReports) break;
@@ -445,8 +465,7 @@ export class LeaseKeeper {
   async #renew(holds: Hold[], omitted: { warnings?: undefined } = {}): Promise<void> {
     const limit = Math.max(Math.min(...holds.map((held) => Math.min(held.left, held.ttl / 3))), 10);
     const sent = now();
-    for (const held of holds) held.lastSent = sent;
-    const reports = this.#takeReports(holds).map((report) => ({ ...report, ...omitted }));
+    const reports = this.#firstReports(holds).map((report) => ({ ...report, ...omitted }));
     const body = JSON.stringify({ leases: holds.map((held) => held.lease), reports });
     const signal = AbortSignal.timeout(Math.ceil(1.5 * limit)); // a hard deadline: unlike other calls, a renewal gets no extra time after the event loop was blocked
     const call = { body, headers: { "Content-Type": json }, timeout: limit, attempt: limit / 2, signal };
