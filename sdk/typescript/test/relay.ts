@@ -10,10 +10,10 @@ export interface Relay extends AsyncDisposable {
   readonly url: string;
   /**
    * The faults for the next requests. `lose` executes a request and closes the connection without a
-   * response, `page` responds with a proxy's error page, and an object is sent as a node's
-   * response.
+   * response. `hang` executes a request, sends no response, and hides the client's disconnect from the
+   * node. `page` responds with a proxy's error page, and an object is sent as a node's response.
    */
-  faults: ("lose" | "page" | object)[];
+  faults: ("lose" | "hang" | "page" | object)[];
   /** Is awaited before each request is passed on, and may return a node's response to send instead. */
   intercept?: (path: string) => Promise<object | undefined> | object | undefined;
   /** The paths and headers of the received requests. */
@@ -32,7 +32,7 @@ export async function relayTo(node: string): Promise<Relay> {
   const server = createServer(async (incoming, answer) => {
     requests.push({ path: incoming.url ?? "", ...incoming.headers });
     const fault = relay.faults.shift() ?? (await relay.intercept?.(incoming.url ?? ""));
-    if (fault && fault !== "lose") {
+    if (fault === "page" || typeof fault === "object") {
       incoming.resume();
       const [status, type, body] =
         fault === "page" ? [502, "text/html", "<h1>Bad gateway</h1>"] : [429, "application/problem+json", JSON.stringify(fault)];
@@ -45,10 +45,11 @@ export async function relayTo(node: string): Promise<Relay> {
       if (fault === "lose") {
         relay.lost++;
         found.resume().once("end", () => answer.destroy());
-      } else found.pipe(answer.writeHead(found.statusCode ?? 0, found.headers));
+      } else if (fault === "hang") relay.lost++;
+      else found.pipe(answer.writeHead(found.statusCode ?? 0, found.headers));
     });
     onward.on("error", () => answer.destroy());
-    if (fault !== "lose") answer.on("close", () => onward.destroy());
+    if (fault !== "lose" && fault !== "hang") answer.on("close", () => onward.destroy());
     incoming.pipe(onward);
   });
   server.listen(0, "127.0.0.1");

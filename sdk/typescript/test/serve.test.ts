@@ -9,13 +9,15 @@ import { tmpdir } from "node:os";
 import { after, before, test } from "node:test";
 import { type Agent, done, Hawser, probe, type ServeOptions, type ServeStep } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import { undelivered } from "../src/workers/due.js";
 import * as aged from "./aged.js";
-import { endLease, leaseOf, useLongLeases } from "./leases.js";
+import { endLease, leaseOf, longTtl, useLongLeases } from "./leases.js";
 import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
 before(async () => {
   useLongLeases();
+  undelivered.timeout = longTtl;
   hawser = await startServer();
 });
 after(() => hawser.stop());
@@ -262,12 +264,6 @@ test("fields that parse drops survive, until a migration removes them", async ()
     await using _ = serving("fields", collect, { parse: parseOld });
     await idle(agent, [{ n: 0, paid: true }, { n: 1 }, { n: 2 }]);
   }
-  // Until the node notices the stop, it may grant the agent to the stopped worker for a whole ttl.
-  await until(async () => {
-    const answer = await hawser.call("GET", "queues", { query: { prefix: "fields" } });
-    const { queues } = answer.json() as { queues: { waiting_workers: number }[] };
-    return queues.every((queue) => queue.waiting_workers === 0);
-  });
   await using _ = serving("fields", collect, { parse: parseOld, schema: "2", migrations: { "": parseOld } });
   await agent.send({ n: 3 });
   await idle(agent, [{ n: 0 }, { n: 1 }, { n: 2 }, { n: 3 }]);
@@ -283,4 +279,36 @@ test("a state that parse rejects is reported, and left to another build", async 
   }
   await using _ = serving("foreign", collect);
   await idle(agent, [{ n: "many" }, "hello"]);
+});
+
+test("a stopped worker releases a claim whose grant has not arrived", async () => {
+  const agent = hawser.agent("undelivered/a");
+  await agent.send("hello", { create: true });
+  await using relay = await relayTo(hawser.url);
+  relay.faults.push("hang");
+  {
+    await using _ = serving("undelivered", collect, {}, new Hawser({ url: relay.url }));
+    await until(() => relay.lost === 1);
+    assert.ok(await leaseOf(hawser, agent.name));
+  }
+  assert.equal(await leaseOf(hawser, agent.name), undefined);
+  await using _ = serving("undelivered", collect);
+  await idle(agent, ["hello"]);
+});
+
+test("a stopped worker gets no claim, even if the node has not noticed the disconnect", async () => {
+  await using relay = await relayTo(hawser.url);
+  relay.faults.push("hang");
+  const waitingWorkers = async () => {
+    const answer = await hawser.call("GET", "queues", { query: { prefix: "unnoticed" } });
+    return (answer.json() as { queues: { waiting_workers: number }[] }).queues[0]?.waiting_workers;
+  };
+  {
+    await using _ = serving("unnoticed", collect, {}, new Hawser({ url: relay.url }));
+    await until(waitingWorkers);
+  }
+  const agent = hawser.agent("unnoticed/a");
+  await agent.send("hello", { create: true });
+  await using _ = serving("unnoticed", collect);
+  await idle(agent, ["hello"]);
 });

@@ -21,6 +21,9 @@ const maxAsking = 500; // handlers that may wait for answers without a slot, unl
 const pause = 1000; // ms before a failed call is repeated
 const maxQuarantineDelay = 60_000; // max ms until a quarantined agent is checked again
 
+/** The timeout in ms of the call that finds undelivered claims, by which a dead cluster delays a stop. Tests lengthen it. */
+export const undelivered = { timeout: 1000 };
+
 /** A due agent that this process has claimed. */
 export interface Grant {
   hold: Hold;
@@ -173,7 +176,11 @@ export async function claimOnce(
     instance: db.instance,
   };
   const [steady, wall] = now();
-  const answer = await db.call("POST", "queues/claim", { body: JSON.stringify(request), wait, signal });
+  signal?.throwIfAborted();
+  const answer = await db.call("POST", "queues/claim", { body: JSON.stringify(request), wait, signal }).catch(async (error) => {
+    if (signal?.aborted) await releaseUndelivered(db, request).catch(() => {}); // on failure, the claims expire
+    throw error;
+  });
   const received = performance.now();
   const { claims, waited_ms, time_ms } = answer.json() as { claims: WireClaim[]; waited_ms: number; time_ms: number };
   let origin = time_ms - received; // the cluster's time at which performance.now() was 0
@@ -193,6 +200,25 @@ export async function claimOnce(
     const unread = messages.map((message) => new Message(message));
     return { hold, version, reason, failures, state, messages: unread, hasMoreMessages: more_messages, clock, readTestClock };
   });
+}
+
+/**
+ * Releases the claims of a cancelled call, and leaves their agents due. The leader may have granted
+ * claims already, or may grant some before it notices the disconnect. A repeat with the same leases
+ * ends the cancelled call at the leader, and returns its claims.
+ */
+async function releaseUndelivered(db: LeaseConnection, request: { ttl_ms: number }): Promise<void> {
+  const sent = now();
+  const body = JSON.stringify({ ...request, wait_ms: 0 });
+  const answer = await db.call("POST", "queues/claim", { body, timeout: undelivered.timeout });
+  const { claims } = answer.json() as { claims: WireClaim[] };
+  const releases = claims.map(async ({ agent, lease, fence }) => {
+    const hold = Object.assign(new Hold(agent, request.ttl_ms), { lease, fence });
+    hold.renewed(sent);
+    await postpone(db, hold, 0); // otherwise an agent that is due only because a claim expired would leave the queue
+    await release(db, hold);
+  });
+  await Promise.all(releases);
 }
 
 /** Makes a claimed agent due after a delay in ms, and not earlier. */
