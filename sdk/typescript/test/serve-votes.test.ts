@@ -143,3 +143,19 @@ test("a timeout names why a served agent cannot vote", async () => {
       return text.includes(reason) && !text.includes("An owner votes only");
     });
 });
+
+test("a served step may wait while its state is not JSON, as it could when serve ignored prepare", async () => {
+  const agent = await account("unfinished/a");
+  await agent.send("hello");
+  const failures: string[] = [];
+  await using _ = serving("unfinished", { log: (line) => failures.push(line) }, async (turn) => {
+    const seen = new Set(turn.state);
+    turn.state = seen as never;
+    seen.add(String((await turn.receive())?.json()));
+    turn.state = [...seen];
+  });
+  await until(async () => failures.length > 0 || (await stateOf(agent)).length > 0);
+  assert.deepEqual(failures, []);
+  await transact([agent]);
+  assert.deepEqual(await stateOf(agent), ["hello", "paid"]);
+});

@@ -357,7 +357,13 @@ export class Turn<S> {
    * turn.wait(f)`.
    */
   async #allowTransactions<T>(work: () => Promise<T> | T, isOperand = true): Promise<T> {
-    this.voter?.open(this.checkedState, isOperand);
+    try {
+      this.voter?.open(this.checkedState, isOperand);
+    } catch (error) {
+      // Before 0.8.0, `serve` ignored `prepare`, so a step could wait with a state that is not JSON.
+      // Such a wait allows no transaction.
+      if (!this.isServed || !hasCode(error, "invalid")) throw error;
+    }
     try {
       return await work();
     } finally {
