@@ -38,7 +38,8 @@
 // entry does. Entries then overlap: about 16 are in flight, and a full entry leaves at once. Each lane has
 // a window in bytes, which aims at a queue of one round trip or 100 ms, whichever is less. That bounds the
 // wait of a small command behind large ones. On a thin link, a part travels alone. If the leader's sync
-// takes half a round trip or more, only full entries overlap.
+// takes half a round trip or more, only full entries overlap. The same holds while the callers write without
+// pauses and the followers add a fifth to the round trip, because one shared entry is then faster.
 //
 // # Outcomes
 //

@@ -18,6 +18,8 @@ const (
 	minSpacing         = 2 * time.Millisecond
 	// maxOverlap limits the normal entries in flight, including the full ones.
 	maxOverlap = 3 * overlappingEntries
+	// The majority is slow if an entry takes longer than the round trip by 1/slowMajorityShare of it.
+	slowMajorityShare = 5
 
 	minWindow = 256 << 10
 	maxWindow = 8 << 20
@@ -73,9 +75,14 @@ func (o *overlap) observe(b *batch, distance time.Duration, now time.Time) {
 }
 
 // spacingLocked returns the time between overlapping entries that are not full. It returns false if
-// such entries do not overlap, because the majority is near or the leader's disk is the bottleneck.
+// such entries do not overlap, because the majority is near or a disk is the bottleneck.
 func (p *Proposer) spacingLocked(distance time.Duration) (time.Duration, bool) {
 	if distance == 0 {
+		return 0, false
+	}
+	// Callers without pauses gain nothing from overlap, and their entries would queue for slow syncs.
+	isMajoritySlow := p.mu.overlap.latency > distance+distance/slowMajorityShare
+	if isMajoritySlow && p.mu.pace.hasLoopingCallers() {
 		return 0, false
 	}
 	// Raft commits nothing while it appends, so it must be idle half of the time.

@@ -13,17 +13,23 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
 
+const meanSync = 10 * time.Millisecond
+
+// slowFollowers makes the followers' syncs take meanSync on average.
+func (r *regions) slowFollowers() {
+	for i, disk := range r.disks {
+		if i != r.Leader() {
+			disk.SetDelay(meanSync * 4 / 3)
+		}
+	}
+}
+
 // Claim: followers with slow disks store many entries per sync, so no queue of syncs builds up.
 func TestSlowFollowers(t *testing.T) {
 	testutil.Medium(t)
-	const meanSync = 10 * time.Millisecond
 	for _, roundTrip := range []time.Duration{time.Millisecond, nearRegions} {
 		inRegions(t, roundTrip, func(r *regions) {
-			for i, disk := range r.disks {
-				if i != r.Leader() {
-					disk.SetDelay(meanSync * 4 / 3)
-				}
-			}
+			r.slowFollowers()
 			syncTrips := float64(meanSync) / float64(roundTrip)
 			calls := r.saveAtRandom(300, func() { time.Sleep(6 * time.Second) })
 			calls.check("random arrivals", 50, 1+2.5*syncTrips)
@@ -33,6 +39,20 @@ func TestSlowFollowers(t *testing.T) {
 			r.saveInLoops(clients, 100*kb, 10).check("100 KB from 16 clients", 50, 1+9*syncTrips)
 		})
 	}
+}
+
+// Claim: clients without pauses share one entry if the followers are slow, and entries overlap again when
+// those clients have stopped. Without the first rule, the clients need 1.6 round trips. Without the second,
+// random arrivals need over 2.
+func TestSlowFollowers_LoopingClients(t *testing.T) {
+	testutil.Medium(t)
+	inRegions(t, nearRegions, func(r *regions) {
+		r.slowFollowers()
+		clients := r.dialMany(16)
+		r.saveAtRandom(300, func() { time.Sleep(time.Second) })
+		r.saveInLoops(clients, kb, 100).check("1 KB from 16 clients", 50, 1.5)
+		r.saveAtRandom(300, func() { time.Sleep(5 * time.Second) }).check("random arrivals", 50, 1.85)
+	})
 }
 
 // Claim: overlapping entries do not keep a leader with a slow disk from committing.
