@@ -336,7 +336,8 @@ func (c *clusterState) choose() (Node, string) {
 }
 
 // removeStandby removes a dead standby that has rejoined under another ID, or that has been dead for
-// longer than ForgetStandby. It also removes one if the cluster has reached its limit of members.
+// longer than ForgetStandby. With zones, or if the standby never votes, the second rule applies only at the
+// limit of members.
 func removeStandby(c *clusterState) (Action, bool) {
 	for _, dead := range c.deadStandbys {
 		if next, ok := c.successor(dead); ok {
@@ -352,7 +353,7 @@ func removeStandby(c *clusterState) (Action, bool) {
 		switch {
 		case isOverdue && !isKept:
 			return Action{Kind: Remove, Node: dead.ID, Reason: state}, true
-		case isFull && (hasZones || isOverdue):
+		case isOverdue && isFull:
 			return Action{Kind: Remove, Node: dead.ID, Reason: fmt.Sprintf("%s, and the cluster has reached its limit of %d members", state, datadir.MaxMembers)}, true
 		case isKept:
 			c.note("%s; it stays a member until it returns, or until you run %s", state, hawser.Suggest("hawser cluster remove", []string{dead.ID}).InText())

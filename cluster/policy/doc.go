@@ -25,5 +25,6 @@
 // An even number of voters that results from a removal is no swap, and the leader fills the vacancy.
 //
 // If all live voters have a zone, a dead standby stays a member, so that its zone can return after any
-// time. Only at the limit of members does the leader remove the standby that has been silent longest.
+// time. Only at the limit of members does the leader remove the standby that has been silent longest,
+// once it has been silent for ForgetStandby.
 package policy

@@ -201,6 +201,7 @@ func TestDecide_KeepsDeadStandbys(t *testing.T) {
 		"a new id":                    {zoned("abcccc", "n1", "n2", "n3", "n5:standby long-dead", "n4-old:standby dead", "n4-new:standby"), "n4-old"},
 		"the limit":                   {full(zoned("abccc", "n1", "n2", "n3", "n4:standby dead", "n5:standby long-dead")), "n5"},
 		"the limit, and never votes":  {full(zoned("---F", "n1", "n2", "n3", "n4:standby long-dead")), "n4"},
+		"the limit, and a reboot":     {full(zoned("abcc", "n1", "n2", "n3", "n4:standby dead")), ""},
 		"the limit within the hour":   {full(zoned("----", "n1", "n2", "n3", "n4:standby dead")), ""},
 	} {
 		got := Decide(test.in)
