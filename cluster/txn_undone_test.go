@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -97,6 +98,40 @@ func TestTransact_Undone(t *testing.T) {
 					t.Errorf("got %+v, want repeated: %t", commit, wantRepeated)
 				}
 			}
+		}
+	})
+}
+
+// Claim: a worker that starts later changes no reason in the log, and a long prefix fits into a reason.
+func TestTxnLog_KeepsTheReasonOfATimeout(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c, ctx := simtest.StartCluster(t, 1, simtest.InMemory).Client(), t.Context()
+		simtest.AwaitLevel(t, c)
+		prefix := "x" + strings.Repeat("é", 200)
+		saveEach(t, c, prefix+"/ann")
+		timeOut := func() {
+			if _, err := c.Transact(ctx, client.Txn{Participants: tasks(prefix + "/ann")}); !errors.Is(err, hawser.ErrTxnAborted) {
+				t.Fatalf("got %v, want an abort", err)
+			}
+		}
+		timeOut()
+		var worker sync.WaitGroup
+		t.Cleanup(worker.Wait)
+		worker.Go(func() {
+			_ = agent.Serve(ctx, c, agent.Service[int]{Prefix: prefix}, func(context.Context, *agent.Turn[int]) error { return nil })
+		})
+		timeOut()
+		var got []string
+		for txn, err := range c.TxnLog(ctx, client.TxnFilter{}) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, txn.Participants[0].Reason)
+		}
+		slices.Sort(got)
+		want := []string{"", `no worker votes for the prefix "x` + strings.Repeat("é", 49) + `..."; serve it with a prepare function`}
+		if !slices.Equal(got, want) {
+			t.Errorf("got the reasons %q, want %q", got, want)
 		}
 	})
 }

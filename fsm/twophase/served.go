@@ -5,21 +5,25 @@ package twophase
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// ExplainServed gives a reason to each served participant that let a transaction time out, unless a worker
-// has reported one. The reason is not stored. The transaction is not refused at its start, because a worker
-// or another owner may still claim the agent and vote.
-func (c Txns) ExplainServed(info *hawser.TxnInfo) error {
-	if info.State != hawser.TxnAborted || info.DecidedAt.Before(info.DeadlineAt) {
+// maxQuotedPrefix is the max number of bytes of a prefix in a reason, which has at most 256 bytes.
+const maxQuotedPrefix = 100
+
+// explainTimeout stores a reason for each served participant that has let the newly decided t time out,
+// unless a worker has reported one. The transaction is not refused at its start, because a worker or another
+// owner may still claim the agent and vote.
+func (c Txns) explainTimeout(t *table.Txn) error {
+	if c.State.Level < table.Level9 || t.State != hawser.TxnAborted || t.Decided < t.Deadline {
 		return nil
 	}
-	for i := range info.Participants {
-		p := &info.Participants[i]
+	for i := range t.Participants {
+		p := &t.Participants[i]
 		if p.Vote != hawser.VoteNone || p.Reason != "" {
 			continue
 		}
@@ -28,12 +32,41 @@ func (c Txns) ExplainServed(info *hawser.TxnInfo) error {
 		case err != nil:
 			return err
 		case prefix == "":
-		case c.State.Level < table.Level9:
-			p.Reason = fmt.Sprintf("the cluster is at feature level %d, and wakes served agents for their votes from level 9 on; finish the upgrade of the nodes", c.State.Level)
 		case votes:
-			p.Reason = fmt.Sprintf("no worker voted in time; check that a worker with a prepare function serves the prefix %q, and that no step or earlier transaction blocks the agent", prefix)
+			p.Reason = "no worker voted in time; check that a worker with a prepare function serves the prefix " + quotePrefix(prefix) +
+				", and that no step or earlier transaction blocks the agent"
 		default:
-			p.Reason = fmt.Sprintf("no worker votes for the prefix %q; serve it with a prepare function", prefix)
+			p.Reason = "no worker votes for the prefix " + quotePrefix(prefix) + "; serve it with a prepare function"
+		}
+	}
+	return nil
+}
+
+// quotePrefix avoids strconv.Quote, whose result depends on the Unicode version of a node's build.
+func quotePrefix(prefix string) string {
+	if len(prefix) > maxQuotedPrefix {
+		prefix = strings.ToValidUTF8(prefix[:maxQuotedPrefix], "") + "..."
+	}
+	return `"` + prefix + `"`
+}
+
+// ExplainServed gives the feature level as the reason of each served participant that let a transaction time
+// out. It does nothing from level 9 on, where the timeout itself stores the reason.
+func (c Txns) ExplainServed(info *hawser.TxnInfo) error {
+	if c.State.Level >= table.Level9 || info.State != hawser.TxnAborted || info.DecidedAt.Before(info.DeadlineAt) {
+		return nil
+	}
+	for i := range info.Participants {
+		p := &info.Participants[i]
+		if p.Vote != hawser.VoteNone || p.Reason != "" {
+			continue
+		}
+		prefix, _, err := queue.Index{Tx: c.Tx}.ServedPrefix(p.Agent)
+		if err != nil {
+			return err
+		}
+		if prefix != "" {
+			p.Reason = fmt.Sprintf("the cluster is at feature level %d, and wakes served agents for their votes from level 9 on; finish the upgrade of the nodes", c.State.Level)
 		}
 	}
 	return nil

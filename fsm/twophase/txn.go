@@ -67,6 +67,9 @@ func (c Txns) applyStep(t *table.Txn, next txn.Txn, actions []txn.Action, vote *
 	t.Txn, t.Changed = next, true
 	if t.State.Decided() && !wasDecided {
 		t.DecidedRev = c.State.Revision
+		if err := c.explainTimeout(t); err != nil {
+			return err
+		}
 	}
 	for _, action := range actions {
 		if err := c.act(t, action, vote); err != nil {
