@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/aged"
@@ -142,4 +144,25 @@ func TestEvents(t *testing.T) {
 		_ = resp.Body.Close()
 		a.call("PUT", "/v1/state/x", "1").want(t, 201, "") // no client is connected, so this event comes first after the reconnect
 	}
+}
+
+// Claim: a read that waits for an election does not fail a plan.
+func TestRollbackPlan_DuringAnElection(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		a := serve(t, c, 0)
+		a.call("PUT", "/v1/state/x", "{}").want(t, 201, "")
+		c.Kill(1)
+		c.Kill(2)
+		var restart sync.WaitGroup
+		defer restart.Wait()
+		restart.Go(func() {
+			time.Sleep(4 * time.Second)
+			c.Restart(1)
+		})
+		got := a.call("POST", "/v1/rollback-plan", `{"agents":[{"agent":"x","version":<v1>}]}`).want(t, 200, "")
+		if !strings.Contains(got.body, `"kind":"unknown"`) {
+			t.Errorf("got %s, want a finding of the kind unknown", got.body)
+		}
+	})
 }

@@ -22,7 +22,8 @@ func rollbackTarget(live hawser.Agent, v hawser.Version) Target {
 }
 
 // Rollbacks returns the report for rollbacks of single agents to the given versions, and the error of the
-// first version that it cannot read. The report is valid despite an error, and contains that error too.
+// first version that it cannot read. The report is valid despite an error, and contains that error too. A read
+// that exceeds Timeout appears only in the report.
 func (c Checker) Rollbacks(ctx context.Context, versions []hawser.VersionRef) (Report, error) {
 	names := make([]string, len(versions))
 	for i, ref := range versions {
@@ -32,13 +33,15 @@ func (c Checker) Rollbacks(ctx context.Context, versions []hawser.VersionRef) (R
 	report := c.load(ctx, names, func(ctx context.Context, agent *client.Agent, i int) (Target, error) {
 		v, err := agent.ShowVersion(ctx, versions[i].Number)
 		if err != nil {
-			errs[i] = err
+			if ctx.Err() == nil {
+				errs[i] = err
+			}
 			return Target{}, err
 		}
 		live, err := agent.Show(ctx)
 		return rollbackTarget(live, v), err
 	})
-	return report, cmp.Or(errs...)
+	return report, cmp.Or(cmp.Or(errs...), ctx.Err())
 }
 
 // Cut returns the report for a rollback to a cut, given the node's result of that rollback or of its dry run.
