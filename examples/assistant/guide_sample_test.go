@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-func guideSample(ctx context.Context, c *client.Client, llm openai.Client, model string, tools []openai.ChatCompletionToolUnionParam, pay payFunc) error {
+func guideSample(ctx context.Context, c *client.Client, llm openai.Client, model string, tools []openai.ChatCompletionToolUnionParam, runTool toolFunc) error {
 	type history = []json.RawMessage       // the SDK's types would drop signatures and reasoning
 	type message struct{ ID, Text string } // a request, or a part of its answer
 
@@ -92,7 +92,7 @@ func guideSample(ctx context.Context, c *client.Client, llm openai.Client, model
 			}
 			for i, call := range reply.ToolCalls {
 				result, err := client.EffectJSON(ctx, t, fmt.Sprint(id, "/", i), hawser.OnUnknownRetry, func(ctx context.Context, key string) (string, error) {
-					return pay(ctx, call.Function.Arguments, key) // every attempt gets the same idempotency key
+					return runTool(ctx, call.Function.Name, call.Function.Arguments, key) // every attempt gets the same idempotency key
 				})
 				if err != nil {
 					return "", err

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-type payFunc func(ctx context.Context, arguments, key string) (string, error)
+type toolFunc func(ctx context.Context, name, arguments, key string) (string, error)
 
 // sourceOf returns a file of this folder from its imports on.
 func sourceOf(t *testing.T, file string) string {

@@ -36,8 +36,13 @@ type loop struct {
 	payments atomic.Int32
 }
 
-func (l *loop) pay(context.Context, string, string) (string, error) {
-	return fmt.Sprintf("Payment %d.", l.payments.Add(1)), nil
+func (l *loop) pay() string { return fmt.Sprintf("Payment %d.", l.payments.Add(1)) }
+
+func (l *loop) runTool(_ context.Context, name, _, _ string) (string, error) {
+	if name != "refund" {
+		return "There is no such tool.", nil
+	}
+	return l.pay(), nil
 }
 
 // startLoop serves a loop until the test ends. Its tool refund pays at every call.
@@ -53,7 +58,7 @@ func startLoop(t *testing.T, c *client.Client, isGuide bool) *loop {
 	var serving sync.WaitGroup
 	if isGuide {
 		l.name = "chat/" + t.Name()
-		serving.Go(func() { guideSample(t.Context(), c, llm, "scripted", nil, l.pay) })
+		serving.Go(func() { guideSample(t.Context(), c, llm, "scripted", nil, l.runTool) })
 	} else {
 		a := &assistant{llm: llm, model: "scripted", tools: l.startShop()}
 		serving.Go(func() {
@@ -67,9 +72,8 @@ func startLoop(t *testing.T, c *client.Client, isGuide bool) *loop {
 
 func (l *loop) startShop() *toolbox {
 	shop := mcp.NewServer(&mcp.Implementation{Name: "shop", Version: "1"}, nil)
-	mcp.AddTool(shop, &mcp.Tool{Name: "refund"}, func(ctx context.Context, _ *mcp.CallToolRequest, _ refundArgs) (*mcp.CallToolResult, any, error) {
-		result, err := l.pay(ctx, "", "")
-		return textResult("%s", result), nil, err
+	mcp.AddTool(shop, &mcp.Tool{Name: "refund"}, func(context.Context, *mcp.CallToolRequest, refundArgs) (*mcp.CallToolResult, any, error) {
+		return textResult("%s", l.pay()), nil, nil
 	})
 	server := httptest.NewServer(handlerOf(shop))
 	l.t.Cleanup(server.Close)
