@@ -17,7 +17,7 @@ from leases import EXPIRING_TTL
 from relay import Relay
 from wait import until
 
-from hawserdb import Agent, Busy, Fenced, Hawser, OwnershipLost, testing
+from hawserdb import Agent, Busy, Fenced, Hawser, OwnershipLost, Unavailable, testing
 from hawserdb._leases import hold, lease, takeover
 
 pytestmark = pytest.mark.usefixtures("long_leases")
@@ -120,6 +120,49 @@ def test_only_some_of_many_takeovers_cause_a_lookup(
                 takeover.log_takeover(own.hold)
     lines = [line for line in caplog.messages if "is taking over" in line]
     assert [takeover.NOT_LOOKED_UP in line for line in lines] == [False, True]
+
+
+@pytest.mark.parametrize("is_loss", [True, False])
+def test_one_loss_or_failed_lookup_turns_no_release_into_a_takeover(
+    monkeypatch: pytest.MonkeyPatch, is_loss: bool
+) -> None:
+    monkeypatch.setattr(takeover, "LOOKUP_PERIOD", 600.0)
+    lookups, count = takeover._Lookups(), takeover.MAX_LOOKUPS
+    started, finish = [], threading.Event()
+
+    def look_up(name: str) -> str:
+        if name == "first":
+            if is_loss:
+                return "its lease expired"
+            raise Unavailable("no node answers")
+        started.append(name)
+        finish.wait(180)
+        return ""
+
+    monkeypatch.setattr(takeover, "_previous_loss", look_up)
+    lookups.cause("first")
+    with ThreadPoolExecutor(2 * count) as pool:
+        causes = [pool.submit(lookups.cause, "released") for _ in range(2 * count)]
+        until(lambda: len(started) >= count or any(cause.done() for cause in causes))
+        running = len(started)
+        finish.set()
+    assert {cause.result() for cause in causes} == {""}
+    assert running == count
+
+
+def test_failed_lookups_pause_further_lookups_silently(monkeypatch: pytest.MonkeyPatch) -> None:
+    lookups, failed, at = takeover._Lookups(), [], 0.0
+
+    def fail(name: str) -> str:
+        failed.append(name)
+        raise Unavailable("no node answers")
+
+    monkeypatch.setattr(takeover, "_previous_loss", fail)
+    monkeypatch.setattr(takeover, "now", lambda: at)
+    for period in (1, 2):
+        assert {lookups.cause("a") for _ in range(2 * takeover.MAX_LOOKUPS)} == {""}
+        assert len(failed) == period * takeover.MAX_LOOKUPS
+        at += takeover.LOOKUP_PERIOD
 
 
 def reporting_agents(hawser: testing.Server, prefix: str) -> list[str]:

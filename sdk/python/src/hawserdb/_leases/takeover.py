@@ -25,8 +25,9 @@ log = logging.getLogger("hawserdb")
 TIMEOUT = 2.0  # seconds per lookup; logging must not delay the agent
 # A problem within this time before an owner's last renewal explains the owner's silence.
 LOOKBACK = datetime.timedelta(seconds=10)
-# A lookup scans the cluster's history, which grows with each takeover. A client therefore makes at
-# most MAX_LOOKUPS in LOOKUP_PERIOD seconds, apart from those that find a release.
+# A lookup scans the cluster's history, which grows with each takeover. A client therefore runs at
+# most MAX_LOOKUPS at once. It skips its lookups for the rest of a period of LOOKUP_PERIOD seconds
+# after MAX_LOOKUPS have found a loss, or after MAX_LOOKUPS have failed.
 MAX_LOOKUPS, LOOKUP_PERIOD = 64, 10.0
 NOT_LOOKED_UP = (
     "not looked up, because this process takes over many agents at once; "
@@ -66,24 +67,25 @@ class _Lookups:
 
     def __init__(self) -> None:
         self.pid = os.getpid()
-        self._since, self._used = -math.inf, 0
-        # Keeps lookups that will be refunded from using up the limit while they run.
+        self._since, self._losses, self._failures = -math.inf, 0, 0
         self._running = threading.Semaphore(MAX_LOOKUPS)
 
     def cause(self, hold: Hold) -> str:
-        """Return the cause of a takeover, or "" after a release or a failed lookup."""
+        """Return the cause of a takeover, or "" after a release or while lookups fail."""
         with self._running:
             if now() - self._since >= LOOKUP_PERIOD:
-                self._since, self._used = now(), 0
-            if self._used >= MAX_LOOKUPS:
+                self._since, self._losses, self._failures = now(), 0, 0
+            if self._losses >= MAX_LOOKUPS:
                 return NOT_LOOKED_UP
-            self._used += 1
+            if self._failures >= MAX_LOOKUPS:
+                return ""
             try:
                 cause = _previous_loss(hold)
             except HawserError:
+                self._failures += 1
                 return ""
-            if not cause:
-                self._used -= 1
+            if cause:
+                self._losses += 1
             return cause
 
 
