@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import signal
 import subprocess
@@ -18,7 +19,8 @@ from relay import Relay
 from wait import until
 
 from hawserdb import Agent, Busy, Fenced, Hawser, OwnershipLost, Unavailable, testing
-from hawserdb._leases import hold, lease, takeover
+from hawserdb._base.monotonic import now
+from hawserdb._leases import hold, lease, renewer_main, takeover
 
 pytestmark = pytest.mark.usefixtures("long_leases")
 
@@ -170,33 +172,73 @@ def reporting_agents(hawser: testing.Server, prefix: str) -> list[str]:
     return sorted(one["agent"] for one in instances if one.get("steps"))
 
 
-def test_agents_take_turns_if_their_reports_do_not_fit(
-    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture
+def one_report_per_request(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(hold, "MANY_CLAIMS", 0)
-    monkeypatch.setattr(hold, "MAX_REPORTS", 1)
-    monkeypatch.setattr(lease, "MAX_REPORTS", 1)
-    names = ["turns/a", "turns/b", "turns/c"]
+    for module in (hold, lease, renewer_main):
+        monkeypatch.setattr(module, "MAX_REPORTS", 1)
+
+
+@pytest.mark.usefixtures("one_report_per_request")
+@pytest.mark.parametrize("max_renewals", [2, 100])
+def test_one_round_sends_all_reports(
+    hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch, max_renewals: int
+) -> None:
+    monkeypatch.setattr(hold, "MAX_RENEWALS", max_renewals)
+    monkeypatch.setattr(hold, "RENEW_FRACTION", 0.5)  # only this test starts a round
+    names = [f"{agent.name}/{letter}" for letter in "abcde"]
     with Hawser(hawser.url) as client:
         with contextlib.ExitStack() as claims:
-            for name in names:
-                claims.enter_context(client.agent(name).claim()).hold._report = lambda: {"steps": 1}
-            until(lambda: reporting_agents(hawser, "turns") == names)
+            holds = [claims.enter_context(client.agent(n).claim(ttl=3600)).hold for n in names]
+            until(lambda: client._keeper._wakes_at > 0)
+            with client._keeper._changed:
+                for one in holds:
+                    one._report = lambda: {"steps": 1}
+                client._keeper._changed.notify()
+            until(lambda: reporting_agents(hawser, agent.name) == names)
         assert not client._keeper.has_many
 
 
-def test_a_hung_step_is_among_the_reports_that_fit(
-    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.usefixtures("one_report_per_request")
+def test_one_round_of_the_renewer_sends_all_reports(hawser: testing.Server, agent: Agent) -> None:
+    names = [f"{agent.name}/{letter}" for letter in "abc"]
+    words = memoryview(bytearray(8 * lease.WORDS * len(names))).cast("q")
+    with contextlib.ExitStack() as claims:
+        leases = []
+        for index, name in enumerate(names):
+            held = claims.enter_context(hawser.agent(name).claim()).hold
+            report = {"lease": held.lease, "agent": name, "steps": 1}
+            message = {**held._last_sent, "slot": index, "tag": 1, "report": report}
+            late = renewer_main.Lease(words, message)
+            late.slot[lease.OWN], late.slot[lease.DUE] = held._confirmed, math.inf
+            leases.append(late)
+        cluster = renewer_main.Cluster(leases[0].cluster)
+        cluster.renew(leases)
+        until(lambda: reporting_agents(hawser, agent.name) == names)
+
+
+@pytest.mark.usefixtures("one_report_per_request")
+def test_renewals_do_not_wait_for_further_reports(
+    hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(lease, "MAX_REPORTS", 1)
-    with hawser.agent("fit/a").claim() as healthy, hawser.agent("fit/b").claim() as hung:
-        leases = [healthy.hold.lease, hung.hold.lease]
-        reports = [
-            {"lease": leases[0], "agent": "fit/a", "steps": 1, "silence": None},
-            {"lease": leases[1], "agent": "fit/b", "steps": 1, "silence": (0, 0)},
-        ]
-        lease.renew(hawser._transport, leases, reports, 100)
-        until(lambda: reporting_agents(hawser, "fit") == ["fit/b"])
+    blocked, finish = [], threading.Event()
+
+    def block(*request: object) -> None:
+        blocked.append(request)
+        finish.wait(600)
+
+    monkeypatch.setattr(lease, "renew", block)  # the keeper has imported the real function
+    monkeypatch.setattr(hold, "MIN_REPORT_INTERVAL", 0)
+    with Hawser(hawser.url) as client, contextlib.ExitStack() as claims:
+        claims.callback(finish.set)
+        holds = [claims.enter_context(client.agent(agent.name + n).claim()).hold for n in "abc"]
+        for one in holds:
+            one._report = lambda: {"steps": 1}
+        until(lambda: blocked)
+        for _ in range(2):
+            since = now()
+            until(lambda since=since: all(one._confirmed > since for one in holds))
+        assert len(blocked) == 1
 
 
 def test_writes_nothing_when_cut_off(hawser: testing.Server, agent: Agent) -> None:

@@ -6,12 +6,13 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import logging
 import math
 import os
 import secrets
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Protocol
 
 from .._base.errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
@@ -29,6 +30,7 @@ from .lease import (
     OWN,
     RENEW_FRACTION,
     SAFE_FRACTION,
+    ReportSender,
     Slot,
     renew,
     report_step_limit,
@@ -432,6 +434,7 @@ class Keeper:
         self._changed = threading.Condition()
         self._running = False
         self._wakes_at = -math.inf  # when the waiting thread checks the holds next
+        self._report_sender = ReportSender()
 
     @property
     def has_many(self) -> bool:
@@ -499,8 +502,7 @@ class Keeper:
             )
             if not is_any_due:
                 owned = []  # another hold has begun or ended, which is no reason for a request
-            for i in range(0, len(owned), MAX_RENEWALS):
-                self._renew(dict(owned[i : i + MAX_RENEWALS]))
+            self._renew_all(owned)
             with changed:
                 stalled = [hold for hold in self._holds.values() if hold._reason == STALLED]
                 self._holds = {
@@ -527,24 +529,33 @@ class Keeper:
                 self._wakes_at = now() + pause
                 changed.wait(max(pause, 0.001))
 
-    def _take_reports(self, holds: Iterable[Hold]) -> list[dict[str, Any]]:
-        """Return the reports for one renewal. If not all fit, the holds take turns."""
+    def _renew_all(self, holds: Sequence[tuple[str, Hold]]) -> None:
+        """Renew leases, and then start sending the reports that did not fit into the requests."""
+        unsent = []
+        for i in range(0, len(holds), MAX_RENEWALS):
+            part = dict(holds[i : i + MAX_RENEWALS])
+            due = self._due_reports(part)
+            reports = list(itertools.islice(due, MAX_REPORTS))
+            if len(reports) == MAX_REPORTS:
+                unsent.append(due)
+            self._renew(part, reports)
+        if unsent:
+            limit = min(hold.ttl / 3 for _, hold in holds)
+            self._report_sender.send(self._transport, itertools.chain(*unsent), limit)
+
+    def _due_reports(self, holds: dict[str, Hold]) -> Iterator[dict[str, Any]]:
+        """Yield the reports that are due. A report stays due until the caller has read it."""
         at, cluster = now(), self._transport.settings_with_addresses()
-        if self.has_many:
-            due = (hold for hold in holds if at - hold._reported_at >= MIN_REPORT_INTERVAL)
-            holds = sorted(due, key=lambda hold: hold._reported_at)
-        reports = []
-        for hold in holds:
+        has_many = self.has_many
+        for hold in holds.values():
+            if hold._reason or (has_many and at - hold._reported_at < MIN_REPORT_INTERVAL):
+                continue
             hold._reported_at = at
             if report := hold._sync_report(cluster):
-                reports.append(report)
-            if len(reports) == MAX_REPORTS:
-                break
-        return reports
+                yield report
 
-    def _renew(self, holds: dict[str, Hold]) -> None:
+    def _renew(self, holds: dict[str, Hold], reports: Sequence[Mapping[str, Any]]) -> None:
         """Renew leases in one request, with a timeout short enough to detect an expiry in time."""
-        reports = self._take_reports(holds.values())
         limit = min(min(hold.left, hold.ttl / 3) for hold in holds.values())
         sent = now()
         lost = renew(self._transport, list(holds), reports, limit)

@@ -5,8 +5,11 @@
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import json
-from collections.abc import Mapping, Sequence
+import threading
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from .._base.errors import HawserError, Invalid
@@ -53,10 +56,8 @@ def renew(
 
     Return the lost leases with their reasons, or None if no node confirms in time.
     """
-    checked = [_with_hang_check(report) for report in reports]
-    if len(checked) > MAX_REPORTS:  # a hung step must be among the reports that fit
-        checked.sort(key=lambda report: not report.get("problem"))
-    body = json.dumps({"leases": leases, "reports": checked[:MAX_REPORTS]}).encode()
+    checked = [_with_hang_check(report) for report in reports[:MAX_REPORTS]]
+    body = json.dumps({"leases": leases, "reports": checked}).encode()
     limit = max(limit, 0.01)
     try:
         answer = transport.call("POST", "renew", body=body, timeout=limit, attempt=limit / 2)
@@ -69,6 +70,35 @@ def renew(
     except HawserError:
         return None
     return {loss["lease"]: loss["reason"] for loss in answer.json()["lost"]}
+
+
+class ReportSender:
+    """Sends the reports that do not fit into a round's renewals.
+
+    It uses a thread of its own, so that no renewal waits for these reports.
+    """
+
+    def __init__(self) -> None:
+        self._thread: threading.Thread | None = None
+
+    def send(
+        self, transport: Transport, reports: Iterator[Mapping[str, Any]], limit: float
+    ) -> None:
+        """Start sending reports, unless the reports of an earlier round are still being sent.
+
+        The thread consumes ``reports``. Each request may take ``limit`` seconds.
+        """
+
+        def run() -> None:
+            while chunk := list(itertools.islice(reports, MAX_REPORTS)):
+                # A node accepts a report only with a renewal. The next round detects any loss.
+                renew(transport, [report["lease"] for report in chunk], chunk, limit)
+
+        if not self._thread or not self._thread.is_alive():
+            self._thread = threading.Thread(target=run, name="hawserdb reports", daemon=True)
+            # The process is exiting, or has reached its thread limit.
+            with contextlib.suppress(RuntimeError):
+                self._thread.start()
 
 
 def report_step_limit(

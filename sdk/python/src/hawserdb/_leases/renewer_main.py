@@ -29,9 +29,11 @@ from .lease import (
     DUE,
     ENDED,
     MAX_RENEWALS,
+    MAX_REPORTS,
     OWN,
     RENEW_FRACTION,
     SAFE_FRACTION,
+    ReportSender,
     Slot,
     renew,
     report_step_limit,
@@ -84,6 +86,7 @@ class Cluster:
         self._settings = json.loads(settings)
         self._transport: Transport | None = None
         self._thread: threading.Thread | None = None
+        self._report_sender = ReportSender()
 
     def renew(self, leases: list[Lease]) -> None:
         """Start renewing leases, unless a renewal is in flight."""
@@ -98,18 +101,25 @@ class Cluster:
         stalled = [lease.report for lease in leases if lease.is_over_limit]
         report_limit = min(lease.ttl / 3 for lease in leases)
         leases = [lease for lease in leases if not lease.is_over_limit]
+        unsent: list[Lease] = []
         for i in range(0, len(leases), MAX_RENEWALS):
             part, sent = leases[i : i + MAX_RENEWALS], now()
             limit = min(min(lease.left(sent), lease.ttl / 3) for lease in part)
+            reporting = [lease for lease in part if lease.report]
+            unsent += reporting[MAX_REPORTS:]
             lost = renew(
                 self._transport,
                 [lease.id for lease in part],
-                [lease.report for lease in part if lease.report],
+                [lease.report for lease in reporting[:MAX_REPORTS]],
                 limit,
             )
             for lease in part:
                 if lost is not None and lease.slot[DUE]:
                     lease.slot[COVERED] = ENDED if lease.id in lost else sent
+        if unsent:
+            # These requests renew too, so they omit a lease that the parent no longer wants.
+            reports = (lease.report for lease in unsent if now() < lease.slot[DUE])
+            self._report_sender.send(self._transport, reports, report_limit)
         report_step_limit(self._transport, stalled, report_limit)
 
 
