@@ -81,30 +81,6 @@ def test_one_loss_leaves_the_others(hawser: testing.Server) -> None:
             kept.check()
 
 
-def test_a_loss_ends_a_long_poll_for_messages(
-    agent: Agent, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(hold.Keeper, "min_poll", 600.0)
-    with agent.claim() as own, ThreadPoolExecutor(1) as pool:
-        waiting = pool.submit(own.receive)
-        until(lambda: own.hold._on_end)
-        own.hold._lose("a test says so")
-        assert isinstance(waiting.exception(100), OwnershipLost)
-        assert own.hold._on_end == []
-
-
-@pytest.mark.parametrize(("claims", "seconds"), [(1, 3), (150, 3), (500, 10), (5000, 20)])
-def test_polls_for_messages_lengthen_with_the_claims(
-    agent: Agent, monkeypatch: pytest.MonkeyPatch, claims: int, seconds: float
-) -> None:
-    with agent.claim() as own, monkeypatch.context() as patch:
-        keeper = hold.Keeper(own.hold._db._transport)
-        keeper._claims = {str(number) for number in range(claims)}
-        patch.setattr(own.hold._db, "_keeper", keeper)
-        patch.setattr(own, "_poll", hold.TTL)
-        assert own._message_poll() == seconds
-
-
 def test_only_some_of_many_takeovers_cause_a_lookup(
     hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -154,11 +154,11 @@ class _DueAgent(Owned):
             message if timeout or not message or wake is None or _precedes(message, wake) else None
         )
 
-    async def _await_inbox(self, after: int, wait: float) -> list[Message]:
+    async def _await_inbox(self, after: int, wait: float, **options: Any) -> list[Message]:
         self.check()
         return [
             message for message in self._unread if message.number > after
-        ] or await super()._await_inbox(after, wait)
+        ] or await super()._await_inbox(after, wait, **options)
 
     def _save_encoded(
         self, data: bytes, content_type: str, *, messages: Messages = NO_MESSAGES, **options: Any

@@ -35,6 +35,7 @@ from .lease import (
     renew,
     report_step_limit,
 )
+from .long_polls import MAX_POLL_RATE, LongPolls
 from .renewer import renewer
 
 log = logging.getLogger("hawserdb")
@@ -53,7 +54,6 @@ MANY_CLAIMS = 64
 # Min seconds between two reports of an agent in such a client. With the default TTL, every second
 # renewal carries the report.
 MIN_REPORT_INTERVAL = 0.75
-MAX_POLL_RATE = 50  # polls for messages per second in such a client, until each lasts LONG_POLL
 LOG_WAIT_AFTER = 5.0  # seconds after which a wait without a timeout logs the current holders
 MAX_LATE_GRANTS = 3  # expired grants after which a wait that is past its timeout fails
 # Seconds that a blocked process stays in a queue; a hung process must not keep what it is granted.
@@ -435,6 +435,7 @@ class Keeper:
         self._running = False
         self._wakes_at = -math.inf  # when the waiting thread checks the holds next
         self._report_sender = ReportSender()
+        self.long_polls = LongPolls()
 
     @property
     def has_many(self) -> bool:
@@ -442,8 +443,8 @@ class Keeper:
         return len(self._claims) > MANY_CLAIMS
 
     @property
-    def min_poll(self) -> float:
-        """The seconds that each agent's poll must last to keep the client within MAX_POLL_RATE."""
+    def max_poll(self) -> float:
+        """The seconds to which a poll may be lengthened to keep the client within MAX_POLL_RATE."""
         return min(len(self._claims) / MAX_POLL_RATE, LONG_POLL) if self.has_many else 0
 
     def add(self, hold: Hold) -> None:

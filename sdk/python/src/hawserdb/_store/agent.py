@@ -793,28 +793,24 @@ class Agent:
         end, after = None if timeout is None else now() + timeout, self._taken
         while True:
             remaining = math.inf if end is None else max(end - now(), 0)
-            poll = self._message_poll()
-            messages = await self._await_inbox(after, min(remaining, poll))
+            messages, is_last = await self._poll_inbox(after, remaining)
             for message in messages:
                 if ANSWERS not in message.labels:  # Turn.ask consumes or drops answers
                     return message
                 after = message.number
-            if not messages and remaining <= poll:
+            if not messages and is_last:
                 # Only a read that lasts until the deadline shows that nothing came.
                 return None
 
-    def _message_poll(self) -> float:
-        """Return the seconds for which one request waits for a message."""
-        return self._poll
+    async def _poll_inbox(self, after: int, remaining: float) -> tuple[list[Message], bool]:
+        """Poll once, and return the messages and whether the poll could last until the deadline."""
+        return await self._await_inbox(after, min(remaining, self._poll)), remaining <= self._poll
 
     def _inbox(self, after: int, wait: float) -> list[Message]:
         return block(self._await_inbox(after, wait))
 
-    async def _await_inbox(self, after: int, wait: float) -> list[Message]:
+    async def _await_inbox(self, after: int, wait: float, **options: Any) -> list[Message]:
         """Return the oldest messages after number ``after``, waiting up to ``wait`` seconds."""
-        return await self._read_inbox(after, wait)
-
-    async def _read_inbox(self, after: int, wait: float, **options: Any) -> list[Message]:
         path, query = "messages/" + self.name, {"after": after, "wait_ms": int(1000 * wait)}
         answer = await self._db._request("GET", path, query=query, wait=wait, **options)
         return [Message.of(m) for m in answer.json()["messages"]]
@@ -1109,29 +1105,29 @@ class Owned(Agent):
     def _hang_detectors(self) -> set[_hang.HangDetector]:
         return {self.hold._hang_detector, *super()._hang_detectors()}
 
-    async def _await_inbox(self, after: int, wait: float) -> list[Message]:
+    async def _await_inbox(self, after: int, wait: float, **options: Any) -> list[Message]:
         self.check()
         with self.hold._hang_detector.waiting():
-            if wait <= self._poll:
-                return await self._read_inbox(after, wait)
-            return await self._read_inbox_while_owned(after, wait)
+            return await super()._await_inbox(after, wait, **options)
 
-    async def _read_inbox_while_owned(self, after: int, wait: float) -> list[Message]:
-        """Wait for messages, but no longer than the claim lasts."""
-        interrupt = Interrupt(now)
-        self.hold._on_end.append(interrupt.abort)
-        try:
-            self.check()
-            return await self._read_inbox(after, wait, interrupt=interrupt)
-        except HawserError:
-            self.check()
-            raise
-        finally:
-            self.hold._on_end.remove(interrupt.abort)
+    async def _poll_inbox(self, after: int, remaining: float) -> tuple[list[Message], bool]:
+        max_wait = min(remaining, self.hold._db._keeper.max_poll)
+        if max_wait > self._poll:
+            end = now() + remaining
+            # The ordinary poll below retries, and raises a lasting error or the loss of the claim.
+            with contextlib.suppress(HawserError):
+                messages, wait = await self._long_poll(after, max_wait)
+                return messages, remaining <= wait
+            remaining = max(end - now(), 0)
+        return await super()._poll_inbox(after, remaining)
 
-    def _message_poll(self) -> float:
-        """Return the seconds for which one request waits for a message.
-
-        A short poll soon leaves a frozen node, but costs too much CPU time for many agents.
-        """
-        return max(self._poll, self.hold._db._keeper.min_poll)
+    async def _long_poll(self, after: int, max_wait: float) -> tuple[list[Message], float]:
+        """Make one attempt that ends with the claim, and return its messages and its wait."""
+        interrupt, node = Interrupt(now), self._db._transport.preferred
+        with self.hold._db._keeper.long_polls.open(node, interrupt, self._poll, max_wait) as wait:
+            self.hold._on_end.append(interrupt.abort)
+            try:
+                messages = await self._await_inbox(after, wait, interrupt=interrupt, retries=False)
+            finally:
+                self.hold._on_end.remove(interrupt.abort)
+        return messages, wait

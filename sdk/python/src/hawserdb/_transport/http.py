@@ -182,6 +182,11 @@ class Transport:
         self.clock = ClusterClock(self._read_clock)
         weakref.finalize(self, _retire, self._endpoints)
 
+    @property
+    def preferred(self) -> int:
+        """The index of the endpoint to which the next read is sent first."""
+        return self._preferred
+
     def close(self) -> None:
         """End the watches and stream readers, and close the idle connections.
 
@@ -274,6 +279,7 @@ class Transport:
         attempt: float = FIRST_ATTEMPT,
         stream: float = 0,
         interrupt: Interrupt | None = None,
+        retries: bool = True,
         retries_unknown: bool = True,
     ) -> Answer:
         """Send a request, and return the node's response or raise its error.
@@ -283,7 +289,8 @@ class Transport:
         an unknown outcome. ``attempt`` is the time after which the request is retried. A nonzero
         ``stream`` leaves the body unread, and is the timeout of each read by the caller. An
         interrupted call without a response raises the error of its last attempt. Without
-        ``retries_unknown``, an unknown outcome that a node reports is raised at once.
+        ``retries``, the error of the first attempt is raised. Without ``retries_unknown``, an
+        unknown outcome that a node reports is raised at once.
 
         A request in ``_SENT_ONCE`` gets the whole timeout, and is repeated only if no node can have
         executed it.
@@ -435,6 +442,8 @@ class Transport:
                 self._preferred = self._successor(index)
             if is_sent_once and error.code in _MAYBE_EXECUTED:
                 raise self._give_up(error, unknown=True)
+            if not retries:
+                raise error
             if not retries_unknown and isinstance(error, OutcomeUnknown) and not error.__cause__:
                 raise error
             has_tried_all = attempts % len(self._endpoints) == 0 and not is_shortcut
