@@ -270,6 +270,31 @@ func Final(ctx context.Context, node *client.Client, at hawser.Revision, ops []h
 			chains[op.Agent] = nil // overwritten below if the agent was recreated
 		}
 	}
+	agents, err := listInOrder(ctx, node, at)
+	if err != nil {
+		return nil, err
+	}
+	read := make([]check.Chain, len(agents))
+	err = async.Each(len(agents), maxFinalReads, func(i int) (err error) {
+		read[i], err = readChain(ctx, node, agents[i], at, values)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the versions of %d agents: %w", len(agents), err)
+	}
+	for i, a := range agents {
+		chains[a.ID.Name] = read[i]
+	}
+	return chains, nil
+}
+
+// maxFinalReads is the number of agents that [Final] reads at once. One at a time, the hundreds of agents of
+// a run would take longer than the run's deadline allows.
+const maxFinalReads = 16
+
+// listInOrder returns a node's agents at the revision at or later. It fails unless they are sorted by name.
+func listInOrder(ctx context.Context, node *client.Client, at hawser.Revision) ([]hawser.Agent, error) {
+	var agents []hawser.Agent
 	last := ""
 	for a, err := range node.Agents(ctx, "", client.MinRevision(at)) {
 		if err != nil {
@@ -279,11 +304,9 @@ func Final(ctx context.Context, node *client.Client, at hawser.Revision, ops []h
 			return nil, fmt.Errorf("agent %s is listed after %s", a.ID.Name, last)
 		}
 		last = a.ID.Name
-		if chains[a.ID.Name], err = readChain(ctx, node, a, at, values); err != nil {
-			return nil, err
-		}
+		agents = append(agents, a)
 	}
-	return chains, nil
+	return agents, nil
 }
 
 // readChain returns the versions of a listed agent. values maps hashes to the values that clients saved.
