@@ -8,13 +8,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import datetime
+import inspect
 import threading
 
 import pytest
 from wait import until
 
 from hawserdb import Aborted, AsyncHawser, Done, Hawser, Invalid, VoteNo
+from hawserdb._agents import votes
 from hawserdb._tasks.calls import in_thread
+from hawserdb._transport.endpoint import Endpoint
 
 pytestmark = pytest.mark.usefixtures("long_leases")
 
@@ -59,7 +62,7 @@ def serving(hawser, prefix, step=pay, prepare=note, **options):
     async def serve_async():
         await AsyncHawser(hawser.url).serve(prefix, step, prepare=prepare_async, **options)
 
-    if step is pay_async:
+    if inspect.iscoroutinefunction(step):
         served = in_thread(asyncio.run, serve_async())
     else:
         served = in_thread(lambda: hawser.serve(prefix, step, prepare=prepare, **options))
@@ -94,7 +97,8 @@ def test_sleeping_agents_vote_with_one_slot_and_keep_their_timers(hawser, agent,
 
 
 @pytest.mark.parametrize("step", [pay, pay_async])
-def test_steps_that_pay_each_other_finish_with_one_slot(hawser, agent, step):
+def test_steps_that_pay_each_other_finish_with_one_slot(hawser, agent, step, monkeypatch):
+    monkeypatch.setattr(votes, "POLL_DELAY", 10 * LONG)  # a paying step does not wait for it
     found = accounts(hawser, agent.name, 4)
     for n, account in enumerate(found):
         account.send(found[n - 1].name)
@@ -176,3 +180,75 @@ def test_a_timeout_names_why_the_agent_cannot_vote(hawser, agent, reason):
 
     with serving(hawser, agent.name):
         until(is_named)  # on a busy machine, the worker may miss a transaction
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_short_steps_ask_for_votes_once_and_keep_their_connections(
+    hawser, agent, monkeypatch, is_async
+):
+    steps, waits, connections = [], [], []
+    poll, connect = votes.Voter._poll_requests, Endpoint._connect
+
+    async def step_async(turn):
+        steps.append(await turn.receive())
+
+    for n in range(50):
+        for _ in range(2):
+            hawser.agent(f"{agent.name}/{n}").send("hello", create=True)
+    monkeypatch.setattr(votes, "POLL_DELAY", LONG)  # every step is short, also on a busy machine
+    monkeypatch.setattr(votes.Voter, "_poll_requests", lambda v, s: waits.append(s) or poll(v, s))
+    monkeypatch.setattr(Endpoint, "_connect", lambda *a: connections.append(1) or connect(*a))
+    step = step_async if is_async else lambda turn: steps.append(turn.receive())
+    with serving(hawser, agent.name, step):
+        until(lambda: len(steps) == 100, LONG)
+    assert len(connections) < 15
+    assert waits == [0] * 100
+
+
+@pytest.mark.parametrize("wait", ["long", "long async", "momentary"])
+def test_a_served_step_votes_while_it_waits(hawser, agent, wait):
+    [account] = accounts(hawser, agent.name, 1)
+    began, paid = threading.Event(), threading.Event()
+
+    def step(turn):
+        turn.receive()
+        began.set()
+        if wait == "long":
+            turn.wait(paid.wait, LONG)
+        while not paid.wait(0.01):
+            turn.wait(lambda: None)
+        turn.state.append("stepped")
+
+    async def step_async(turn):
+        await turn.receive()
+        began.set()
+        await turn.wait(asyncio.to_thread, paid.wait, LONG)
+        turn.state.append("stepped")
+
+    account.send("hello")
+    with serving(hawser, agent.name, step_async if "async" in wait else step):
+        assert began.wait(LONG)
+        try:
+            transact(hawser, [account])
+        finally:
+            paid.set()
+    assert account.load() == ["paid", "stepped"]
+
+
+def test_a_served_agent_votes_between_the_steps_of_one_claim(hawser, agent, monkeypatch):
+    monkeypatch.setattr(votes, "POLL_DELAY", LONG)
+    monkeypatch.setattr("hawserdb._agents.serve.TIME_SLICE", LONG)
+    [account] = accounts(hawser, agent.name, 1)
+    calls = []
+
+    def step(turn):
+        turn.state.append(turn.receive().json())
+        if not calls:
+            calls.append(in_thread(transact, hawser, [account]))
+            until(lambda: hawser.call("GET", "votes/" + account.name).json().get("turn"))
+
+    account.send("first")
+    account.send("second")
+    with serving(hawser, agent.name, step):
+        until(lambda: len(account.load()) == 3)
+    assert account.load() == ["first", "paid", "second"]

@@ -2,7 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import type { ClientRequest } from "node:http";
+import { after, before, type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { pollDelay } from "../src/agents/votes.js";
 import { type Agent, done, type ServeOptions, type ServeStep, type TxnRequest, VoteNo } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { useLongLeases } from "./leases.js";
@@ -56,6 +60,13 @@ function transact(agents: Agent[], payload = "paid", timeout = long) {
   return hawser.transact(Object.fromEntries(agents.map(({ name }) => [name, payload])), { timeout });
 }
 
+/** Makes every step of a test count as short, also on a busy machine. */
+function neverPollLate(t: TestContext) {
+  const { ms } = pollDelay;
+  pollDelay.ms = 10 * long;
+  t.after(() => Object.assign(pollDelay, { ms }));
+}
+
 test("sleeping agents vote with one slot, and keep their timers", async () => {
   const wake = { queue: "sleep", at: Date.now() + 3_600_000 };
   const all = await Promise.all([0, 1, 2, 3].map((n) => account(`sleep/${n}`, { wake })));
@@ -68,7 +79,8 @@ test("sleeping agents vote with one slot, and keep their timers", async () => {
   }
 });
 
-test("served steps that pay each other finish with one slot", async () => {
+test("served steps that pay each other finish with one slot", async (t) => {
+  neverPollLate(t);
   const all = await Promise.all([0, 1, 2, 3].map((n) => account(`ring/${n}`)));
   for (const [n, agent] of all.entries()) await agent.send(`ring/${(n + 1) % all.length}`);
   await using _ = serving("ring");
@@ -158,4 +170,61 @@ test("a served step may wait while its state is not JSON, as it could when serve
   assert.deepEqual(failures, []);
   await transact([agent]);
   assert.deepEqual(await stateOf(agent), ["hello", "paid"]);
+});
+
+test("short served steps ask for votes once, and keep their connections", async (t) => {
+  neverPollLate(t);
+  for (let n = 0; n < 100; n++) await hawser.agent(`short/${n % 50}`).send("hello", { create: true });
+  const requests: ClientRequest[] = [];
+  const record = (event: unknown) => requests.push((event as { request: ClientRequest }).request);
+  subscribe("http.client.request.start", record);
+  t.after(() => unsubscribe("http.client.request.start", record));
+  let steps = 0;
+  {
+    await using _ = serving("short", {}, async (turn) => {
+      if (await turn.receive()) steps++;
+    });
+    await until(() => steps === 100, 120);
+  }
+  const connections = new Set(requests.map(({ socket }) => socket)).size;
+  assert.ok(connections < 15, `${connections} connections`);
+  const waits = requests.filter(({ path }) => path.includes("/votes/")).map(({ path }) => /wait_ms=(\d+)/.exec(path)?.[1]);
+  assert.deepEqual(waits, Array(100).fill("0"));
+});
+
+for (const wait of ["long", "momentary"])
+  test(`a served step votes during a ${wait} wait`, async () => {
+    const agent = await account(`${wait}/a`);
+    await agent.send("hello");
+    let [hasBegun, isPaid] = [false, false];
+    await using _ = serving(wait, {}, async (turn) => {
+      await turn.receive();
+      hasBegun = true;
+      if (wait === "long") await turn.wait(() => until(() => isPaid, 120));
+      for (; !isPaid; await sleep(10)) await turn.wait(() => {});
+      turn.state.push("stepped");
+    });
+    await until(() => hasBegun);
+    await transact([agent]).finally(() => {
+      isPaid = true;
+    });
+    await until(async () => (await stateOf(agent)).length === 2);
+    assert.deepEqual(await stateOf(agent), ["paid", "stepped"]);
+  });
+
+test("a served agent votes between two steps", async (t) => {
+  neverPollLate(t);
+  const agent = await account("between/a");
+  for (const text of ["first", "second"]) await agent.send(text);
+  let call: Promise<unknown> | undefined;
+  await using _ = serving("between", {}, async (turn) => {
+    const text = String((await turn.receive())?.json());
+    turn.state.push(text);
+    if (call) return;
+    call = transact([agent]);
+    await until(async () => ((await agent.db.call("GET", "votes/between/a")).json() as { turn?: object }).turn);
+  });
+  await until(async () => (await stateOf(agent)).length === 3);
+  await call;
+  assert.deepEqual(await stateOf(agent), ["first", "paid", "second"]);
 });

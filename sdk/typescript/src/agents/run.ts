@@ -344,6 +344,7 @@ export class Turn<S> {
   transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>>;
   async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<unknown> {
     const decision = () => {
+      this.voter?.expectRequest();
       const call = transact(this.agent.db, payloads, options ?? {}, this.signal);
       // After the loss of its claim, this process can vote only once the step has ended.
       return this.voter ? unlessAborted(call, this.signal) : call;

@@ -296,7 +296,7 @@ class DueRunner<S> extends Runner<S> {
     own.hold.progress();
     this.voter = await this.newVoter(own);
     this.#keepInVotes(version.labels);
-    this.voter?.start();
+    this.voter?.start({ isServed: true });
     if (hasMoreMessages) own.unread = await own.inbox(0, 0);
     for (const end = clock() + timeSlice; !this.options.signal?.aborted && clock() < end; ) {
       const woke = await this.#isWakeNext();

@@ -24,6 +24,9 @@ const minPollInterval = 5; // ms between the first polls for a decision
 const maxPollInterval = 250;
 const decisionWait = 100; // max ms for which a vote claim waits for a decision
 
+/** The time in ms after a round of votes in which a served agent begins no long poll. Tests lengthen it. */
+export const pollDelay = { ms: 50 };
+
 /** A transaction's request to one agent. */
 export interface TxnRequest {
   /** The id of the transaction. */
@@ -105,6 +108,10 @@ export class Voter {
   #isWanted = true;
   /** Whether a step waits for the end of that round. */
   #isClosing = false;
+  /** The end of a served agent's last round. It is undefined during a long poll, and under `run`. */
+  #idleSince: number | undefined;
+  /** Whether a step has begun a transaction since the last long poll. */
+  #expectsRequest = false;
   /** The last error of `prepare` that was sent to a node. */
   #reported: { key: string; reason: string; at: number } | undefined;
   #failure: unknown;
@@ -119,8 +126,14 @@ export class Voter {
   }
 
   /** Votes in the background until the claim ends. */
-  start(): void {
-    void this.#voteLoop();
+  start({ isServed = false } = {}): void {
+    void this.#voteLoop(isServed);
+  }
+
+  /** Records that a step begins a transaction, which probably needs this agent's vote. */
+  expectRequest(): void {
+    this.#expectsRequest = true;
+    this.#notify();
   }
 
   /**
@@ -145,6 +158,7 @@ export class Voter {
   open(state: unknown, isOperand = false): void {
     if (!this.#before) this.#before = this.#unsaved = this.#encode(state);
     this.#isOperand = isOperand;
+    if (this.#idleSince !== undefined && performance.now() - this.#idleSince >= pollDelay.ms) this.#isWanted = true;
     this.#isOpen = true;
     this.#isClosing = false;
     this.#notify();
@@ -218,6 +232,7 @@ export class Voter {
     this.isExposed = false;
     this.#overlap = new Overlap(this.#run.warnings);
     this.#before = this.#unsaved = this.saved;
+    if (this.#idleSince !== undefined) this.#isWanted = true;
     this.open(undefined);
     await rest();
     const { hold } = this.#own;
@@ -251,11 +266,11 @@ export class Voter {
   }
 
   /** Votes until the claim ends. */
-  async #voteLoop(): Promise<void> {
+  async #voteLoop(isServed: boolean): Promise<void> {
     const own = this.#own;
-    while (!own.signal.aborted && !this.#failure) {
+    for (let isFirst = true; !own.signal.aborted && !this.#failure; isFirst = false) {
       try {
-        if (this.#isWanted || (await this.#pollRequests(longPoll)).turn) await this.#voteRound();
+        if (isFirst || (await this.#pollRequests(await this.#awaitPoll())).turn) await this.#voteRound();
       } catch (error) {
         if (hasCode(error, "ownership_lost", "lease_expired", "fenced")) own.hold.lose(error.detail);
         else if (!isTransient(error)) this.#failure = error;
@@ -264,9 +279,33 @@ export class Voter {
           await sleep(maxPollInterval);
         }
       }
+      this.#idleSince = isServed ? performance.now() : undefined;
       this.#isWanted = false;
       this.#notify();
     }
+  }
+
+  /**
+   * Waits until the next poll for requests is needed, and returns the ms that the poll may wait.
+   *
+   * The release of a claim aborts a long poll, which closes its connection. A served agent therefore
+   * begins a long poll only for a step that transacts, or that is still waiting after `pollDelay`.
+   * Before a step, and for a wait that begins later, it polls without waiting.
+   */
+  async #awaitPoll(): Promise<number> {
+    if (this.#idleSince === undefined) return longPoll;
+    let isLate = false;
+    const timer = setTimeout(() => {
+      isLate = true;
+      this.#notify();
+    }, pollDelay.ms);
+    await this.#await(() => this.#isOpen && (isLate || this.#isWanted || this.#expectsRequest)).finally(() =>
+      clearTimeout(timer),
+    );
+    if (this.#isWanted) return 0;
+    this.#idleSince = undefined;
+    this.#expectsRequest = false;
+    return longPoll;
   }
 
   /**

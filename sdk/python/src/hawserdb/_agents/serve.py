@@ -268,8 +268,8 @@ class DueRunner(Runner[S]):
             own.hold.progress(None)
             if self._prepare:
                 self._voter = self._new_voter(own, self._prepare)
-                is_scheduled = await can_suspend()
-                spawn_background(self._voter.run(), "hawserdb votes", is_scheduled=is_scheduled)
+                voting = self._voter.run(is_served=True)
+                spawn_background(voting, "hawserdb votes", is_scheduled=await can_suspend())
             if self._grant.may_have_messages:
                 own._unread = own._inbox(0, 0)
             end = None

@@ -57,6 +57,7 @@ OVERWRITTEN = (
 )
 MIN_POLL, MAX_POLL = 0.005, 0.25  # seconds between two polls for a decision
 DECISION_WAIT = 0.1  # max seconds for which a vote claim waits for a decision
+POLL_DELAY = 0.05  # seconds after a round of votes in which a served agent begins no long poll
 
 
 @dataclasses.dataclass(frozen=True)
@@ -134,6 +135,9 @@ class Voter:
         # A round of votes holds the states, or waits for them. One precedes the first step.
         self._is_wanted = True
         self._is_closing = False  # a step waits for the end of that round
+        # The end of a served agent's last round. It is None during a long poll, and under run.
+        self._idle_since: float | None = None
+        self._expects_request = False  # a step has begun a transaction since the last long poll
         self._failure: Exception | None = None
 
     @contextlib.contextmanager
@@ -143,6 +147,9 @@ class Voter:
         A step's transaction would otherwise wait until its deadline for a vote that this process
         can cast only after the step has ended.
         """
+        with self._lock:
+            self._expects_request = True
+        self._changed.notify()
         interrupt = Interrupt(time.monotonic)
         self._interrupts.add(interrupt)
         try:
@@ -160,15 +167,18 @@ class Voter:
         if self._before is None:
             self._before = self._unsaved = self._encode(state)
         self._is_operand = is_operand
-        self._open()
+        self._open(POLL_DELAY)
 
     def _encode(self, state: Any) -> bytes:
         """Encode the step's state, with its unknown fields."""
         data, _ = _state.encode(state)
         return self._unknown.add(data, state) if self._unknown else data
 
-    def _open(self) -> None:
+    def _open(self, max_idle: float) -> None:
+        """Allow transactions, and begin a round if the voter has been idle for ``max_idle`` s."""
         with self._lock:
+            if self._idle_since is not None and now() - self._idle_since >= max_idle:
+                self._is_wanted = True
             self._is_open = True
             self._is_closing = False
         self._changed.notify()
@@ -236,7 +246,7 @@ class Voter:
         self._before, self._unread, self._unsaved = None, None, self.saved
         self.is_exposed = False
         self._overlap = Overlap(self._warnings, self._plain)
-        self._open()
+        self._open(0)
         if pause:
             await pause()
         self._own.hold.waits_for = "a transaction" if self._is_wanted else ""
@@ -269,13 +279,13 @@ class Voter:
         while not await self._changed.wait_for(holds, LONG_POLL):
             pass
 
-    async def run(self) -> None:
+    async def run(self, *, is_served: bool = False) -> None:
         """Vote until the claim ends."""
         own = self._own
+        is_first = True
         while True:
             try:
-                wait = min(own._poll, LONG_POLL)
-                if self._is_wanted or (await self._poll_requests(wait)).get("turn"):
+                if is_first or (await self._poll_requests(await self._await_poll())).get("turn"):
                     await self._vote_round()
             except (OwnershipLost, Fenced) as lost:
                 own.hold._lose(lost.detail)
@@ -287,10 +297,31 @@ class Voter:
                 log.warning("agent %r will retry voting shortly: %s", own.name, scrub(str(error)))
                 await Wait(MAX_POLL)
             finally:
+                is_first = False
                 with self._lock:
+                    self._idle_since = now() if is_served else None
                     self._is_wanted = False
                     self._is_open = self._is_open and not self._is_closing
                 self._changed.notify()
+
+    async def _await_poll(self) -> float:
+        """Wait until the next poll for requests is needed, and return the seconds that it may wait.
+
+        The release of a claim aborts a long poll, which closes its connection. A served agent
+        therefore begins a long poll only for a step that transacts, or that is still waiting after
+        POLL_DELAY. Before a step, and for a wait that begins later, it polls without waiting.
+        """
+        own = self._own
+        if self._idle_since is not None:
+            await self._changed.wait_for(
+                lambda: self._is_wanted or self._expects_request or own.hold._reason, POLL_DELAY
+            )
+            await self._await(lambda: self._is_open)
+            with self._lock:
+                if self._is_wanted:
+                    return 0
+                self._idle_since, self._expects_request = None, False
+        return min(own._poll, LONG_POLL)
 
     async def vote_on_demand(self, may_wait: Callable[[], bool], limit: float | None) -> None:
         """Vote in the queued transactions, under a claim that runs no step.
