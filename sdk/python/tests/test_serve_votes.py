@@ -18,6 +18,7 @@ from hawserdb import Aborted, AsyncHawser, Done, Hawser, Invalid, VoteNo
 from hawserdb._agents import votes
 from hawserdb._tasks.calls import in_thread
 from hawserdb._transport.endpoint import Endpoint
+from hawserdb._workers.loop import ClaimLoop
 
 pytestmark = pytest.mark.usefixtures("long_leases")
 
@@ -252,3 +253,24 @@ def test_a_served_agent_votes_between_the_steps_of_one_claim(hawser, agent, monk
     with serving(hawser, agent.name, step):
         until(lambda: len(account.load()) == 3)
     assert account.load() == ["first", "paid", "second"]
+
+
+def test_steps_and_votes_share_one_grace_period(hawser, agent, monkeypatch):
+    stepping, voting = accounts(hawser, agent.name, 2)
+    hanging, end, timeouts, join = [], threading.Event(), [], ClaimLoop.join
+
+    def hang(*_):
+        hanging.append(1)
+        end.wait(LONG)
+
+    monkeypatch.setattr(ClaimLoop, "join", lambda loop, s: timeouts.append(s) or join(loop, s))
+    stepping.send("hello")
+    try:
+        with serving(hawser, agent.name, hang, hang, grace=0.2):
+            call = in_thread(transact, hawser, [voting])
+            until(lambda: len(hanging) == 2)
+    finally:
+        end.set()
+    assert sum(timeouts) <= 0.2
+    with serving(hawser, agent.name, lambda turn: turn.receive() and None):
+        call.result(LONG)  # the stop has released the vote claim

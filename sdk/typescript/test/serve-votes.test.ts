@@ -228,3 +228,20 @@ test("a served agent votes between two steps", async (t) => {
   await call;
   assert.deepEqual(await stateOf(agent), ["first", "paid", "second"]);
 });
+
+test("served steps and votes share one grace period", async (t) => {
+  const [stepping, voting] = [await account("grace/a"), await account("grace/b")];
+  await stepping.send("hello");
+  const grace = 777;
+  let hanging = 0;
+  const hang = () => new Promise<undefined>(() => hanging++);
+  const worker = serving("grace", { grace, prepare: hang }, hang);
+  const call = transact([voting]);
+  await until(() => hanging === 2);
+  const timers = t.mock.method(globalThis, "setTimeout");
+  await worker[Symbol.asyncDispose]();
+  const periods = timers.mock.calls.filter(({ arguments: [, ms = 0] }) => ms > grace - 50 && ms <= grace);
+  assert.ok(periods.length <= 1, `${periods.length} grace periods`);
+  await using _ = serving("grace", {}, async (turn) => void (await turn.receive()));
+  await call; // the stop has released the vote claim
+});

@@ -113,8 +113,13 @@ export async function serve<S>(db: StoreConnection, given: string, step: ServeSt
   };
   // This monitor lets the readiness probe pass while the worker runs no agent.
   const idle = new HealthMonitor(new Agent(db, prefix), { failover: false });
+  let graceEnd: number | undefined; // the loops for steps and for votes share one deadline
+  const graceLeft = () => {
+    graceEnd ??= performance.now() + grace;
+    return Math.max(graceEnd - performance.now(), 0);
+  };
   const claim = options.prepare ? claimStepsAndVotes : claimDue;
-  await idle.running(() => claim(db, { prefix, ttl, concurrency, signal, grace, onError, onDeclined, handle }));
+  await idle.running(() => claim(db, { prefix, ttl, concurrency, signal, graceLeft, onError, onDeclined, handle }));
 }
 
 /** Like `claimDue`, and also claims agents for their votes, with separate slots. If one loop fails, both end. */

@@ -75,8 +75,8 @@ export interface DueOptions {
   ttl: number;
   concurrency: number;
   signal: AbortSignal | undefined;
-  /** The time in ms that running handlers get after a stop. Default: no limit. */
-  grace?: number;
+  /** Called after a stop. Returns the time in ms that running handlers get. Default: no limit. */
+  graceLeft?(): number;
   /** Called when a claim call fails. The call is repeated, unless this function throws. */
   onError(error: unknown): void;
   /** Called when an agent is postponed because it is quarantined, or because its record cannot be read. */
@@ -91,7 +91,7 @@ export interface DueOptions {
 
 /** Handles the due agents below a prefix until the signal aborts, and waits for the running handlers. */
 export async function claimDue(db: LeaseConnection, options: DueOptions): Promise<void> {
-  const { concurrency, signal, grace } = options;
+  const { concurrency, signal } = options;
   const running = new Map<Hold, Promise<void>>();
   const asking = new Map<Hold, number>(); // the open questions of each handler that waits for an answer
   let onFree = () => {};
@@ -143,6 +143,7 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
     const abandon = () => {
       for (const hold of running.keys()) hold.lose("serve has stopped");
     };
+    const grace = options.graceLeft?.();
     const timer = grace !== undefined && grace < 2 ** 31 ? setTimeout(abandon, grace) : undefined;
     await Promise.allSettled(running.values());
     clearTimeout(timer);

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._base.errors import Invalid, Unavailable
+from .._base.monotonic import now
 from .._base.scrub import scrub
 from .._base.transient import is_transient, retry_after
 from .._base.wake import checked_prefix
@@ -106,10 +107,11 @@ class Worker:
                     pass
             finally:
                 try:
+                    end = now() + self._grace
                     for worker, loop in zip(workers, claiming, strict=True):
                         worker._claims.stop()
-                        worker._claims.join(self._grace)
-                        concurrent.futures.wait([loop], self._grace)
+                        worker._claims.join(max(end - now(), 0))
+                        concurrent.futures.wait([loop], max(end - now(), 0))
                 finally:
                     self.abort()
             for loop in claiming:
