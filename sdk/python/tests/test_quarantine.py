@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import datetime
 import json
 import threading
 
@@ -14,6 +15,7 @@ from wait import until
 from hawserdb import Done, HawserError
 from hawserdb._tasks.calls import in_thread
 from hawserdb._transport.http import Answer
+from hawserdb._workers import quarantine
 
 pytestmark = pytest.mark.usefixtures("long_leases")
 
@@ -72,5 +74,36 @@ def test_serve_postpones_only_the_quarantined_agent(hawser, agent, caplog):
         set_quarantine(hawser, "DELETE", ada)
         until(lambda: ada in handled)
     finally:
+        stop.set()
+        served.result(120)
+
+
+def test_a_slow_check_delays_no_other_agent_of_its_claim_call(hawser, agent, monkeypatch):
+    names = [f"{agent.name}/{n}" for n in range(3)]
+    for name in names:
+        hawser.agent(name).save({}, wake=(agent.name, datetime.timedelta(seconds=-1)))
+    handled, stop, answered, read = (
+        set(),
+        threading.Event(),
+        threading.Event(),
+        quarantine._read_reason,
+    )
+
+    def read_slowly(own):
+        if own.name == names[0]:
+            answered.wait(TTL)
+        return read(own)
+
+    def step(turn):
+        handled.add(turn.agent.name)
+
+    monkeypatch.setattr(quarantine, "_read_reason", read_slowly)
+    served = in_thread(lambda: hawser.serve(agent.name, step, start={}, ttl=TTL, stop=stop))
+    try:
+        until(lambda: handled >= set(names[1:]), 30)
+        answered.set()
+        until(lambda: names[0] in handled)
+    finally:
+        answered.set()
         stop.set()
         served.result(120)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import concurrent.futures
 import math
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from .._base.errors import HawserError
@@ -138,14 +138,20 @@ class ClaimLoop:
             )
 
 
-def unless_quarantined(grants: Sequence[Grant]) -> list[Grant]:
-    """Return the grants whose agents may be started. The records are read in parallel."""
+def unless_quarantined(grants: Sequence[Grant]) -> Iterator[Grant]:
+    """Yield each grant whose agent may be started, as soon as its own check has ended.
+
+    The records are read in parallel.
+    """
     checks = {
-        grant: in_thread(_decline_if_quarantined, grant)
+        in_thread(_decline_if_quarantined, grant): grant
         for grant in grants
         if may_be_quarantined(grant.own)
     }
-    return [grant for grant in grants if grant not in checks or not checks[grant].result()]
+    yield from (grant for grant in grants if grant not in checks.values())
+    for check in concurrent.futures.as_completed(checks):
+        if not check.result():
+            yield checks[check]
 
 
 def _decline_if_quarantined(grant: Grant) -> bool:
