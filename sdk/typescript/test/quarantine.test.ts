@@ -3,12 +3,13 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { done } from "../src/index.js";
+import { done, Hawser } from "../src/index.js";
 import { Hold } from "../src/leases/lease.js";
 import { type Server, startServer } from "../src/testing.js";
+import { type Grant, quarantineDelay } from "../src/workers/due.js";
 import { checkQuarantine } from "../src/workers/quarantine.js";
 import { useLongLeases } from "./leases.js";
-import { until } from "./relay.js";
+import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
 before(async () => {
@@ -64,4 +65,17 @@ test("serve postpones only the quarantined agent", async () => {
     stop.abort();
     await served;
   }
+});
+
+test("a stop interrupts the read of a quarantine record, and leaves the agent due", async () => {
+  await using relay = await relayTo(hawser.url);
+  relay.faults = Array(100).fill("hang");
+  const stop = new AbortController();
+  const declined: unknown[] = [];
+  const options = { signal: stop.signal, onDeclined: (error: unknown) => declined.push(error) };
+  const delay = quarantineDelay(new Hawser(relay.url), options, { hold: new Hold("slow", ttl), failures: 0 } as Grant);
+  await until(() => relay.lost > 0);
+  stop.abort();
+  assert.equal(await delay, 0);
+  assert.deepEqual(declined, []);
 });

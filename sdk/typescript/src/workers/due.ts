@@ -234,16 +234,20 @@ export async function postpone(db: LeaseConnection, hold: Hold, delay: number, v
   await db.call("POST", "queues/postpone", { body, timeout: hold.ttl }).catch(() => {}); // on failure, the agent is due sooner
 }
 
-/** Returns the ms to postpone an agent that is or may be quarantined, or `undefined` if the agent may start. */
+/**
+ * Returns the ms to postpone an agent that is or may be quarantined, or `undefined` if the agent may start.
+ * If the signal interrupts the check, the result is 0, which leaves the agent due.
+ */
 export async function quarantineDelay(
   db: LeaseConnection,
-  options: Pick<DueOptions, "onDeclined">,
+  options: Pick<DueOptions, "onDeclined"> & { signal?: AbortSignal | undefined },
   grant: Grant,
 ): Promise<number | undefined> {
   try {
-    await checkQuarantine(db, grant.hold);
+    await checkQuarantine(db, grant.hold, options.signal);
     return undefined;
   } catch (error) {
+    if (options.signal?.aborted && !hasCode(error, "quarantined")) return 0;
     options.onDeclined(error);
     if (grant.reason === "vote" && hasCode(error, "quarantined")) grant.voteFailure = "the agent is quarantined";
     return Math.min(pause * 2 ** grant.failures, maxQuarantineDelay);

@@ -15,9 +15,9 @@ const maxName = 512; // bytes of an agent's name
  * Throws an error with the code `quarantined` if the agent must not be started. It reads the agent's
  * record unless the node has confirmed with the grant that there is no quarantine.
  */
-export async function checkQuarantine(db: Connection, hold: Hold): Promise<void> {
+export async function checkQuarantine(db: Connection, hold: Hold, stop?: AbortSignal): Promise<void> {
   if (hold.isQuarantined === false) return;
-  const reason = await readReason(db, hold);
+  const reason = await readReason(db, hold, stop);
   if (reason === undefined) return;
   const words = ["hawser", "agent", "unquarantine", "--reason", "TEXT"];
   if (db.namespace !== "default") words.push("--namespace", db.namespace);
@@ -28,9 +28,11 @@ export async function checkQuarantine(db: Connection, hold: Hold): Promise<void>
 }
 
 /** Returns the reason for the agent's quarantine, or `undefined` if it has none. */
-async function readReason(db: Connection, hold: Hold): Promise<string | undefined> {
+async function readReason(db: Connection, hold: Hold, stop?: AbortSignal): Promise<string | undefined> {
   try {
-    const answer = await db.call("GET", `state/${await recordName(hold.name)}`);
+    // Each read has its own signal, because Node.js warns about more than 10 listeners on one.
+    const signal = stop && AbortSignal.any([stop]);
+    const answer = await db.call("GET", `state/${await recordName(hold.name)}`, { signal });
     const record = answer.json() as { quarantined?: unknown; reason?: unknown } | null | undefined;
     return record?.quarantined === true ? String(record.reason ?? "") : undefined;
   } catch (error) {
