@@ -77,7 +77,7 @@ function hostOf(name: string): Host {
   return host;
 }
 
-/** The `lookup` option for sockets. A TLS socket also passes `isVerified`; see `Host.resolve`. */
+/** The `lookup` option for sockets. A socket that checks certificates also passes `isVerified`; see `Host.resolve`. */
 export function lookup(
   name: string,
   { all }: { all?: boolean | undefined },

@@ -84,7 +84,8 @@ function withDials(agent: Agent): Agent {
   if (!isNode) return agent;
   const connect = (agent as Agent & { createConnection(options: Options): Duplex }).createConnection.bind(agent);
   const isTls = (agent as Agent & { protocol?: string }).protocol === "https:";
-  const find: typeof lookup = (name, wanted, done) => lookup(name, wanted, done, isTls);
+  const isVerified = () => isTls && process.env.NODE_TLS_REJECT_UNAUTHORIZED !== "0"; // Node.js reads it for each connection
+  const find: typeof lookup = (name, wanted, done) => lookup(name, wanted, done, isVerified());
   function createConnection({ opener, ...options }: Options, done: Parameters<Dial["run"]>[2]): Duplex | undefined {
     const open = () => (connect({ ...options, lookup: find }) as Socket).setKeepAlive(true, keepAliveDelay);
     // Libraries such as msw 2 and nock 14 call this function from their own agent, and need its result.
