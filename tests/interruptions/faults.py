@@ -60,13 +60,21 @@ class Interruption:
     """Applies a fault to the first request with the name ``target``.
 
     The program's first request with the name ``cue`` lets the program's peer act. If that request
-    is the target, the peer acts in the middle of the fault.
+    is the target, the peer acts in the middle of the fault. ``is_wait`` is true if the node holds
+    the target until the peer acts.
     """
 
     def __init__(
-        self, fault: Fault, target: str, cue: str, replace_token: Callable[[], None]
+        self,
+        fault: Fault,
+        target: str,
+        cue: str,
+        replace_token: Callable[[], None],
+        *,
+        is_wait: bool,
     ) -> None:
         self._fault, self._target, self._cue = fault, target, cue
+        self._is_wait = is_wait
         self._replace_token = replace_token
         self._unused = threading.Lock()  # the target's request acquires it
         self._timer = threading.Timer(SETTLE, self._interrupt_wait)
@@ -88,12 +96,11 @@ class Interruption:
         return "pass"
 
     def _begin(self, pause: Callable[[], None]) -> Action:
-        is_wait = self._target in WAITS
         if self._fault == Fault.LOST_RESPONSE:
-            if is_wait:
+            if self._is_wait:
                 self._timer.start()
             return "watch"
-        if self._fault == Fault.TOKEN and is_wait:
+        if self._fault == Fault.TOKEN and self._is_wait:
             self._timer.start()
             return "pass"
         if self._fault == Fault.TOKEN:
@@ -110,7 +117,7 @@ class Interruption:
         self._let_peer_act()
 
     def _let_peer_act(self) -> None:
-        if self._target == self._cue and self._target not in WAITS:
+        if self._target == self._cue and not self._is_wait:
             self.cued.set()
             self.peer_has_acted.wait(HANG)
         self.applied.set()
@@ -122,7 +129,7 @@ class Interruption:
 
         A wait loses the response to its peer's action, and not the parts before it.
         """
-        if self._target not in WAITS:
+        if not self._is_wait:
             self._let_peer_act()
         self.has_dropped_response = self.applied.is_set()
         return self.has_dropped_response

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 import cluster as clusters
 import scenes
 from cluster import Cluster, TokenFile
-from faults import Column, Fault, Interruption
+from faults import WAITS, Column, Fault, Interruption
 from proxies import Gate, Proxy
 from rows import PROGRAMS, Program, Row
 from scenes import TIMEOUT, TTL, Scene
@@ -98,7 +98,8 @@ def staged(
     with contextlib.ExitStack() as stack:
         target = "" if column.fault == Fault.NONE else row.target
         cue = "".join(program.cue.of(row.language))
-        interruption = Interruption(column.fault, target, cue, token.replace)
+        is_wait = target in WAITS and not program.is_answered_at_once
+        interruption = Interruption(column.fault, target, cue, token.replace, is_wait=is_wait)
         stack.callback(interruption.close)
         scene = Scene(stack.enter_context(cluster.client("n" + secrets.token_hex(8))), interruption)
         scene.fill()

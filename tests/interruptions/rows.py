@@ -42,6 +42,8 @@ class Program:
     probe: Callable[[Scene], object] = scenes.nothing
     # The seconds for which the program may wait, besides the timeout of its interrupted call.
     waits: float = 0
+    # Whether the node has the answer to the program's wait before the peer acts.
+    is_answered_at_once: bool = False
     has_test_clock: bool = False
     languages: tuple[str, ...] = LANGUAGES
 
@@ -64,7 +66,9 @@ def vote(request: Requests, peer: Callable[[Scene], None]) -> Program:
 
 
 def served_vote(request: Requests, peer: Callable[[Scene], None]) -> Program:
-    return Program("served_vote", request, peer=peer, cue=request, waits=scenes.TTL)
+    return Program(
+        "served_vote", request, peer=peer, cue=request, waits=scenes.TTL, is_answered_at_once=True
+    )
 
 
 PROGRAMS = {
@@ -175,8 +179,7 @@ PROGRAMS = {
     "no_abort": vote(NO, scenes.abort_after_no),
     "no_expire": vote(NO, scenes.expire_after_no),
     "failure_expire": vote(FAILURE, scenes.expire_after_failure),
-    # The table interrupts Go's Participate as a wait, which outlasts a vote claim.
-    "served_request": served_vote(Requests("GET votes at once"), scenes.commit),
+    "served_request": served_vote(Requests("GET votes at once", "Participate"), scenes.commit),
     "served_commit": served_vote(YES, scenes.commit),
     "served_abort": served_vote(YES, scenes.abort),
     "served_release": served_vote(Requests("DELETE leases", "EndLease"), scenes.commit),
