@@ -33,3 +33,6 @@ export const isNode = Boolean(found?.versions?.undici);
  * in browsers.
  */
 export const builtin: Process["getBuiltinModule"] | undefined = found?.getBuiltinModule?.bind(found);
+
+/** Waits for the next turn of the event loop. It is saved at import time, before a test can install fake timers. */
+export const nextTurn = builtin?.("node:timers/promises")?.setImmediate;

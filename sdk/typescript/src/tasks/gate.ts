@@ -1,10 +1,16 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-/** Limits how many tasks run at once. The others wait in the order of their arrival. */
+import { nextTurn } from "../base/runtime.js";
+
+/**
+ * Limits how many tasks run at once. The others wait in the order of their arrival, and at most one of
+ * them enters in each turn of the event loop. A busy loop thus takes on less work, and its renewals stay on time.
+ */
 export class Gate {
   #free: number;
   readonly #waiting = new Set<() => void>();
+  #isAdmitting = false;
 
   constructor(size: number) {
     this.#free = size;
@@ -13,12 +19,14 @@ export class Gate {
   /** Waits for a place, and returns an idempotent function that frees it. It throws if the signal aborts. */
   async enter(signal?: AbortSignal): Promise<() => void> {
     signal?.throwIfAborted();
-    if (this.#free > 0) this.#free--;
+    if (this.#free > 0 && this.#waiting.size === 0) this.#free--;
     else await this.#wait(signal);
     let isInside = true;
     return () => {
-      if (isInside) this.#passOn();
+      if (!isInside) return;
       isInside = false;
+      this.#free++;
+      if (!this.#isAdmitting) void this.#admit();
     };
   }
 
@@ -37,11 +45,16 @@ export class Gate {
     });
   }
 
-  #passOn(): void {
-    const [next] = this.#waiting;
-    if (next) {
+  /** Passes the free places to the waiting tasks. */
+  async #admit(): Promise<void> {
+    this.#isAdmitting = true;
+    for (const next of this.#waiting) {
+      if (this.#free === 0) break;
+      this.#free--;
       this.#waiting.delete(next);
       next();
-    } else this.#free++;
+      await nextTurn?.();
+    }
+    this.#isAdmitting = false;
   }
 }

@@ -6,7 +6,7 @@
 import type { Socket } from "node:net";
 import { HawserError, invalid, type Problem } from "../base/errors.js";
 import { findProgram, installAdvice } from "../base/program.js";
-import { builtin } from "../base/runtime.js";
+import { builtin, nextTurn } from "../base/runtime.js";
 
 const handshakeTimeout = 10_000;
 const attachTimeout = 150_000; // in ms; the attach command has a shorter timeout of its own
@@ -45,7 +45,6 @@ interface RunningNode extends Info {
 const nodes = new Map<string, Promise<RunningNode>>();
 
 const load = builtin as NonNullable<typeof builtin>; // the constructor of Folder throws if `builtin` is missing
-const nextTurn = builtin?.("node:timers/promises")?.setImmediate; // saved at import time, before a test can install fake timers
 
 const unavailable = (detail: string) => new HawserError({ code: "unavailable", retry: "backoff", detail });
 
