@@ -16,7 +16,7 @@ import { Dial } from "./dial.js";
 import { Folder, type FolderSettings } from "./folder.js";
 import { type KnownHosts, knownHosts, prefetch, rememberHosts } from "./host.js";
 import { Leader, leaderAttempt, probeTimeout, roleHeader } from "./leader.js";
-import { closeIdle, piece, send } from "./send.js";
+import { closeIdle, idleSockets, piece, send } from "./send.js";
 
 export const defaultUrl = "http://127.0.0.1:7480";
 const firstAttempt = 2000; // timeout in ms of the first attempt
@@ -34,6 +34,9 @@ const refusedWaitInterval = 60_000; // min time between two warnings of a client
 const sentOnce = /^(POST (erase\/|undelete\/|open\/|resolve\/|clock\/advance$)|DELETE retention$)/;
 /** The temporary errors that do not prove that a request had no effect. */
 const maybeExecuted = ["outcome_unknown", "deadline", "canceled"];
+
+const manyIdle = 64; // idle connections to one node from which long polls prefer that node
+const recent = 1000; // ms for which a response shows that its node is alive
 
 /** Waits for a place, and returns an idempotent function that frees it. */
 export type Admit = () => Promise<() => void>;
@@ -107,6 +110,7 @@ export class Transport {
   /** Whether all nodes are on this machine. */
   readonly isLocal: boolean;
   #best = 0; // index of the usual node, which changes when it fails
+  #polled = { place: 0, at: Number.NEGATIVE_INFINITY }; // the node and the time of the last response to a long poll
   readonly #leader = new Leader();
   #hasCalled = false;
   #refusedWaitLogged = Number.NEGATIVE_INFINITY;
@@ -212,7 +216,8 @@ export class Transport {
         // Accept a new local cluster, as after a restart of `hawser dev`.
         headers["Cluster-Id"] = isReplaced ? `${pin}; or-newer` : pin;
       }
-      const place = attempt === 0 ? (leader as number) : this.#nextNode(notBefore).place;
+      let place = attempt === 0 ? (leader as number) : this.#nextNode(notBefore).place;
+      if (attempt === 1 && call.wait) place = this.#pollNode();
       const url = this.#urls[place] as string;
       const first = call.attempt ?? firstAttempt;
       let limit = Math.max(end - performance.now(), call.wait ? call.wait + first : minLimit); // a retried long poll gets its full wait
@@ -253,6 +258,7 @@ export class Transport {
         const role = answer.headers.get(roleHeader) ?? "";
         if (this.#leader.observe(place, role)) void this.#searchLeader(place, role);
       }
+      if (answer && call.wait) this.#polled = { place, at: performance.now() };
       if (answer && sent > 0) answer.isRetried = true;
       if (answer) return answer;
       if (error.code === "unauthenticated") {
@@ -303,6 +309,18 @@ export class Transport {
       await sleep(rest, call.signal);
       end += Math.max(performance.now() - next, 0);
     }
+  }
+
+  /**
+   * Returns the index of the node that gets the next long poll. One late renewal changes the usual node.
+   * If a thousand polls followed it, their handshakes would delay further renewals. So polls stay where
+   * their connections pile up.
+   */
+  #pollNode(): number {
+    const { place, at } = this.#polled;
+    if (place === this.#best || performance.now() - at >= recent) return this.#best;
+    const url = this.#urls[place] as string;
+    return idleSockets(url, this.#credentials.tls(url)).length >= manyIdle ? place : this.#best;
   }
 
   /** Asks the other nodes for their roles. No call waits for the search, and it never fails. */

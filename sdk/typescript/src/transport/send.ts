@@ -60,14 +60,17 @@ let byHttp: ((request: Request) => Promise<Reply>) | undefined;
 const secured = new WeakMap<Tls, Agent>();
 const common = new Map<string, Agent>();
 
-/** Closes the idle connections to a node. The pool of fetch cannot be reached. */
-export function closeIdle(url: string, tls: Tls | undefined): void {
+/** Returns the idle connections to a node. The pool of fetch cannot be reached. */
+export function idleSockets(url: string, tls: Tls | undefined): Socket[] {
   const { protocol, hostname, port } = new URL(url);
   const agent = tls ? secured.get(tls) : common.get(protocol);
   const prefix = `${hostname.replace(/[[\]]/g, "")}:${port || (protocol === "https:" ? 443 : 80)}:`; // as in Agent.getName
-  for (const [name, sockets] of Object.entries(agent?.freeSockets ?? {})) {
-    if (name.startsWith(prefix)) for (const socket of [...(sockets ?? [])]) socket.destroy();
-  }
+  return Object.entries(agent?.freeSockets ?? {}).flatMap(([name, sockets]) => (name.startsWith(prefix) ? (sockets ?? []) : []));
+}
+
+/** Closes the idle connections to a node. */
+export function closeIdle(url: string, tls: Tls | undefined): void {
+  for (const socket of idleSockets(url, tls)) socket.destroy();
 }
 
 /** The options of a request, which Node.js passes on to its agent. */
@@ -127,7 +130,10 @@ function overHttp(): typeof byHttp {
   return ({ method, url, headers, body, signal, tls, moved, dial }) =>
     new Promise((resolve, reject) => {
       const isSecure = url.startsWith("https:");
-      if (tls && !secured.has(tls)) secured.set(tls, withDials(new https.Agent({ ...kept, ...tls })));
+      if (tls && !secured.has(tls)) {
+        const secureContext = builtin?.("node:tls")?.createSecureContext(tls); // otherwise each connection parses the files again
+        secured.set(tls, withDials(new https.Agent({ ...kept, ...tls, secureContext })));
+      }
       const pool = tls ? secured.get(tls) : common.get(isSecure ? "https:" : "http:");
       const agent = dial?.avoidsIdle ? withDials(new (isSecure ? https : http).Agent({ ...tls })) : pool;
       const options: Options = { method, headers, agent, signal, opener: { dial, signal } };

@@ -1123,7 +1123,7 @@ class Owned(Agent):
 
     async def _long_poll(self, after: int, max_wait: float) -> tuple[list[Message], float]:
         """Make one attempt that ends with the claim, and return its messages and its wait."""
-        interrupt, node = Interrupt(now), self._db._transport.preferred
+        interrupt, node = Interrupt(now), self._db._transport.poll_endpoint
         with self.hold._db._keeper.long_polls.open(node, interrupt, self._poll, max_wait) as wait:
             self.hold._on_end.append(interrupt.abort)
             try:

@@ -34,7 +34,7 @@ from . import pin as _pin
 from .clock import TEST_CLOCK, ClusterClock
 from .credentials import Credentials
 from .endpoint import DEFAULT_URL as DEFAULT_URL
-from .endpoint import Endpoint, receive, set_keep_alive, shut_down
+from .endpoint import MANY_IDLE, Endpoint, receive, set_keep_alive, shut_down
 from .folder import Folder, Node
 from .host import Address
 from .http1 import Response, message_of, request_head
@@ -183,9 +183,14 @@ class Transport:
         weakref.finalize(self, _retire, self._endpoints)
 
     @property
-    def preferred(self) -> int:
-        """The index of the endpoint to which the next read is sent first."""
-        return self._preferred
+    def poll_endpoint(self) -> int:
+        """The index of the endpoint to which the next long poll is sent first.
+
+        One late renewal changes the usual endpoint. If a thousand polls followed it, their
+        handshakes would delay further renewals. So polls stay where their connections pile up.
+        """
+        counts = [endpoint.idle_count for endpoint in self._endpoints]
+        return counts.index(max(counts)) if max(counts) >= MANY_IDLE else self._preferred
 
     def close(self) -> None:
         """End the watches and stream readers, and close the idle connections.
@@ -347,6 +352,8 @@ class Transport:
                 # A replaced cluster means that `hawser dev` was restarted.
                 all_headers[_pin.HEADER] = pin + "; or-newer" if is_replaced else pin
             index = self._next_endpoint(not_before)[0] if not_before else self._preferred
+            if wait and not attempts:
+                index = self.poll_endpoint
             # A retry gets the full wait again.
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)
             stays_open = False
