@@ -71,7 +71,8 @@ func expectAbort(t *testing.T, c *client.Client, reason string, names ...string)
 // Claim: sleeping agents vote with one slot. They keep their labels, and run no step before their time.
 func TestServe_Votes(t *testing.T) {
 	withSleepers(t, func(t *testing.T, c *client.Client, s agent.Service[tally]) {
-		limit := client.Labels(map[string]string{hawser.LabelLimit: "model", hawser.LabelRate: "1/3600000"})
+		time.Sleep(30 * time.Second) // an aged cluster was restored, and counts every rate as used at that time
+		limit := client.Labels(map[string]string{hawser.LabelLimit: "model", hawser.LabelRate: "1/20000"})
 		before, err := client.SaveJSON(t.Context(), c.Agent("chat/c"), tally{}, client.WakeAt("chat", time.Now().Add(10*time.Second)), limit)
 		if err != nil {
 			t.Fatal(err)
