@@ -46,6 +46,8 @@ type overlap struct {
 	// last applied entry took.
 	lastProposed time.Time
 	latency      time.Duration
+	// isMajoritySlow is set if the last small entry took much longer than the round trip; see slowMajorityShare.
+	isMajoritySlow bool
 }
 
 func newOverlap() overlap {
@@ -64,6 +66,9 @@ func (o *overlap) maxBytes(now time.Time) int {
 func (o *overlap) observe(b *batch, distance time.Duration, now time.Time) {
 	took := max(b.age(now), distance)
 	o.latency = took
+	if b.ahead+b.size < fullBytes {
+		o.isMajoritySlow = took > distance+distance/slowMajorityShare
+	}
 	if b.bulk && b.size >= fullBytes {
 		o.arePartsFast = took < slowPart
 	}
@@ -81,8 +86,7 @@ func (p *Proposer) spacingLocked(distance time.Duration) (time.Duration, bool) {
 		return 0, false
 	}
 	// Callers without pauses gain nothing from overlap, and their entries would queue for slow syncs.
-	isMajoritySlow := p.mu.overlap.latency > distance+distance/slowMajorityShare
-	if isMajoritySlow && p.mu.pace.hasLoopingCallers() {
+	if p.mu.overlap.isMajoritySlow && p.mu.pace.hasLoopingCallers() {
 		return 0, false
 	}
 	// Raft commits nothing while it appends, so it must be idle half of the time.

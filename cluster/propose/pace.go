@@ -87,7 +87,7 @@ func (p *pacer) waits(now time.Time) bool { return !p.areBack() && now.Before(p.
 // another command.
 func (p *pacer) areBack() bool { return p.arrived >= p.answered*7/8 }
 
-// hasLoopingCallers reports whether most recent waits were useful, because callers submit again at once.
+// hasLoopingCallers reports whether the waits have earned much credit, because callers submit again at once.
 func (p *pacer) hasLoopingCallers() bool { return p.earned >= maxCredit/2 }
 
 // leave is called when an entry is proposed, and ends the wait for the previous entry's callers to
