@@ -245,3 +245,17 @@ test("served steps and votes share one grace period", async (t) => {
   await using _ = serving("grace", {}, async (turn) => void (await turn.receive()));
   await call; // the stop has released the vote claim
 });
+
+test("a served step whose state is not JSON cannot take part in its own transaction, and learns why", async () => {
+  const agent = await account("unfit/a");
+  await agent.send("hello");
+  let failure: unknown;
+  await using _ = serving("unfit", {}, async (turn) => {
+    await turn.receive();
+    turn.state = new Set() as never;
+    failure = await turn.transact({ [agent.name]: "paid" }).catch((error) => error);
+    turn.state = [];
+  });
+  await until(() => failure !== undefined);
+  assert.equal((failure as { code: string }).code, "invalid");
+});

@@ -349,6 +349,8 @@ export class Turn<S> {
       // After the loss of its claim, this process can vote only once the step has ended.
       return this.voter ? unlessAborted(call, this.signal) : call;
     };
+    const isParticipant = Object.hasOwn(payloads ?? {}, this.agent.name);
+    if (this.voter && this.isServed && isParticipant) encode(this.checkedState); // throws if the agent could not vote
     return this.#allowTransactions(() => this.#wait("a transaction", decision), false);
   }
 
