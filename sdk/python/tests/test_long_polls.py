@@ -33,7 +33,7 @@ from hawserdb import (
 from hawserdb._leases import hold, long_polls
 from hawserdb._leases.long_polls import LongPolls
 from hawserdb._tasks.calls import in_thread
-from hawserdb._transport import endpoint
+from hawserdb._transport import endpoint, http
 from hawserdb._transport.http import Interrupt
 
 HOUR = 3600.0
@@ -216,20 +216,28 @@ def test_only_a_silent_node_loses_its_polls_and_not_often(clock: Clock) -> None:
     assert aborted_by(polls, OutcomeUnknown("no response"), TimeoutError()) == [0]
 
 
-@pytest.mark.parametrize(("idle", "stays"), [(endpoint.MANY_IDLE, True), (50, False)])
+@pytest.mark.parametrize(("idle", "stays"), [(http.MANY_IDLE, True), (50, False)])
 def test_polls_stay_where_their_connections_pile_up(
     hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, idle: int, stays: bool
 ) -> None:
-    monkeypatch.setattr(endpoint, "RECENT", HOUR)
+    monkeypatch.setattr(http, "RECENT", HOUR)
     monkeypatch.setattr(endpoint, "IDLE_TIMEOUT", HOUR)
     hawser.agent(f"piled-{idle}").save(1)
     with Hawser(f"{hawser.url},{hawser.url}") as client:
         transport = client._transport
         old, new = transport._endpoints
+
+        def poll() -> None:
+            transport.call("GET", f"messages/piled-{idle}", wait=0.05, attempt=LONG, timeout=LONG)
+
         for connection in [old.acquire(LONG) for _ in range(idle)]:
             old.release(connection, old.generation)
+        transport._preferred = 1
+        assert transport.poll_endpoint == 1  # the connections alone attract no poll
+        transport._preferred = 0
+        poll()
         transport._preferred = 1  # as after a late renewal
-        assert client.agent(f"piled-{idle}").receive(timeout=0.05) is None
+        poll()
         assert new.idle_count == (0 if stays else 1)
-        monkeypatch.setattr(endpoint, "RECENT", 0)
+        monkeypatch.setattr(http, "RECENT", 0)
         assert transport.poll_endpoint == 1

@@ -13,17 +13,18 @@ import { Hawser } from "../src/index.js";
 import { Gate } from "../src/tasks/gate.js";
 import { until } from "./relay.js";
 
-test("a gate admits one waiting task in each turn of the event loop", async () => {
-  const gate = new Gate(3);
-  const leaves = await Promise.all([gate.enter(), gate.enter(), gate.enter()]);
+test("a gate admits eight waiting tasks in each turn of the event loop", async () => {
+  const gate = new Gate(20);
+  const leaves = await Promise.all(Array.from({ length: 20 }, () => gate.enter()));
   let entered = 0;
-  for (let i = 0; i < 4; i++) void gate.enter().then(() => entered++);
-  const firstTurn = setImmediate();
+  for (let i = 0; i < 21; i++) void gate.enter().then(() => entered++);
   for (const leave of leaves) leave();
-  await firstTurn;
-  assert.equal(entered, 1);
-  for (let turn = 0; turn < 10; turn++) await setImmediate();
-  assert.equal(entered, 3);
+  const counts: number[] = [];
+  for (let turn = 0; turn < 4; turn++) {
+    await setImmediate();
+    counts.push(entered);
+  }
+  assert.deepEqual(counts, [8, 16, 20, 20]);
 });
 
 /** Starts a node that holds each long poll, and answers every other request with a status. */

@@ -3,9 +3,12 @@
 
 import { nextTurn } from "../base/runtime.js";
 
+/** The max number of waiting tasks that enter in one turn of the event loop. */
+const maxPerTurn = 8;
+
 /**
- * Limits how many tasks run at once. The others wait in the order of their arrival, and at most one of
- * them enters in each turn of the event loop. A busy loop thus takes on less work, and its renewals stay on time.
+ * Limits how many tasks run at once. The others wait in the order of their arrival, and only a few of
+ * them enter in each turn of the event loop. A busy loop thus takes on less work, and its renewals stay on time.
  */
 export class Gate {
   #free: number;
@@ -48,12 +51,15 @@ export class Gate {
   /** Passes the free places to the waiting tasks. */
   async #admit(): Promise<void> {
     this.#isAdmitting = true;
-    for (const next of this.#waiting) {
-      if (this.#free === 0) break;
-      this.#free--;
-      this.#waiting.delete(next);
-      next();
+    while (this.#free > 0 && this.#waiting.size > 0) {
       await nextTurn?.();
+      let admitted = 0;
+      for (const next of this.#waiting) {
+        if (this.#free === 0 || admitted++ === maxPerTurn) break;
+        this.#free--;
+        this.#waiting.delete(next);
+        next();
+      }
     }
     this.#isAdmitting = false;
   }

@@ -259,6 +259,7 @@ export class Transport {
         if (this.#leader.observe(place, role)) void this.#searchLeader(place, role);
       }
       if (answer && call.wait) this.#polled = { place, at: performance.now() };
+      else if (call.wait && this.#polled.place === place) this.#polled.at = Number.NEGATIVE_INFINITY;
       if (answer && sent > 0) answer.isRetried = true;
       if (answer) return answer;
       if (error.code === "unauthenticated") {

@@ -26,8 +26,6 @@ IDLE_TIMEOUT = 30.0
 # The max number of idle connections to one node, so that a burst of calls does not keep the process
 # at its open-file limit.
 MAX_IDLE = 128
-MANY_IDLE = MAX_IDLE // 2  # idle connections to one node from which long polls prefer that node
-RECENT = 1.0  # seconds for which a response shows that its node is alive
 RECEIVE_SIZE = 64 << 10  # bytes per read from a socket
 REDIAL_INTERVAL = 2.0  # seconds after which a connection that hangs gets a competitor
 MAX_UNFINISHED = 16  # the max number of dials to one node that wait for a later attempt
@@ -76,12 +74,8 @@ class Endpoint:
 
     @property
     def idle_count(self) -> int:
-        """The number of idle connections, or 0 if the node has not responded recently."""
-        try:
-            newest, _ = self._idle[-1]
-        except IndexError:
-            return 0
-        return len(self._idle) if time.monotonic() - newest < RECENT else 0
+        """The number of idle connections."""
+        return len(self._idle)
 
     def acquire(self, timeout: float, guard: Guard | None = None) -> socket.socket:
         """Return a connection for exclusive use, or open one within ``timeout``.

@@ -34,7 +34,7 @@ from . import pin as _pin
 from .clock import TEST_CLOCK, ClusterClock
 from .credentials import Credentials
 from .endpoint import DEFAULT_URL as DEFAULT_URL
-from .endpoint import MANY_IDLE, Endpoint, receive, set_keep_alive, shut_down
+from .endpoint import Endpoint, receive, set_keep_alive, shut_down
 from .folder import Folder, Node
 from .host import Address
 from .http1 import Response, message_of, request_head
@@ -47,6 +47,8 @@ LATE_READ_TIMEOUT = 0.25  # seconds for each read of a late response that has be
 LATE_POLL_INTERVAL = 0.05  # seconds between two checks for a late response
 # Throughput of a slow node; determines how long the transfer of a large state may stall.
 BYTES_PER_SECOND = 10e6
+MANY_IDLE = 64  # idle connections to one node from which long polls prefer that node
+RECENT = 1.0  # seconds for which a successful long poll attracts further polls to its node
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 # An attempt that overruns its timeout by this many seconds shows that this process was paused.
 OVERRUN = 0.25
@@ -173,6 +175,7 @@ class Transport:
         self._timeout = timeout
         self._credentials = credentials
         self._preferred = 0  # index of the usual endpoint, which changes when it fails
+        self._polled = 0, -math.inf  # the endpoint and the time of the last successful long poll
         self._leader = _leader.Leader()
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
         self._refused_wait_logged = -math.inf
@@ -189,8 +192,11 @@ class Transport:
         One late renewal changes the usual endpoint. If a thousand polls followed it, their
         handshakes would delay further renewals. So polls stay where their connections pile up.
         """
-        counts = [endpoint.idle_count for endpoint in self._endpoints]
-        return counts.index(max(counts)) if max(counts) >= MANY_IDLE else self._preferred
+        index, answered_at = self._polled
+        is_recent = time.monotonic() - answered_at < RECENT
+        if is_recent and self._endpoints[index].idle_count >= MANY_IDLE:
+            return index
+        return self._preferred
 
     def close(self) -> None:
         """End the watches and stream readers, and close the idle connections.
@@ -412,6 +418,8 @@ class Transport:
                 end += max(exchange.duration - self._timeout / 4, 0)
             self._has_response |= isinstance(error, Answer) or error.__cause__ is None
             if isinstance(error, Answer):
+                if wait:
+                    self._polled = index, time.monotonic()
                 self.clock.observe_header(error._fields.get(TEST_CLOCK), sent_at)
                 if seeks_leader and self._leader.observe(index, exchange.role):
                     self._search_leader(index, exchange.role, closes)
@@ -430,6 +438,8 @@ class Transport:
             attempts += not is_shortcut
             spent = min(now() - sent_at, limit) if is_shortcut else 0
             self._leader.drop(index)
+            if wait and self._polled[0] == index:
+                self._polled = index, -math.inf
             if exchange.sent and error.__cause__:
                 # Connections usually die together, as when a NAT forgets them. But one silent node
                 # is no reason to give up the connections to the others.
