@@ -72,12 +72,13 @@ test("slow retries delay neither the start nor the retry of another agent", asyn
   await slow.finished;
 });
 
-const writes: [route: string, retry: Work][] = [
+const requests: [route: string, retry: Work][] = [
   ["effects", callModel],
+  ["messages", (turn) => turn.receive({ timeout: 1 })],
   ["state", () => {}],
   ["save-all", (turn) => turn.send(turn.agent.name, "a message", { create: true })],
 ];
-for (const [route, retry] of writes) {
+for (const [route, retry] of requests) {
   test(`retried steps send at most 64 requests to ${route} at once, and other agents do not wait`, async (t) => {
     const { relay, db, resume, resumed } = await setUp(t);
     let held = 0;

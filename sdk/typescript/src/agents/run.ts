@@ -45,8 +45,8 @@ function beginStart(db: object, signal: AbortSignal | undefined): Promise<() => 
 }
 
 /**
- * The max number of requests with which a client's retried steps begin effects or save at once. After a
- * model's outage, each of a thousand agents would otherwise open a connection, and the handshakes would
+ * The max number of requests with which a client's retried steps read messages, begin effects or save at once.
+ * After a model's outage, each of a thousand agents would otherwise open a connection, and the handshakes would
  * make their calls fail again. No place is held while the program's own code runs.
  */
 const maxRetryRequests = 64;

@@ -89,7 +89,7 @@ export class Agent {
   readonly cache = new SaveCache();
   /** @internal */
   known = new KnownVersion();
-  /** @internal If set, saves and the beginnings of effects wait for a place. The outcome of an effect never waits. */
+  /** @internal If set, saves, reads of the inbox and the beginnings of effects wait for a place. The outcome of an effect never waits. */
   admit: Admit | undefined;
   #head = 0;
   #seen: string | undefined;
@@ -489,8 +489,14 @@ export class Agent {
    *   none.
    */
   async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
-    const wait = Math.round(ms);
-    const answer = await this.db.call("GET", `messages/${this.name}`, { query: { after, wait_ms: wait }, wait, signal });
+    if (!this.admit) return this.#readInbox(after, Math.round(ms), { signal });
+    // A long poll must hold no place, so a read without a wait comes first.
+    const ready = await this.#readInbox(after, 0, { signal, admit: this.admit });
+    return ready.length > 0 || ms === 0 ? ready : this.#readInbox(after, Math.round(ms), { signal });
+  }
+
+  async #readInbox(after: number, wait: number, call: Pick<Call, "signal" | "admit">): Promise<Message[]> {
+    const answer = await this.db.call("GET", `messages/${this.name}`, { ...call, query: { after, wait_ms: wait }, wait });
     const { messages } = answer.json() as { messages: ConstructorParameters<typeof Message>[0][] };
     return messages.map((message) => new Message(message));
   }
