@@ -312,3 +312,15 @@ test("a stopped worker gets no claim, even if the node has not noticed the disco
   await using _ = serving("unnoticed", collect);
   await idle(agent, ["hello"]);
 });
+
+test("a stop returns under fake timers, even if no node responds", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  undelivered.timeout = 1000;
+  t.after(() => {
+    undelivered.timeout = longTtl;
+  });
+  await using relay = await relayTo(hawser.url);
+  relay.intercept = () => ({ code: "overloaded", retry: "backoff", detail: "the test refuses" });
+  await using _ = serving("refused", collect, {}, new Hawser({ url: relay.url, timeout: longTtl }));
+  await until(() => relay.requests.length > 0);
+});

@@ -211,7 +211,9 @@ export async function claimOnce(
 async function releaseUndelivered(db: LeaseConnection, request: { ttl_ms: number }): Promise<void> {
   const sent = now();
   const body = JSON.stringify({ ...request, wait_ms: 0 });
-  const answer = await db.call("POST", "queues/claim", { body, timeout: undelivered.timeout });
+  const { timeout } = undelivered;
+  // The signal also ends the wait for a folder's node, and a backoff under a test's fake timers.
+  const answer = await db.call("POST", "queues/claim", { body, timeout, signal: AbortSignal.timeout(timeout) });
   const { claims } = answer.json() as { claims: WireClaim[] };
   const releases = claims.map(async ({ agent, lease, fence }) => {
     const hold = Object.assign(new Hold(agent, request.ttl_ms), { lease, fence });
