@@ -52,6 +52,8 @@ test("proves who calls by https, from options, variables and contexts", async ()
       return seen.pop() === "Bearer hwt_two of ci";
     });
     await assert.rejects(new Hawser({ url, timeout: 100 }).call("GET", "cluster"), { code: "unavailable" }); // the client does not trust the node's CA
+    const mismatched = new Hawser({ url, timeout: 100, ...tls, tlsClientKey: file("n1-key.pem") });
+    await assert.rejects(mismatched.agent("a").save(1), { code: "unavailable" }); // nothing was sent, so the outcome is known
 
     mkdirSync(file("hawser"));
     const said = { url, tls_ca: file("ca.pem"), token_file: file("token") };

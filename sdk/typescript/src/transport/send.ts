@@ -130,6 +130,7 @@ function overHttp(): typeof byHttp {
   return ({ method, url, headers, body, signal, tls, moved, dial }) =>
     new Promise((resolve, reject) => {
       const isSecure = url.startsWith("https:");
+      if (dial) dial.isUnsent = true; // an unusable key throws here
       if (tls && !secured.has(tls)) {
         const secureContext = builtin?.("node:tls")?.createSecureContext(tls); // otherwise each connection parses the files again
         secured.set(tls, withDials(new https.Agent({ ...kept, ...tls, secureContext })));
