@@ -101,6 +101,26 @@ for (const [route, retry] of requests) {
   });
 }
 
+test("a retried step's wait for a place ends with the signal of its call", async (t) => {
+  const { relay, db, resume, resumed } = await setUp(t);
+  let held = 0;
+  relay.intercept = (path) => {
+    if (!path.startsWith("/v1/state/holding/")) return undefined;
+    held++;
+    return resumed;
+  };
+  const holding = await failOnce(t, db, "holding", places, () => {});
+  await until(() => held === places);
+  let isCancelled = false;
+  const cancelled = await failOnce(t, db, "cancelled", 1, async (turn) => {
+    await assert.rejects(turn.receive({ signal: AbortSignal.timeout(10) }), { name: "TimeoutError" });
+    isCancelled = true;
+  });
+  await until(() => isCancelled);
+  resume();
+  await Promise.all([holding.finished, cancelled.finished]);
+});
+
 test("a request of a retried step holds no place during its backoff", async (t) => {
   const { relay, db } = await setUp(t);
   let refusals = 0;

@@ -53,10 +53,11 @@ const maxRetryRequests = 64;
 const retryGates = new WeakMap<object, Gate>();
 
 /** Waits until a retried step may send a request, and returns the function that frees its place. */
-function admitRetry({ db, signal }: Owned): Promise<() => void> {
-  const gate = retryGates.get(db) ?? new Gate(maxRetryRequests);
-  retryGates.set(db, gate);
-  return gate.enter(signal);
+function admitRetry(own: Owned, cancel: AbortSignal | undefined): Promise<() => void> {
+  const gate = retryGates.get(own.db) ?? new Gate(maxRetryRequests);
+  retryGates.set(own.db, gate);
+  // Each wait has its own signal, because Node.js warns about more than 10 listeners on one.
+  return gate.enter(AbortSignal.any(cancel ? [own.signal, cancel] : [own.signal]));
 }
 
 /** The type of `done`. */
@@ -835,7 +836,7 @@ export class Runner<S> {
     this.#log(`will retry ${requested > maxBackoff ? `in ${Math.round(requested / 1000)} s` : "shortly"}: ${reason}`);
     this.#lastFailure = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, maxReason);
     await this.#sleep(Math.max(this.#nextPause(), requested), own);
-    if (own) own.admit = () => admitRetry(own);
+    if (own) own.admit = (cancel) => admitRetry(own, cancel);
   }
 
   #nextPause(): number {

@@ -491,8 +491,10 @@ export class Agent {
   async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
     if (!this.admit) return this.#readInbox(after, Math.round(ms), { signal });
     // A long poll must hold no place, so a read without a wait comes first.
+    const end = performance.now() + ms;
     const ready = await this.#readInbox(after, 0, { signal, admit: this.admit });
-    return ready.length > 0 || ms === 0 ? ready : this.#readInbox(after, Math.round(ms), { signal });
+    const wait = Math.round(end - performance.now());
+    return ready.length > 0 || wait <= 0 ? ready : this.#readInbox(after, wait, { signal });
   }
 
   async #readInbox(after: number, wait: number, call: Pick<Call, "signal" | "admit">): Promise<Message[]> {

@@ -38,8 +38,8 @@ const maybeExecuted = ["outcome_unknown", "deadline", "canceled"];
 const manyIdle = 64; // idle connections to one node from which long polls prefer that node
 const recent = 1000; // ms for which a response shows that its node is alive
 
-/** Waits for a place, and returns an idempotent function that frees it. */
-export type Admit = () => Promise<() => void>;
+/** Waits for a place, and returns an idempotent function that frees it. It throws if the signal aborts. */
+export type Admit = (signal: AbortSignal | undefined) => Promise<() => void>;
 
 /** Options for a request to the HTTP API. */
 export interface Call {
@@ -156,7 +156,7 @@ export class Transport {
     if (!this.#hasCalled) prefetch(this.#urls);
     this.#hasCalled = true;
     const dials = new Map<string, Dial>();
-    const leave = call.admit && (await call.admit());
+    const leave = call.admit && (await call.admit(call.signal));
     try {
       return await this.#retry(method, path, call, dials, leave);
     } finally {
