@@ -18,6 +18,7 @@ test("a gate admits eight waiting tasks in each turn of the event loop", async (
   const leaves = await Promise.all(Array.from({ length: 20 }, () => gate.enter()));
   let entered = 0;
   for (let i = 0; i < 21; i++) void gate.enter().then(() => entered++);
+  await setImmediate(); // each count below then covers one whole turn
   for (const leave of leaves) leave();
   const counts: number[] = [];
   for (let turn = 0; turn < 4; turn++) {

@@ -1,10 +1,23 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-import { nextTurn } from "../base/runtime.js";
-
 /** The max number of waiting tasks that enter in one turn of the event loop. */
 const maxPerTurn = 8;
+
+/**
+ * Waits for the next turn of the event loop. It uses a message, because a test may have replaced
+ * `setImmediate` before it imported this package.
+ */
+async function nextMessage(): Promise<void> {
+  if (!globalThis.MessageChannel) return;
+  const { port1, port2 } = new MessageChannel(); // a reused port could deliver in the same turn
+  await new Promise((resolve) => {
+    port1.addEventListener("message", resolve);
+    port1.start();
+    port2.postMessage(undefined);
+  });
+  port1.close();
+}
 
 /**
  * Limits how many tasks run at once. The others wait in the order of their arrival, and only a few of
@@ -52,7 +65,7 @@ export class Gate {
   async #admit(): Promise<void> {
     this.#isAdmitting = true;
     while (this.#free > 0 && this.#waiting.size > 0) {
-      await nextTurn?.();
+      await nextMessage();
       let admitted = 0;
       for (const next of this.#waiting) {
         if (this.#free === 0 || admitted++ === maxPerTurn) break;
