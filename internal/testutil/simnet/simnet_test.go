@@ -131,6 +131,26 @@ func TestHost_Kill(t *testing.T) {
 	})
 }
 
+// Claim: over a slow link, writes to a killed process fail only after the end of its stream has arrived.
+func TestHost_KillOverSlowLink(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.Inject(Fault{Matches: func(from, _ netip.Addr) bool { return from == ipB }, Latency: time.Second})
+		p.b.Kill()
+		for range 2 {
+			if _, err := p.atA.Write([]byte("x")); err != nil {
+				t.Fatalf("write before the end arrives: %v", err)
+			}
+		}
+		if _, err := readWithin(p.atA); !errors.Is(err, io.EOF) {
+			t.Fatalf("read: %v", err)
+		}
+		p.atA.Write([]byte("x"))
+		if _, err := p.atA.Write([]byte("x")); !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("second write after the end: %v", err)
+		}
+	})
+}
+
 // Claim: a reset wakes a reader with an error.
 func TestNet_Reset(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
