@@ -326,11 +326,11 @@ func finishRotation(dir string, filer *segment.Filer, meta *walMeta, size int, a
 	}
 	last := w.LastIndex()
 	full, _, err := w.Sealed()
-	if err = errors.Join(err, w.Close()); err == nil && always && last == 0 {
-		return dropEmpty(meta.files, filer, dir, *newest)
-	}
-	if err != nil || last == 0 || !full && !always {
+	if err = errors.Join(err, w.Close()); err != nil || !full && !always {
 		return err
+	}
+	if last == 0 { // a segment also counts as full if its only append was discarded
+		return dropEmpty(meta.files, filer, dir, *newest)
 	}
 	// Leave IndexStart unset, because it is wrong after a torn append; see walFiler.
 	newest.SealTime, newest.MaxIndex = time.Now(), last

@@ -197,8 +197,8 @@ func (readOnly) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupp
 // Sync does nothing.
 func (readOnly) Sync() error { return nil }
 
-// dropEmpty removes the empty newest segment of an encrypted log, so that raft-wal recreates it. It
-// returns an error if the end marker shows that the segment has entries that cannot be read.
+// dropEmpty removes an empty newest segment that cannot be appended to, so that raft-wal recreates it.
+// It returns an error if the end marker shows that the segment has entries that cannot be read.
 func dropEmpty(files disk.FS, filer *segment.Filer, dir string, newest types.SegmentInfo) error {
 	b, err := disk.ReadFile(files, filepath.Join(dir, markFile))
 	if err != nil {

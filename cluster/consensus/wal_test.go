@@ -30,17 +30,17 @@ func files(t *testing.T, dir string) map[string][]byte {
 	return found
 }
 
-// fillSegment appends entries until the first segment is full. It returns the index of the last
-// entry, and the directory's contents before and after the last append. The contents after the
+// fillSegment appends entries of a size until the first segment is full. It returns the index of the
+// last entry, and the directory's contents before and after the last append. The contents after the
 // append simulate a crash before the next segment was added to the segment list.
-func fillSegment(t *testing.T) (last uint64, before, full map[string][]byte) {
+func fillSegment(t *testing.T, size int) (last uint64, before, full map[string][]byte) {
 	t.Helper()
 	c := logConfig(t, t.TempDir(), LogWAL)
 	l := mustOpenLog(t, c)
 	dir := filepath.Join(c.Dir, walDir)
 	for i := uint64(1); ; i++ {
 		before = files(t, dir)
-		l.store(t, entries(i, i, 1, 5000))
+		l.store(t, entries(i, i, 1, size))
 		full = files(t, dir)
 		for end := time.Now().Add(50 * time.Millisecond); len(full) == len(before) && time.Now().Before(end); {
 			full = files(t, dir)
@@ -61,7 +61,14 @@ func fillSegment(t *testing.T) (last uint64, before, full map[string][]byte) {
 // a segment. Plain raft-wal then permanently rejects every append (ErrSealed), and all replicas
 // fill their segments at the same time.
 func TestLogStore_CrashWhileAFileIsFilled(t *testing.T) {
-	last, before, full := fillSegment(t)
+	t.Run("by its last append", func(t *testing.T) { crashWhileFilling(t, 5000) })
+	t.Run("by its only append", func(t *testing.T) { crashWhileFilling(t, 100_000) })
+}
+
+// crashWhileFilling interrupts the append that fills a segment with entries of a size, and keeps appending.
+func crashWhileFilling(t *testing.T, size int) {
+	t.Helper()
+	last, before, full := fillSegment(t, size)
 	segment := ""
 	for name := range before {
 		if filepath.Ext(name) == ".wal" {
