@@ -5,6 +5,7 @@ package consensus
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -114,6 +115,58 @@ func TestLogStore_CrashDuringSuffixDeletion(t *testing.T) {
 	t.Run("plain", test)
 	withKeys(t)
 	t.Run("encrypted", test)
+}
+
+// Claim: after a power failure at any point of an append of any size, the log has every acknowledged
+// entry and accepts new ones.
+func TestLogStore_TornAppends(t *testing.T) {
+	testutil.Medium(t)
+	const maxSize, tears = 32 << 10, 32 // half of the entries fill a segment alone
+	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
+	for range 20 {
+		var logs []*raft.Log
+		for i := uint64(1); i <= 3; i++ {
+			logs = append(logs, entries(i, i, 1, rng.IntN(maxSize))...)
+		}
+		acknowledged := len(logs) - 1
+		failures(t, func(d *simdisk.Disk) func() error {
+			l := openSimulatedLog(t, d)
+			l.store(t, logs[:acknowledged])
+			return func() error {
+				defer func() { _ = l.Close() }()
+				return l.StoreLog(logs[acknowledged])
+			}
+		}, func(how string, d *simdisk.Disk) {
+			for range tears {
+				torn := d.Clone()
+				torn.Restart(simdisk.Torn)
+				resumeTornAppend(t, how, torn, logs)
+			}
+		})
+	}
+}
+
+// resumeTornAppend checks and continues a log whose append of the last of logs was interrupted.
+func resumeTornAppend(t *testing.T, how string, d *simdisk.Disk, logs []*raft.Log) {
+	t.Helper()
+	l := openSimulatedLog(t, d)
+	_, end := l.bounds()
+	if acknowledged := uint64(len(logs) - 1); end < acknowledged {
+		t.Fatalf("%s: the log ends at %d, want at least %d", how, end, acknowledged)
+	}
+	for _, want := range logs[:end] {
+		var got raft.Log
+		if err := l.GetLog(want.Index, &got); err != nil {
+			t.Fatalf("%s: %v", how, err)
+		}
+		if !bytes.Equal(got.Data, want.Data) {
+			t.Fatalf("%s: entry %d has %d other bytes, want the %d that were stored", how, want.Index, len(got.Data), len(want.Data))
+		}
+	}
+	l.store(t, entries(end+1, end+2, 2, 100))
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // Claim: opening the log makes its existing entries durable, so that they and later appends survive
