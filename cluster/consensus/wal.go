@@ -326,8 +326,11 @@ func finishRotation(dir string, filer *segment.Filer, meta *walMeta, size int, a
 	}
 	last := w.LastIndex()
 	full, _, err := w.Sealed()
-	if err = errors.Join(err, w.Close()); err != nil || !full && !always {
+	if err := errors.Join(err, w.Close()); err != nil {
 		return err
+	}
+	if !full && !always {
+		return nil
 	}
 	if last == 0 { // a segment also counts as full if its only append was discarded
 		return dropEmpty(meta.files, filer, dir, *newest)
