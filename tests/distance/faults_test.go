@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
@@ -82,7 +83,10 @@ func TestSlowFollowerCatchesUp(t *testing.T) {
 func TestStopBesideStalledFollowers(t *testing.T) {
 	testutil.Medium(t)
 	inRegions(t, farRegions, func(r *regions) {
-		clients, leader := r.dialMany(1), r.Leader()
+		// The cut spares gossip and pings, so Raft's random timeouts elect the next leader. Each split vote
+		// adds up to 3 s, and three of them can outlast the default timeout of a call.
+		clients := []*client.Client{r.dialWithTimeout(time.Minute)}
+		leader := r.Leader()
 		r.saveInLoops(clients, 2*mb, 3) // the windows grow beyond the streams' buffers
 		heal := r.net.Inject(simnet.Fault{Cut: true, Matches: func(from, _ netip.Addr) bool { return from == senderIP(leader) }})
 		defer heal()

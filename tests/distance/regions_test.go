@@ -86,13 +86,16 @@ func inRegions(t *testing.T, roundTrip time.Duration, test func(*regions)) {
 }
 
 // dial returns a new client that is connected to the leader.
-func (r *regions) dial() *client.Client {
+func (r *regions) dial() *client.Client { return r.dialWithTimeout(client.DefaultRequestTimeout) }
+
+func (r *regions) dialWithTimeout(timeout time.Duration) *client.Client {
 	leader, host := r.Leader(), r.net.Host(clientsIP)
 	dialer := func(ctx context.Context, to string) (net.Conn, error) { return host.DialContext(ctx, "tcp", to) }
 	c, err := client.Dial(client.Config{
-		Endpoints:   []string{r.Endpoint(leader), r.Endpoint((leader + 1) % 3), r.Endpoint((leader + 2) % 3)},
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialer)},
-		Logger:      slog.New(slog.DiscardHandler),
+		Endpoints:      []string{r.Endpoint(leader), r.Endpoint((leader + 1) % 3), r.Endpoint((leader + 2) % 3)},
+		DialOptions:    []grpc.DialOption{grpc.WithContextDialer(dialer)},
+		Logger:         slog.New(slog.DiscardHandler),
+		RequestTimeout: timeout,
 	})
 	if err != nil {
 		r.t.Fatal(err)
