@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,8 +55,13 @@ func failures(t *testing.T, prepare func(*simdisk.Disk) (write func() error), ch
 // openSimulatedLog opens a log with segments of 16 KiB.
 func openSimulatedLog(t *testing.T, d *simdisk.Disk) *testLog {
 	t.Helper()
+	return openSimulatedSegments(t, d, 16<<10)
+}
+
+func openSimulatedSegments(t *testing.T, d *simdisk.Disk, segmentBytes int64) *testLog {
+	t.Helper()
 	c := logConfig(t, "/", LogWAL)
-	c.FS, c.Retention.SegmentBytes = d.FS(), 16<<10
+	c.FS, c.Retention.SegmentBytes = d.FS(), segmentBytes
 	l := &testLog{halts: &halts{}, at: &fakeProgress{}}
 	var err error
 	if l.logStore, err = openLog(c, newFailStop(c.FS, c.Dir, time.Hour, c.Logger, l.halts.halt), l.at); err != nil {
@@ -150,9 +156,19 @@ func TestLogStore_TornAppends(t *testing.T) {
 func resumeTornAppend(t *testing.T, how string, d *simdisk.Disk, logs []*raft.Log) {
 	t.Helper()
 	l := openSimulatedLog(t, d)
+	end := checkTornAppend(t, how, l, logs)
+	l.store(t, entries(end+1, end+2, 2, 100))
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// checkTornAppend checks that l has all of logs, except perhaps the last. It returns the last index of l.
+func checkTornAppend(t *testing.T, how string, l *testLog, logs []*raft.Log) uint64 {
+	t.Helper()
 	_, end := l.bounds()
-	if acknowledged := uint64(len(logs) - 1); end < acknowledged {
-		t.Fatalf("%s: the log ends at %d, want at least %d", how, end, acknowledged)
+	if missing := len(logs) - int(end); missing != 0 && missing != 1 {
+		t.Fatalf("%s: the log ends at %d, want %d or one less", how, end, len(logs))
 	}
 	for _, want := range logs[:end] {
 		var got raft.Log
@@ -163,10 +179,58 @@ func resumeTornAppend(t *testing.T, how string, d *simdisk.Disk, logs []*raft.Lo
 			t.Fatalf("%s: entry %d has %d other bytes, want the %d that were stored", how, want.Index, len(got.Data), len(want.Data))
 		}
 	}
-	l.store(t, entries(end+1, end+2, 2, 100))
+	return end
+}
+
+// Claim: the bytes that one power failure leaves behind never affect the recovery from a later one.
+func TestLogStore_RepeatedTornAppends(t *testing.T) {
+	testutil.Medium(t)
+	test := func(t *testing.T) {
+		t.Helper()
+		rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
+		for range 60 {
+			d := simdisk.New(rng.Uint64())
+			var logs []*raft.Log
+			for range 20 {
+				d, logs = tearStartOrAppend(t, rng, d, logs)
+			}
+			resumeTornAppend(t, "after the last power failure", d, logs)
+		}
+	}
+	t.Run("plain", test)
+	withKeys(t)
+	t.Run("encrypted", test)
+}
+
+// tearStartOrAppend opens and checks a log, and appends an entry. It returns the disk after a power failure
+// at one of the disk's changes meanwhile, and the entries that the log may then have.
+func tearStartOrAppend(t *testing.T, rng *rand.Rand, d *simdisk.Disk, logs []*raft.Log) (*simdisk.Disk, []*raft.Log) {
+	t.Helper()
+	var anyChange, lastSync *simdisk.Disk
+	changes := 0
+	d.Watch(func(change string) {
+		if changes++; rng.IntN(changes) == 0 { // each change is equally likely to remain
+			anyChange = d.Clone()
+		}
+		if strings.HasPrefix(change, "sync ") {
+			lastSync = d.Clone()
+		}
+	})
+	l := openSimulatedSegments(t, d, 1<<20)
+	end := checkTornAppend(t, "after a power failure", l, logs)
+	// raft-wal reads the byte values 1 to 3 as the types of its frames.
+	data := bytes.Repeat([]byte{byte(1 + rng.IntN(3))}, rng.IntN(4*maxPrezeroAppend))
+	logs = append(logs[:end], &raft.Log{Index: end + 1, Term: 1, Data: data})
+	l.store(t, logs[end:])
+	torn := lastSync // usually that of the entry
+	if rng.IntN(2) == 0 {
+		torn = anyChange
+	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
+	torn.Restart(simdisk.Torn)
+	return torn, logs
 }
 
 // Claim: opening the log makes its existing entries durable, so that they and later appends survive

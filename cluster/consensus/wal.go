@@ -304,7 +304,8 @@ func (f *walFiler) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, err
 // entry, so a cluster-wide power failure could do that to a quorum. An interrupted suffix deletion
 // leaves a segment in the same state.
 //
-// As usual, an append that did not completely reach the disk is discarded.
+// As usual, an append that did not completely reach the disk is discarded. If a segment that is due
+// for rotation is then empty, finishRotation deletes its file instead, and raft-wal creates it again.
 //
 // If always is set, finishRotation rotates even if the newest segment is not full, so that it is
 // never appended to.

@@ -4,6 +4,7 @@
 package consensus
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -49,7 +50,7 @@ func (v walFS) Create(dir, name string, size uint64) (types.WritableFile, error)
 }
 
 // OpenWriter implements types.VFS. Any data after the first append position is left over from an
-// append that a crash interrupted.
+// append that a crash interrupted. The first append clears it.
 func (v walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f, err := v.files.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 	if err != nil {
@@ -59,7 +60,7 @@ func (v walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &prezeroFile{File: f, size: info.Size()}, nil
+	return &prezeroFile{File: f, size: info.Size(), mayHaveLeftovers: true}, nil
 }
 
 // OpenReader implements types.VFS.
@@ -108,10 +109,45 @@ type prezeroFile struct {
 	isSynced bool
 	// syncName makes the name of a new file durable. It is nil for an existing file.
 	syncName func() error
+	// mayHaveLeftovers is set for an existing file until its first append.
+	mayHaveLeftovers bool
+}
+
+// clearLeftovers makes the file durably hold only zeros from off onwards. Otherwise raft-wal could read
+// leftovers as the start of a later append, and so accept a torn one without checking it.
+//
+// It writes nothing if there are no leftovers. Truncating the file would give up its reserved space.
+func (f *prezeroFile) clearLeftovers(off int64) error {
+	defer f.Uncache() // long reads also create large pages; see pageBytes
+	buffer, isChanged := make([]byte, prezeroBytes), false
+	for ; off < f.size; off += prezeroBytes {
+		piece := buffer[:min(prezeroBytes, f.size-off)]
+		if _, err := f.ReadAt(piece, off); err != nil {
+			return err
+		}
+		if bytes.Count(piece, []byte{0}) == len(piece) {
+			continue
+		}
+		clear(piece)
+		if _, err := f.File.WriteAt(piece, off); err != nil {
+			return err
+		}
+		isChanged = true
+	}
+	if !isChanged {
+		return nil
+	}
+	return f.Sync()
 }
 
 // WriteAt implements io.WriterAt.
 func (f *prezeroFile) WriteAt(p []byte, off int64) (int, error) {
+	if f.mayHaveLeftovers {
+		if err := f.clearLeftovers(off); err != nil {
+			return 0, fmt.Errorf("clear the unused end of the log file: %w", err)
+		}
+		f.mayHaveLeftovers = false
+	}
 	n, err := f.File.WriteAt(p, off)
 	end := off + int64(n)
 	if err != nil || end <= f.written {

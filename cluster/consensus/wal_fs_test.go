@@ -5,6 +5,7 @@ package consensus
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -51,6 +52,36 @@ func TestPrezeroFile_ChangesNoBytes(t *testing.T) {
 		}
 		if f, err = segments.OpenWriter(dir, "log"); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// Claim: the first append to an existing file keeps the earlier bytes and the file's size, and leaves only
+// zeros behind itself. A crash can leave the file empty.
+func TestPrezeroFile_ClearsLeftovers(t *testing.T) {
+	appended := bytes.Repeat([]byte{2}, maxPrezeroAppend+1) // too long for pre-zeroing
+	for _, tt := range []struct{ size, off int }{{0, 0}, {100, 100}, {1 << 20, 0}, {1<<20 + 3, 5000}} {
+		dir, old := t.TempDir(), bytes.Repeat([]byte{1}, tt.size)
+		if err := os.WriteFile(filepath.Join(dir, "log"), old, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		f, err := walFS{disk.OS}.OpenWriter(dir, "log")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = f.WriteAt(appended, int64(tt.off))
+		if err := errors.Join(err, f.Close()); err != nil {
+			t.Fatalf("%+v: %v", tt, err)
+		}
+		want := make([]byte, max(tt.size, tt.off+len(appended)))
+		copy(want, old[:tt.off])
+		copy(want[tt.off:], appended)
+		got, err := os.ReadFile(filepath.Join(dir, "log"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Equal(got, want) {
+			t.Errorf("%+v: the file has %d other bytes, want %d", tt, len(got), len(want))
 		}
 	}
 }

@@ -113,8 +113,13 @@ func (f *file) Truncate(size int64) error {
 	return f.boot.change("truncate", f.path, f.open(func() error { return f.resizeLocked(size) }))
 }
 
-// Allocate implements disk.File.
-func (f *file) Allocate(size int64) error { return f.Truncate(size) }
+// Allocate implements disk.File. Like Linux, it rejects a size of 0.
+func (f *file) Allocate(size int64) error {
+	if size <= 0 {
+		return &fs.PathError{Op: "allocate", Path: f.path, Err: syscall.EINVAL}
+	}
+	return f.Truncate(size)
+}
 
 // Sync implements disk.File.
 func (f *file) Sync() error {
