@@ -119,6 +119,7 @@ var releasedLevels = map[string]uint32{
 	"aa4609b9": table.Level6,
 	"0f5879d2": table.Level7,
 	"0a433c7d": table.Level8,
+	"4852edbd": table.Level9,
 }
 
 // releasedCommands returns the commands and fields that the releases up to a feature level have

@@ -13,8 +13,8 @@ import (
 	"slices"
 )
 
-// releasedCommit is the commit of the newest release, 0.7.0, from which clusters are upgraded.
-const releasedCommit = "0a433c7d"
+// releasedCommit is the commit of the newest release, 0.8.0, from which clusters are upgraded.
+const releasedCommit = "4852edbd"
 
 // upgrades reports whether the run needs a released executable and -previous did not name one.
 func (o *options) upgrades() bool {

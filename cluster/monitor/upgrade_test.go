@@ -78,6 +78,7 @@ func TestUpgrade_ReleaseIfNew(t *testing.T) {
 		{"aa4609b9", "n1", 6, 6},
 		{"0f5879d2", "n1", 7, 7},
 		{"0a433c7d", "n1", 8, 8},
+		{"4852edbd", "n1", 9, 9},
 	} {
 		state, _, err := datadir.Inspect(compat.Data(t, test.founder), test.name)
 		if err != nil {

@@ -3,7 +3,7 @@ module github.com/hawserdb/hawser/examples/postgres
 go 1.26.0
 
 require (
-	github.com/hawserdb/hawser v0.8.0
+	github.com/hawserdb/hawser v0.9.0
 	github.com/jackc/pgx/v5 v5.13.0
 )
 

@@ -106,6 +106,8 @@ const (
 	Level7 uint32 = 7
 	// Level8 is the level of release 0.7.0.
 	Level8 uint32 = 8
-	// Level9 is the level of everything added since 0.7.0.
+	// Level9 is the level of release 0.8.0.
 	Level9 uint32 = 9
+	// Level10 is the level of everything added since 0.8.0.
+	Level10 uint32 = 10
 )

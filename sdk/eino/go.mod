@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/cloudwego/eino v0.9.22
-	github.com/hawserdb/hawser v0.8.0
+	github.com/hawserdb/hawser v0.9.0
 )
 
 require (

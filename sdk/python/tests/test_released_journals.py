@@ -18,9 +18,10 @@ from journals.replay import COMPRESSED_SOURCE, JOURNALS, SOURCE, load_journals
 from outside import python
 from released import RECORDINGS
 
-OLDER = ("3e359e39", "0c0f2053", "aa4609b9", "0f5879d2")  # the gate has time for only one release
+# The gate has time for only one release.
+OLDER = ("3e359e39", "0c0f2053", "aa4609b9", "0f5879d2", "0a433c7d")
 COMMITS = sorted(
-    {*OLDER, "0a433c7d", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
+    {*OLDER, "4852edbd", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
 )
 BASIC = 131  # the first runs of a recording, which use each feature alone
 
