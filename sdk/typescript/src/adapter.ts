@@ -35,4 +35,4 @@ export { invalid } from "./base/errors.js";
 export { scrub } from "./base/scrub.js";
 export { causes, type Failure, isTimeout, isTransient, statusOf } from "./base/transient.js";
 export { sleep } from "./tasks/waits.js";
-export { timeFor } from "./transport/http.js";
+export { timeFor } from "./transport/retry.js";

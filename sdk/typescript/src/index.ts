@@ -34,5 +34,5 @@ export type { FollowStreamOptions, StreamEvent, StreamURL } from "./store/stream
 export type { Transaction } from "./store/transaction.js";
 export type { HawserEvent, Watch, WatchOptions } from "./store/watch.js";
 export { CallPolicy, type CallPolicyOptions } from "./tasks/calls.js";
-export type { Answer, Call } from "./transport/http.js";
+export type { Answer, Call } from "./transport/call.js";
 export { type Check, type CheckFunction, type HealthOptions, type Probes, probe, serveProbes } from "./workers/health.js";

@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Hold, type LeaseConnection } from "../src/leases/lease.js";
 import { logTakeover } from "../src/leases/takeover.js";
-import type { Call } from "../src/transport/http.js";
+import type { Call } from "../src/transport/call.js";
 
 /** The result of an agent's lookup, which is also the agent's name. */
 type Outcome = "released" | "lost" | "failed";

@@ -7,7 +7,7 @@ import { HawserError, hasCode } from "../base/errors.js";
 import { Hawser } from "../client/client.js";
 import type { Agent } from "../store/agent.js";
 import { position } from "../store/stream-reader.js";
-import { timeFor } from "../transport/http.js";
+import { timeFor } from "../transport/retry.js";
 
 const plain = /%(20|24|26|2B|2C|3A|3B|3D|40|7C)/g; // " $&+,:;=@|" stay as they are
 const maxEntries = 256;

@@ -30,9 +30,11 @@ import { StreamSender } from "../store/stream-sender.js";
 import { Transaction } from "../store/transaction.js";
 import { Watch, type WatchOptions } from "../store/watch.js";
 import { CallPolicy, type CallPolicyOptions } from "../tasks/calls.js";
+import type { Answer, Call } from "../transport/call.js";
 import { Credentials, environment } from "../transport/credentials.js";
 import { Folder, isFolder } from "../transport/folder.js";
-import { type Answer, type Call, defaultUrl, parseCluster, Transport } from "../transport/http.js";
+import { parseCluster, Transport } from "../transport/http.js";
+import { defaultUrl } from "../transport/nodes.js";
 
 const askerTtl = 30_000; // ms that the caller of `ask` may stall without losing the answer
 

@@ -12,7 +12,8 @@ import { SaveCache } from "../codec/save-cache.js";
 import { decode, type Encoded, encode, json } from "../codec/state.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "../leases/lease.js";
 import { inEffect } from "../tasks/watched.js";
-import { type Admit, type Answer, type Call, timeFor } from "../transport/http.js";
+import type { Admit, Answer, Call } from "../transport/call.js";
+import { timeFor } from "../transport/retry.js";
 import { type Saving, type Sending, saveAll } from "./batch.js";
 import {
   type AnyEffectOptions,

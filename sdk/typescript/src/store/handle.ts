@@ -6,7 +6,7 @@
 
 import type { Bytes } from "../base/bytes.js";
 import type { Hold, LeaseConnection } from "../leases/lease.js";
-import type { Admit } from "../transport/http.js";
+import type { Admit } from "../transport/call.js";
 import type { Sender } from "./message.js";
 import type { StreamSender } from "./stream-sender.js";
 

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-import type { Answer } from "../transport/http.js";
+import type { Answer } from "../transport/call.js";
 
 /** Prints a warning if the answer to a purge reports that other agents of the conversation remain. */
 export function warnAboutRemaining(name: string, answer: Answer): void {

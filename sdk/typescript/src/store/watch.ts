@@ -5,8 +5,8 @@
 
 import { HawserError } from "../base/errors.js";
 import { sleep } from "../tasks/waits.js";
+import type { Answer } from "../transport/call.js";
 import type { Connection } from "../transport/connection.js";
-import type { Answer } from "../transport/http.js";
 import { serverEvents } from "../transport/sse.js";
 
 const silence = 15_000; // idle timeout in ms; a node sends heartbeats more often

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-import type { Answer, Call } from "./http.js";
+import type { Answer, Call } from "./call.js";
 
 /** The calls and settings of a client, for the layers below `Hawser`. That class documents the members. */
 export interface Connection {

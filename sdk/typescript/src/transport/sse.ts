@@ -5,7 +5,7 @@
 
 import { HawserError, type Problem } from "../base/errors.js";
 import { parse } from "../codec/state.js";
-import type { Answer } from "./http.js";
+import type { Answer } from "./call.js";
 
 /** One server-sent event. `data` is null if the event has only an id, or is a comment. */
 interface ServerEvent {

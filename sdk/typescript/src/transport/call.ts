@@ -1,0 +1,58 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The options of a call to the HTTP API, and its response.
+
+/** Waits for a place, and returns an idempotent function that frees it. It throws if the signal aborts. */
+export type Admit = (signal: AbortSignal | undefined) => Promise<() => void>;
+
+/** Options for a request to the HTTP API. */
+export interface Call {
+  /** Query parameters. */
+  query?: Record<string, string | number | string[] | undefined>;
+  /** Headers, such as `Hawser-Fence`. */
+  headers?: Record<string, string>;
+  /** The request body: bytes or JSON. */
+  body?: Uint8Array<ArrayBuffer> | string;
+  /** The time in ms that the node may wait before it responds. */
+  wait?: number;
+  /**
+   * Whether the call has an Idempotency-Key. If so, a lost response is reported as an unknown
+   * outcome.
+   */
+  write?: boolean;
+  /** The timeout of the call in ms, including retries and the transfer of a state. */
+  timeout?: number;
+  /** The time in ms after which another node or connection is tried. Default: 2000. */
+  attempt?: number;
+  /** Cancels the call. */
+  signal?: AbortSignal | undefined;
+  /**
+   * If set, the response body is streamed through `Answer.stream`. The value is the max time in ms
+   * to wait for each chunk.
+   */
+  silence?: number;
+  /** @internal If false, an unknown outcome that a node reports is thrown at once. */
+  retriesUnknown?: boolean;
+  /**
+   * @internal Limits concurrent calls. The timeout begins after the wait for a place. Only the first
+   *   attempt holds the place, so a call that backs off delays no other call.
+   */
+  admit?: Admit | undefined;
+}
+
+/** A node's response. */
+export interface Answer {
+  /** The HTTP status code. */
+  status: number;
+  /** The headers, such as `Hawser-Seen`. */
+  headers: Pick<Headers, "get">;
+  /** The raw body. */
+  body: Uint8Array<ArrayBuffer>;
+  /** The body as a stream. It is set only if the request had the option `silence`. */
+  stream?: AsyncIterable<Uint8Array>;
+  /** @internal Whether an earlier attempt has an unknown outcome, and so may still reach a node. */
+  isRetried?: boolean;
+  /** Parses the body as JSON. */
+  json(): unknown;
+}

@@ -1,0 +1,371 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The attempts of one call: the choice of a node, the time limits, and the decision to retry.
+
+import { latin1, random } from "../base/bytes.js";
+import { HawserError, invalid } from "../base/errors.js";
+import { sleep } from "../tasks/waits.js";
+import type { Answer, Call } from "./call.js";
+import { Dial } from "./dial.js";
+import { type Exchange, exchange, fetchIdleTime, keepOpen, limitDial, maxBackoff, type Overdue, race } from "./exchange.js";
+import type { Folder } from "./folder.js";
+import { IdleTimeout } from "./idle-timeout.js";
+import { leaderAttempt } from "./leader.js";
+import type { Nodes } from "./nodes.js";
+import { piece } from "./send.js";
+
+const firstAttempt = 2000; // timeout in ms of the first attempt
+const minSoleAttempt = 1000; // its lower bound for a client with one URL
+const minAttempt = 100; // minimum timeout in ms, so that the last attempt has a chance
+const bytesPerMs = 10_000; // throughput of a slow node, from which the extra time for a large state is computed
+const minBackoff = 50;
+/**
+ * The requests whose second execution is harmful, and which no node recognizes as a retry. They get
+ * the whole timeout, and are repeated only if no node can have executed them.
+ */
+const sentOnce = /^(POST (erase\/|undelete\/|open\/|resolve\/|clock\/advance$)|DELETE retention$)/;
+/** The temporary errors that do not prove that a request had no effect. */
+const maybeExecuted = ["outcome_unknown", "deadline", "canceled"];
+
+type HeaderValues = Record<string, string>;
+type Failure = Extract<Exchange, { error: HawserError }>;
+
+/** One attempt of a call. */
+interface Attempt {
+  /** The index of the node. */
+  place: number;
+  url: string;
+  /** The time in ms for which the attempt may be idle. */
+  limit: number;
+  idleTimeout: IdleTimeout;
+  dial: Dial;
+}
+
+/** One call, and the outcome of its attempts so far. */
+export class CallProgress {
+  readonly #nodes: Nodes;
+  readonly #method: string;
+  readonly #target: string;
+  readonly #call: Call;
+  readonly #headers: HeaderValues;
+  readonly #timeout: number;
+  /** The ms that the node's wait and the request's body add to each limit. */
+  readonly #extra: number;
+  readonly #isSentOnce: boolean;
+  /** Whether the request or its response may be large. */
+  readonly #carries: boolean;
+  readonly #seeksLeader: boolean;
+  readonly #start = performance.now();
+  /** The time at which the call gives up. */
+  #end: number;
+  /** The number of the current attempt. The leader gets one short attempt, with the number 0, before the usual node. */
+  #number: number;
+  /** The ms of the leader's attempt, which shorten the next attempt so that failover takes no longer. */
+  #spent = 0;
+  /** The number of attempts that may have been executed. */
+  #sent = 0;
+  /** The number of attempts that timed out on an open connection. */
+  #silences = 0;
+  /** The previous attempt, if its request is still open. */
+  #overdue: Overdue | undefined;
+  #pause = minBackoff;
+  /** A rejection of this token is final, unless the token has been replaced. */
+  #token: string | undefined;
+  /** The last error from a node of another cluster. */
+  #refusal: HawserError | undefined;
+  /** The index of the leader when the call began, if the leader gets attempt 0. */
+  readonly #leader: number | undefined;
+  /** The nodes that belong to another cluster. */
+  readonly #foreign = new Set<number>();
+  /** Maps a node's index to the time at which its Retry-After ends. */
+  readonly #notBefore = new Map<number, number>();
+  /** The connections that the attempts are opening, by URL. */
+  readonly #dials = new Map<string, Dial>();
+
+  constructor(nodes: Nodes, method: string, path: string, call: Call, timeout: number) {
+    this.#nodes = nodes;
+    this.#method = method;
+    this.#target = targetOf(path, call.query ?? {});
+    this.#call = call;
+    this.#token = nodes.credentials.headers().Authorization;
+    this.#headers = encodeHeaders(call.headers);
+    this.#isSentOnce = sentOnce.test(`${method} ${path}`);
+    this.#timeout = timeout;
+    const size = call.body?.length ?? 0;
+    this.#extra = (call.wait ?? 0) + (2 * size) / bytesPerMs;
+    this.#end = this.#start + timeout + this.#extra;
+    const restores = path === "states" || (method === "GET" && /^(state|diff)\//.test(path));
+    this.#carries = restores || size > piece;
+    const isSave = Boolean(call.write) && call.body !== undefined && /^(state\/|append\/|save-)/.test(path);
+    // A load of unknown size could outlast the short attempt at the leader.
+    this.#seeksLeader = isSave && !this.#carries && nodes.urls.length > 1 && !call.wait;
+    const hasTime = Math.min(timeout, call.attempt ?? firstAttempt) > 2 * leaderAttempt;
+    this.#leader = this.#seeksLeader && hasTime && nodes.leader.index !== nodes.best ? nodes.leader.index : undefined;
+    this.#number = this.#leader === undefined ? 1 : 0;
+  }
+
+  /** Makes attempts until one decides the call. `leave` is called after each attempt. */
+  async run(leave?: () => void): Promise<Answer> {
+    const { folder } = this.#nodes;
+    try {
+      for (; ; this.#number++) {
+        const pin = this.#nodes.cluster;
+        const headers = { ...this.#nodes.credentials.headers(), ...this.#headers };
+        if (folder) headers.Authorization = await this.#startNode(folder);
+        else headers["Cluster-Id"] = this.#clusterHeader(pin);
+        const attempt = this.#begin();
+        const result = await this.#send(attempt, headers);
+        leave?.();
+        this.#record(attempt, result, pin);
+        if (result.answer) return result.answer;
+        if (this.#hasNewToken(result.error)) continue;
+        if (result.error.retry === "never") throw result.error;
+        this.#recordFailure(attempt, result);
+        this.#checkRepeatable(result);
+        await this.#backOff(result);
+      }
+    } finally {
+      for (const dial of this.#dials.values()) dial.close();
+    }
+  }
+
+  /** Waits for the node that runs on a folder, and returns the value of the Authorization header for it. */
+  async #startNode(folder: Folder): Promise<string> {
+    const began = performance.now();
+    const node = await folder.node(this.#call.signal).catch((error) => {
+      throw this.#isUnknown && error instanceof HawserError ? this.#nodes.giveUp(error, true, true) : error;
+    });
+    this.#nodes.urls[0] = node.url;
+    this.#extend(performance.now() - began); // the time spent starting the node does not count toward the timeout
+    return `Bearer ${node.token}`;
+  }
+
+  /** Whether the call is a write that an attempt may have executed. */
+  get #isUnknown(): boolean {
+    return Boolean(this.#call.write) && this.#sent > 0;
+  }
+
+  /** Postpones the end of the call, unless the call has its own timeout. */
+  #extend(ms: number): void {
+    if (this.#call.timeout === undefined) this.#end += ms;
+  }
+
+  /** Returns the value of the header Cluster-Id. It accepts a new local cluster, as after a restart of `hawser dev`. */
+  #clusterHeader(pin: string): string {
+    const { isLocal, urls, isClusterGiven } = this.#nodes;
+    const isReplaced = isLocal && this.#foreign.size === urls.length && !isClusterGiven;
+    return isReplaced ? `${pin}; or-newer` : pin;
+  }
+
+  /** Chooses the node and the limit of the next attempt, and starts its timeout. */
+  #begin(): Attempt {
+    const { signal, timeout } = this.#call;
+    const place = this.#chooseNode();
+    const url = this.#nodes.urls[place] as string;
+    const limit = this.#limit();
+    signal?.throwIfAborted();
+    const latest = timeout === undefined ? Number.POSITIVE_INFINITY : this.#end;
+    const ms = this.#isSentOnce ? Math.max(this.#end - performance.now(), limit) : limit;
+    const dial = this.#dials.get(url) ?? new Dial(this.#isSentOnce);
+    this.#dials.set(url, dial);
+    return { place, url, limit, dial, idleTimeout: new IdleTimeout(ms, signal, latest) };
+  }
+
+  #chooseNode(): number {
+    if (this.#number === 0) return this.#leader as number;
+    if (this.#number === 1 && this.#call.wait) return this.#nodes.pollNode();
+    return this.#nodes.nextNode(this.#notBefore).place;
+  }
+
+  /** Whether the client has one URL, and no attempt has timed out there yet. */
+  get #isSoleAttempt(): boolean {
+    return this.#nodes.urls.length === 1 && this.#silences === 0 && !this.#nodes.folder;
+  }
+
+  /** Returns the time in ms for which the next attempt may be idle. */
+  #limit(): number {
+    if (this.#number === 0) return leaderAttempt;
+    const { wait, attempt: first = firstAttempt } = this.#call;
+    const min = wait ? wait + first : Math.min(this.#timeout / 4, minAttempt); // a retried long poll gets its full wait
+    const left = Math.max(this.#end - performance.now(), min);
+    const count = this.#nodes.urls.length;
+    if (count > 1) {
+      const round = Math.floor((this.#number - 1) / count);
+      return Math.min(left, first * 2 ** round + this.#extra - this.#spent);
+    }
+    return this.#isSoleAttempt ? Math.min(left, soleAttempt(first, this.#timeout) + this.#extra) : left;
+  }
+
+  /** Sends the request of an attempt. */
+  #send({ url, limit, idleTimeout, dial }: Attempt, headers: HeaderValues): Promise<Exchange> {
+    const call = this.#call;
+    const { credentials } = this.#nodes;
+    if (this.#isUnknown) headers["Hawser-Attempt"] = String(this.#sent + 1);
+    if (this.#carries) {
+      const id = random(16);
+      headers["Progress-Id"] = id;
+      idleTimeout.ask = (signal) => fetchIdleTime(url, id, headers.Authorization, credentials, signal);
+    }
+    const pending = exchange(url, this.#method, this.#target, headers, call, idleTimeout, credentials, dial);
+    if (this.#overdue) return race(this.#overdue, pending, idleTimeout, call);
+    if (this.#isSentOnce) return limitDial(pending, idleTimeout, dial, limit);
+    const staysOpen = this.#isSoleAttempt && !call.wait && !call.silence;
+    return staysOpen ? keepOpen(pending, idleTimeout, dial, `${this.#method} ${url}${this.#target}`) : pending;
+  }
+
+  /** Records the result of any attempt. `pin` is the cluster id with which the attempt began. */
+  #record({ place, idleTimeout }: Attempt, { answer, error, cluster, overdue }: Exchange, pin: string): void {
+    const nodes = this.#nodes;
+    this.#overdue = overdue;
+    if (cluster && nodes.cluster === pin) nodes.cluster = cluster; // keep the cluster id if another call has changed it meanwhile
+    this.#end += idleTimeout.blocked;
+    // Extend the deadline by the time in which the transfer made progress, minus a quarter of the
+    // timeout. Without that deduction, a transfer that keeps failing could be retried forever.
+    this.#extend(Math.max(idleTimeout.lasted - this.#timeout / 4, 0));
+    nodes.hasResponse ||= error?.cause === undefined;
+    if (this.#call.wait) nodes.observePoll(place, answer !== undefined);
+    if (!answer) return;
+    if (this.#seeksLeader) nodes.observeRole(place, answer);
+    if (this.#sent > 0) answer.isRetried = true;
+  }
+
+  /** Reports whether an error rejects a token that has been replaced since. */
+  #hasNewToken(error: HawserError): boolean {
+    if (error.code !== "unauthenticated") return false;
+    const rejected = this.#token;
+    this.#token = this.#nodes.credentials.headers(0).Authorization;
+    return this.#token !== rejected;
+  }
+
+  /** Records a temporary error, and turns away from the node that has caused it. */
+  #recordFailure(attempt: Attempt, { error, reached, delay }: Failure): void {
+    const { place, limit, dial } = attempt;
+    const isWaiting = Boolean(this.#call.wait || this.#call.silence);
+    if (error.code === "overloaded" && isWaiting) this.#nodes.warnOfRefusedWait(error);
+    this.#nodes.leader.drop(place);
+    if (reached && error.cause) this.#dropConnections(attempt);
+    this.#spent = this.#number === 0 ? Math.min(performance.now() - this.#start, limit) : 0;
+    if (reached && error.retry === "same-id") this.#sent++;
+    if (error.code === "wrong_cluster") {
+      this.#foreign.add(place);
+      this.#refusal = error;
+    }
+    if (delay) this.#notBefore.set(place, performance.now() + delay);
+    if (reached) dial.close();
+    this.#leaveNode(attempt);
+  }
+
+  /**
+   * Closes idle connections after an attempt's connection has failed. Connections usually die together, as when
+   * a NAT forgets them. But one silent node is no reason to give up the connections to the others.
+   */
+  #dropConnections({ url, idleTimeout }: Attempt): void {
+    const hasTimedOut = idleTimeout.signal.aborted && this.#number > 0;
+    if (this.#overdue || hasTimedOut) this.#silences++;
+    this.#nodes.closeIdle(this.#silences > 1 ? this.#nodes.urls : [url]);
+  }
+
+  /** Changes the usual node after a failed attempt. It prefers a node whose connection is ready. */
+  #leaveNode({ place, url }: Attempt): void {
+    const nodes = this.#nodes;
+    const connected = nodes.urls.findIndex((other) => other !== url && this.#dials.get(other)?.isReady);
+    if (connected >= 0) nodes.best = connected;
+    else if (nodes.best === place) nodes.best = (place + 1) % nodes.urls.length;
+  }
+
+  /** Throws if the call must not be repeated after a temporary error. */
+  #checkRepeatable({ error, reached }: Failure): void {
+    if (this.#isSentOnce && maybeExecuted.includes(error.code)) throw this.#nodes.giveUp(error, true, reached);
+    if (this.#call.retriesUnknown === false && error.code === "outcome_unknown" && !error.cause) throw error;
+  }
+
+  /** Waits until the next attempt may begin. It throws if the call has no time for that attempt. */
+  async #backOff(failure: Failure): Promise<void> {
+    const { signal } = this.#call;
+    const requested = this.#nodes.nextNode(this.#notBefore).delay;
+    const pause = Math.max(this.#nextPause(failure), requested);
+    const next = performance.now() + pause;
+    if (next < this.#end) {
+      await sleep(pause, signal);
+      this.#end += Math.max(performance.now() - next, 0);
+      return;
+    }
+    this.#overdue?.abort();
+    const final = this.#finalError(failure);
+    if (!requested) throw final;
+    // Wait for the rest of the timeout before throwing, so that a retry loop in the caller does
+    // not call again at once.
+    await sleep(Math.max(this.#end - performance.now(), 0), signal);
+    throw Object.assign(final, { retryAfterMs: Math.max(next - performance.now(), 0) });
+  }
+
+  /** Returns the ms before the next attempt. It is 0 unless the call has tried all nodes, or a node has asked for a backoff. */
+  #nextPause({ error, reached }: Failure): number {
+    const endsRound = this.#number > 0 && this.#number % this.#nodes.urls.length === 0;
+    const isRequested = reached && error.retry === "backoff";
+    if (!endsRound && !isRequested) return 0;
+    const pause = this.#pause;
+    this.#pause = Math.min(2 * pause, maxBackoff);
+    return pause * (0.5 + Math.random() / 2);
+  }
+
+  /** Returns the error of a call that has run out of time. */
+  #finalError({ error, reached }: Failure): HawserError {
+    const last = this.#refusal && error.cause ? this.#refusal : error;
+    return this.#nodes.giveUp(last, this.#isUnknown, reached || last === this.#refusal);
+  }
+}
+
+/** Returns the path and the query of a request's URL. */
+function targetOf(path: string, query: NonNullable<Call["query"]>): string {
+  const segments = path.split("/");
+  if (segments.includes(".") || segments.includes("..")) {
+    // fetch would resolve these segments, and the request would reach another agent.
+    throw invalid(`${JSON.stringify(path)}: a name must not contain the segment "." or ".."`);
+  }
+  return `/v1/${segments.map(encodeURIComponent).join("/")}${search(query)}`;
+}
+
+/**
+ * Returns the ms after which a client with one URL tries a new connection. The node may only be
+ * slow, so the retry keeps most of the call's timeout.
+ */
+function soleAttempt(attempt: number, timeout: number): number {
+  return Math.max(Math.min(attempt, timeout / 3), timeout / 10, minSoleAttempt);
+}
+
+/**
+ * Returns the time in ms that a node may spend on a state of `size` bytes before it
+ * responds. The result is a whole number of seconds.
+ */
+export function timeFor(size: number): number {
+  return 1000 * Math.floor((2 * size) / bytesPerMs / 1000);
+}
+
+function search(query: NonNullable<Call["query"]>): string {
+  const all = new URLSearchParams();
+  for (const [key, value] of Object.entries(query)) {
+    for (const item of Array.isArray(value) ? value : [value]) if (item !== undefined) all.append(key, String(item));
+  }
+  return all.size > 0 ? `?${all}` : "";
+}
+
+/** Returns headers with their values in UTF-8, which nodes expect. HTTP libraries send each character as one byte. */
+function encodeHeaders(headers: Record<string, string> = {}): Record<string, string> {
+  const encoded = { ...headers };
+  for (const [name, value] of Object.entries(headers)) {
+    if (!/[^\t -~]/.test(value)) continue;
+    if (/[^\t -~\u0080-\ud7ff\ue000-\u{10ffff}]/u.test(value)) {
+      throw invalid(`the header ${name} has an invalid value; remove control characters and lone surrogates`);
+    }
+    if (!isEncoded(value)) encoded[name] = latin1(new TextEncoder().encode(value));
+  }
+  return encoded;
+}
+
+/** Reports whether the characters of a value are already the bytes of UTF-8 text, as programs for 0.2.0 pass them. */
+function isEncoded(value: string): boolean {
+  const bytes = Uint8Array.from(value, (character) => character.charCodeAt(0));
+  return latin1(new TextEncoder().encode(new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes))) === value;
+}
