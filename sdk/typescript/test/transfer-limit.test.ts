@@ -8,10 +8,13 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
-import { Hawser } from "../src/index.js";
-import { until } from "./relay.js";
+import { done, Hawser } from "../src/index.js";
+import { startServer } from "../src/testing.js";
+import { useLongLeases } from "./leases.js";
+import { relayTo, until } from "./relay.js";
 
 const large = new Uint8Array(300_000);
+const places = 8; // for states of that size
 const patient = 3_600_000; // a timeout that no test reaches
 
 /** Starts a node that answers the agent `small` at once, and holds the responses for all other agents. */
@@ -38,6 +41,14 @@ function times<T>(count: number, start: (index: number) => T): T[] {
   return Array.from({ length: count }, (_, index) => start(index));
 }
 
+/** Makes small calls, by whose end the requests of earlier calls have arrived too. */
+async function callSmall(db: Hawser): Promise<void> {
+  for (let round = 0; round < 20; round++) {
+    await db.call("PUT", "state/small", { body: new Uint8Array(3000), write: true });
+    await db.call("GET", "state/small");
+  }
+}
+
 /** Sends the headers and the first third of a large state. */
 function beginLarge(response: ServerResponse): void {
   response.writeHead(200, { "Content-Length": large.length }).write(large.subarray(0, large.length / 3));
@@ -58,8 +69,106 @@ test("small calls finish beside sixteen stalled downloads", async (t) => {
   void Promise.allSettled(times(16, (i) => db.call("GET", `state/a${i}`, { signal: signal() })));
   await until(() => held.length === 16);
   held.forEach(beginLarge);
-  for (let round = 0; round < 20; round++) {
-    await db.call("PUT", "state/small", { body: new Uint8Array(3000), write: true });
-    await db.call("GET", "state/small");
+  await callSmall(db);
+});
+
+/** Makes `performance.now` jump by the ms that are passed to the returned function. */
+function mockClock(t: TestContext): (ms: number) => void {
+  const now = performance.now.bind(performance);
+  let offset = 0;
+  t.mock.method(performance, "now", () => now() + offset);
+  return (ms) => {
+    offset += ms;
+  };
+}
+
+test("large uploads take turns, and delay neither small calls nor a large renewal", async (t) => {
+  const { url, held } = await startNode(t);
+  const db = new Hawser({ url, timeout: patient });
+  const saves = times(3 * places, (i) => db.call("PUT", `state/a${i}`, { body: large, write: true }));
+  for (let round = 0; round < 3; round++) {
+    await until(() => held.length >= places);
+    await callSmall(db);
+    await db.call("POST", "renew", { body: large });
+    assert.equal(held.length, places);
+    for (const response of held.splice(0)) response.end("{}");
   }
+  await Promise.all(saves);
+});
+
+test("the wait for a place does not count toward the timeout, and a signal ends it", async (t) => {
+  const { url, held } = await startNode(t);
+  const skip = mockClock(t);
+  const db = new Hawser({ url, timeout: patient });
+  const save = (signal?: AbortSignal) => db.call("PUT", "state/a", { body: large, write: true, signal });
+  const saves = times(places + 1, () => save());
+  const stop = new AbortController();
+  const stopped = save(stop.signal);
+  await until(() => held.length === places);
+  stop.abort();
+  await assert.rejects(stopped, { name: "AbortError" });
+  skip(2 * patient);
+  for (const response of held.splice(0)) response.end("{}");
+  await until(() => held.length === 1);
+  held.pop()?.destroy(); // only a call with time left is retried
+  await until(() => held.length === 1);
+  held.pop()?.end("{}");
+  await Promise.all(saves);
+});
+
+test("large calls do not take turns to time out at a silent node", async (t) => {
+  const { url, held } = await startNode(t);
+  const db = new Hawser({ url, timeout: 500 });
+  const count = 20 * places;
+  let sentBeforeHalfFailed = 0;
+  let failed = 0;
+  const load = async (i: number) => {
+    await assert.rejects(db.call("GET", `state/a${i}`, { responseSize: large.length }), { reasonCode: "timeout" });
+    if (++failed === count / 2) sentBeforeHalfFailed = new Set(held.map(({ req }) => req.url)).size;
+  };
+  await Promise.all(times(count, load));
+  assert.ok(sentBeforeHalfFailed > count / 2 + 2 * places, `only ${sentBeforeHalfFailed} calls were sent`);
+});
+
+test("loads that turn out large and slow take turns", async (t) => {
+  const { url, held } = await startNode(t);
+  const skip = mockClock(t);
+  const db = new Hawser({ url, timeout: patient });
+  const loads = times(2 * places, (i) => db.call("GET", `state/a${i}`));
+  await until(() => held.length === 2 * places);
+  const first = held.splice(0);
+  const open = () => first.filter((response) => !response.destroyed);
+  const begun = 1000; // bytes; so few that the rest takes a whole place
+  for (const response of first) response.writeHead(200, { "Content-Length": large.length }).write(large.subarray(0, begun));
+  await callSmall(db);
+  skip(1000);
+  for (const response of first) response.write(large.subarray(0, begun));
+  await until(() => open().length === places);
+  await callSmall(db);
+  assert.equal(held.length, 0);
+  for (const response of open()) response.end(large.subarray(2 * begun));
+  await until(() => held.length === places);
+  for (const response of held) response.end(large);
+  for (const { body } of await Promise.all(loads)) assert.equal(body.length, large.length);
+});
+
+test("runners restore large states in turns", async (t) => {
+  useLongLeases();
+  const hawser = await startServer();
+  t.after(() => hawser.stop());
+  const names = times(3 * places, (i) => `crew/a${i}`);
+  for (const name of names) await hawser.agent(name).save(large);
+  await using relay = await relayTo(hawser.url);
+  const loads: (() => void)[] = [];
+  relay.intercept = (path) =>
+    path.startsWith("/v1/state/crew") ? new Promise((go) => loads.push(() => go(undefined))) : undefined;
+  const db = new Hawser({ url: relay.url, timeout: patient });
+  const runs = names.map((name) => db.run(name, () => done, { start: large, log: () => {} }));
+  for (const name of names) await until(async () => (await db.agent(name).show()).owner);
+  await until(() => loads.length >= places);
+  await db.run("small", () => done, { start: {} });
+  assert.equal(loads.length, places);
+  delete relay.intercept;
+  for (const pass of loads) pass();
+  await Promise.all(runs);
 });

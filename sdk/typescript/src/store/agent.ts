@@ -303,9 +303,10 @@ export class Agent {
     const query = { version, ...labelFilter(labels) };
     const isNewest = version === undefined && Object.keys(labels ?? {}).length === 0;
     const headers: Record<string, string> = unless > 0 ? { "If-None-Match": `"${unless}"` } : {};
+    const responseSize = isNewest && !unless ? this.headSize() : undefined;
     let answer: Answer;
     try {
-      answer = await this.db.call("GET", `state/${this.name}`, { query, headers, wait: this.loadTime });
+      answer = await this.db.call("GET", `state/${this.name}`, { query, headers, wait: this.loadTime, responseSize });
     } catch (error) {
       if (isNewest && hasCode(error, "not_found")) this.setBase(0, error.seen);
       throw error;
@@ -319,6 +320,11 @@ export class Agent {
     if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), answer.body, schema);
     else if (number === this.#head) this.known.record(number, schema);
     return { data: answer.body, type: answer.headers.get("Content-Type") ?? "" };
+  }
+
+  /** @internal Returns the size of the newest state, if it is known without a request. */
+  headSize(): number | undefined {
+    return undefined;
   }
 
   /** Returns the agent's metadata, such as its owner. */
@@ -636,6 +642,12 @@ export class Owned extends Agent {
    */
   progress(ms?: number): void {
     this.hold.progress(ms);
+  }
+
+  /** @internal */
+  override headSize(): number | undefined {
+    const granted = this.hold.version;
+    return granted?.version === this.head ? granted.size : undefined;
   }
 
   /** @internal */

@@ -24,7 +24,9 @@ async function nextMessage(): Promise<void> {
  * them enter in each turn of the event loop. A busy loop thus takes on less work, and its renewals stay on time.
  */
 export class Gate {
+  /** The size, minus the weights of the running tasks. A task enters while it is above 0. */
   #free: number;
+  /** The functions that let each waiting task enter. */
   readonly #waiting = new Set<() => void>();
   #isAdmitting = false;
 
@@ -33,28 +35,42 @@ export class Gate {
   }
 
   /** Waits for a place, and returns an idempotent function that frees it. It throws if the signal aborts. */
-  async enter(signal?: AbortSignal): Promise<() => void> {
+  async enter(signal?: AbortSignal, weight = 1): Promise<() => void> {
     signal?.throwIfAborted();
-    if (this.#free > 0 && this.#waiting.size === 0) this.#free--;
-    else await this.#wait(signal);
+    return this.tryEnter(weight) ?? (await this.#wait(signal, weight));
+  }
+
+  /** Like `enter`, but returns `undefined` instead of waiting. */
+  tryEnter(weight: number): (() => void) | undefined {
+    return this.#free > 0 && this.#waiting.size === 0 ? this.#take(weight) : undefined;
+  }
+
+  /** Lets all waiting tasks enter, beyond the limit. */
+  admitAll(): void {
+    for (const admit of this.#waiting) admit();
+  }
+
+  #take(weight: number): () => void {
+    this.#free -= weight;
     let isInside = true;
     return () => {
       if (!isInside) return;
       isInside = false;
-      this.#free++;
+      this.#free += weight;
       if (!this.#isAdmitting) void this.#admit();
     };
   }
 
-  #wait(signal: AbortSignal | undefined): Promise<void> {
+  #wait(signal: AbortSignal | undefined, weight: number): Promise<() => void> {
     return new Promise((resolve, reject) => {
       const abort = () => {
         this.#waiting.delete(admit);
         reject(signal?.reason);
       };
       const admit = () => {
+        this.#waiting.delete(admit);
         signal?.removeEventListener("abort", abort);
-        resolve();
+        resolve(this.#take(weight));
       };
       signal?.addEventListener("abort", abort);
       this.#waiting.add(admit);
@@ -67,11 +83,9 @@ export class Gate {
     while (this.#free > 0 && this.#waiting.size > 0) {
       await nextMessage();
       let admitted = 0;
-      for (const next of this.#waiting) {
-        if (this.#free === 0 || admitted++ === maxPerTurn) break;
-        this.#free--;
-        this.#waiting.delete(next);
-        next();
+      for (const admit of this.#waiting) {
+        if (this.#free <= 0 || admitted++ === maxPerTurn) break;
+        admit();
       }
     }
     this.#isAdmitting = false;

@@ -36,9 +36,12 @@ export interface Call {
   retriesUnknown?: boolean;
   /**
    * @internal Limits concurrent calls. The timeout begins after the wait for a place. Only the first
-   *   attempt holds the place, so a call that backs off delays no other call.
+   *   attempt holds the place, so a call that backs off delays no other call. A large transfer waits
+   *   for the transport's own limit instead.
    */
   admit?: Admit | undefined;
+  /** @internal The size in bytes of the state that the call loads, if it is known. */
+  responseSize?: number | undefined;
 }
 
 /** A node's response. */

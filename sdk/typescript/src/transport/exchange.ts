@@ -64,7 +64,10 @@ export async function race(overdue: Overdue, retry: Promise<Exchange>, timeout: 
   }
 }
 
-/** Sends one request. `reached` reports whether a node may have received it. */
+/**
+ * Sends one request. `reached` reports whether a node may have received it. `onDownload` is called after each chunk of
+ * the response with the bytes that remain, or with the bytes so far if the response does not declare its length.
+ */
 export async function exchange(
   url: string,
   method: string,
@@ -74,13 +77,16 @@ export async function exchange(
   idleTimeout: IdleTimeout,
   credentials: Credentials,
   dial?: Dial,
+  onDownload?: (rest: number) => void,
 ): Promise<Exchange> {
   const { signal, limit } = idleTimeout;
   const moved = () => idleTimeout.moved();
   let received = 0;
+  let length = 0;
   const onChunk = (size: number) => {
     received += size;
     if (received > piece) moved();
+    onDownload?.(length >= received ? length - received : received);
   };
   try {
     const tls = credentials.tls(url);
@@ -90,6 +96,7 @@ export async function exchange(
       const stream = idleTimeout.each(reply.chunks(), call.silence);
       return { answer: answerOf(reply, new Uint8Array(), stream), reached: true, cluster };
     }
+    length = Number(reply.headers.get("Content-Length"));
     const answer = answerOf(reply, await reply.bytes(onChunk));
     idleTimeout.end();
     if (isResult(answer)) return { answer, reached: true, cluster };

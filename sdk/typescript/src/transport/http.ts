@@ -10,6 +10,7 @@ import { Folder, type FolderSettings } from "./folder.js";
 import { type KnownHosts, knownHosts, prefetch, rememberHosts } from "./host.js";
 import { Nodes } from "./nodes.js";
 import { CallProgress } from "./retry.js";
+import { largeSize, Transfer, Transfers } from "./transfers.js";
 
 /** The settings that another thread needs to call the same nodes with the same credentials. */
 export interface Settings extends CredentialSettings {
@@ -24,6 +25,7 @@ export class Transport {
   readonly #given: string;
   readonly #nodes: Nodes;
   readonly #timeout: number;
+  readonly #transfers = new Transfers();
   #hasCalled = false;
 
   /**
@@ -65,9 +67,10 @@ export class Transport {
   async call(method: string, path: string, call: Call = {}): Promise<Answer> {
     if (!this.#hasCalled) prefetch(this.#nodes.urls);
     this.#hasCalled = true;
-    const leave = call.admit && (await call.admit(call.signal));
+    const transfer = new Transfer(this.#transfers, largeSize(method, call));
+    const leave = call.admit && !transfer.needsPlace ? await call.admit(call.signal) : undefined;
     try {
-      return await new CallProgress(this.#nodes, method, path, call, call.timeout ?? this.#timeout).run(leave);
+      return await new CallProgress(this.#nodes, method, path, call, call.timeout ?? this.#timeout, transfer).run(leave);
     } finally {
       leave?.();
     }

@@ -14,6 +14,7 @@ import { IdleTimeout } from "./idle-timeout.js";
 import { leaderAttempt } from "./leader.js";
 import type { Nodes } from "./nodes.js";
 import { piece } from "./send.js";
+import type { Transfer } from "./transfers.js";
 
 const firstAttempt = 2000; // timeout in ms of the first attempt
 const minSoleAttempt = 1000; // its lower bound for a client with one URL
@@ -36,6 +37,7 @@ interface Attempt {
   /** The index of the node. */
   place: number;
   url: string;
+  began: number;
   /** The time in ms for which the attempt may be idle. */
   limit: number;
   idleTimeout: IdleTimeout;
@@ -53,10 +55,12 @@ export class CallProgress {
   /** The ms that the node's wait and the request's body add to each limit. */
   readonly #extra: number;
   readonly #isSentOnce: boolean;
+  /** Whether the response may contain states. */
+  readonly #restores: boolean;
   /** Whether the request or its response may be large. */
   readonly #carries: boolean;
   readonly #seeksLeader: boolean;
-  readonly #start = performance.now();
+  readonly #transfer: Transfer;
   /** The time at which the call gives up. */
   #end: number;
   /** The number of the current attempt. The leader gets one short attempt, with the number 0, before the usual node. */
@@ -74,8 +78,6 @@ export class CallProgress {
   #token: string | undefined;
   /** The last error from a node of another cluster. */
   #refusal: HawserError | undefined;
-  /** The index of the leader when the call began, if the leader gets attempt 0. */
-  readonly #leader: number | undefined;
   /** The nodes that belong to another cluster. */
   readonly #foreign = new Set<number>();
   /** Maps a node's index to the time at which its Retry-After ends. */
@@ -83,8 +85,9 @@ export class CallProgress {
   /** The connections that the attempts are opening, by URL. */
   readonly #dials = new Map<string, Dial>();
 
-  constructor(nodes: Nodes, method: string, path: string, call: Call, timeout: number) {
+  constructor(nodes: Nodes, method: string, path: string, call: Call, timeout: number, transfer: Transfer) {
     this.#nodes = nodes;
+    this.#transfer = transfer;
     this.#method = method;
     this.#target = targetOf(path, call.query ?? {});
     this.#call = call;
@@ -94,15 +97,15 @@ export class CallProgress {
     this.#timeout = timeout;
     const size = call.body?.length ?? 0;
     this.#extra = (call.wait ?? 0) + (2 * size) / bytesPerMs;
-    this.#end = this.#start + timeout + this.#extra;
-    const restores = path === "states" || (method === "GET" && /^(state|diff)\//.test(path));
-    this.#carries = restores || size > piece;
+    this.#end = performance.now() + timeout + this.#extra;
+    this.#restores = path === "states" || (method === "GET" && /^(state|diff)\//.test(path));
+    this.#carries = this.#restores || size > piece;
     const isSave = Boolean(call.write) && call.body !== undefined && /^(state\/|append\/|save-)/.test(path);
     // A load of unknown size could outlast the short attempt at the leader.
     this.#seeksLeader = isSave && !this.#carries && nodes.urls.length > 1 && !call.wait;
     const hasTime = Math.min(timeout, call.attempt ?? firstAttempt) > 2 * leaderAttempt;
-    this.#leader = this.#seeksLeader && hasTime && nodes.leader.index !== nodes.best ? nodes.leader.index : undefined;
-    this.#number = this.#leader === undefined ? 1 : 0;
+    const isLeaderElsewhere = nodes.leader.index !== undefined && nodes.leader.index !== nodes.best;
+    this.#number = this.#seeksLeader && hasTime && isLeaderElsewhere ? 0 : 1;
   }
 
   /** Makes attempts until one decides the call. `leave` is called after each attempt. */
@@ -110,6 +113,7 @@ export class CallProgress {
     const { folder } = this.#nodes;
     try {
       for (; ; this.#number++) {
+        if (this.#transfer.needsPlace) await this.#waitForPlace();
         const pin = this.#nodes.cluster;
         const headers = { ...this.#nodes.credentials.headers(), ...this.#headers };
         if (folder) headers.Authorization = await this.#startNode(folder);
@@ -119,15 +123,23 @@ export class CallProgress {
         leave?.();
         this.#record(attempt, result, pin);
         if (result.answer) return result.answer;
-        if (this.#hasNewToken(result.error)) continue;
+        if (this.#transfer.isDeferred || this.#hasNewToken(result.error)) continue;
         if (result.error.retry === "never") throw result.error;
         this.#recordFailure(attempt, result);
         this.#checkRepeatable(result);
         await this.#backOff(result);
       }
     } finally {
+      this.#transfer.leave();
       for (const dial of this.#dials.values()) dial.close();
     }
+  }
+
+  /** Waits until a large transfer may begin. The wait does not count toward the timeout. */
+  async #waitForPlace(): Promise<void> {
+    const began = performance.now();
+    await this.#transfer.enter(this.#call.signal);
+    this.#end += performance.now() - began;
   }
 
   /** Waits for the node that runs on a folder, and returns the value of the Authorization header for it. */
@@ -169,11 +181,11 @@ export class CallProgress {
     const ms = this.#isSentOnce ? Math.max(this.#end - performance.now(), limit) : limit;
     const dial = this.#dials.get(url) ?? new Dial(this.#isSentOnce);
     this.#dials.set(url, dial);
-    return { place, url, limit, dial, idleTimeout: new IdleTimeout(ms, signal, latest) };
+    return { place, url, began: performance.now(), limit, dial, idleTimeout: new IdleTimeout(ms, signal, latest) };
   }
 
   #chooseNode(): number {
-    if (this.#number === 0) return this.#leader as number;
+    if (this.#number === 0) return this.#nodes.leader.index ?? this.#nodes.best;
     if (this.#number === 1 && this.#call.wait) return this.#nodes.pollNode();
     return this.#nodes.nextNode(this.#notBefore).place;
   }
@@ -207,7 +219,9 @@ export class CallProgress {
       headers["Progress-Id"] = id;
       idleTimeout.ask = (signal) => fetchIdleTime(url, id, headers.Authorization, credentials, signal);
     }
-    const pending = exchange(url, this.#method, this.#target, headers, call, idleTimeout, credentials, dial);
+    const mayDefer = this.#restores && call.timeout === undefined;
+    const onDownload = mayDefer ? this.#transfer.watchDownload(idleTimeout.abort) : undefined;
+    const pending = exchange(url, this.#method, this.#target, headers, call, idleTimeout, credentials, dial, onDownload);
     if (this.#overdue) return race(this.#overdue, pending, idleTimeout, call);
     if (this.#isSentOnce) return limitDial(pending, idleTimeout, dial, limit);
     const staysOpen = this.#isSoleAttempt && !call.wait && !call.silence;
@@ -218,6 +232,8 @@ export class CallProgress {
   #record({ place, idleTimeout }: Attempt, { answer, error, cluster, overdue }: Exchange, pin: string): void {
     const nodes = this.#nodes;
     this.#overdue = overdue;
+    if (!error?.cause) this.#transfer.leave("response");
+    else this.#transfer.leave(error.reasonCode === "timeout" ? "timeout" : undefined);
     if (cluster && nodes.cluster === pin) nodes.cluster = cluster; // keep the cluster id if another call has changed it meanwhile
     this.#end += idleTimeout.blocked;
     // Extend the deadline by the time in which the transfer made progress, minus a quarter of the
@@ -240,12 +256,12 @@ export class CallProgress {
 
   /** Records a temporary error, and turns away from the node that has caused it. */
   #recordFailure(attempt: Attempt, { error, reached, delay }: Failure): void {
-    const { place, limit, dial } = attempt;
+    const { place, began, limit, dial } = attempt;
     const isWaiting = Boolean(this.#call.wait || this.#call.silence);
     if (error.code === "overloaded" && isWaiting) this.#nodes.warnOfRefusedWait(error);
     this.#nodes.leader.drop(place);
     if (reached && error.cause) this.#dropConnections(attempt);
-    this.#spent = this.#number === 0 ? Math.min(performance.now() - this.#start, limit) : 0;
+    this.#spent = this.#number === 0 ? Math.min(performance.now() - began, limit) : 0;
     if (reached && error.retry === "same-id") this.#sent++;
     if (error.code === "wrong_cluster") {
       this.#foreign.add(place);
