@@ -322,6 +322,9 @@ func (cl *call) decide(ctx context.Context) callState {
 	case v.retry == hawser.RetryNever, code == hawser.CodeWrongCluster && allForeign && isSure:
 		cl.final = v.err
 		return callEnded
+	case hawser.ReasonOf(v.err) == hawser.ReasonInboxFull && !wire.WaitsForInbox(ctx):
+		cl.final = v.err
+		return callEnded
 	case ctx.Err() != nil, cl.kind == onlyOnce && cl.maybeExecuted, router.isClosed():
 		return callEnded
 	case v.retry != hawser.RetryBackoff && router.hasUntried(&cl.order):

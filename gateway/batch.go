@@ -7,6 +7,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 
 	"github.com/hawserdb/hawser"
@@ -26,7 +28,9 @@ const partsType = "application/vnd.hawser.parts"
 // it.
 type savePart struct {
 	Agent       string            `json:"agent" required:"true" exact:"true"`
-	Size        int               `json:"size" required:"true" doc:"size in bytes of the state that follows this line"`
+	Size        int               `json:"size" required:"true" doc:"size in bytes of the state or delta that follows this line"`
+	Delta       bool              `json:"delta,omitempty" doc:"true: a delta against the version in if_match follows (internal/codec/delta/FORMAT.md). It requires sha256. Nodes before 0.9.0 refuse both fields as invalid"`
+	SHA256      string            `json:"sha256,omitempty" doc:"the SHA-256 of the whole state, in hex; the node rejects a state that does not match"`
 	Match       *uint64           `json:"if_match,omitempty" doc:"the expected newest version, or 0 for none; omit to save unconditionally"`
 	Missing     []string          `json:"if_missing,omitempty" exact:"true" doc:"other agents that must have no version, at most 64 in all parts; needs feature level 8"`
 	Seen        *seen             `json:"seen,omitzero" doc:"same as the Hawser-Seen header; an Idempotency-Key requires either seen or if_match"`
@@ -58,10 +62,12 @@ type effectPart struct {
 type saveAllRequest struct {
 	space
 	claiming
-	Key      *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts"`
-	Attempt  uint64          `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
-	Instance string          `header:"Hawser-Instance" doc:"name of the saving process"`
-	Parts    []byte          `body:"state" doc:"1 to 64 parts; each part is one line of JSON (savePart) followed by the state"`
+	carrying
+	InboxWait *bool           `header:"Hawser-Inbox-Wait" doc:"false: fail at once if the inbox of a recipient is full, instead of retrying until the request times out. Nodes before 0.9.0 ignore it"`
+	Key       *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts"`
+	Attempt   uint64          `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
+	Instance  string          `header:"Hawser-Instance" doc:"name of the saving process"`
+	Parts     []byte          `body:"state" doc:"1 to 64 parts; each part is one line of JSON (savePart) followed by the state or delta"`
 }
 
 type savedPart struct {
@@ -73,40 +79,129 @@ type saveAllAnswer struct {
 	Versions []savedPart `json:"versions" doc:"in the order of the parts"`
 }
 
+// preparedPart is a part with its whole state.
+type preparedPart struct {
+	agent   *client.Agent
+	state   []byte
+	options []client.SaveOption
+	missing []string
+	// hash is the announced hash of state, or zero.
+	hash hawser.Hash
+	// patched holds state if the part is a delta, and is otherwise nil.
+	patched *client.Patched
+}
+
 // saveAll saves all parts atomically at one revision. A single part may have the maximum size of a
 // state.
 func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswer, error) {
-	var saves []client.Saving
-	var agents []*client.Agent
-	var missing []string
+	var parts []*preparedPart
+	maxSize := int64(hawser.MaxStateSize) // deltas must not expand to more than a body of whole states can hold
 	for rest := in.Parts; len(rest) > 0; {
-		var p savePart
-		state, after, err := nextPart(rest, &p, &p.Size)
-		if err != nil {
-			return nil, fmt.Errorf("part %d: %w", len(saves)+1, err)
+		if len(parts) == hawser.MaxSaves {
+			return nil, invalid("parts", "the body must have 1 to 64 parts")
 		}
+		part, after, err := s.preparePart(ctx, in, rest, maxSize)
+		if err != nil {
+			return nil, fmt.Errorf("part %d: %w", len(parts)+1, err)
+		}
+		if part.patched != nil {
+			defer part.patched.Release()
+		}
+		maxSize -= int64(len(part.state))
+		parts = append(parts, part)
 		rest = after
-		missing = append(missing, p.Missing...)
-		a := in.client.Agent(p.Agent)
-		options, err := p.options(s, in, a)
-		if err != nil {
-			return nil, fmt.Errorf("part %d: %w", len(saves)+1, err)
-		}
-		if agents = append(agents, a); len(agents) == 1 && len(rest) == 0 {
-			v, err := a.Save(wire.WithIfMissing(in.applyTo(ctx), missing), state, options...)
-			return &saveAllAnswer{[]savedPart{{jsonview.OfVersion(v), seenBy(a)}}}, err
-		}
-		saves = append(saves, client.SaveOf(a, state, options...))
+	}
+	versions, err := in.save(ctx, parts)
+	if hawser.CodeOf(err) == hawser.CodeInvalid {
+		return nil, cmp.Or(checkHashes(parts), err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	out := &saveAllAnswer{Versions: make([]savedPart, len(versions))}
+	for i, v := range versions {
+		out.Versions[i] = savedPart{jsonview.OfVersion(v), seenBy(parts[i].agent)}
+	}
+	return out, nil
+}
+
+// preparePart splits the first part off a body, and applies its delta. The delta may yield up to maxSize
+// bytes.
+func (s *Server) preparePart(ctx context.Context, in *saveAllRequest, body []byte, maxSize int64) (part *preparedPart, rest []byte, err error) {
+	var p savePart
+	content, rest, err := nextPart(body, &p, &p.Size)
+	if err != nil {
+		return nil, nil, err
+	}
+	part = &preparedPart{agent: in.client.Agent(p.Agent), state: content, missing: p.Missing}
+	if part.hash, err = p.hash(); err != nil {
+		return nil, nil, err
+	}
+	if part.options, err = p.options(s, in, part.agent); err != nil {
+		return nil, nil, err
+	}
+	part.options = append(part.options, client.ExpectSHA256(part.hash))
+	if !p.Delta {
+		return part, rest, nil
+	}
+	if p.Match == nil || *p.Match == 0 || p.SHA256 == "" {
+		return nil, nil, invalid("delta", "requires the base version in if_match, and the sha256 of the resulting state")
+	}
+	if part.patched, err = in.patch(ctx, part.agent, *p.Match, content, maxSize); err != nil {
+		return nil, nil, err
+	}
+	part.state = part.patched.State
+	part.options = append(part.options, part.patched)
+	return part, rest, nil
+}
+
+// hash returns the announced hash of the part's state, or zero.
+func (p *savePart) hash() (hawser.Hash, error) {
+	if p.SHA256 == "" {
+		return hawser.Hash{}, nil
+	}
+	sum, err := hex.DecodeString(p.SHA256)
+	if err != nil || len(sum) != sha256.Size || hawser.Hash(sum) == (hawser.Hash{}) {
+		return hawser.Hash{}, invalid("sha256", "must be the SHA-256 of the state, as 64 hex digits")
+	}
+	return hawser.Hash(sum), nil
+}
+
+// save saves the parts under the request's headers.
+func (in *saveAllRequest) save(ctx context.Context, parts []*preparedPart) ([]hawser.Version, error) {
+	var saves []client.Saving
+	var missing []string
+	for _, p := range parts {
+		saves = append(saves, client.SaveOf(p.agent, p.state, p.options...))
+		missing = append(missing, p.missing...)
+	}
+	ctx = wire.WithIfMissing(ctx, missing)
+	if in.InboxWait != nil && !*in.InboxWait {
+		ctx = wire.WithoutInboxWait(ctx)
+	}
+	if len(parts) == 1 {
+		v, err := parts[0].agent.Save(in.applyTo(ctx), parts[0].state, parts[0].options...)
+		return []hawser.Version{v}, err
 	}
 	if in.claiming != (claiming{}) {
 		return nil, invalid("parts", "Hawser-End-Lease and Hawser-If-Unowned need a body with exactly one part")
 	}
-	versions, err := in.client.SaveAll(wire.WithIfMissing(ctx, missing), saves...)
-	out := &saveAllAnswer{Versions: make([]savedPart, len(versions))}
-	for i, v := range versions {
-		out.Versions[i] = savedPart{jsonview.OfVersion(v), seenBy(agents[i])}
+	return in.client.SaveAll(ctx, saves...)
+}
+
+// checkHashes returns an error for the first part whose state lacks its announced hash. The client has
+// already compared the hashes, so this only finds the cause of its error.
+func checkHashes(parts []*preparedPart) error {
+	for i, p := range parts {
+		if p.hash == (hawser.Hash{}) || p.hash == sha256.Sum256(p.state) {
+			continue
+		}
+		if p.patched != nil {
+			return needsWhole(p.agent, "the state that results from the delta does not match sha256")
+		}
+		return fmt.Errorf("part %d: %w", i+1, invalid("sha256", "does not match the state; nothing was saved"))
 	}
-	return out, err
+	return nil
 }
 
 // nextPart splits the first part off a body. It decodes the part's JSON line into head, and size must

@@ -89,7 +89,7 @@ type problem struct {
 
 	Head    *uint64           `json:"head,omitempty" doc:"conflict: the number of the newest version, or 0 for none"`
 	Version *jsonview.Version `json:"version,omitempty" doc:"conflict: the newest version"`
-	Agent   string            `json:"agent,omitempty" doc:"not_found: the missing recipient of a message that the save sends"`
+	Agent   string            `json:"agent,omitempty" doc:"not_found, or the reason inbox_full: the recipient of a message that the save sends"`
 	Owner   string            `json:"owner,omitempty" doc:"fenced: the instance that owns the agent"`
 	Key     string            `json:"idempotency_key,omitempty" doc:"outcome_unknown: the Idempotency-Key for the retry, if the request had none"`
 	Seen    string            `json:"seen,omitempty" doc:"outcome_unknown: the Hawser-Seen value for the retry"`
@@ -123,9 +123,7 @@ func describe(err error) problem {
 			p.Version = &v
 		}
 	}
-	if e, ok := errors.AsType[*hawser.Error](err); ok && e.Code == hawser.CodeNotFound && e.Op == "emit" {
-		_, p.Agent, _ = strings.Cut(e.Key, "/") // the key has the form "namespace/name"
-	}
+	p.Agent = refusingRecipient(err)
 	if e, ok := errors.AsType[*hawser.FencedError](err); ok {
 		p.Owner = e.Owner
 	}
@@ -137,6 +135,20 @@ func describe(err error) problem {
 		p.Key, p.Seen = hex.EncodeToString(e.RequestID.Nonce[:]), seen{e.RequestID.Generation, e.RequestID.Seen}.String()
 	}
 	return p
+}
+
+// refusingRecipient returns the name of the missing or full recipient for which a save was refused, or "".
+func refusingRecipient(err error) string {
+	e, ok := errors.AsType[*hawser.Error](err)
+	if !ok {
+		return ""
+	}
+	isRefusal := e.Code == hawser.CodeNotFound || e.Reason == hawser.ReasonInboxFull
+	if !isRefusal || e.Op != "emit" {
+		return refusingRecipient(e.Err)
+	}
+	_, name, _ := strings.Cut(e.Key, "/") // the key has the form "namespace/name"
+	return name
 }
 
 // fail writes err as the response.

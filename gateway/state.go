@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/app/jsonview"
-	"github.com/hawserdb/hawser/internal/codec/delta"
 )
 
 type saveRequest struct {
@@ -50,7 +48,11 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 	isDelta := in.ContentType == deltaType
 	options := []client.SaveOption{client.Labels(in.Labels), client.Schema(in.Schema), client.ReadBase(), client.ExpectSHA256(hawser.Hash(in.Digest))}
 	if isDelta {
-		patched, err := patch(ctx, a, in)
+		base, isOne := in.Match.one()
+		if !isOne || in.Digest == (digest{}) {
+			return nil, invalid("delta", "requires If-Match with exactly one base version, and the Repr-Digest of the resulting state")
+		}
+		patched, err := in.patch(ctx, a, base, in.State, hawser.MaxStateSize)
 		if err != nil {
 			return nil, err
 		}
@@ -84,35 +86,6 @@ func contentType(declared string) client.SaveOption {
 		declared = ""
 	}
 	return client.ContentType(declared)
-}
-
-const deltaType = "application/vnd.hawser.delta"
-
-// patch applies the delta in the body to its base version.
-func patch(ctx context.Context, a *client.Agent, in *saveRequest) (*client.Patched, error) {
-	number, isOne := in.Match.one()
-	if !isOne || in.Digest == (digest{}) {
-		return nil, invalid("delta", "requires If-Match with exactly one base version, and the Repr-Digest of the resulting state")
-	}
-	info, err := delta.Inspect(in.State)
-	if err != nil || info.Size > hawser.MaxStateSize || info.BaseSize > hawser.MaxStateSize {
-		return nil, invalid("delta", "the body is not a valid delta, or the resulting state is too large")
-	}
-	if err := in.reservation.grow(int(info.Size)); err != nil {
-		return nil, err
-	}
-	patched, err := a.Patch(ctx, number, in.State)
-	switch {
-	case err == nil || errors.Is(err, errLoad):
-		return patched, err
-	case errors.Is(err, hawser.ErrKeyframeNeeded):
-		return nil, needsWhole(a, fmt.Sprintf("the delta does not apply to version %d", number))
-	}
-	return nil, needsWhole(a, fmt.Sprintf("version %d does not exist", number))
-}
-
-func needsWhole(a *client.Agent, why string) error {
-	return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: a.ID().String(), Msg: why + "; send the whole state"}
 }
 
 type restoreRequest struct {
