@@ -92,7 +92,9 @@ func (l *RaiseLevel) Apply(tx *table.Tx) (table.Result, error) {
 	if l.Level <= tx.State.Level {
 		return tx.Result(), nil
 	}
-	isIndexCurrent := tx.State.Level >= table.Level5 // level 4 adds the index, and level 5 the definitions of limits
+	// Level 4 adds the index of due agents, level 5 its definitions of limits, and level 10 its half-full inboxes.
+	reachesLevel10 := tx.State.Level < table.Level10 && l.Level >= table.Level10
+	isIndexCurrent := tx.State.Level >= table.Level5 && !reachesLevel10
 	if tx.State.Level = l.Level; l.Level < table.Level2 {
 		return tx.Result(), nil
 	}

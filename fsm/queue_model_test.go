@@ -50,7 +50,12 @@ type queueModel struct {
 	// granted claim counts too.
 	turns  map[[3]string]int64
 	agents map[string]*dueAgent
-	now    int64
+	// crowdHadGrant records whether a queue's last grant went to an agent with a half-full inbox. A queue
+	// forgets that when its only agent moves, so the map lacks it until the next grant.
+	crowdHadGrant map[queue.ID]bool
+	// crowdGrants counts the grants that have passed an agent that was due earlier.
+	crowdGrants int
+	now         int64
 	// restored is the time of the last restore or of its continuation, or 0.
 	restored int64
 	// isEnforced is set while access control is on, with the rules in modelTenants.
@@ -74,12 +79,17 @@ type dueAgent struct {
 	limit     [2]string
 	isRunning bool
 	time      int64
+	// isCrowded is set if the agent listens to a half-full inbox, from level 10 on.
+	isCrowded bool
 }
 
 func (a *dueAgent) lane() [3]string { return [3]string{a.Prefix, a.limit[1], a.Topic} }
 
 func newQueueModel() *queueModel {
-	return &queueModel{served: map[string]string{}, memory: map[string]*dueMemory{}, rates: map[[2]string]int64{}, turns: map[[3]string]int64{}}
+	return &queueModel{
+		served: map[string]string{}, memory: map[string]*dueMemory{}, rates: map[[2]string]int64{}, turns: map[[3]string]int64{},
+		crowdHadGrant: map[queue.ID]bool{},
+	}
 }
 
 func (m *queueModel) memoryOf(name string) *dueMemory {
@@ -147,6 +157,11 @@ func (m *queueModel) recompute(v *fsm.View, names []string) error {
 			delete(m.memory, name)
 		}
 	}
+	sizes := map[queue.ID]int{}
+	for _, a := range m.agents {
+		sizes[a.ID]++
+	}
+	maps.DeleteFunc(m.crowdHadGrant, func(of queue.ID, _ bool) bool { return sizes[of] <= 1 })
 	return nil
 }
 
@@ -198,7 +213,8 @@ func (m *queueModel) read(v *fsm.View, name string) (dueAgent, error) {
 		k.token, k.expired, k.isPostponed = owner.Number, 0, false
 		m.rates[a.limit] = max(m.rates[a.limit], owner.Since+int64(modelLimits[limitName(a.limit[1])].interval))
 	}
-	if head.Labels["hawser.finished"] != "" && head.Origin.IsZero() {
+	isRestarted := !head.Origin.IsZero() && head.Resumes == 0
+	if head.Labels["hawser.finished"] != "" && !isRestarted {
 		return a, nil
 	}
 	if ms, err := strconv.ParseInt(wake, 10, 64); err == nil {
@@ -207,6 +223,7 @@ func (m *queueModel) read(v *fsm.View, name string) (dueAgent, error) {
 	if listens && len(page.Messages) > 0 {
 		a.time = min(a.time, page.Messages[0].SentAt.UnixNano())
 	}
+	a.isCrowded = listens && v.State.Level >= table.Level10 && page.Count >= hawser.MaxInbox/2
 	if k.expired != 0 {
 		a.time = min(a.time, k.expired)
 	}
@@ -266,17 +283,22 @@ func (m *queueModel) queues() (queues []hawser.Queue) {
 func (m *queueModel) checkClaim(c *queue.Claim, now int64, claimed []string) error {
 	granted := map[string]uint32{}
 	for _, name := range claimed {
-		candidates, a := m.candidates(c, now, granted), m.agents[name]
-		chosen, ok := candidates[name]
-		if !ok {
-			return fmt.Errorf("%s cannot be claimed", name)
+		a := m.agents[name]
+		if a == nil {
+			return fmt.Errorf("%s is in no queue", name)
 		}
-		chosen.Time = a.time // ignore the rate limit, which the index may have forgotten after its interval ended
-		for otherName, other := range candidates {
-			if other.Compare(chosen) < 0 {
-				return fmt.Errorf("%s comes before %s", otherName, name)
-			}
+		orderErr := m.checkOrder(m.candidates(c, now, granted), name)
+		crowd := m.crowdWithTurn(a.ID, now)
+		_, isTurnKnown := m.crowdHadGrant[a.ID]
+		switch {
+		case slices.Contains(crowd, name) && orderErr != nil:
+			m.crowdGrants++
+		case orderErr != nil:
+			return orderErr
+		case isTurnKnown && len(crowd) > 0 && !slices.Contains(crowd, name):
+			return fmt.Errorf("%s took the turn of the half-full inboxes %v", name, crowd)
 		}
+		m.crowdHadGrant[a.ID] = a.isCrowded
 		a.isRunning, m.rates[a.limit] = true, now+int64(modelLimits[limitName(a.limit[1])].interval)
 		granted[a.Topic]++
 		if a.limit[1] != "" {
@@ -287,6 +309,34 @@ func (m *queueModel) checkClaim(c *queue.Claim, now int64, claimed []string) err
 		return fmt.Errorf("%v are due, and were not claimed", left)
 	}
 	return nil
+}
+
+// checkOrder checks that the named agent is the first of the candidates.
+func (m *queueModel) checkOrder(candidates map[string]queue.Candidate, name string) error {
+	chosen, ok := candidates[name]
+	if !ok {
+		return fmt.Errorf("%s cannot be claimed", name)
+	}
+	chosen.Time = m.agents[name].time // ignore the rate limit, which the index may have forgotten after its interval ended
+	for otherName, other := range candidates {
+		if other.Compare(chosen) < 0 {
+			return fmt.Errorf("%s comes before %s", otherName, name)
+		}
+	}
+	return nil
+}
+
+// crowdWithTurn returns the agents with half-full inboxes, one of which must get a queue's next grant.
+func (m *queueModel) crowdWithTurn(of queue.ID, now int64) (names []string) {
+	if m.crowdHadGrant[of] {
+		return nil
+	}
+	for name, a := range m.agents {
+		if a.ID == of && a.isCrowded && !a.isRunning && m.allowedAt(a) <= now {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // candidates returns the agents that command c may claim next. granted counts, by topic, the agents

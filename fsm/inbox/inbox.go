@@ -196,18 +196,26 @@ func (c Inboxes) Sender(id hawser.AgentID, number uint64) (hawser.VersionRef, er
 	return m.sender(id.Namespace), nil
 }
 
-// OldestSent returns the time at which the oldest message of an inbox was sent. ok is false if the
-// inbox is empty.
-func (c Inboxes) OldestSent(id hawser.AgentID) (sent int64, ok bool, err error) {
+// Backlog describes the messages that wait in an inbox.
+type Backlog struct {
+	Count uint64
+	// OldestSent is the time at which the oldest message was sent, if Count is not 0.
+	OldestSent int64
+	// IsHalfFull is set if the messages reach half of the limit on their number or on their size.
+	IsHalfFull bool
+}
+
+// Backlog describes the inbox of an agent.
+func (c Inboxes) Backlog(id hawser.AgentID) (Backlog, error) {
 	box, _, err := c.storedInbox(id)
 	if err != nil || box.count == 0 {
-		return 0, false, err
+		return Backlog{}, err
 	}
 	m, err := c.message(id, box.first)
 	if err != nil || m == nil {
-		return 0, false, table.DamagedOr(err, "message", id, box.first)
+		return Backlog{}, table.DamagedOr(err, "message", id, box.first)
 	}
-	return m.sent, true, nil
+	return Backlog{Count: box.count, OldestSent: m.sent, IsHalfFull: box.count >= maxInbox/2 || box.bytes >= maxInboxBytes/2}, nil
 }
 
 // message returns a stored message, or nil if it does not exist.

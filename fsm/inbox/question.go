@@ -56,7 +56,7 @@ func (c Inboxes) isInDoubt(s *SendMessage, session *sessionRecord) (bool, error)
 // mayPrecedeSession reports whether a question with a new session may have been sent in an earlier one,
 // which has expired or ended.
 func (c Inboxes) mayPrecedeSession(s *SendMessage, asker inboxRecord) (bool, error) {
-	oldest, hasMessages, err := c.OldestSent(s.Agent)
+	pending, err := c.Backlog(s.Agent)
 	if err != nil {
 		return false, err
 	}
@@ -64,7 +64,7 @@ func (c Inboxes) mayPrecedeSession(s *SendMessage, asker inboxRecord) (bool, err
 	switch {
 	case err != nil:
 		return false, err
-	case isAnswered, hasMessages && c.State.Time-oldest >= sessionTime:
+	case isAnswered, pending.Count > 0 && c.State.Time-pending.OldestSent >= sessionTime:
 		return true, nil
 	case asker.reset == 0:
 		return false, nil

@@ -270,7 +270,10 @@ func (s *selection) choose() (hawser.AgentID, error) {
 		if err != nil || best == nil {
 			return hawser.AgentID{}, err
 		}
-		id := hawser.AgentID{Namespace: s.command.Prefix.Namespace, Name: best.name}
+		id, err := s.nextToGrant(s.queueOf(best), hawser.AgentID{Namespace: s.command.Prefix.Namespace, Name: best.name})
+		if err != nil {
+			return hawser.AgentID{}, err
+		}
 		if best.Name == hawser.TopicVotes {
 			if a, err := s.Agent(id); err != nil || a.Voting {
 				s.voter, s.admission = id, hawser.Admitted
@@ -320,8 +323,8 @@ func (x Index) moveBackIfLimited(id hawser.AgentID, e entry) (bool, error) {
 	if e.bounds == (bounds{}) || e.isLaned && !x.isRestored() {
 		return false, nil
 	}
-	l, err := x.limit(id.Namespace, &e)
-	if err != nil || l.allows(e.bounds) <= x.State.Time {
+	isLimited, err := x.isLimited(id.Namespace, &e)
+	if err != nil || !isLimited {
 		return false, err
 	}
 	if e.isLaned {
@@ -329,6 +332,18 @@ func (x Index) moveBackIfLimited(id hawser.AgentID, e entry) (bool, error) {
 	}
 	_, err = x.refresh(id, func(a *attempts) { a.notBefore = x.State.Time + recheckDelay })
 	return true, err
+}
+
+// isLimited reports whether a concurrency or rate limit forbids claiming the agent with the entry e.
+func (x Index) isLimited(namespace string, e *entry) (bool, error) {
+	if e.bounds == (bounds{}) {
+		return false, nil
+	}
+	l, err := x.limit(namespace, e)
+	if err != nil {
+		return false, err
+	}
+	return l.allows(e.bounds) > x.State.Time, nil
 }
 
 // advanceFronts advances the positions at which scans of a queue's lists begin, past the agents

@@ -67,6 +67,11 @@
 //   - The step entry is paused during a vote claim, and while an unclaimed agent is locked by its vote.
 //   - A commit neither ends the backoff of a step, nor moves a due step back in its queue.
 //
+// # Half-full inboxes
+//
+// From level 10 on, a queue also lists its unclaimed agents whose inboxes are half full. After a grant to
+// any other agent, a [Claim] takes the first of them that is due and within its limit. They take turns.
+//
 // # Keys
 //
 // All keys begin with [table.PrefixDueIndex]. "queue" is "ns 0 prefix 0 topic 0", and "limit" is
@@ -75,6 +80,7 @@
 //
 //	a ns 0 name                 entry of an agent
 //	b ns 0 prefix               pending backfill; ns is empty for the whole cluster
+//	c queue time name           agent with a half-full inbox, by its turn
 //	d queue def 0 time name     waiting agent, by the definition of its limit
 //	k digests                   claimed agents, rate and lanes of a limit key
 //	l limit topic 0 time name   agent in a lane

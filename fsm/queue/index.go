@@ -38,6 +38,9 @@ type entry struct {
 	// uncounted is the limit key of a claimed agent whose holder may not use that limit. The field
 	// limit is then empty. It is stored from [table.Level5] on.
 	uncounted string
+	// crowdedSince is the agent's time in its queue's [crowd], or 0 if the agent is not in that list. It is
+	// stored from [table.Level10] on.
+	crowdedSince int64
 	attempts
 }
 
@@ -91,8 +94,9 @@ func (e *entry) Fields(f *table.Fields) {
 	f.Byte((*byte)(&e.reason))
 	f.Int63(&e.time, &e.expired, &e.notBefore)
 	f.Uint(&e.epoch, &e.failures, &e.version)
+	hasLevel6 := func() bool { return e.granted != 0 || e.crowdedSince != 0 }
 	hasLevel5 := func() bool {
-		return e.uncounted != "" || e.definition != "" || e.admission != hawser.Admitted || e.granted != 0
+		return e.uncounted != "" || e.definition != "" || e.admission != hawser.Admitted || hasLevel6()
 	}
 	if f.More(!e.lease.IsZero() || hasLevel5()) {
 		f.Raw(e.lease[:])
@@ -100,9 +104,13 @@ func (e *entry) Fields(f *table.Fields) {
 			f.String(&e.uncounted, &e.definition)
 			f.Byte((*byte)(&e.admission))
 			f.Bool(&e.isInCohort)
-			if f.More(e.granted != 0) {
+			if f.More(hasLevel6()) {
 				f.Int63(&e.granted, &e.released)
-				f.Check(e.granted != 0)
+				if f.More(e.crowdedSince != 0) {
+					f.Int63(&e.crowdedSince)
+					f.Check(e.crowdedSince != 0)
+				}
+				f.Check(hasLevel6())
 			}
 			f.Check(hasLevel5())
 		}
@@ -238,10 +246,15 @@ func (x Index) derive(s *subject, old *entry, edit func(*attempts)) (e entry, gr
 			return e, 0, err
 		}
 	}
-	if e.time, e.reason, err = x.dueTime(a.ID, head, r, e.attempts); err != nil || e.time == never {
+	messages, err := x.backlogOf(s)
+	if err != nil {
 		return entry{}, 0, err
 	}
+	if e.time, e.reason = s.dueTime(messages, e.attempts); e.time == never {
+		return entry{}, 0, nil
+	}
 	e.time = x.keepPlace(s, old, &e)
+	e.crowdedSince = x.crowdedSince(messages, old, &e)
 	if old.isRunning && !e.isPostponed && e.expired == 0 && e.time > x.State.Time && e.time > e.notBefore {
 		e.attempts = attempts{epoch: e.epoch} // the work that failed is gone, as after a dropped message, and the agent only sleeps
 	}
@@ -291,21 +304,25 @@ func (a attempts) at(version uint64, edit func(*attempts)) attempts {
 	return a
 }
 
+// backlogOf describes the messages that make an agent due. The result is zero if the agent is finished or
+// does not listen.
+func (x Index) backlogOf(s *subject) (inbox.Backlog, error) {
+	if s.rules.isFinished || !s.rules.listen {
+		return inbox.Backlog{}, nil
+	}
+	return inbox.Inboxes{Tx: x.Tx}.Backlog(s.agent.ID)
+}
+
 // dueTime returns the time at which an unclaimed agent becomes due, and the reason why it does. The
 // time is the constant never if the agent does not become due.
-func (x Index) dueTime(id hawser.AgentID, head *table.VersionRecord, r rules, a attempts) (at int64, reason hawser.DueReason, err error) {
+func (s *subject) dueTime(messages inbox.Backlog, a attempts) (at int64, reason hawser.DueReason) {
+	head, r := s.head, s.rules
 	if r.isFinished {
-		return never, 0, nil
+		return never, 0
 	}
 	at, reason = max(r.wake, head.Created), hawser.DueWake
-	if r.listen {
-		sent, ok, err := inbox.Inboxes{Tx: x.Tx}.OldestSent(id)
-		if err != nil {
-			return never, 0, err
-		}
-		if ok && sent < at {
-			at, reason = sent, hawser.DueMessage
-		}
+	if messages.Count > 0 && messages.OldestSent < at {
+		at, reason = messages.OldestSent, hawser.DueMessage
 	}
 	if r.hasLease {
 		at, reason = head.Created, hawser.DueExpired
@@ -316,7 +333,7 @@ func (x Index) dueTime(id hawser.AgentID, head *table.VersionRecord, r rules, a 
 	if a.isPostponed && a.notBefore < at {
 		at, reason = a.notBefore, hawser.DueWake
 	}
-	return max(at, a.notBefore), reason, nil
+	return max(at, a.notBefore), reason
 }
 
 // replace stores e as the agent's index entry in place of old, and moves the agent to the queue
@@ -325,6 +342,9 @@ func (x Index) replace(family byte, id hawser.AgentID, old, e entry, granted int
 	if e == old {
 		return nil
 	}
+	if err := x.leaveCrowd(id, &old); err != nil {
+		return err
+	}
 	if e.placement != old.placement || granted != 0 {
 		if err := x.remove(id, &old, granted != 0); err != nil {
 			return err
@@ -332,6 +352,9 @@ func (x Index) replace(family byte, id hawser.AgentID, old, e entry, granted int
 		if err := x.add(id, &e, granted); err != nil {
 			return err
 		}
+	}
+	if err := x.joinCrowd(id, &e); err != nil {
+		return err
 	}
 	if e.exists() {
 		x.Put(entryKey(family, id), table.Encode(nil, &e))

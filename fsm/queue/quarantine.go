@@ -49,10 +49,11 @@ func (x Index) waitingSince(a *table.Agent) (int64, error) {
 	if err != nil || s.agent == nil {
 		return 0, err
 	}
-	due, _, err := x.dueTime(a.ID, s.head, s.rules, attempts{})
+	messages, err := x.backlogOf(&s)
 	if err != nil {
 		return 0, err
 	}
+	due, _ := s.dueTime(messages, attempts{})
 	if due > x.State.Time {
 		return s.head.Created, nil
 	}

@@ -16,6 +16,7 @@ import (
 const (
 	familyEntry    = 'a'
 	familyBackfill = 'b'
+	familyCrowd    = 'c'
 	familyCohort   = 'd'
 	familyLimit    = 'k'
 	familyLane     = 'l'
@@ -135,6 +136,8 @@ type queueRecord struct {
 	front, timerFront slot
 	// cohorts is stored from [table.Level5] on.
 	cohorts []cohort
+	// crowd is stored from [table.Level10] on.
+	crowd crowd
 }
 
 // Fields implements [table.Record].
@@ -143,14 +146,19 @@ func (q *queueRecord) Fields(f *table.Fields) {
 	f.Uint(&q.ready, &q.timers, &q.laned, &q.running)
 	f.Int63(&q.front.time, &q.timerFront.time)
 	f.String(&q.front.name, &q.timerFront.name)
-	if f.More(len(q.cohorts) > 0) {
+	hasCrowd := func() bool { return q.crowd != crowd{} }
+	if f.More(len(q.cohorts) > 0 || hasCrowd()) {
 		for i := range table.Items(f, 3, &q.cohorts) {
 			c := &q.cohorts[i]
 			f.String(&c.definition)
 			f.Uint(&c.size)
 			f.Int63(&c.front)
 		}
-		f.Check(len(q.cohorts) > 0)
+		if f.More(hasCrowd()) {
+			q.crowd.Fields(f)
+			f.Check(hasCrowd())
+		}
+		f.Check(len(q.cohorts) > 0 || hasCrowd())
 	}
 }
 
