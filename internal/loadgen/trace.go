@@ -58,6 +58,17 @@ func GenerateTrace(seed uint64, steps int) iter.Seq[[]byte] {
 	}
 }
 
+// GenerateState returns one state of about size bytes, whose steps have each added stepBytes.
+func GenerateState(seed uint64, size, stepBytes int) []byte {
+	h := newHistory(seed, 0)
+	steps := 0
+	for ; h.size < size; steps++ {
+		h.add("assistant", stepBytes/3, h.text.prose)
+		h.add("tool", stepBytes-stepBytes/3, h.text.output)
+	}
+	return h.state(steps)
+}
+
 func newHistory(seed uint64, steps int) *history {
 	rng := rand.New(rand.NewPCG(seed, 0x68617773))
 	h := &history{rng: rng, text: newText(rng), run: rng.Uint64(), condense: map[int]bool{}}

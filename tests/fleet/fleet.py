@@ -10,9 +10,10 @@ import math
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from nodes import Nodes
-from workers import Counts, Worker, cpu_seconds, megabytes, run_once
+from workers import Counts, Setup, Worker, cpu_seconds, megabytes, run_once
 
 CALM = 4.0  # seconds without a start, after which a complete fleet counts as settled
 POLL = 0.25  # seconds
@@ -24,24 +25,38 @@ class Limits:
 
     starts: int | None = 0
     elections: int | None = 0
+    sent: int | None = None  # bytes per step
+    stored: int | None = None  # bytes per step
+
+
+class Reading(NamedTuple):
+    """The counters of a fleet at one time."""
+
+    time: float
+    term: int
+    counts: Counts
+    cpu: dict[int, float]  # seconds, by process
+    sent: int
+    stored: int | None
 
 
 class Fleet:
     """The workers of one trial. ``misses`` lists the limits that its events have exceeded."""
 
-    def __init__(self, nodes: Nodes, runner: str) -> None:
-        self.nodes, self._runner = nodes, runner
+    def __init__(self, nodes: Nodes, setup: Setup) -> None:
+        self.nodes, self._setup = nodes, setup
         self.workers: list[Worker] = []
         self.misses: list[str] = []
         self._settled_at: float | None = None
 
     def create(self, agents: int) -> None:
-        run_once(self.nodes, "create", agents)
+        weight = self._setup.weight
+        run_once(self.nodes, "create", agents, weight.smallest, weight.largest, weight.past_step)
 
     def begin_outage(self, agents: int) -> None:
         """Let the model fail, and make the live agents due. A Go worker does both itself."""
         self.send("outage")
-        if self._runner in ("python", "typescript"):
+        if self._setup.runner in ("python", "typescript"):
             run_once(self.nodes, "wake", agents)
 
     def add_workers(self, agents: range, processes: int) -> list[Worker]:
@@ -50,7 +65,7 @@ class Fleet:
         before = len(self.workers)
         for part in range(processes):
             own = agents[part * size : (part + 1) * size]
-            self.workers.append(Worker(self.nodes, f"worker{len(self.workers)}", self._runner, own))
+            self.workers.append(Worker(self.nodes, f"worker{len(self.workers)}", self._setup, own))
         return self.workers[before:]
 
     def living(self) -> list[Worker]:
@@ -100,26 +115,47 @@ class Fleet:
     @contextlib.contextmanager
     def event(self, name: str, limits: Limits) -> Iterator[None]:
         """Print what a block costs, and compare that with the limits."""
-        term, counts, self._settled_at = self.nodes.term(), self.counts(), None
-        began, cpu = time.monotonic(), {pid: cpu_seconds(pid) for pid in self._pids()}
+        before = self._read()
+        self._settled_at = None
         yield
-        took = time.monotonic() - began
-        cores = {pid: (cpu_seconds(pid) - cpu.get(pid, 0)) / took for pid in self._pids()}
-        starts, elections = self.counts().starts - counts.starts, self.nodes.term() - term
-        figures = [f"{starts} starts", f"{elections} elections"]
-        figures.append(f"{self.counts().steps - counts.steps} steps in {took:.0f} s")
+        after = self._read()
+        took = after.time - before.time
+        steps = after.counts.steps - before.counts.steps
+        results = {
+            "starts": (after.counts.starts - before.counts.starts, limits.starts),
+            "elections": (after.term - before.term, limits.elections),
+        }
+        if steps:
+            results["bytes sent per step"] = ((after.sent - before.sent) // steps, limits.sent)
+        if steps and after.stored is not None and before.stored is not None:
+            stored = (after.stored - before.stored) // steps
+            results["bytes stored per step"] = (stored, limits.stored)
+        elif limits.stored is not None:
+            self.misses.append(f"{name}: the stored bytes are unknown")
+
+        figures = [f"{steps} steps in {took:.0f} s"]
+        for unit, (value, limit) in results.items():
+            figures.append(f"{value} {unit}")
+            if limit is not None and value > limit:
+                self.misses.append(f"{name}: {value} {unit}, and not {limit}")
         if self._settled_at:
-            figures.append(f"all run after {self._settled_at - began:.1f} s")
+            figures.append(f"all run after {self._settled_at - before.time:.1f} s")
         for group, pids in (("nodes", self._node_pids()), ("workers", self._worker_pids())):
-            used, memory = sum(cores[pid] for pid in pids), sum(map(megabytes, pids))
-            figures.append(f"{group} {used:.2f} cores and {memory} MB")
+            cores = sum(after.cpu[pid] - before.cpu.get(pid, 0) for pid in pids) / took
+            figures.append(f"{group} {cores:.2f} cores and {sum(map(megabytes, pids))} MB")
         print(f"  {name}: {', '.join(figures)}", flush=True)
-        if limits.starts is not None and starts > limits.starts:
-            self.misses.append(f"{name}: {starts} starts, and not {limits.starts}")
-        if limits.elections is not None and elections > limits.elections:
-            self.misses.append(f"{name}: {elections} elections")
-        if failures := self.counts().failures - counts.failures:
+        if failures := after.counts.failures - before.counts.failures:
             self.misses.append(f"{name}: {failures} runners have ended")
+
+    def _read(self) -> Reading:
+        return Reading(
+            time=time.monotonic(),
+            counts=self.counts(),
+            cpu={pid: cpu_seconds(pid) for pid in self._pids()},
+            sent=self._setup.host.sent_bytes(),
+            stored=self.nodes.stored_bytes(),
+            term=self.nodes.term(),
+        )
 
     def _node_pids(self) -> list[int]:
         return [process.pid for process in self.nodes.processes.values()]

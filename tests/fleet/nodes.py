@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import re
 import signal
@@ -13,10 +14,11 @@ import socket
 import ssl
 import subprocess
 import time
+import urllib.parse
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 HAWSER = Path(os.environ["BUILT"]) / "hawser"
 SIZE = 3
@@ -30,22 +32,24 @@ class Addresses(NamedTuple):
     http: str
 
 
-def free_addresses() -> list[Addresses]:
+def free_addresses(public: str) -> list[Addresses]:
+    """Return the addresses of all nodes. Only the clients' ports are on the ``public`` address."""
     with contextlib.ExitStack() as stack:
 
-        def free() -> str:
-            listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-            return f"127.0.0.1:{listener.getsockname()[1]}"
+        def free(host: str = "127.0.0.1") -> str:
+            listener = stack.enter_context(socket.create_server((host, 0)))
+            return f"{host}:{listener.getsockname()[1]}"
 
-        return [Addresses(free(), free(), free(), free()) for _ in range(SIZE)]
+        return [Addresses(free(public), free(), free(), free(public)) for _ in range(SIZE)]
 
 
 class Nodes:
     """The nodes of one trial. ``variables`` is the environment of a worker."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, address: str) -> None:
         self.folder, self._keys = folder, folder / "keys"
-        self._addresses = free_addresses()
+        self._hosts = f"127.0.0.1,{address}"
+        self._addresses = free_addresses(address)
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         self.variables = {
             "PATH": os.environ["PATH"],
@@ -57,7 +61,7 @@ class Nodes:
 
     def found(self) -> None:
         """Start a new cluster, in which the workers may write only their own agents."""
-        prepare = [HAWSER, "cluster", "prepare", self._keys, "--host", "127.0.0.1"]
+        prepare = [HAWSER, "cluster", "prepare", self._keys, "--host", self._hosts]
         subprocess.run(prepare, check=True, stdout=subprocess.DEVNULL)
         for number in range(SIZE):
             self.start(number)
@@ -104,20 +108,41 @@ class Nodes:
         for process in self.processes.values():
             process.send_signal(signal.SIGCONT)
 
-    def metrics(self, number: int) -> dict[str, float]:
-        """Return the metrics of a node, or none if it does not answer."""
+    def _get(self, number: int, path: str) -> str:
         token = (self._keys / "admin-token").read_text().strip()
         request = urllib.request.Request(
-            f"https://{self._addresses[number].http}/metrics",
+            f"https://{self._addresses[number].http}{path}",
             headers={"Authorization": f"Bearer {token}"},
         )
         trust = ssl.create_default_context(cafile=self._keys / "ca.pem")
+        with urllib.request.urlopen(request, timeout=TIMEOUT, context=trust) as response:
+            return str(response.read().decode())
+
+    def metrics(self, number: int) -> dict[str, float]:
+        """Return the metrics of a node, or none if it does not answer."""
         try:
-            with urllib.request.urlopen(request, timeout=TIMEOUT, context=trust) as response:
-                series = re.findall(r"^([^#].*) (\S+)$", response.read().decode(), re.MULTILINE)
+            text = self._get(number, "/metrics")
         except OSError:
             return {}
+        series = re.findall(r"^([^#].*) (\S+)$", text, re.MULTILINE)
         return {name: float(value) for name, value in series}
+
+    def state(self, agent: str) -> Any:
+        return json.loads(self._get(min(self.processes), f"/v1/state/{agent}"))
+
+    def stored_bytes(self) -> int | None:
+        """Return the stored size of all versions, or None if the node is too busy to answer."""
+        total, page = 0, ""
+        while True:
+            query = urllib.parse.urlencode({"prefix": "crew", "page": page})
+            try:
+                answer = json.loads(self._get(min(self.processes), f"/v1/groups?{query}"))
+            except OSError:
+                return None
+            total += sum(group["stored_size"] for group in answer["groups"])
+            page = answer.get("next")
+            if not page:
+                return total
 
     def leader(self) -> int:
         return max(self.processes, key=lambda number: self.metrics(number).get("hawser_leader", 0))
@@ -132,8 +157,8 @@ class Nodes:
 
 
 @contextlib.contextmanager
-def started(folder: Path) -> Iterator[Nodes]:
-    nodes = Nodes(folder)
+def started(folder: Path, address: str) -> Iterator[Nodes]:
+    nodes = Nodes(folder, address)
     try:
         nodes.found()
         yield nodes

@@ -14,13 +14,14 @@ BUILT=$(mktemp -d)
 trap 'rm -rf "$BUILT"' EXIT
 bash scripts/install-npm-packages.sh
 
-programs=(tests/fleet/worker sdk/typescript/test/fleet-worker.ts)
+programs=(tests/fleet/worker internal/loadgen sdk/typescript/test/fleet-{worker,hub}.ts)
 nodes=$(tree_of "$BUILT" "${NODES:-}" "${programs[@]}")
 CLIENTS=$(tree_of "$BUILT" "${CLIENTS:-}" "${programs[@]}")
 
 "${GO:-go}" build -C "$nodes" -o "$BUILT/hawser" ./cmd/hawser
 "${GO:-go}" build -C "$CLIENTS" -o "$BUILT/worker" ./tests/fleet/worker
+"${GO:-go}" build -o "$BUILT/link" ./tests/fleet/link
 node_modules/.bin/tsc -p "$CLIENTS/sdk/typescript"
 
 export BUILT CLIENTS
-"${PYTHON:-python3}" -B tests/fleet/trial.py "$@"
+unshare --net sh -c 'ip link set lo up && exec "$@"' sh "${PYTHON:-python3}" -B tests/fleet/trial.py "$@"

@@ -10,6 +10,7 @@ import contextlib
 import resource
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -17,9 +18,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+import hosts
+import hub
 import nodes
 from fleet import Fleet, Limits
-from workers import COMMANDS
+from workers import COMMANDS, HUB_COMMANDS, Setup, Weight, run_once
 
 PER_PROCESS = 1000  # agents
 TIMEOUT = 60  # seconds for a start or a recovery without a limit of its own
@@ -29,13 +32,14 @@ def processes_for(agents: int) -> int:
     return max(agents // PER_PROCESS, 1)
 
 
-def start(fleet: Fleet, agents: int, *, twins: bool) -> None:
+def start(fleet: Fleet, trial: Trial) -> None:
+    agents = trial.agents
     fleet.create(agents)
     # The members of a pool hand agents to each other while they join.
-    with fleet.event("start", Limits(starts=agents if twins else None)):
+    with fleet.event("start", Limits(starts=None if trial.runner == "pool" else agents)):
         fleet.add_workers(range(agents), processes_for(agents))
         fleet.settle(agents, TIMEOUT)
-    if twins and not fleet.misses:
+    if trial.twins and not fleet.misses:
         with fleet.event("twins start", Limits()):
             fleet.add_workers(range(agents), processes_for(agents))
             fleet.await_twins(agents, TIMEOUT)
@@ -45,6 +49,33 @@ def start(fleet: Fleet, agents: int, *, twins: bool) -> None:
 def idle(fleet: Fleet, _: int) -> None:
     with fleet.event("idle", Limits()):
         time.sleep(20)
+
+
+def chat(limits: Limits) -> Callable[[Fleet, int], None]:
+    def play(fleet: Fleet, _: int) -> None:
+        with fleet.event("they chat", limits):
+            time.sleep(30)
+
+    return play
+
+
+def answer_at_once(fleet: Fleet, agents: int) -> None:
+    fleet.send("hold")
+    time.sleep(5)
+    with fleet.event("all model calls return at once", Limits()):
+        fleet.send("repair")
+        fleet.await_steps(agents, TIMEOUT)
+        fleet.settle(agents, TIMEOUT)
+
+
+def write_at_once(fleet: Fleet, agents: int) -> None:
+    with fleet.event("all get a message at once", Limits()):
+        run_once(fleet.nodes, "wake", agents)
+        try:
+            run_once(fleet.nodes, "await-consumed", agents)
+        except subprocess.CalledProcessError:
+            fleet.misses.append("messages are unread after a minute")
+        fleet.settle(agents, TIMEOUT)
 
 
 def outage(seconds: float) -> Callable[[Fleet, int], None]:
@@ -105,7 +136,18 @@ class Trial(NamedTuple):
     agents: int
     twins: bool
     events: list[Callable[[Fleet, int], None]]
+    weight: Weight = Weight()
+    is_distant: bool = False
+    has_one_core: bool = False
 
+
+KB = 1000
+STEP = 2600  # bytes that a step of a real conversation adds, at the median
+LONG = Weight(100 * KB, 2000 * KB, past_step=STEP, step=STEP)
+MEDIUM = Weight(50 * KB, 1000 * KB, past_step=STEP, step=STEP)
+TYPICAL = Weight(200 * KB, 200 * KB, past_step=STEP, step=STEP)
+SHORT_MESSAGES = Weight(700 * KB, 700 * KB, past_step=200, step=STEP)
+CHAT = chat(Limits(sent=20 * KB, stored=5 * KB))
 
 TRIALS = {
     "outage": Trial("run", 1000, twins=True, events=[outage(20)]),
@@ -118,6 +160,20 @@ TRIALS = {
     "overload": Trial("run", 3000, twins=True, events=[overload]),
     "start-pool": Trial("pool", 10000, twins=False, events=[]),
     **{f"idle-{runner}": Trial(runner, 1000, twins=False, events=[idle]) for runner in COMMANDS},
+    "chat": Trial("run", 1000, twins=True, events=[CHAT], weight=LONG),
+    "chat-pool": Trial("pool", 1000, twins=False, events=[CHAT], weight=LONG),
+    "chat-python": Trial("python", 1000, twins=False, events=[CHAT], weight=MEDIUM),
+    "chat-typescript": Trial("typescript", 1000, twins=False, events=[CHAT], weight=MEDIUM),
+    "one-core": Trial(
+        "run", 300, twins=False, events=[answer_at_once], weight=SHORT_MESSAGES, has_one_core=True
+    ),
+    **{
+        f"distant-{runner}": Trial(
+            runner, 200, twins=False, events=[write_at_once], weight=TYPICAL, is_distant=True
+        )
+        for runner in ("python", "typescript")
+    },
+    **{runner: Trial(runner, 20000, twins=False, events=[hub.flood]) for runner in HUB_COMMANDS},
 }
 
 
@@ -126,18 +182,24 @@ def trial_of(name: str) -> Trial:
     if unknown := set(name.split("+")) - set(TRIALS):
         raise ValueError(f"no trial is named {', '.join(map(repr, unknown))}")
     parts = [TRIALS[part] for part in name.split("+")]
-    if len({(part.runner, part.twins) for part in parts}) > 1:
+    fleets = [part._replace(agents=0, events=[]) for part in parts]
+    if any(fleet != fleets[0] for fleet in fleets):
         raise ValueError(f"the trials of {name} need different fleets")
     return parts[0]._replace(events=[event for part in parts for event in part.events])
 
 
 def play(trial: Trial, folder: Path) -> list[str]:
     """Return the limits that a trial exceeds. It ends after the first event that exceeds one."""
+    variables = {"GOMAXPROCS": "1"} if trial.has_one_core else {}
     with (
-        nodes.started(folder) as cluster,
-        contextlib.closing(Fleet(cluster, trial.runner)) as fleet,
+        hosts.distant() if trial.is_distant else hosts.near() as host,
+        nodes.started(folder, host.nodes_address) as cluster,
+        contextlib.closing(
+            Fleet(cluster, Setup(trial.runner, host, trial.weight, variables))
+        ) as fleet,
     ):
-        start(fleet, trial.agents, twins=trial.twins)
+        if trial.runner not in HUB_COMMANDS:
+            start(fleet, trial)
         for event in trial.events:
             if not fleet.misses:
                 event(fleet, trial.agents)

@@ -13,6 +13,7 @@ import threading
 from pathlib import Path
 from typing import Literal, NamedTuple
 
+from hosts import Host
 from nodes import TIMEOUT, Nodes
 
 CLIENTS = Path(os.environ["CLIENTS"])
@@ -24,6 +25,29 @@ COMMANDS = {
     "python": [sys.executable, str(CLIENTS / "tests/fleet/worker/main.py")],
     "typescript": ["node", str(CLIENTS / "sdk/typescript/dist/test/fleet-worker.js")],
 }
+HUB_COMMANDS = {
+    "hub": GO,
+    "hub-python": [sys.executable, str(CLIENTS / "tests/fleet/worker/hub.py")],
+    "hub-typescript": ["node", str(CLIENTS / "sdk/typescript/dist/test/fleet-hub.js")],
+}
+
+
+class Weight(NamedTuple):
+    """The sizes of the agents' states, in bytes. They are spread logarithmically."""
+
+    smallest: int = 0
+    largest: int = 0
+    past_step: int = 0  # the size of each step that the first state already contains
+    step: int = 200  # the size of each further step
+
+
+class Setup(NamedTuple):
+    """What the workers of one trial have in common."""
+
+    runner: str
+    host: Host
+    weight: Weight
+    variables: dict[str, str]
 
 
 class Counts(NamedTuple):
@@ -33,30 +57,36 @@ class Counts(NamedTuple):
     failures: int = 0  # how often a runner has ended
 
 
-def run_once(nodes: Nodes, action: Literal["create", "wake"], count: int) -> None:
-    """Create the first ``count`` agents, or send each of them a message."""
-    command = [*GO, action, "0", str(count)]
-    subprocess.run(command, env=nodes.variables, check=True, timeout=TIMEOUT)
+Action = Literal["create", "wake", "await-consumed", "fill-hub", "create-senders"]
+
+
+def run_once(nodes: Nodes, action: Action, *numbers: int) -> None:
+    """Run an action of prepare.go. It runs beside the nodes, so its bytes are not counted."""
+    command = [*GO, action, *map(str, numbers)]
+    subprocess.run(command, env=nodes.variables, check=True, timeout=5 * TIMEOUT)
 
 
 class Worker:
     """A process whose arguments are its runner, the number of its first agent, and their count.
 
     It prints its counts as lines of JSON. Its model fails between the input lines "outage" and
-    "repair", and it ends with its input.
+    "repair", and it ends with its input. Go's model waits between "hold" and "repair".
     """
 
-    def __init__(self, nodes: Nodes, name: str, runner: str, agents: range) -> None:
+    def __init__(self, nodes: Nodes, name: str, setup: Setup, agents: range) -> None:
         self.agents = agents
         self.counts = Counts()
         variables = {
             **nodes.variables,
+            **setup.variables,
+            "STEP_BYTES": str(setup.weight.step),
             "PYTHONPATH": str(CLIENTS / "sdk/python/src"),
             "PYTHONPYCACHEPREFIX": os.environ["BUILT"],
         }
+        command = [*setup.host.within, *(COMMANDS | HUB_COMMANDS)[setup.runner], setup.runner]
         with (nodes.folder / f"{name}.log").open("w") as log:
             self.process = subprocess.Popen(
-                [*COMMANDS[runner], runner, str(agents.start), str(len(agents))],
+                [*command, str(agents.start), str(len(agents))],
                 env=variables,
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,

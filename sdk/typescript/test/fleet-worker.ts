@@ -3,16 +3,17 @@
 
 // The TypeScript agents of tests/fleet. See Worker in its workers.py for the protocol.
 
-import { randomUUID } from "node:crypto";
+import { randomBytes, randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
 import { Hawser, type Turn } from "../src/index.js";
 
-type State = { Answers?: string[] };
+type State = { step?: number; answers?: string[] };
 
 const [first = 0, count = 0] = process.argv.slice(3).map(Number);
 /** The mean time between two steps of an agent, in ms. */
 const meanPause = 45_000;
 const reportInterval = 250;
+const stepBytes = Number(process.env.STEP_BYTES);
 
 const db = new Hawser();
 const counts = { starts: 0, steps: 0, failures: 0 };
@@ -21,7 +22,7 @@ const claims = new Map<string, AbortSignal>();
 let isModelDown = false;
 
 function callModel(): string {
-  if (!isModelDown) return String(Math.random()).padEnd(200, "0");
+  if (!isModelDown) return randomBytes(stepBytes / 2).toString("hex");
   const error = { type: "rate_limit_error", message: "over the limit of 400,000 input tokens per minute" };
   throw Object.assign(new Error(`429 ${JSON.stringify({ error, request_id: randomUUID() })}`), { status: 429 });
 }
@@ -34,8 +35,9 @@ async function live(name: string): Promise<void> {
     claims.set(name, signal);
     const timeout = due - performance.now();
     if (timeout > 0) await turn.receive({ timeout });
-    const answers = turn.state.Answers ?? [];
-    turn.state.Answers = [...answers, await turn.effect(`model-${answers.length}`, callModel, { onUnknown: "retry" })];
+    const answers = turn.state.answers ?? [];
+    turn.state.answers = [...answers, await turn.effect(`model-${answers.length}`, callModel, { onUnknown: "retry" })];
+    turn.state.step = (turn.state.step ?? 0) + 1;
     due = performance.now() + meanPause * (2 / 3) * (1 + Math.random());
     counts.steps++;
   };

@@ -29,11 +29,24 @@ const (
 	// meanPause is the mean time between two steps of an agent.
 	meanPause      = 45 * time.Second
 	reportInterval = 250 * time.Millisecond
-	// maxCallers limits the agents that are created or woken at once.
-	maxCallers = 64
 )
 
-type state struct{ Answers []string }
+// state has the fields of loadgen.GenerateState, and the model's answers.
+type state struct {
+	Schema   string         `json:"schema,omitempty"`
+	Agent    string         `json:"agent,omitempty"`
+	Run      string         `json:"run,omitempty"`
+	Step     int            `json:"step"`
+	Scratch  map[string]any `json:"scratch,omitempty"`
+	Messages []message      `json:"messages,omitempty"`
+	Answers  []string       `json:"answers"`
+}
+
+type message struct {
+	Role    string `json:"role"`
+	ID      string `json:"id"`
+	Content string `json:"content"`
+}
 
 // worker holds the state that all agents of the process share.
 type worker struct {
@@ -41,26 +54,36 @@ type worker struct {
 	// outageBegun ends at the first outage, which makes every agent due.
 	outageBegun context.Context //nolint:containedctx // is a signal
 	isModelDown atomic.Bool
+	// model is locked while the model holds back its answers.
+	model     sync.RWMutex
+	stepBytes int
 
 	starts, active, steps, failures atomic.Int64
 }
 
 func main() {
-	runner := os.Args[1]
-	first, count := must(strconv.Atoi(os.Args[2])), must(strconv.Atoi(os.Args[3]))
-	outageBegun, beginOutage := context.WithCancel(context.Background())
-	w := &worker{client: must(client.Dial(must(client.ConfigFromEnv()))), outageBegun: outageBegun}
-	switch runner {
-	case "create":
-		forEach(count, func(name string) { must(w.client.Agent(name).Save(context.Background(), []byte("{}"))) })
-		return
-	case "wake":
-		forEach(count, func(name string) { must(client.SendJSON(context.Background(), w.client, name, "wake")) })
+	ctx, c := context.Background(), must(client.Dial(must(client.ConfigFromEnv())))
+	var numbers []int
+	for _, arg := range os.Args[2:] {
+		numbers = append(numbers, must(strconv.Atoi(arg)))
+	}
+	if action, ok := actions[os.Args[1]]; ok {
+		action(ctx, c, numbers)
 		return
 	}
-	go w.run(context.Background(), runner, first, count)
+	outageBegun, beginOutage := context.WithCancel(ctx)
+	w := &worker{client: c, outageBegun: outageBegun, stepBytes: must(strconv.Atoi(os.Getenv("STEP_BYTES")))}
+	go w.run(ctx, os.Args[1], numbers[0], numbers[1])
 	go w.report()
+	isHeld := false
 	for commands := bufio.NewScanner(os.Stdin); commands.Scan(); {
+		if isHeld {
+			w.model.Unlock()
+		}
+		isHeld = commands.Text() == "hold"
+		if isHeld {
+			w.model.Lock()
+		}
 		w.isModelDown.Store(commands.Text() == "outage")
 		beginOutage()
 	}
@@ -74,19 +97,6 @@ func must[T any](v T, err error) T {
 }
 
 func nameOf(number int) string { return fmt.Sprintf("%s/%05d", prefix, number) }
-
-// forEach calls f with the names of the first count agents.
-func forEach(count int, f func(name string)) {
-	var callers sync.WaitGroup
-	for offset := range maxCallers {
-		callers.Go(func() {
-			for i := offset; i < count; i += maxCallers {
-				f(nameOf(i))
-			}
-		})
-	}
-	callers.Wait()
-}
 
 func (w *worker) report() {
 	out := json.NewEncoder(os.Stdout)
@@ -110,6 +120,8 @@ func (w *worker) run(ctx context.Context, runner string, first, count int) {
 	case "serve":
 		go w.wake(ctx, first, count)
 		w.ended(agent.Serve(ctx, w.client, agent.Service[state]{Prefix: prefix}, w.servedStep))
+	case "hub":
+		w.ended(agent.Serve(ctx, w.client, agent.Service[tally]{Prefix: prefix}, w.hubStep))
 	default:
 		log.Fatalf("unknown runner %q", runner)
 	}
@@ -186,6 +198,7 @@ func (w *worker) think(ctx context.Context, t *agent.Turn[state]) error {
 		return err
 	}
 	t.State.Answers = append(t.State.Answers, string(answer))
+	t.State.Step++
 	w.steps.Add(1)
 	return nil
 }
@@ -196,5 +209,11 @@ func (w *worker) callModel(context.Context, string) ([]byte, error) {
 		return nil, fmt.Errorf(`POST "https://model.example/v1/messages": 429 Too Many Requests (Request-ID: req_%s) `+
 			`{"type":"error","error":{"type":"rate_limit_error","message":"over the limit of 400,000 input tokens per minute"}}`, rand.Text())
 	}
-	return fmt.Appendf(nil, "%0200d", mathrand.Int()), nil
+	w.model.RLock()
+	defer w.model.RUnlock()
+	var answer []byte
+	for len(answer) < w.stepBytes {
+		answer = append(answer, rand.Text()...)
+	}
+	return answer[:w.stepBytes], nil
 }

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import random
 import secrets
 import sys
@@ -17,6 +18,7 @@ from hawserdb import AsyncHawser, AsyncTurn
 
 MEAN_PAUSE = 45.0  # seconds between two steps of an agent
 REPORT_INTERVAL = 1.0
+STEP_BYTES = int(os.environ["STEP_BYTES"])
 
 
 class RateLimitError(Exception):
@@ -46,22 +48,23 @@ class Worker:
                 f"Error code: 429 - {{'type': 'rate_limit_error', 'message': 'over the limit of "
                 f"400,000 input tokens per minute', 'request_id': 'req_{secrets.token_hex(12)}'}}"
             )
-        return f"{random.getrandbits(62):0200}"
+        return secrets.token_hex(STEP_BYTES // 2)
 
     async def live(self, name: str) -> None:
         due = time.monotonic() + random.uniform(0, MEAN_PAUSE)
 
-        async def step(turn: AsyncTurn[dict[str, list[str]]]) -> None:
+        async def step(turn: AsyncTurn[dict[str, Any]]) -> None:
             nonlocal due
             if self._holds.get(name) is not turn.agent.hold:
                 self._holds[name] = turn.agent.hold
                 self._counts["starts"] += 1
             if (wait := due - time.monotonic()) > 0:
                 await turn.receive(timeout=wait)
-            answers = turn.state.setdefault("Answers", [])
+            answers = turn.state.setdefault("answers", [])
             answers.append(
                 await turn.effect(f"model-{len(answers)}", self.call_model, on_unknown="retry")
             )
+            turn.state["step"] = turn.state.get("step", 0) + 1
             due = time.monotonic() + MEAN_PAUSE * random.uniform(2 / 3, 4 / 3)
             self._counts["steps"] += 1
 
