@@ -278,14 +278,18 @@ func Finished(v hawser.Version) bool {
 // Claim, it gets the agent before waiters of equal priority that have cached an older state.
 //
 // Follow yields nothing while the agent does not exist. It stops when ctx ends or an error occurs.
-func (a *Agent) Follow(ctx context.Context) iter.Seq2[Checkpoint, error] {
+func (a *Agent) Follow(ctx context.Context) iter.Seq2[Checkpoint, error] { return a.follow(ctx) }
+
+// follow implements Follow, and passes opts to each restore.
+func (a *Agent) follow(ctx context.Context, opts ...RestoreOption) iter.Seq2[Checkpoint, error] {
+	opts = append(opts, WithoutMessages())
 	return func(yield func(Checkpoint, error) bool) {
 		if a.err != nil {
 			yield(Checkpoint{}, a.err)
 			return
 		}
 		// Use a separate handle, so that the caller's position does not move.
-		f := &follower{agent: a.client.Agent(a.id.Name), yield: yield}
+		f := &follower{agent: a.client.Agent(a.id.Name), opts: opts, yield: yield}
 		for {
 			err := f.follow(ctx)
 			switch {
@@ -302,6 +306,7 @@ func (a *Agent) Follow(ctx context.Context) iter.Seq2[Checkpoint, error] {
 
 type follower struct {
 	agent   *Agent
+	opts    []RestoreOption
 	last    uint64
 	yield   func(Checkpoint, error) bool
 	stopped bool
@@ -330,7 +335,7 @@ func (f *follower) follow(ctx context.Context) error {
 }
 
 func (f *follower) restore(ctx context.Context) error {
-	cp, err := f.agent.Restore(ctx, WithoutMessages())
+	cp, err := f.agent.Restore(ctx, f.opts...)
 	switch {
 	case errors.Is(err, hawser.ErrNotFound):
 		return nil

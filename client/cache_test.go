@@ -36,11 +36,11 @@ func TestCache_IsBounded(t *testing.T) {
 	check := func() {
 		t.Helper()
 		var size int64
-		for e := c.order.Front(); e != nil; e = e.Next() {
+		for e := c.unpinned.Front(); e != nil; e = e.Next() {
 			size += e.Value.(*cachedState).cost()
 		}
-		if size != c.size || size > limit || len(c.entries) != c.order.Len() {
-			t.Fatalf("%d bytes counted, %d held, %d and %d entries", c.size, size, len(c.entries), c.order.Len())
+		if size != c.unpinned.size || size > limit || len(c.entries) != c.unpinned.Len() {
+			t.Fatalf("%d bytes counted, %d held, %d and %d entries", c.unpinned.size, size, len(c.entries), c.unpinned.Len())
 		}
 	}
 	for i := range 200 {
@@ -62,10 +62,10 @@ func TestCache_IsBounded(t *testing.T) {
 	if check(); c.peek("a") != 0 {
 		t.Error("what is larger than the bound, or what came before it, is held")
 	}
-	for _, none := range []*cache{newCache(-1), newCache(0)} {
-		if none.put(at("a", 1), nil); none.peek("a") != 0 {
-			t.Error("held without a bound to be within")
-		}
+	none := newCache(-1)
+	none.put(at("a", 1), nil)
+	if none.peek("a") != 0 {
+		t.Error("a disabled cache holds a state")
 	}
 }
 
@@ -86,8 +86,8 @@ func TestCache_KeepsTheNewest(t *testing.T) {
 	h := c.acquire(reborn.agent)
 	c.evict(h)
 	c.release(h)
-	if c.peek("a") != 0 || c.size != 0 {
-		t.Errorf("held after it was dropped: %d, %d bytes", c.peek("a"), c.size)
+	if c.peek("a") != 0 || c.unpinned.size != 0 {
+		t.Errorf("held after it was dropped: %d, %d bytes", c.peek("a"), c.unpinned.size)
 	}
 }
 
@@ -133,5 +133,75 @@ func TestCachedState_MatchesHashOnlyIfIntact(t *testing.T) {
 	h := &cachedState{versionMeta: v}
 	if !h.matchesHash(state, v.sha) || h.matchesHash([]byte("a stale"), v.sha) || h.matchesHash(state, hawser.Hash{2}) {
 		t.Error("want the intact copy of this version, and no other")
+	}
+}
+
+// Claim: the default limit never evicts a pinned state, and pinned states do not use it up. An unpinned
+// state is subject to the limit again.
+func TestCache_KeepsPinnedStates(t *testing.T) {
+	c := newCache(0)
+	c.max = 10_000
+	for i := range 20 {
+		c.pin(at(fmt.Sprint(i), 0).agent)
+		c.keep(at(fmt.Sprint(i), 1), make([]byte, 1000*i), i%2 == 0)
+	}
+	c.pin(at("19", 0).agent)
+	c.put(at("other", 1), make([]byte, 2000))
+	if len(c.entries) != 21 {
+		t.Errorf("%d states are cached, want 21", len(c.entries))
+	}
+	for i := range 20 {
+		c.unpin(at(fmt.Sprint(i), 0).agent)
+	}
+	if c.peek("19") == 0 {
+		t.Error("a state that was pinned twice is evicted after one call of unpin")
+	}
+	c.unpin(at("19", 0).agent)
+	if size := c.pinned.size + c.unpinned.size; size > c.max {
+		t.Errorf("%d bytes are cached, want at most %d", size, c.max)
+	}
+	if len(c.pins) != 0 {
+		t.Errorf("%d pins are left, want 0", len(c.pins))
+	}
+}
+
+// Claim: an explicit limit includes pinned states, and evicts them last.
+func TestCache_BoundsPinnedStates(t *testing.T) {
+	c := newCache(10_000)
+	for _, name := range []string{"a", "b", "c"} {
+		c.pin(at(name, 0).agent)
+	}
+	for _, name := range []string{"a", "other", "b", "c"} {
+		c.put(at(name, 1), make([]byte, 4000))
+	}
+	for name, want := range map[string]uint64{"a": 0, "other": 0, "b": 1, "c": 1} {
+		if got := c.peek(name); got != want {
+			t.Errorf("version %d of %s is cached, want %d", got, name, want)
+		}
+		if got := c.hasDropped(at(name, 0).agent); got != (name == "a") {
+			t.Errorf("hasDropped(%s) = %t", name, got)
+		}
+	}
+}
+
+// Claim: the cache neither copies nor overwrites a shared state, and does not retain an overwritten one.
+func TestCache_SharesStates(t *testing.T) {
+	c := newCache(0)
+	state := make([]byte, 2000)
+	c.keep(at("a", 1), state, true)
+	h := c.acquire(at("a", 0).agent)
+	c.release(h)
+	if &h.state[0] != &state[0] {
+		t.Error("the cache has copied a shared state")
+	}
+	c.put(at("a", 2), bytes.Repeat([]byte("2"), 2000))
+	if state[0] != 0 {
+		t.Error("the cache has overwritten a shared state")
+	}
+	h = c.acquire(at("a", 0).agent)
+	c.release(h)
+	c.put(at("a", 3), bytes.Repeat([]byte("3"), 2000))
+	if c.retain(h) {
+		t.Error("retain accepts a state whose buffer holds another version")
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/client/internal/cpugate"
+	"github.com/hawserdb/hawser/client/internal/link"
 	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/internal/config"
 )
@@ -31,6 +33,11 @@ type Client struct {
 // shared is the state that a client shares with the clients that [Client.As] derives from it.
 type shared struct {
 	*conn
+	runnerCarrier
+
+	// codecGate limits the large states that are encoded or decoded at once. contentGate does so for hashes,
+	// deltas and compression, which are much faster, and should not queue behind codecs.
+	codecGate, contentGate *cpugate.Gate
 
 	cache     *cache
 	keepAlive *keepAlive
@@ -65,7 +72,8 @@ func Dial(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	cfg.Token = "" // only the connections need the token, and printing a Client must not reveal it
-	c := &Client{cfg: cfg, shared: &shared{conn: conn, cache: newCache(cfg.MaxCachedBytes)}}
+	c := &Client{cfg: cfg, shared: &shared{conn: conn, cache: newCache(cfg.MaxCachedBytes), codecGate: cpugate.New(), contentGate: cpugate.New()}}
+	c.runnerCarrier = link.Carry(runnerLink{c.shared})
 	c.keepAlive, c.senders = newKeepAlive(c), newSenderPool(c)
 	c.onSwitch = c.keepAlive.loseAll
 	return c, nil

@@ -85,8 +85,11 @@ type Config struct {
 	// MaxCachedBytes limits the size of the state cache. For each agent, the client caches the
 	// newest state that it saved or restored, so that it can send the next save as a delta. The
 	// least recently used states are evicted first. If an agent's state is not cached or does not
-	// fit, saves send the full state. A negative value disables the cache. Default:
-	// [DefaultCachedBytes].
+	// fit, saves send the full state. A negative value disables the cache.
+	//
+	// By default, the cache holds [DefaultCachedBytes], and in addition the states of the agents that
+	// package agent runs or waits for. Any other value also limits those states. They are evicted last,
+	// and the client logs one warning if a running agent therefore saves its full state.
 	MaxCachedBytes int64
 	// DialOptions are appended to the client's own gRPC dial options.
 	DialOptions []grpc.DialOption
@@ -122,7 +125,7 @@ func (cfg Config) String() string {
 // GoString returns the same text as [Config.String].
 func (cfg Config) GoString() string { return cfg.String() }
 
-// withDefaults returns cfg with every zero field filled.
+// withDefaults returns cfg with every zero field filled, except MaxCachedBytes; see [newCache].
 func (cfg Config) withDefaults() Config {
 	if len(cfg.Endpoints) == 0 {
 		cfg.Endpoints = []string{DefaultEndpoint}
@@ -132,7 +135,6 @@ func (cfg Config) withDefaults() Config {
 	if cfg.Instance == "" {
 		cfg.Instance = newInstance()
 	}
-	cfg.MaxCachedBytes = cmp.Or(cfg.MaxCachedBytes, DefaultCachedBytes)
 	if cfg.Logger == nil {
 		cfg.Logger = deflog.New("hawser: ")
 	}

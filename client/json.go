@@ -32,12 +32,22 @@ func (c *Claim) SaveJSON(ctx context.Context, value any, opts ...SaveOption) (ha
 func (a *Agent) saveJSON(
 	ctx context.Context, save func(context.Context, []byte, ...SaveOption) (hawser.Version, error), value any, opts []SaveOption,
 ) (hawser.Version, error) {
+	state, err := a.encodeJSON(ctx, value)
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	return save(ctx, state, append([]SaveOption{ContentType(jsonContentType)}, opts...)...)
+}
+
+// encodeJSON encodes a state, which is presumably as large as the handle's last one.
+func (a *Agent) encodeJSON(ctx context.Context, value any) ([]byte, error) {
+	defer a.client.codecGate.Enter(ctx, int(a.position().size)).Leave()
 	state, err := json.Marshal(value)
 	if err != nil {
-		return hawser.Version{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Key: a.id.String(), Msg: "cannot encode the value as JSON", Err: err}
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Key: a.id.String(), Msg: "cannot encode the value as JSON", Err: err}
 	}
 	a.client.losses.Saved(a.client.cfg.Logger, roundtrip.State{Agent: a.id.String(), Value: value, Data: state})
-	return save(ctx, state, append([]SaveOption{ContentType(jsonContentType)}, opts...)...)
+	return state, nil
 }
 
 // RestoreJSON restores a state like [Agent.Restore] and decodes it as JSON. If the state cannot be
@@ -50,6 +60,7 @@ func RestoreJSON[T any](ctx context.Context, a *Agent, opts ...RestoreOption) (T
 	if err != nil {
 		return none, err
 	}
+	defer a.client.codecGate.Enter(ctx, len(cp.State)).Leave()
 	if err := cp.DecodeJSON(&value); err != nil {
 		return none, err
 	}

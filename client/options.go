@@ -104,6 +104,7 @@ type saveOptions struct {
 	emit        []emission
 	effects     []*hawserv1.EffectEnd
 	readBase    bool
+	sharesState bool // the caller never modifies the state, so the cache needs no copy
 	restored    *hawserv1.RestoredFrom
 	patched     *Patched
 	queue       *string     // the queue name that was passed to WakeAt, or nil
@@ -134,8 +135,8 @@ type readOptions struct {
 	onProgress  func(to string) bool
 	noMessages  bool
 	isDeleted   bool // read the agent in the trash
-	isForCache  bool // the caller only wants the state cached, and discards the result
-	sharesBase  bool // the result may share memory with the base version's state, because the caller does not modify the result
+	isForCache  bool // the caller only computes a delta from the result, so no memory stays reserved for it
+	sharesState bool // the result may share memory with base or with the cache, because the caller does not modify the result
 	labels      map[string]string
 	tags        []string
 	isByTag     bool         // set by HasTags, even without a tag

@@ -187,7 +187,7 @@ type stagedState struct {
 	// askedRevision is the revision at which the cluster asked the agent to vote. At that revision,
 	// the transaction was first in the agent's queue.
 	askedRevision uint64
-	state         []byte
+	state         []byte      // is never modified
 	at            versionMeta // describes the staged state; its version number is unknown until the commit
 	// answered is true once the cluster has responded to the vote. The delta chain information in
 	// at.chain is valid only after that response.
@@ -283,7 +283,7 @@ func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateRe
 	at := w.staged.at
 	at.number = v.Number
 	if w.staged.answered {
-		w.agent.client.cache.put(at, w.staged.state)
+		w.agent.client.cache.keep(at, w.staged.state, true)
 	}
 	w.staged = nil
 	return true, nil

@@ -16,12 +16,15 @@ import (
 
 // Patched is the state that results from applying a delta to a version; see [Agent.Patch]. It is
 // also a [SaveOption]. A save of State with this option shortens and stores that delta, which is
-// cheaper than computing a new one.
+// cheaper than computing a new one. It does so even if the client's cache cannot hold the version.
 type Patched struct {
 	// State must not be modified. It is valid until [Patched.Release] is called.
 	State []byte
 
 	delta []byte
+	// base is the version to which delta applies. It may belong to cache, but Patched is not one of its users.
+	base  *cachedState
+	cache *cache
 }
 
 // maxPooledState is the capacity in bytes of the largest buffer that stateBuffers keeps.
@@ -46,11 +49,11 @@ func (a *Agent) Patch(ctx context.Context, number uint64, difference []byte) (*P
 	kept := a.client.cache.acquire(a.id)
 	defer a.client.cache.release(kept)
 	// The version is requested even if it is cached, so that the node checks the caller's right to read it.
-	read := readOptions{version: number, stale: true, noMessages: true, base: kept, sharesBase: true}
-	cp, _, err := a.restore(ctx, read)
+	read := readOptions{version: number, stale: true, noMessages: true, base: kept, sharesState: true}
+	cp, at, err := a.restore(ctx, read)
 	if errors.Is(err, hawser.ErrNotFound) { // the node has not applied that version yet
 		read.stale = false
-		cp, _, err = a.restore(ctx, read)
+		cp, at, err = a.restore(ctx, read)
 	}
 	if err != nil {
 		return nil, err
@@ -65,7 +68,11 @@ func (a *Agent) Patch(ctx context.Context, number uint64, difference []byte) (*P
 			Code: hawser.CodeKeyframeNeeded, Op: "patch", Key: a.id.String(), Msg: fmt.Sprintf("the delta does not apply to version %d: %v", number, err),
 		}
 	}
-	return &Patched{State: state, delta: difference}, nil
+	base := kept
+	if kept == nil || kept.number != at.number || kept.sha != at.sha {
+		base = &cachedState{versionMeta: at, state: cp.State}
+	}
+	return &Patched{State: state, delta: difference, base: base, cache: a.client.cache}, nil
 }
 
 // Release lets a later call of [Agent.Patch] reuse the memory of p.State. Calling it is optional.
@@ -74,9 +81,19 @@ func (p *Patched) Release() {
 		stateBuffers.Put(&buffer)
 	}
 	p.State = nil
+	p.base = nil
 }
 
 func (p *Patched) applySave(o *saveOptions) { o.patched = p }
+
+// retainBase returns the base of p for a save of a, or nil if there is none. The caller must pass it to
+// [cache.release]. p may be nil.
+func (p *Patched) retainBase(a *Agent) *cachedState {
+	if p == nil || p.base == nil || p.cache != a.client.cache || p.base.agent != a.id || !p.cache.retain(p.base) {
+		return nil
+	}
+	return p.base
+}
 
 // content returns the delta of p in the form in which the cluster stores it. It returns false if p
 // is nil, or if applying that delta to base does not produce state.

@@ -5,7 +5,6 @@ package client
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -66,10 +66,10 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 		return Checkpoint{}, err
 	}
 	defer a.unlock()
-	cp, generation, err := a.restore(ctx, o)
+	cp, at, err := a.restore(ctx, o)
 	switch {
 	case err == nil:
-		a.recordHead(ctx, positionAt(cp.Version, generation))
+		a.recordHead(ctx, positionAt(cp.Version, at.generation))
 	case errors.Is(err, hawser.ErrNotFound) && !o.stale:
 		p := a.position()
 		p.head, p.pending = 0, nil
@@ -140,7 +140,7 @@ func (o readOptions) nearest(agent hawser.AgentID, kept *cachedState) *cachedSta
 
 // restore fetches a version, as deltas against a local base if possible. If the content is corrupt,
 // it retries without the base, and then on other nodes.
-func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.Generation, error) {
+func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, versionMeta, error) {
 	kept := a.client.cache.acquire(a.id)
 	defer a.client.cache.release(kept)
 	base := o.nearest(a.id, kept)
@@ -154,7 +154,7 @@ func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.
 	if errors.Is(err, hawser.ErrCorrupt) {
 		cp, at, err = a.fetchFromOtherNodes(ctx, o, &t, err)
 	}
-	return cp, at.generation, err
+	return cp, at, err
 }
 
 // fetch requests a version, starting at the endpoint that t selects. It rebuilds the state from the
@@ -198,16 +198,18 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *cachedState, t *
 	if err != nil {
 		return Checkpoint{}, versionMeta{}, err
 	}
-	state, difference, err := a.verify(in, o, base)
-	if err != nil {
-		return Checkpoint{}, versionMeta{}, err
-	}
 	v := in.version
+	defer a.client.awaitCPU(ctx, int(v.Size)).Leave()
 	at := versionMeta{
 		agent: a.id, number: v.Number, generation: hawser.Generation(in.header.GetGeneration()), sha: v.SHA256, chain: in.stored,
 	}
+	state, difference, err := a.verify(in, o, base, &at)
+	if err != nil {
+		return Checkpoint{}, versionMeta{}, err
+	}
 	if difference == nil && !o.isDeleted {
-		a.client.cache.put(at, state)
+		isBase := o.sharesBase(in, base) // the cache may reuse the buffer of base
+		a.client.cache.keep(at, state, o.sharesState && !isBase)
 		in.end(!o.isForCache)
 	}
 	return Checkpoint{
@@ -218,8 +220,8 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *cachedState, t *
 
 // verify rebuilds the state from the response, and checks its version number and SHA-256. If the
 // caller asked for a delta, it returns the unverified delta instead. The caller may modify the
-// result, unless o.sharesBase is set.
-func (a *Agent) verify(in *restoreReceiver, o readOptions, base *cachedState) (state, difference []byte, err error) {
+// result, unless o.sharesState is set. verify adds the checksums that it computes to at.
+func (a *Agent) verify(in *restoreReceiver, o readOptions, base *cachedState, at *versionMeta) (state, difference []byte, err error) {
 	v := in.version
 	corrupt := func(msg string, err error) error {
 		return &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Key: fmt.Sprintf("%s@%d", a.id, v.Number), Msg: msg, Err: err}
@@ -233,7 +235,7 @@ func (a *Agent) verify(in *restoreReceiver, o readOptions, base *cachedState) (s
 		}
 		return nil, difference, nil
 	}
-	if o.sharesBase && base == o.base && in.based && len(in.chain) == 0 && base.sha == v.SHA256 {
+	if o.sharesBase(in, base) {
 		return base.state, nil, nil
 	}
 	state, err = in.state(base)
@@ -243,10 +245,21 @@ func (a *Agent) verify(in *restoreReceiver, o readOptions, base *cachedState) (s
 	if in.based && len(in.chain) == 0 && base.matchesHash(state, v.SHA256) {
 		return state, nil, nil
 	}
-	if got := hawser.Hash(sha256.Sum256(state)); got != v.SHA256 {
+	var got hawser.Hash
+	got, at.crc, at.marks = digest(state, base)
+	if at.marks != nil && at.crc != record.Checksum(state) { // digest has skipped a part of base that has changed in memory
+		got, at.crc, at.marks = digest(state, nil)
+	}
+	if got != v.SHA256 {
 		return nil, nil, corrupt(fmt.Sprintf("the content that the node sent has SHA-256 %s, expected %s", got, v.SHA256), nil)
 	}
 	return state, nil, nil
+}
+
+// sharesBase reports whether the result of a restore is the state of base itself.
+func (o readOptions) sharesBase(in *restoreReceiver, base *cachedState) bool {
+	isUnchanged := base != nil && in.based && len(in.chain) == 0 && base.sha == in.version.SHA256
+	return isUnchanged && o.sharesState && base == o.base
 }
 
 func (o readOptions) proto() *hawserv1.ReadOptions {

@@ -48,8 +48,7 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 	}
 	ctx, cancel := a.client.budget(ctx, len(state))
 	defer cancel()
-	out, req := a.outgoing(state), a.saveRequest(&o)
-	out.patched = o.patched
+	out, req := a.outgoing(ctx, state, &o), a.saveRequest(&o)
 	if err := o.checkHash(a.id, out); err != nil {
 		return hawser.Version{}, err
 	}
@@ -57,7 +56,7 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 		return hawser.Version{}, err
 	}
 	defer a.unlock()
-	a.fetchBase(ctx, &o, len(state))
+	a.fetchBase(ctx, &o, out)
 	before := a.position()
 	for {
 		v, err := a.write(ctx, hawser.RequestSave, &o.writeOptions, func(ctx context.Context, id hawser.RequestID, repeat bool) (hawser.Version, error) {
@@ -146,7 +145,7 @@ func (a *Agent) saveRequest(o *saveOptions) *hawserv1.SaveRequest {
 func (a *Agent) sendState(
 	ctx context.Context, out *outgoingState, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool,
 ) (resp *hawserv1.SaveResponse, err error) {
-	out.choose(a.client.cache, id)
+	a.encode(ctx, out, id)
 	req.Request, req.ExpectVersion, req.Sha256 = wire.RequestToProto(id, 0), id.Expect, out.hash[:]
 	wire.SetClaimUse(ctx, req)
 	req.IfMissing = wire.IfMissing(ctx)
@@ -158,6 +157,7 @@ func (a *Agent) sendState(
 			if !errors.Is(err, hawser.ErrKeyframeNeeded) || !out.sendWhole() {
 				return false
 			}
+			a.encode(ctx, out, id)
 			out.fill(cl, req)
 			return true
 		}
@@ -194,10 +194,13 @@ func (a *Agent) sendSave(ctx context.Context, out *outgoingState, req *hawserv1.
 func (a *Agent) saved(ctx context.Context, out *outgoingState, v hawser.Version, h *hawserv1.Header, chain *hawserv1.Chain) {
 	generation := hawser.Generation(h.GetGeneration())
 	a.adopt(ctx, v, generation)
-	a.client.cache.put(versionMeta{
+	if !out.isShared {
+		defer a.client.awaitCPU(ctx, len(out.state)).Leave()
+	}
+	a.client.cache.keep(versionMeta{
 		agent: a.id, number: v.Number, generation: generation, sha: v.SHA256, chain: wire.ChainFromProto(chain), marks: out.marks, crc: out.crc,
 		savedAt: time.Now(),
-	}, out.state)
+	}, out.state, out.isShared)
 }
 
 // checkSaved checks that the version in a node's response matches the state that was sent.
@@ -217,15 +220,17 @@ const maxPrecompressed = 4 << 20
 // delta is recomputed, if the base changes.
 type outgoingState struct {
 	state []byte
-	hash  hawser.Hash
-	marks *marks
-	crc   uint32
+	// isShared is set if state is never modified, so that the cache needs no copy.
+	isShared bool
+	hash     hawser.Hash
+	marks    *marks
+	crc      uint32
 	// whole is set if a node asked for the full state.
 	whole bool
 	// keyframe is the compressed state. It is nil until it is needed, and for states that are
 	// compressed while they are sent.
 	keyframe *record.Content
-	// delta is the delta against base, or nil if a delta is not worthwhile.
+	// delta is the delta against base, or nil if a delta is not worthwhile. base is zero if there is none.
 	delta *record.Content
 	base  versionMeta
 	// patched holds a delta that the caller supplied, or is nil.
@@ -233,27 +238,56 @@ type outgoingState struct {
 }
 
 // outgoing hashes state and prepares it for a save.
-func (a *Agent) outgoing(state []byte) *outgoingState {
+func (a *Agent) outgoing(ctx context.Context, state []byte, o *saveOptions) *outgoingState {
+	defer a.client.awaitCPU(ctx, len(state)).Leave()
 	base := a.client.cache.acquire(a.id)
 	defer a.client.cache.release(base)
-	o := &outgoingState{state: state}
-	o.hash, o.crc, o.marks = digest(state, base)
-	return o
+	out := &outgoingState{state: state, isShared: o.sharesState, patched: o.patched}
+	out.hash, out.crc, out.marks = digest(state, base)
+	return out
+}
+
+// encode computes the delta or the compressed state that the request with this id sends.
+func (a *Agent) encode(ctx context.Context, out *outgoingState, id hawser.RequestID) {
+	defer a.client.awaitCPU(ctx, len(out.state)).Leave()
+	out.choose(a.client.cache, id)
+	if out.delta != nil {
+		return
+	}
+	if out.keyframe == nil && len(out.state) <= maxPrecompressed {
+		out.keyframe = new(record.EncodeKeyframe(out.state))
+	}
+	if out.base.number == 0 && len(out.state) >= minDeltaSize && a.client.cache.hasDropped(a.id) {
+		a.warnOfSmallCache()
+	}
+}
+
+// precedes reports whether v can be the base of a delta in the request with this id.
+func (v versionMeta) precedes(id hawser.RequestID) bool {
+	return v.generation == id.Generation && (id.Expect == nil || *id.Expect == v.number)
 }
 
 // choose decides whether the request with this id sends a delta or the full state. It uses a delta
-// if the expected head is cached and the limits of the delta chain allow it.
+// if the expected head is cached or was fetched, and the limits of the delta chain allow it.
 func (o *outgoingState) choose(c *cache, id hawser.RequestID) {
-	base := c.acquire(id.Agent)
-	defer c.release(base)
-	if o.whole || base == nil || base.generation != id.Generation || id.Expect != nil && *id.Expect != base.number {
+	if o.whole {
+		return
+	}
+	if !o.base.precedes(id) {
+		o.base = versionMeta{}
 		o.delta = nil
-		return
 	}
-	if o.base == base.versionMeta {
-		return
+	cached := c.acquire(id.Agent)
+	defer c.release(cached)
+	if cached != nil && cached.precedes(id) && o.base.before(cached.versionMeta) {
+		o.diff(cached)
 	}
-	o.base, o.delta = base.versionMeta, nil
+}
+
+// diff sets the base, and computes the delta against it if that is worthwhile.
+func (o *outgoingState) diff(base *cachedState) {
+	o.base = base.versionMeta
+	o.delta = nil
 	if base.chain.NeedsKeyframe(0) || record.Unrelated(base.state, o.state) {
 		return
 	}
@@ -287,7 +321,7 @@ func (o *outgoingState) fill(cl *call, req *hawserv1.SaveRequest) {
 	}
 }
 
-// payload returns the payload of an attempt. If the payload has no data although the state is not
+// payload returns the payload that [Agent.encode] has prepared. If the payload has no data although the state is not
 // empty, the caller must compress the state while sending it.
 func (o *outgoingState) payload() *hawserv1.Payload {
 	switch {
@@ -295,61 +329,8 @@ func (o *outgoingState) payload() *hawserv1.Payload {
 		p := wire.ContentToProto(*o.delta)
 		p.Base = wire.BaseToProto(o.base.number, o.base.sha)
 		return p
-	case len(o.state) > maxPrecompressed:
-		return &hawserv1.Payload{Encoding: hawserv1.Encoding(record.PackEncoding(o.state)), Size: uint64(len(o.state))}
 	case o.keyframe == nil:
-		keyframe := record.EncodeKeyframe(o.state)
-		o.keyframe = &keyframe
+		return &hawserv1.Payload{Encoding: hawserv1.Encoding(record.PackEncoding(o.state)), Size: uint64(len(o.state))}
 	}
 	return wire.ContentToProto(*o.keyframe)
-}
-
-const (
-	// minDeltaSize is the minimum state size in bytes for which a save reads the base version. A
-	// smaller state is sent in full.
-	minDeltaSize = 1 << 10
-	// baseTimeout is the timeout for reading the base version.
-	baseTimeout = 2 * time.Second
-)
-
-// ReadBase makes a save first read the preceding version, unless the client has that version
-// cached. The save then sends and stores only a delta. A small state is always sent in full. Use
-// ReadBase in a client that has not restored the agent, such as a command that saves one state and
-// exits.
-func ReadBase() SaveOption {
-	return saveOption(func(o *saveOptions) { o.readBase = true })
-}
-
-// base returns the version number that a write expects the agent's head to have, and whether that
-// number is known before the write is sent.
-func (a *Agent) base(o *writeOptions) (number uint64, known bool) {
-	switch {
-	case o.id != nil && o.id.Expect != nil:
-		return *o.id.Expect, true
-	case o.id == nil && o.condition == conditionVersion:
-		return o.expect, true
-	case o.id == nil && o.condition == conditionHandle:
-		return a.position().head, true
-	}
-	return 0, false
-}
-
-// fetchBase implements [ReadBase] by caching the version that precedes a save. If the fetch fails,
-// the save sends the full state. The caller holds the handle's lock.
-func (a *Agent) fetchBase(ctx context.Context, o *saveOptions, size int) {
-	number, known := a.base(&o.writeOptions)
-	if !o.readBase || size < minDeltaSize || known && number <= a.Copied() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, baseTimeout)
-	defer cancel()
-	read := readOptions{version: number, stale: known, noMessages: true, isForCache: true}
-	cp, generation, err := a.restore(ctx, read)
-	if read.stale && errors.Is(err, hawser.ErrNotFound) { // the node that served the stale read may not have applied that version yet
-		read.stale = false
-		_, _, err = a.restore(ctx, read)
-	}
-	if err == nil && !known {
-		o.highest = &versionNumber{generation, cp.Version.Number}
-	}
 }

@@ -49,7 +49,7 @@ func SaveOf(target Saver, state []byte, opts ...SaveOption) Saving {
 // SaveAll is for agents that one process saves. For agents with different owners, use
 // [Client.Transact].
 func (c *Client) SaveAll(ctx context.Context, saves ...Saving) ([]hawser.Version, error) {
-	j, err := c.newJointSave(saves)
+	j, err := c.newJointSave(ctx, saves)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ type jointPart struct {
 	id    hawser.RequestID
 }
 
-func (c *Client) newJointSave(saves []Saving) (*jointSave, error) {
+func (c *Client) newJointSave(ctx context.Context, saves []Saving) (*jointSave, error) {
 	refuse := func(format string, args ...any) (*jointSave, error) {
 		return nil, hawser.Errorf(hawser.CodeInvalid, "save all", "", format, args...)
 	}
@@ -138,8 +138,7 @@ func (c *Client) newJointSave(saves []Saving) (*jointSave, error) {
 		if p.o.id != nil {
 			named++
 		}
-		p.out, p.req = a.outgoing(s.state), a.saveRequest(&p.o)
-		p.out.patched = p.o.patched
+		p.out, p.req = a.outgoing(ctx, s.state, &p.o), a.saveRequest(&p.o)
 		if err := p.o.checkHash(a.id, p.out); err != nil {
 			return nil, err
 		}
@@ -182,7 +181,7 @@ func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 		if err := p.agent.resolveCondition(ctx, "save all", &p.o.writeOptions); err != nil {
 			return nil, err
 		}
-		p.agent.fetchBase(ctx, &p.o, len(p.out.state))
+		p.agent.fetchBase(ctx, &p.o, p.out)
 	}
 	for renewals := 0; ; renewals++ {
 		versions, err := j.send(ctx)
@@ -220,10 +219,10 @@ func (j *jointSave) partFor(err error) *jointPart {
 
 // prepare encodes each state into req as a delta or in full. It returns an error if their total
 // size is too large.
-func (j *jointSave) prepare(req *hawserv1.SaveAllRequest) (size int, err error) {
+func (j *jointSave) prepare(ctx context.Context, req *hawserv1.SaveAllRequest) (size int, err error) {
 	req.Saves = nil
 	for _, p := range j.parts {
-		p.out.choose(j.client.cache, p.id)
+		p.agent.encode(ctx, p.out, p.id)
 		p.req.Request, p.req.ExpectVersion, p.req.Sha256 = wire.RequestToProto(p.id, 0), p.id.Expect, p.out.hash[:]
 		p.req.Payload, p.req.StateSize = p.out.payload(), 0
 		if p.out.delta != nil {
@@ -271,7 +270,7 @@ func (j *jointSave) send(ctx context.Context) ([]hawser.Version, error) {
 		}
 	}
 	req, first := &hawserv1.SaveAllRequest{}, j.parts[0].id
-	size, err := j.prepare(req)
+	size, err := j.prepare(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -285,7 +284,7 @@ func (j *jointSave) send(ctx context.Context) ([]hawser.Version, error) {
 		if !errors.Is(err, hawser.ErrKeyframeNeeded) || p == nil || !p.out.sendWhole() {
 			return false
 		}
-		cl.bytes, j.sizeErr = j.prepare(req)
+		cl.bytes, j.sizeErr = j.prepare(ctx, req)
 		return j.sizeErr == nil
 	}
 	resp, err := hawserv1.NewStateClient(cl).SaveAll(ctx, req)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser/client/internal/cpugate"
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
@@ -44,6 +45,19 @@ func budgetOf(ctx context.Context, limit time.Duration) (*countdown, context.Can
 	}
 	budget := newCountdown(ctx, limit, nil)
 	return budget, budget.stop
+}
+
+// awaitCPU waits until the caller may hash, compare or compress a state of the given size, or until ctx
+// ends. If ctx is a budget, the wait does not count toward its time limit.
+func (s *shared) awaitCPU(ctx context.Context, size int) cpugate.Pass {
+	budget, isBudget := ctx.(*countdown)
+	if !isBudget || size < cpugate.Large {
+		return s.contentGate.Enter(ctx, size)
+	}
+	began := time.Now()
+	budget.extend(forever)
+	defer func() { budget.extend(time.Since(began) - forever) }()
+	return s.contentGate.Enter(budget.Context, size) //nolint:contextcheck // it is the parent of ctx
 }
 
 // timeout returns the request timeout. A state that travels in parts gets extra time to be sent

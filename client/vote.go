@@ -45,13 +45,13 @@ func (a *Agent) VoteYes(ctx context.Context, txn string, state []byte, quiet boo
 		return err
 	}
 	defer a.unlock()
-	a.fetchBase(ctx, &o, len(state))
 	req := a.saveRequest(&o)
 	req.Vote = &hawserv1.StagedVote{Txn: txn, Quiet: quiet, Attempt: o.txnAttempt}
-	out := a.outgoing(state)
+	out := a.outgoing(ctx, state, &o)
 	if err := o.checkHash(a.id, out); err != nil {
 		return err
 	}
+	a.fetchBase(ctx, &o, out)
 	_, err = a.sendState(ctx, out, req, id, repeat)
 	return err
 }
@@ -195,7 +195,10 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	if err := o.check(a, len(next)); err != nil {
 		return err
 	}
-	out := a.outgoing(next)
+	if b.w.voter == nil { // package agent never modifies an encoded state
+		next = bytes.Clone(next)
+	}
+	out := a.outgoing(ctx, next, o)
 	req := a.saveRequest(o)
 	req.Vote = &hawserv1.StagedVote{Txn: b.id.ID, Quiet: b.quiet(), Attempt: b.attempt}
 	head := b.req.Head
@@ -205,7 +208,7 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	b.w.staged = &stagedState{
 		txn:           b.key,
 		askedRevision: b.askedRevision,
-		state:         bytes.Clone(next),
+		state:         next,
 		at:            versionMeta{agent: a.id, generation: b.generation, sha: out.hash, marks: out.marks},
 	}
 	repeat := false

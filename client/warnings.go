@@ -37,6 +37,8 @@ const maxWarnedAgents = 100
 type warnings struct {
 	mu     sync.Mutex
 	agents map[hazard]map[hawser.AgentID]bool // guarded by mu
+
+	smallCache sync.Once
 }
 
 // add records a hazard of an agent, and reports whether to log it.
@@ -72,6 +74,15 @@ func (a *Agent) warnOfSave(before position, o *saveOptions) {
 	if before.hasState && before.schema != "" && !o.hasSchema {
 		a.warnOnce(schemaDroppedBySave, before.head)
 	}
+}
+
+// warnOfSmallCache logs that an explicit limit has cost a running agent the base of its delta, once per client.
+func (a *Agent) warnOfSmallCache() {
+	cfg := &a.client.cfg
+	a.client.warnings.smallCache.Do(func() {
+		cfg.Logger.Warn("running agents save whole states instead of deltas, because the cache cannot hold them; raise Config.MaxCachedBytes, or leave it unset",
+			"agent", a.id.String(), "max_cached_bytes", cfg.MaxCachedBytes)
+	})
 }
 
 // warnOfShared logs that two calls wait for one answer, once per asking agent.

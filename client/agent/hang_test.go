@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hawserdb/hawser/client"
 )
 
 // Claim: by default, a step counts as hung if it shows no progress for far longer than earlier
@@ -99,9 +101,14 @@ func TestTurnSave_IsNoHang(t *testing.T) {
 		v.detector.extended = extendedHangLimit
 		over, end := context.WithCancel(t.Context())
 		end()
+		c, err := client.Dial(client.Config{}) // makes no call
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = c.Close() }()
 		// This ownership has a nil semaphore for saves, so every save blocks until its context
 		// ends.
-		owner := &ownership[int]{runner: &runner[int]{cfg: &cfg, tracker: v}, lock: &stateLock{}, ctx: over}
+		owner := &ownership[int]{runner: &runner[int]{cfg: &cfg, client: c, tracker: v}, lock: &stateLock{}, ctx: over}
 		turn := &Turn[int]{State: new(int), ownership: owner}
 		v.beginStep()
 		ctx, cancel := context.WithCancel(t.Context())

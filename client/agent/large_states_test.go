@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // useOneCPU sets GOMAXPROCS to 1 until the test ends.
@@ -93,4 +94,94 @@ func TestRun_EncodersWaitForAMutex(t *testing.T) {
 			}
 		})
 	}
+}
+
+// crowd records how many goroutines compute at once.
+type crowd struct {
+	mu        sync.Mutex
+	now, peak int
+}
+
+func (c *crowd) add(n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.now += n
+	c.peak = max(c.peak, c.now)
+}
+
+// compute stays runnable while the scheduler runs all other goroutines many times.
+func (c *crowd) compute() {
+	c.add(1)
+	defer c.add(-1)
+	for range 2000 {
+		runtime.Gosched()
+	}
+}
+
+// crowdedCodec is a codec that computes for each state.
+type crowdedCodec struct {
+	agent.Codec
+
+	crowd *crowd
+}
+
+func (c crowdedCodec) Encode(state any) ([]byte, error) {
+	c.crowd.compute()
+	return c.Codec.Encode(state)
+}
+
+func (c crowdedCodec) Decode(data []byte, state any) error {
+	c.crowd.compute()
+	return c.Codec.Decode(data, state)
+}
+
+// Claim: one CPU encodes or decodes only a few large states at once, when many agents start, finish their
+// steps or vote together. Small states have no such limit.
+func TestRun_LimitsTheCodingOfLargeStates(t *testing.T) {
+	const agents, few = 24, 3
+	for size, isLimited := range map[int]bool{100: false, 100 << 10: true} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			useOneCPU(t)
+			simtest.Run(t, func(t *testing.T) {
+				f := newChats(t, agents, size)
+				var coders crowd
+				f.cfg.Codec = crowdedCodec{agent.JSON, &coders}
+				f.cfg.Participant.Prepare = addOne
+				f.run(dial(t, f.cluster))
+				f.awaitSteps(0)
+				close(f.modelReturns)
+				f.awaitSteps(1)
+				f.transact()
+				if got := coders.peak <= few; got != isLimited {
+					t.Errorf("%d states were coded at once; want a limit of %d: %t", coders.peak, few, isLimited)
+				}
+			})
+		})
+	}
+}
+
+// Claim: agents under Run can wait for each other in OnEvent, although at most 64 restore at once.
+func TestRun_OwnedEventHoldsNoPlace(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		const agents = 100
+		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()
+		var owned atomic.Int64
+		all := make(chan struct{})
+		defer close(all)
+		for i := range agents {
+			cfg, _ := config(fmt.Sprint("crew/", i))
+			cfg.TTL = time.Minute
+			cfg.OnEvent = func(e agent.Event) {
+				if e.Kind == agent.Owned {
+					owned.Add(1)
+					<-all
+				}
+			}
+			start(t, c, cfg, awaitMessage)
+		}
+		time.Sleep(5 * time.Second)
+		if n := owned.Load(); n != agents {
+			t.Errorf("%d agents have reported their ownership, want %d", n, agents)
+		}
+	})
 }

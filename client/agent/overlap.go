@@ -15,9 +15,10 @@ import (
 // changes.state. It keeps none if that would alter the stored value, as it can with a decoder that
 // reorders a list. It warns of the omitted data that it keeps.
 func (t *ownership[S]) keepUnchanged(changes *staged[S]) (err error) {
+	defer t.awaitCPU(len(changes.encoded)).Leave()
 	want := changes.encoded
 	if changes.unknown != nil { // compare only the fields of the type
-		if want, err = t.encode(changes.state, nil); err != nil {
+		if want, err = t.encodeNow(changes.state, nil); err != nil {
 			return err
 		}
 	}

@@ -6,7 +6,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/graft"
+	"github.com/hawserdb/hawser/client/internal/link"
 	"github.com/hawserdb/hawser/client/internal/payload"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
@@ -105,7 +105,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 	}
 	if found.isNew { // encode the initial state now: the step may modify it, and Config.New may not return the same state again
 		t.kept.version = found.version
-		t.kept.state, _ = t.encode(found.state, nil) // if encoding fails, savedState reports the error later
+		t.kept.state, _ = t.encodeInitial() // if encoding fails, savedState reports the error later
 	}
 	defer t.closeStream()
 	defer t.tasks.Wait()
@@ -281,13 +281,12 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 // finish records the result of a step, and reports whether a save is due. If last is true, the next
 // version marks the agent as finished.
 func (t *ownership[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
-	data, err := t.encode(turn.State, t.unknown)
-	if err == nil && t.unknown != nil { // the next step changes this state
-		t.unknown, err = unknown.Find(data, turn.State)
-	}
+	defer t.awaitCPU(t.expectedSize()).Leave()
+	data, fields, err := t.encodeForNext(turn.State, t.unknown)
 	if err != nil {
 		return false, err
 	}
+	t.unknown = fields
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f := &t.pending
@@ -310,23 +309,6 @@ func (t *ownership[S]) carried() load {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.pending.load
-}
-
-// encode encodes the state and its unknown fields into bytes that later changes to the state do not
-// affect.
-func (t *ownership[S]) encode(state *S, fields *unknown.Fields) ([]byte, error) {
-	data, err := t.cfg.Codec.Encode(state)
-	if err != nil {
-		return nil, fmt.Errorf("agent %q: encode the state: %w", t.cfg.Name, err)
-	}
-	if t.cfg.Codec != JSON { // another codec may return bytes that alias the state
-		data = slices.Clone(data)
-	}
-	t.losses.Saved(t.cfg.Logger, t.cfg.bothForms(state, data))
-	if data, err = fields.Add(data, state); err != nil {
-		return nil, &SchemaError{Agent: t.cfg.Name, Version: t.claim.Agent().Head(), Schema: t.cfg.Schema, Want: t.cfg.Schema, Err: err}
-	}
-	return data, nil
 }
 
 // savePeriodically saves completed steps that have been unsaved for Config.Interval. It ends the
@@ -464,7 +446,7 @@ func (t *ownership[S]) beginSave(ctx context.Context) (f pendingSave, done func(
 func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, error) {
 	t.unsettled = nil
 	defer t.tracker.endSave()
-	common := []client.SaveOption{client.Schema(t.cfg.Schema), client.ContentType(t.cfg.Codec.ContentType())}
+	common := []client.SaveOption{client.Schema(t.cfg.Schema), client.ContentType(t.cfg.Codec.ContentType()), link.Of(t.client).ShareState()}
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		v, err := t.claim.Save(ctx, a.state, slices.Concat(a.opts, common)...)
 		if err == nil {

@@ -134,6 +134,7 @@ func (t *ownership[S]) checkVote(id hawser.TxnID, data []byte) error {
 	if t.cfg.Check == nil || data == nil {
 		return nil
 	}
+	defer t.awaitCPU(len(data)).Leave()
 	defer t.tracker.callbacks.Begin(watchdog.InTxn("Check", id.ID))()
 	state, err := t.decodeCopy(data)
 	if err != nil {
@@ -187,17 +188,19 @@ func (t *ownership[S]) savedState(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer t.awaitCPU(len(cp.State)).Leave()
 	d, err := decode(t.cfg, t.losses, head, cp.Version.Schema, cp.State)
 	if err != nil {
 		return nil, err
 	}
-	return t.encode(d.state, d.unknown)
+	return t.encodeNow(d.state, d.unknown)
 }
 
-// keep caches the state of a version, so that the next transaction need not restore it.
+// keep caches the state of a version, so that the next transaction need not restore it. The client's
+// cache holds the same bytes after a save or a commit.
 func (t *ownership[S]) keep(version uint64, state []byte) {
 	if t.cfg.Participant.Prepare == nil {
-		return
+		state = nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -207,33 +210,50 @@ func (t *ownership[S]) keep(version uint64, state []byte) {
 // change returns the result of applying a transaction to a state. The result is zero for no change.
 // isHeld is set if data encodes the state of a waiting step.
 func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRequest, isHeld bool) (next staged[S], err error) {
-	defer t.tracker.callbacks.Begin(watchdog.InTxn("Prepare", req.ID.ID))()
-	before, err := decodeState[S](t.cfg.Codec, bytes.Clone(data)) // a codec may keep the bytes
+	before, origins, err := t.copyForPrepare(data, req.ID, isHeld)
 	if err != nil {
 		return next, err
 	}
-	if isHeld {
-		base, err := t.decodeCopy(data)
-		if err != nil {
-			return next, err
-		}
-		next.origins = graft.Trace(t.state, base, before.state)
-	}
-	next.state, err = t.cfg.Participant.Prepare(ctx, before.state, req)
+	next.origins = origins
+	next.state, err = t.callPrepare(ctx, before.state, req)
 	if err != nil {
 		return staged[S]{}, err
 	}
 	if next.state == nil {
 		return staged[S]{}, nil
 	}
-	next.encoded, err = t.encode(next.state, before.unknown)
+	defer t.awaitCPU(len(data)).Leave()
+	defer t.watchPrepare(req.ID)()
+	next.encoded, next.unknown, err = t.encodeForNext(next.state, before.unknown)
 	if err != nil {
 		return staged[S]{}, err
 	}
-	if before.unknown != nil {
-		next.unknown, err = unknown.Find(next.encoded, next.state)
+	return next, nil
+}
+
+// copyForPrepare decodes data. If isHeld is set, it also relates the result to the waiting step's state.
+func (t *ownership[S]) copyForPrepare(data []byte, id hawser.TxnID, isHeld bool) (decoded[S], *graft.Origins, error) {
+	defer t.awaitCPU(len(data)).Leave()
+	defer t.watchPrepare(id)()
+	before, err := decodeState[S](t.cfg.Codec, bytes.Clone(data)) // a codec may keep the bytes
+	if err != nil || !isHeld {
+		return before, nil, err
 	}
-	return next, err
+	base, err := t.decodeCopy(data)
+	if err != nil {
+		return before, nil, err
+	}
+	return before, graft.Trace(t.state, base, before.state), nil
+}
+
+func (t *ownership[S]) callPrepare(ctx context.Context, state *S, req client.TxnRequest) (*S, error) {
+	defer t.watchPrepare(req.ID)()
+	return t.cfg.Participant.Prepare(ctx, state, req)
+}
+
+// watchPrepare makes the agent unhealthy if end is not called in time.
+func (t *ownership[S]) watchPrepare(id hawser.TxnID) (end func()) {
+	return t.tracker.callbacks.Begin(watchdog.InTxn("Prepare", id.ID))
 }
 
 // withdraw returns cause, which prevents a yes vote although Prepare has accepted the transaction for

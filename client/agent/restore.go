@@ -51,7 +51,7 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, version: head.Version.Number, effects: head.Effects, isNew: true}, nil
 	}
 	if err == nil {
-		state, err := r.decode(head)
+		state, err := r.decode(ctx, head)
 		if err == nil {
 			r.endRestore(head.Version.Number)
 			return restored[S]{decoded: state, version: head.Version.Number, effects: head.Effects}, nil
@@ -86,7 +86,12 @@ func (r *runner[S]) head(ctx context.Context, claim *client.Claim) (client.Check
 }
 
 // decode returns the state of a version. The agent is unhealthy if that takes too long.
-func (r *runner[S]) decode(cp client.Checkpoint) (decoded[S], error) {
+func (r *runner[S]) decode(ctx context.Context, cp client.Checkpoint) (decoded[S], error) {
+	r.stateSize.Store(int64(len(cp.State)))
+	defer r.codecGate().Enter(ctx, len(cp.State)).Leave()
+	if ctx.Err() != nil {
+		return decoded[S]{}, context.Cause(ctx)
+	}
 	defer r.tracker.callbacks.Begin(fmt.Sprintf("the migration or check of version %d", cp.Version.Number))()
 	return decode(r.cfg, r.losses, cp.Version.Number, cp.Version.Schema, cp.State)
 }
@@ -133,7 +138,7 @@ func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error
 		}
 		cp, err := a.Restore(ctx, client.AtVersion(v.Number))
 		if err == nil {
-			_, err = r.decode(cp)
+			_, err = r.decode(ctx, cp)
 		}
 		if err == nil {
 			return r.rollBack(ctx, claim, v.Number, newest)
@@ -174,7 +179,7 @@ func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, new
 	if err != nil {
 		return restored[S]{}, err
 	}
-	state, err := r.decode(cp)
+	state, err := r.decode(ctx, cp)
 	if err != nil {
 		return restored[S]{}, err
 	}

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -18,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client/anomaly"
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/client/internal/deflog"
+	"github.com/hawserdb/hawser/client/internal/link"
 	"github.com/hawserdb/hawser/client/internal/roundtrip"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
@@ -227,6 +229,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 	if err := cfg.withDefaults(); err != nil {
 		return err
 	}
+	defer link.Of(r.client).Pin(r.client.Agent(cfg.Name).ID())()
 	tracker, unregister := register(cfg)
 	defer unregister()
 	r.tracker = tracker
@@ -296,6 +299,8 @@ type runner[S any] struct {
 	tracker  *statusTracker
 	reporter client.Reporter
 	commits  stepCommits
+	// stateSize is the size of the state that was last decoded or encoded, in bytes.
+	stateSize atomic.Int64
 	// warned holds the subjects of the logged warnings. The state lock guards it.
 	warned map[hazard][]string
 	// releasedFor is the last transaction for which the runner has left the agent to another build.
@@ -344,20 +349,21 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	if claim == nil {
 		claim, err = r.wait(ctx)
 	}
-	defer r.restoring.End()
-	if err == nil {
-		if err = r.admit(ctx, claim); err != nil {
-			r.release(ctx, claim)
-		}
-	}
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil // Run was stopped, and there is nothing to save
 	case err != nil:
 		return err
 	}
+	defer r.restoring.End()
+	if err := r.admit(ctx, claim); err != nil {
+		return r.abandon(ctx, claim, err)
+	}
 	r.tracker.setClaim(claim)
 	r.emit(Event{Kind: Owned})
+	if err := claim.Do(ctx, r.restoring.Begin); err != nil {
+		return r.abandon(ctx, claim, err)
+	}
 	r.logTakeover(ctx, claim)
 	stopLearning := r.learn(ctx)
 	// Keep the ownership after ctx ends, because the last save needs the claim.
@@ -374,18 +380,24 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	return err
 }
 
-// admit waits for the agent's turn to restore its state, and checks that it may run.
+// admit checks that the agent may run. Under Run, it frees its place among the restores afterwards, so
+// that OnEvent cannot delay other agents.
 func (r *runner[S]) admit(ctx context.Context, claim *client.Claim) error {
-	err := claim.Do(ctx, func(ctx context.Context) error {
-		if err := r.restoring.Begin(ctx); err != nil {
-			return err
-		}
-		return r.checkQuarantine(ctx, claim)
-	})
-	if err != nil {
-		return cmp.Or(claim.Err(), err)
+	if r.pooled == nil {
+		defer r.restoring.End()
 	}
-	return nil
+	return claim.Do(ctx, func(ctx context.Context) error { return r.checkQuarantine(ctx, claim) })
+}
+
+// abandon releases the claim of an agent that could not start because of err, and returns the result of
+// [runner.own].
+func (r *runner[S]) abandon(ctx context.Context, claim *client.Claim, err error) error {
+	err = cmp.Or(claim.Err(), err)
+	r.release(ctx, claim)
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // Run was stopped, and there is nothing to save
+	}
+	return err
 }
 
 // checkQuarantine is like [Allowed], but uses the answer in the grant unless that answer is older than
@@ -396,6 +408,9 @@ func (r *runner[S]) checkQuarantine(ctx context.Context, claim *client.Claim) er
 	r.isRestart = r.claim != nil
 	if !needsRecord {
 		return nil
+	}
+	if err := r.restoring.Begin(ctx); err != nil {
+		return err
 	}
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		err := Allowed(ctx, r.client, r.cfg.Name)
@@ -445,9 +460,5 @@ func (r *runner[S]) wait(ctx context.Context) (*client.Claim, error) {
 // follow keeps the cached state current until ctx ends. It is only an optimization: missing data is
 // fetched when the claim is granted.
 func (r *runner[S]) follow(ctx context.Context) {
-	for _, err := range r.client.Agent(r.cfg.Name).Follow(ctx) {
-		if err != nil {
-			return
-		}
-	}
+	link.Of(r.client).Preload(ctx, r.client.Agent(r.cfg.Name))
 }

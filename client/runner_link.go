@@ -1,0 +1,58 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/cpugate"
+	"github.com/hawserdb/hawser/client/internal/link"
+)
+
+// runnerLink holds the operations that only package agent may use. That package gets it from [link.Of].
+type runnerLink struct{ shared *shared }
+
+// runnerCarrier is an alias, so that the field that embeds it is unexported.
+type runnerCarrier = link.Carrier[runnerLink]
+
+// Pin keeps the agent's newest state in the cache until unpin is called. Only an explicit
+// [Config.MaxCachedBytes] can evict the state.
+func (l runnerLink) Pin(agent hawser.AgentID) (unpin func()) {
+	l.shared.cache.pin(agent)
+	return func() { l.shared.cache.unpin(agent) }
+}
+
+// ShareState returns an option with which the cache keeps the saved state instead of a copy. The caller
+// must never modify that state.
+func (runnerLink) ShareState() SaveOption {
+	return saveOption(func(o *saveOptions) { o.sharesState = true })
+}
+
+// Preload keeps the agent's cached state current, until ctx ends or an error occurs.
+func (runnerLink) Preload(ctx context.Context, a *Agent) {
+	for _, err := range a.follow(ctx, restoreOption(func(o *readOptions) { o.sharesState = true })) {
+		if err != nil {
+			return
+		}
+	}
+}
+
+// CodecGate returns the gate for encoding and decoding states.
+func (l runnerLink) CodecGate() *cpugate.Gate { return l.shared.codecGate }
+
+// FinishEffects records the outcomes that opts would record with a save; see [EffectDone].
+func (runnerLink) FinishEffects(ctx context.Context, claim *Claim, opts []SaveOption) error {
+	var o saveOptions
+	for _, opt := range opts {
+		opt.applySave(&o)
+	}
+	fenced := effectOptions{writeOptions: writeOptions{fence: claim.grant.GetToken()}}
+	for _, end := range o.effects {
+		if _, err := claim.agent.finishEffect(ctx, end, fenced); err != nil {
+			return err
+		}
+	}
+	return nil
+}
