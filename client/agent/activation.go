@@ -44,7 +44,11 @@ var keptLabels = []string{
 type activation struct {
 	client.DueClaim
 
-	slots *slots
+	slots      *slots
+	recipients *recipients
+	// hasLeftSlot is set once a save has waited for a full inbox without a slot. isPostponed is set if a
+	// save has given up instead.
+	hasLeftSlot, isPostponed atomic.Bool
 	// end releases the agent after a run that ended with err. Only its first call has an effect.
 	end func(err error)
 	// headLabels holds all labels of the version that was granted or last saved.
@@ -83,8 +87,8 @@ type activation struct {
 	isIgnoring bool
 }
 
-func newActivation(due client.DueClaim, slots *slots) *activation {
-	a := &activation{DueClaim: due, slots: slots, clusterTime: due.Time, readAt: time.Now(), handled: math.Inf(-1)}
+func newActivation(due client.DueClaim, slots *slots, recipients *recipients) *activation {
+	a := &activation{DueClaim: due, slots: slots, recipients: recipients, clusterTime: due.Time, readAt: time.Now(), handled: math.Inf(-1)}
 	if retries, err := strconv.ParseInt(due.Head().Labels[hawser.LabelRetries], 10, 32); err == nil {
 		a.retries.Store(int32(max(retries, 0)))
 	}
@@ -215,6 +219,9 @@ func (a *activation) message(ctx context.Context) (m hawser.Message, err error) 
 // hasWork reports whether the agent needs another step under this claim. The runner calls it before
 // each step.
 func (a *activation) hasWork(ctx context.Context) (bool, error) {
+	if a.hasLeftSlot.Load() { // another agent may have the slot, so further steps need a new claim
+		return false, nil
+	}
 	isFirst := a.steps == 0
 	a.isWoken, a.newWake = false, nil
 	if a.isUnfinished && a.Head().Labels[labelUnfinishedMessage] != "" {

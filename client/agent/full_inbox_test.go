@@ -6,6 +6,7 @@ package agent_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
@@ -93,5 +95,185 @@ func TestServe_WaitsForAConsumerUnderRun(t *testing.T) {
 		if n := consumer.count(); n != senders {
 			t.Errorf("%d findings have arrived, want %d", n, senders)
 		}
+	})
+}
+
+// hubFleet is a worker with two slots, whose agents each send one finding to a hub with a full inbox.
+type hubFleet struct {
+	t      *testing.T
+	client *client.Client
+	hub    string
+	// savesMidStep makes the senders call Turn.Save.
+	savesMidStep bool
+
+	collector      collector
+	warnings       lineCounter
+	steps, charges atomic.Int64
+}
+
+// waitingSaves is the number of saves that may wait without a slot.
+const waitingSaves = 500
+
+// startHubFleet makes the senders due before the hub.
+func startHubFleet(t *testing.T, hub string, senders int) *hubFleet {
+	t.Helper()
+	f := &hubFleet{t: t, client: simtest.StartCluster(t, 1, simtest.InMemory).Client(), hub: hub}
+	simtest.AwaitLevel(t, f.client)
+	var posting sync.WaitGroup
+	for i := range senders {
+		posting.Go(func() {
+			if _, err := f.client.Send(t.Context(), fmt.Sprint("chat/", i), []byte("go"), client.CreateRecipient()); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	posting.Wait()
+	time.Sleep(time.Second)
+	fillInbox(t, f.client, hub)
+	return f
+}
+
+func (f *hubFleet) serve() (stop func()) {
+	service := agent.Service[tally]{
+		Prefix: "chat", Concurrency: 2,
+		Config:  agent.Config[tally]{TTL: 10 * time.Minute, StepLimit: 2 * time.Second, Logger: f.warnings.logger()},
+		OnError: func(name string, err error) { f.t.Errorf("%s has failed: %v", name, err) },
+	}
+	ctx, cancel := context.WithCancel(f.t.Context())
+	var worker sync.WaitGroup
+	worker.Go(func() {
+		if err := agent.Serve(ctx, f.client, service, f.step); err != nil {
+			f.t.Error(err)
+		}
+	})
+	stop = func() {
+		cancel()
+		worker.Wait()
+	}
+	f.t.Cleanup(stop)
+	return stop
+}
+
+func (f *hubFleet) step(ctx context.Context, turn *agent.Turn[tally]) error {
+	name := turn.Claim().Agent().ID().Name
+	if name == f.hub {
+		return f.collector.step(ctx, turn)
+	}
+	f.steps.Add(1)
+	if _, err := turn.Message(ctx); err != nil {
+		return err
+	}
+	effect, mayRun, err := turn.Claim().BeginEffect(ctx, "charge", hawser.OnUnknownAsk)
+	if err != nil {
+		return err
+	}
+	if mayRun {
+		f.charges.Add(1)
+		turn.With(client.EffectDone("charge", nil))
+	} else if effect.State != hawser.EffectDone {
+		return fmt.Errorf("the effect has the state %v", effect.State)
+	}
+	turn.Send(f.hub, []byte(name))
+	if !f.savesMidStep {
+		return nil
+	}
+	if _, err := turn.Save(ctx); err != nil {
+		return err
+	}
+	time.Sleep(time.Second) // the worker checks for a hang meanwhile
+	return nil
+}
+
+// expectFindings waits until each sender's finding has arrived, and checks that nothing happened twice.
+func (f *hubFleet) expectFindings(senders int) {
+	f.t.Helper()
+	for began := time.Now(); f.collector.count() < senders; time.Sleep(time.Second) {
+		if time.Since(began) > 5*time.Minute {
+			f.t.Fatalf("%d of %d findings have arrived", f.collector.count(), senders)
+		}
+	}
+	time.Sleep(10 * time.Second)
+	heard := slices.Compact(slices.Sorted(slices.Values(f.collector.heard)))
+	if len(heard) != senders || f.collector.count() != senders {
+		f.t.Errorf("%d findings of %d senders have arrived, want %d", f.collector.count(), len(heard), senders)
+	}
+	if n := int(f.charges.Load()); n != senders {
+		f.t.Errorf("%d effects have run, want %d", n, senders)
+	}
+}
+
+// holdHub keeps the worker from claiming the hub until release is called.
+func (f *hubFleet) holdHub() (release func()) {
+	claim, err := f.client.Agent(f.hub).Claim(f.t.Context(), client.TTL(10*time.Minute))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return func() {
+		if err := claim.Release(f.t.Context()); err != nil {
+			f.t.Error(err)
+		}
+	}
+}
+
+// Claim: senders cannot keep a served hub from its slot. Only those beyond the allowance repeat their steps,
+// none fails or repeats an effect, and the worker logs one warning.
+func TestServe_SendersLetTheirHubRun(t *testing.T) {
+	testutil.Medium(t)
+	for _, savesMidStep := range []bool{false, true} {
+		t.Run(fmt.Sprint("mid-step=", savesMidStep), func(t *testing.T) {
+			simtest.Run(t, func(t *testing.T) {
+				const senders, heldFor = waitingSaves + 4, 8
+				f := startHubFleet(t, "chat/hub", senders)
+				f.savesMidStep = savesMidStep
+				release := f.holdHub()
+				f.serve()
+				eventually(t, "all senders run", func() bool { return f.charges.Load() == senders })
+				time.Sleep(heldFor * time.Second)
+				if repeated := f.steps.Load() - senders; repeated < 1 || repeated > 2*(heldFor+1) {
+					t.Errorf("%d steps were repeated, want some, and at most one per slot and second", repeated)
+				}
+				release()
+				f.expectFindings(senders)
+				if n := f.warnings.count.Load(); n != 1 {
+					t.Errorf("%d lines are logged, want 1", n)
+				}
+			})
+		})
+	}
+}
+
+// Claim: no step is repeated for a recipient outside the prefix, even beyond the allowance.
+func TestServe_NeverPostponesForAnotherPrefix(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		const senders = waitingSaves + 4
+		f := startHubFleet(t, "chatter", senders)
+		f.serve()
+		eventually(t, "all slots are taken", func() bool { return f.steps.Load() >= waitingSaves+2 })
+		time.Sleep(5 * time.Second)
+		cfg, _ := config(f.hub)
+		start(t, f.client, cfg, f.collector.step)
+		f.expectFindings(senders)
+		if n := f.steps.Load(); n != senders {
+			t.Errorf("%d steps have run, want %d", n, senders)
+		}
+	})
+}
+
+// Claim: a worker that stops while its saves wait reports no failure, and records their effects.
+func TestServe_StopsWhileAnInboxIsFull(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		const senders = 5
+		f := startHubFleet(t, "chat/hub", senders)
+		release := f.holdHub()
+		stop := f.serve()
+		time.Sleep(10 * time.Second)
+		if n := f.steps.Load(); n != senders {
+			t.Errorf("%d steps have run in two slots, want %d", n, senders)
+		}
+		stop()
+		release()
+		f.serve()
+		f.expectFindings(senders)
 	})
 }

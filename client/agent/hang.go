@@ -216,6 +216,13 @@ func (v *statusTracker) unlessEffects(f func()) bool {
 	return true
 }
 
+// hasBegunEffects reports whether the running step has begun an effect with BeginEffect, and not finished it.
+func (v *statusTracker) hasBegunEffects() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return len(v.calls.begun) > 0
+}
+
 // hasEffects reports whether the function of an effect is running, or its result is being recorded.
 func (v *statusTracker) hasEffects() bool {
 	v.mu.Lock()

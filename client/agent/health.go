@@ -67,6 +67,7 @@ type statusTracker struct {
 	problem   string        // the error of the failing save, or ""
 	refused   bool          // true if the store rejects the save, which is then retried
 	blockedBy string        // why a save waits for another agent, or ""
+	blockedAt time.Time     // when the save began to wait; valid while blockedBy is set
 	began     time.Time     // start time of the step, moved forward by the time that the step has spent waiting; zero between steps
 	waiting   time.Time     // when the step began to wait, or zero
 	awaited   string        // describes the event that the step is waiting for
@@ -143,8 +144,13 @@ func (v *statusTracker) endSave() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.refused = false
-	if v.blockedBy != "" {
-		v.blockedBy, v.lastProgress = "", time.Now()
+	if v.blockedBy == "" {
+		return
+	}
+	v.blockedBy = ""
+	v.lastProgress = time.Now()
+	if v.waiting.IsZero() && !v.began.IsZero() { // the wait does not count toward the step's limit
+		v.began = v.began.Add(min(time.Since(v.blockedAt), time.Since(v.began)))
 	}
 }
 
@@ -155,6 +161,9 @@ func (v *statusTracker) blockSave(err error) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	before := v.blockedBy
+	if before == "" {
+		v.blockedAt = time.Now()
+	}
 	v.blockedBy, v.problem, v.refused = err.Error(), "", false
 	return v.blockedBy != before
 }

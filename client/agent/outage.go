@@ -66,6 +66,8 @@ func (r *runner[S]) runWithRetries(ctx, owned context.Context, claim *client.Cla
 		r.reclaim = false
 		_, isSaved := errors.AsType[*StepError](err) // a StepError means that all earlier steps are saved
 		switch {
+		case r.served != nil && r.served.isPostponed.Load():
+			return nil
 		case !r.isOutage(err):
 			return err
 		case owned.Err() != nil:

@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client/internal/unknown"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // ownership holds the state of one period in which this process owns the agent.
@@ -55,9 +56,12 @@ type ownership[S any] struct {
 	// unsettled is the last save if the outcome of that save is unknown, and otherwise nil. The
 	// saving semaphore guards the field.
 	unsettled *attempt[S]
-	mu        sync.Mutex
-	pending   pendingSave // guarded by mu
-	kept      snapshot    // the newest version that this process created, or the initial state of a new agent; guarded by mu
+	// refusedAfterStop is when a served save first met a full inbox after stopping was closed. The saving
+	// semaphore guards the field.
+	refusedAfterStop time.Time
+	mu               sync.Mutex
+	pending          pendingSave // guarded by mu
+	kept             snapshot    // the newest version that this process created, or the initial state of a new agent; guarded by mu
 	// stream is the writer of the output stream once a step has streamed; guarded by mu.
 	stream *client.StreamWriter
 	// stepWaiting is true while a step is in a wait. The state may then contain unsaved changes.
@@ -442,11 +446,17 @@ func (t *ownership[S]) beginSave(ctx context.Context) (f pendingSave, done func(
 
 // save retries an attempt until it succeeds, it fails permanently, or ctx ends. If the outcome is
 // still unknown, save stores the attempt in t.unsettled, to be retried before any other save. If a
-// recipient of a message does not exist, save waits for that agent until Run is stopped.
+// recipient of a message does not exist, save waits for that agent until Run is stopped. For a
+// served save that meets a full inbox, see [ownership.meetFullInbox].
 func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, error) {
 	t.unsettled = nil
 	defer t.tracker.endSave()
 	common := []client.SaveOption{client.Schema(t.cfg.Schema), client.ContentType(t.cfg.Codec.ContentType()), link.Of(t.client).ShareState()}
+	if t.served != nil {
+		ctx = wire.WithoutInboxWait(ctx)
+	}
+	var full inboxWait
+	defer full.end()
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		v, err := t.claim.Save(ctx, a.state, slices.Concat(a.opts, common)...)
 		if err == nil {
@@ -467,12 +477,17 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 			}
 			return v, err
 		}
-		if !isAbsent {
+		switch {
+		case t.served != nil && hawser.ReasonOf(err) == hawser.ReasonInboxFull:
+			if err := t.meetFullInbox(ctx, &full, a, err); err != nil {
+				return v, err
+			}
+		case !isAbsent:
 			t.emit(Event{Kind: SaveFailed, Err: err})
-		} else if t.tracker.blockSave(err) {
+		case t.tracker.blockSave(err):
 			t.emit(Event{Kind: Stalled, Err: err})
 		}
-		if !async.Sleep(ctx, pause/2+rand.N(pause)) {
+		if !async.Sleep(ctx, full.limit(pause/2+rand.N(pause))) {
 			if a.unknown {
 				t.unsettled = a
 			}

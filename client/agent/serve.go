@@ -24,7 +24,7 @@ type Service[S any] struct {
 	// Prefix selects the agents, in whole segments of their names. Required.
 	Prefix string
 	// Concurrency is the max number of agents that this call runs at once. If zero, it is 100.
-	// Up to 500 more steps, or Concurrency more if that is higher, may wait in [Turn.Ask].
+	// Up to 500 more steps, or Concurrency more if that is higher, may wait in [Turn.Ask] or for a full inbox.
 	// With Config.Participant, as many further agents may be claimed only for their votes.
 	Concurrency int
 	// Config applies to every agent. Name, Every and Anomalies must be unset. Once,
@@ -55,6 +55,10 @@ const (
 // If a step fails, panics or hangs (see Config.StepLimit), its changes are discarded. The cluster
 // retries the agent within 1 s, with a randomized backoff of up to a minute. Repeated crashes add the same
 // delays. A step that leaves all messages unread is saved, and the next step is delayed likewise.
+//
+// A save that sends to a full inbox waits without counting against Concurrency, and keeps its claim and
+// result. If too many wait and the recipient is under Prefix, the agent is postponed instead, so that the
+// recipient can run. That is no failure, but the step is repeated. Its finished effects are not.
 //
 // With Config.Participant, a transaction wakes its participants for their votes, from feature level 9 on.
 // A vote ignores the agent's wake time, limit and backoff, changes none of them, and causes no step.
@@ -89,6 +93,7 @@ func (s *Service[S]) serveTopic(ctx context.Context, c *client.Client, topic str
 	defer agents.Wait()
 	defer stop()
 	slots := newSlots(s.Concurrency)
+	recipients := newRecipients(c.Namespace(), s.Prefix, s.Config.Logger)
 	var losses roundtrip.Checker
 	for {
 		free := slots.awaitFree(ctx)
@@ -100,7 +105,7 @@ func (s *Service[S]) serveTopic(ctx context.Context, c *client.Client, topic str
 			return err
 		}
 		for _, due := range claims {
-			a := newActivation(due, slots)
+			a := newActivation(due, slots, recipients)
 			release := slots.take(a)
 			agents.Go(func() {
 				defer release()
@@ -175,6 +180,11 @@ func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
 		s.endVotes(ctx, a, err)
 		return
 	}
+	if a.isPostponed.Load() {
+		postpone(ctx, a.Claim, 0) // moves the agent to the end of its queue, and counts no failure
+		releaseClaim(ctx, a.Claim)
+		return
+	}
 	var delay time.Duration
 	if err != nil {
 		delay = failureDelay(err, a.Failures+max(int(a.retries.Load())-1, 0)) // both counts include the attempt that saved last
@@ -203,9 +213,13 @@ func (s *Service[S]) reportFailure(ctx context.Context, a *activation, delay tim
 // releaseFor releases a claim. If delay is positive, the agent is due after that delay.
 func releaseFor(ctx context.Context, claim *client.Claim, delay time.Duration) {
 	if delay > 0 {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-		defer cancel()
-		_ = claim.Postpone(ctx, delay) // if this fails, the agent is retried earlier
+		postpone(ctx, claim, delay)
 	}
 	releaseClaim(ctx, claim)
+}
+
+func postpone(ctx context.Context, claim *client.Claim, delay time.Duration) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	defer cancel()
+	_ = claim.Postpone(ctx, delay) // if this fails, the agent is retried earlier
 }

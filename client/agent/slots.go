@@ -10,19 +10,19 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// maxAsking is the max number of steps that wait for answers without a slot, unless the concurrency
+// maxAsking is the max number of steps that wait for answers or inboxes without a slot, unless the concurrency
 // is higher.
 const maxAsking = 500
 
-// slots limits the agents that one call of [Serve] runs. A step that waits for an answer uses no
-// slot, because the recipient may need that slot. The step then continues without waiting for a
+// slots limits the agents that one call of [Serve] runs. A step that waits for an answer or for a full
+// inbox uses no slot, because the recipient may need that slot. The step then continues without waiting for a
 // slot: it may hold a lock that the other steps need.
 type slots struct {
 	size  int
 	freed chan struct{} // signals that a slot may be free
 
 	mu sync.Mutex
-	// running holds the claimed agents, and asking counts the open questions of those that wait.
+	// running holds the claimed agents, and asking counts the open questions and waiting saves of each.
 	running map[*activation]bool
 	asking  map[*activation]int
 }
@@ -65,23 +65,43 @@ func (s *slots) take(a *activation) (release func()) {
 	}
 }
 
+// allowance returns the number of agents that may wait without a slot.
+func (s *slots) allowance() int { return max(maxAsking, s.size) }
+
 // beginAsking frees the slot of an agent until the caller calls end.
 func (s *slots) beginAsking(a *activation) (end func(), err error) {
+	if end = s.leave(a, false); end == nil {
+		return func() {}, hawser.Errorf(hawser.CodeUnavailable, "ask", a.Agent().ID().Name,
+			"%d steps of this worker already wait for answers or for full inboxes; a retry of the step gets its answer", s.allowance())
+	}
+	return end, nil
+}
+
+// leave frees the slot of an agent until the caller calls retake. It returns nil if too many agents wait.
+// Agents that cannot be postponed have a reserve, because they could otherwise occupy all slots.
+func (s *slots) leave(a *activation, usesReserve bool) (retake func()) {
+	limit := s.allowance()
+	if usesReserve {
+		limit += s.size
+	}
+	isFull := false
 	s.change(func() {
-		if limit := max(maxAsking, s.size); s.asking[a] == 0 && len(s.asking) >= limit {
-			err = hawser.Errorf(hawser.CodeUnavailable, "ask", a.Agent().ID().Name,
-				"%d steps of this worker already wait for answers; a retry of the step gets its answer", limit)
-		} else if s.running[a] {
+		isFull = s.asking[a] == 0 && len(s.asking) >= limit
+		if !isFull && s.running[a] {
 			s.asking[a]++
 		}
 	})
+	if isFull {
+		return nil
+	}
 	return func() {
 		s.change(func() {
-			if s.asking[a]--; s.asking[a] <= 0 {
+			s.asking[a]--
+			if s.asking[a] <= 0 {
 				delete(s.asking, a)
 			}
 		})
-	}, err
+	}
 }
 
 func (s *slots) change(update func()) {
