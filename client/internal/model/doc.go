@@ -6,6 +6,7 @@
 //     processes.
 //   - TestParticipate_Model mixes an owner's saves with transactions.
 //   - TestRollout_Model starts and stops two builds of an agent between transactions.
+//   - TestDeltas_Model runs long conversations through transactions, rollbacks and restores.
 //   - TestPrograms_Model runs generated programs with mistakes and outages under Run, RunPool and
 //     Serve, in virtual time.
 //
