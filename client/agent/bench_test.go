@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"runtime/pprof"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/hawserdb/hawser/client"
@@ -48,6 +49,7 @@ func BenchmarkRun_ChatStep(b *testing.B) {
 			if _, err := client.SaveJSON(b.Context(), c.Agent("template"), chat); err != nil {
 				b.Fatal(err)
 			}
+			keepRunning(b, c)
 			b.ReportAllocs()
 			b.ResetTimer()
 			for done := 0; done < b.N; done += steps {
@@ -57,6 +59,19 @@ func BenchmarkRun_ChatStep(b *testing.B) {
 			}
 		})
 	}
+}
+
+// keepRunning runs an idle agent until the benchmark ends, so that the others belong to one fleet.
+func keepRunning(b *testing.B, c *client.Client) {
+	b.Helper()
+	var running sync.WaitGroup
+	b.Cleanup(running.Wait)
+	running.Go(func() {
+		cfg, _ := config("idle")
+		if err := agent.Run(b.Context(), c, cfg, awaitMessage); err != nil {
+			b.Error(err)
+		}
+	})
 }
 
 // runChat forks the template, and runs the given number of steps.

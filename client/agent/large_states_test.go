@@ -138,7 +138,7 @@ func (c crowdedCodec) Decode(data []byte, state any) error {
 // Claim: one CPU encodes or decodes only a few large states at once, when many agents start, finish their
 // steps or vote together. Small states have no such limit.
 func TestRun_LimitsTheCodingOfLargeStates(t *testing.T) {
-	const agents, few = 24, 3
+	const agents, few = 24, 8
 	for size, isLimited := range map[int]bool{100: false, 100 << 10: true} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			useOneCPU(t)
@@ -184,4 +184,36 @@ func TestRun_OwnedEventHoldsNoPlace(t *testing.T) {
 			t.Errorf("%d agents have reported their ownership, want %d", n, agents)
 		}
 	})
+}
+
+// countingCodec counts the states that it decodes.
+type countingCodec struct {
+	agent.Codec
+
+	decoded *atomic.Int64
+}
+
+func (c countingCodec) Decode(data []byte, state any) error {
+	c.decoded.Add(1)
+	return c.Codec.Decode(data, state)
+}
+
+// Claim: a fleet under Run decodes every small state to check its first save, and a sample of the large ones.
+func TestRun_SamplesTheChecksOfLargeStates(t *testing.T) {
+	const agents = 70
+	for size, want := range map[int]int64{100: agents, 40 << 10: 33} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			simtest.Run(t, func(t *testing.T) {
+				f := newChats(t, agents, size)
+				var decoded atomic.Int64
+				f.cfg.Codec = countingCodec{agent.JSON, &decoded}
+				f.run(dial(t, f.cluster))
+				close(f.modelReturns)
+				f.awaitSteps(1)
+				if checks := decoded.Load() - agents; checks != want {
+					t.Errorf("%d saves were checked, want %d", checks, want)
+				}
+			})
+		})
+	}
 }

@@ -214,7 +214,7 @@ func Run[S any](ctx context.Context, c *client.Client, cfg Config[S], step Step[
 	limits, leave := startLimitsOf(c)
 	defer leave()
 	return run(ctx, &runner[S]{
-		cfg: &cfg, client: c, step: step, losses: new(roundtrip.Checker),
+		cfg: &cfg, client: c, step: step, losses: &roundtrip.Checker{Sampler: &limits.sampler},
 		claiming: permit{semaphore: limits.claiming}, restoring: permit{semaphore: limits.restoring}, lookups: &limits.lookups,
 	})
 }

@@ -44,6 +44,10 @@ const (
 // Checker logs each loss once. The zero value is ready to use, and is safe for concurrent use. A nil
 // Checker checks nothing.
 type Checker struct {
+	// Sampler limits the comparisons of large states, and may be shared with other Checkers. If it is nil,
+	// there is no limit.
+	Sampler *Sampler
+
 	mu     sync.Mutex
 	saves  map[reflect.Type]uint64
 	warned map[place]bool
@@ -91,7 +95,9 @@ func (c *Checker) Saved(log *slog.Logger, s State) {
 	if value = reflect.Indirect(value); !value.IsValid() || len(s.Data) > maxCompared || !c.isDue(value.Type()) {
 		return
 	}
-	w.decodeAndCompare(value, s)
+	if c.Sampler.allows(value.Type(), len(s.Data)) {
+		w.decodeAndCompare(value, s)
+	}
 }
 
 // Payload is a message, a question, an answer, a transaction's payload or an effect's result, in both
