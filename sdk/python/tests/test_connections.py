@@ -89,14 +89,14 @@ def test_a_late_response_ends_the_retry(monkeypatch):
 
 
 def test_only_a_waiting_call_has_keep_alive_probes(hawser, monkeypatch):
-    probed, send = [], http._Exchange._send
+    probed, send = [], http.Exchange._send
 
     def recorded(exchange, sock, head, body):
         if head.startswith(b"HEAD"):
             probed.append(bool(sock.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE)))
         return send(exchange, sock, head, body)
 
-    monkeypatch.setattr(http._Exchange, "_send", recorded)
+    monkeypatch.setattr(http.Exchange, "_send", recorded)
     with Hawser(hawser.url, timeout=600) as client:
         for wait in (1, 0):
             client._transport.call("HEAD", "openapi.json", wait=wait)

@@ -32,7 +32,7 @@ from hawserdb import (
     testing,
 )
 from hawserdb._tasks.calls import in_thread
-from hawserdb._transport.http import Interrupt
+from hawserdb._transport.interrupt import Interrupt
 
 
 def test_repeats_a_lost_save_elsewhere_under_one_key(hawser: testing.Server, agent: Agent) -> None:

@@ -22,7 +22,8 @@ from wait import until
 
 from hawserdb import AsyncHawser, Hawser, testing
 from hawserdb._transport import leader as _leader
-from hawserdb._transport.http import Transport, _Exchange
+from hawserdb._transport.exchange import Exchange
+from hawserdb._transport.http import Transport
 
 FOLLOWER, LEADER = "follower; term=2", "leader; term=2"
 
@@ -169,7 +170,7 @@ def test_avoids_a_failed_leader_until_the_next_search(relays, clock, fault):
 
 
 def test_the_attempt_at_a_hung_leader_shortens_the_next_attempt(relays, monkeypatch):
-    release, limits, run = threading.Event(), [], _Exchange.run
+    release, limits, run = threading.Event(), [], Exchange.run
 
     def recorded(exchange, *args):
         if args[0] == "PUT" and agent.name in args[1]:
@@ -180,7 +181,7 @@ def test_the_attempt_at_a_hung_leader_shortens_the_next_attempt(relays, monkeypa
         save(agent, 1)
         relays[2].on_request = lambda: release.wait(60)
         monkeypatch.setattr(_leader, "ATTEMPT", 0.5)
-        monkeypatch.setattr(_Exchange, "run", recorded)
+        monkeypatch.setattr(Exchange, "run", recorded)
         save(agent, 2)
         release.set()
     assert limits == pytest.approx([0.5, 59.5, 60], abs=0.01)

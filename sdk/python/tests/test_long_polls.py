@@ -34,7 +34,7 @@ from hawserdb._leases import hold, long_polls
 from hawserdb._leases.long_polls import LongPolls
 from hawserdb._tasks.calls import in_thread
 from hawserdb._transport import endpoint, http
-from hawserdb._transport.http import Interrupt
+from hawserdb._transport.interrupt import Interrupt
 
 HOUR = 3600.0
 LONG = 180  # seconds for a result on a busy machine

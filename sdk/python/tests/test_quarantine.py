@@ -14,7 +14,7 @@ from wait import until
 
 from hawserdb import Done, HawserError
 from hawserdb._tasks.calls import in_thread
-from hawserdb._transport.http import Answer
+from hawserdb._transport.exchange import Answer
 from hawserdb._workers import quarantine
 
 pytestmark = pytest.mark.usefixtures("long_leases")

@@ -17,7 +17,7 @@ import aged
 import pytest
 
 from hawserdb import Hawser, HawserError, testing
-from hawserdb._transport.http import Answer
+from hawserdb._transport.exchange import Answer
 
 TIMEOUT = 4.0  # the node gets half of this time to answer a progress query, even on a busy machine
 

@@ -43,7 +43,7 @@ from .._store.resolution import ResolutionWait, unknown_effect
 from .._store.turn_stream import TurnStream
 from .._tasks.scheduler import blocking, spawn_background
 from .._tasks.waits import Flag, block, can_suspend, resolve
-from .._transport.http import Interrupt
+from .._transport.interrupt import Interrupt
 from .._workers.health import HealthMonitor
 from .._workers.quarantine import check_quarantine
 from .question import Questions

@@ -19,7 +19,7 @@ from .._codec import state as _state
 from .._store.message import part_of
 from .._tasks.waits import Wait
 from .._transport.connection import Connection
-from .._transport.http import Interrupt
+from .._transport.interrupt import Interrupt
 from .step_commits import recording
 
 TIMEOUT, MAX_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds

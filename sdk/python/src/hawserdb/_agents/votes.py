@@ -40,7 +40,7 @@ from .._store.message import payload_of
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import blocking
 from .._tasks.waits import Notifier, Wait
-from .._transport.http import Interrupt
+from .._transport.interrupt import Interrupt
 from .attempt import Attempt, FailureReporter
 from .overlap import Overlap
 from .parts import parts_of, patch

@@ -52,7 +52,7 @@ from .._tasks.scheduler import MAX_WORKERS as MAX_WORKERS
 from .._tasks.scheduler import Task, blocking, scheduler
 from .._tasks.waits import Pending, block, resolve
 from .._transport.connection import Connection
-from .._transport.http import Interrupt
+from .._transport.interrupt import Interrupt
 from .._workers.health import Checks, HealthMonitor
 from .aio_effect import LoopCall
 from .client import ASKER_TTL, Hawser

@@ -38,8 +38,9 @@ from .._store.watch import Watch
 from .._tasks.calls import CallPolicy
 from .._tasks.waits import block, can_suspend
 from .._transport.credentials import Credentials, environment
+from .._transport.exchange import Answer
 from .._transport.folder import Folder, is_folder
-from .._transport.http import DEFAULT_URL, Answer, Transport
+from .._transport.http import DEFAULT_URL, Transport
 from .._transport.pin import parse_cluster
 from .._workers.health import Checks, HealthMonitor
 

@@ -18,7 +18,7 @@ from collections.abc import Iterator
 
 from .._base.errors import OutcomeUnknown
 from .._base.monotonic import now
-from .._transport.http import Interrupt
+from .._transport.interrupt import Interrupt
 
 MAX_POLL_RATE = 50  # polls that end per second at one node, unless they have the max wait
 # Min seconds between two aborts of a node's polls. Each aborted poll needs a new connection, which

@@ -30,7 +30,9 @@ from .._codec.save_cache import SaveCache
 from .._leases.hold import LONG_POLL, TTL, Hold, Holder, held
 from .._tasks import hang as _hang
 from .._tasks.waits import block
-from .._transport.http import BYTES_PER_SECOND, Answer, Interrupt
+from .._transport.exchange import Answer
+from .._transport.http import BYTES_PER_SECOND
+from .._transport.interrupt import Interrupt
 from .batch import MAX_PART, SaveBatcher
 from .effect import Policy, Scalar, bind, resolution_of, run_once
 from .hazards import SCHEMA_DROPPED, SKIPPED, KnownVersion, warn_once

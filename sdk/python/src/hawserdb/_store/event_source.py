@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from .._base.errors import HawserError, from_problem
 from .._transport.connection import Connection
-from .._transport.http import Interrupt
+from .._transport.interrupt import Interrupt
 from .._transport.stream import Stream
 
 # The errors of a connection that is broken, or has delivered a malformed event.

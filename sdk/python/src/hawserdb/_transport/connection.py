@@ -9,7 +9,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Protocol
 
 from .clock import ClusterClock
-from .http import Answer, Transport
+from .exchange import Answer
+from .http import Transport
 
 
 class Connection(Protocol):

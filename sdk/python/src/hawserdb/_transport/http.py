@@ -8,43 +8,38 @@ from __future__ import annotations
 import contextlib
 import functools
 import http.client
-import json
 import logging
 import math
 import os
 import re
-import socket
 import ssl
 import threading
 import time
 import weakref
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any
 from urllib.parse import quote, quote_plus, urlencode
 
-from .._base.errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
+from .._base.errors import HawserError, Invalid, OutcomeUnknown, Unavailable
 from .._base.jitter import with_jitter
 from .._base.monotonic import now
-from .._base.retry_after import delay_in
 from .._base.setting import variable
-from .._tasks.waits import Notifier, Wait, block, can_suspend
+from .._tasks.waits import Wait, block, can_suspend
 from . import leader as _leader
 from . import pin as _pin
 from .clock import TEST_CLOCK, ClusterClock
 from .credentials import Credentials
 from .endpoint import DEFAULT_URL as DEFAULT_URL
-from .endpoint import Endpoint, receive, set_keep_alive, shut_down
+from .endpoint import Endpoint
+from .exchange import Answer, Exchange
 from .folder import Folder, Node
 from .host import Address
-from .http1 import Response, message_of, request_head
-from .stream import Stream
-from .transfer import CHUNK_SIZE, Transfer
+from .interrupt import Interrupt
+from .transfer import CHUNK_SIZE
 
 FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds
 MIN_SOLE_ATTEMPT = 1.0  # its lower bound for a client with one endpoint
-LATE_READ_TIMEOUT = 0.25  # seconds for each read of a late response that has begun to arrive
-LATE_POLL_INTERVAL = 0.05  # seconds between two checks for a late response
 # Throughput of a slow node; determines how long the transfer of a large state may stall.
 BYTES_PER_SECOND = 10e6
 MANY_IDLE = 64  # idle connections to one node from which long polls prefer that node
@@ -54,96 +49,15 @@ MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 OVERRUN = 0.25
 # OpenSSL's codes for a certificate that lacks the host name or IP address.
 _NAME_MISMATCH = (62, 64)
-# Seconds for which an interrupted call waits for a response that may be on its way.
-HANG_UP_TIMEOUT = 1.0
 REFUSED_WAIT_INTERVAL = 60.0  # min seconds between two warnings of a client about refused waits
 _SAVES = ("state/", "append/", "save-")  # the routes of saves begin like this
 # The requests whose second execution is harmful, and which no node recognizes as a retry.
 _SENT_ONCE = re.compile(r"POST (erase/|undelete/|open/|resolve/|clock/advance$)|DELETE retention$")
 # The temporary errors that do not prove that a request had no effect.
 _MAYBE_EXECUTED = ("outcome_unknown", "deadline", "canceled")
-_UNGUARDED = contextlib.nullcontext()
 # A query parameter that needs no escaping.
 _PLAIN_FIELD = re.compile(r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*")
 _PLAIN_PATH = re.compile(r"[A-Za-z0-9_.~/-]*")
-
-
-@dataclass
-class Answer:
-    """The response of a node."""
-
-    status: int
-    _lines: Sequence[str]
-    # The headers by their names in lower case; much cheaper to read than ``headers``.
-    _fields: Mapping[str, str]
-    body: bytes
-    stream: Stream | None = None
-    # Whether an earlier attempt has an unknown outcome, and so may still reach a node.
-    _is_retried: bool = False
-
-    @functools.cached_property
-    def headers(self) -> http.client.HTTPMessage:
-        """The headers."""
-        return message_of(self._lines)
-
-    def json(self) -> Any:
-        """Return the body as JSON."""
-        return json.loads(self.body) if self.body else None
-
-
-class Interrupt:
-    """Lets another thread end a waiting call early."""
-
-    def __init__(self, clock: Callable[[], float]) -> None:
-        self._clock, self._lock = clock, threading.RLock()  # a signal handler may close a watch
-        self._socket: socket.socket | None = None
-        self._changed = Notifier()
-        self.fired = threading.Event()
-        self.sent_at = clock()
-        """When the last attempt of the call began."""
-
-    def fire(self) -> None:
-        """End or prevent the call.
-
-        The call still returns a response that the node had already sent.
-        """
-        if not self.fired.is_set():
-            self.fired.set()
-            self._changed.notify()
-            if self._shut_down(socket.SHUT_WR):
-                # The node cancels a request when its sender hangs up.
-                timer = threading.Timer(HANG_UP_TIMEOUT, self._shut_down, [socket.SHUT_RDWR])
-                timer.daemon = True
-                timer.start()
-
-    def abort(self) -> None:
-        """End or prevent the call, without waiting for a response that the node may have sent."""
-        self.fired.set()
-        self._changed.notify()
-        self._shut_down(socket.SHUT_RDWR)
-
-    async def wait(self, seconds: float) -> bool:
-        """Wait for the interrupt or for some seconds, and report whether it has fired."""
-        return await self._changed.wait_for(self.fired.is_set, seconds)
-
-    @contextlib.contextmanager
-    def attempt(self, connection: socket.socket) -> Iterator[None]:
-        """Make one attempt interruptible for the duration of a block."""
-        with self._lock:
-            if self.fired.is_set():
-                raise ConnectionAbortedError("the call was interrupted")
-            self._socket, self.sent_at = connection, self._clock()
-        try:
-            yield
-        finally:
-            with self._lock:
-                self._socket = None
-
-    def _shut_down(self, how: int) -> bool:
-        with self._lock:
-            if self._socket:
-                shut_down(self._socket, how)
-            return bool(self._socket)
 
 
 class Transport:
@@ -328,7 +242,7 @@ class Transport:
         # longer.
         spent = 0.0
         silences = 0  # the attempts that timed out on an open connection
-        overdue: _Exchange | None = None  # the previous attempt, if its request is still open
+        overdue: Exchange | None = None  # the previous attempt, if its request is still open
         attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
@@ -382,7 +296,7 @@ class Transport:
                 all_headers["Progress-Id"] = os.urandom(16).hex()
             latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
             exchange, sent_at = (
-                _Exchange(self._endpoints[index], limit, stream, latest, interrupt),
+                Exchange(self._endpoints[index], limit, stream, latest, interrupt),
                 now(),
             )
             exchange.asks_progress = not is_shortcut
@@ -508,7 +422,7 @@ class Transport:
         """
         wanted = role.replace("follower", "leader")  # a deposed leader reports an earlier term
         probes = {
-            index: _Exchange(one, _leader.PROBE_TIMEOUT)
+            index: Exchange(one, _leader.PROBE_TIMEOUT)
             for index, one in enumerate(self._endpoints)
             if index != follower
         }
@@ -662,268 +576,3 @@ async def _sleep(seconds: float, interrupt: Interrupt | None) -> bool:
     else:
         time.sleep(seconds)
     return False
-
-
-class _Exchange:
-    """One request and its response. ``sent`` is true if the node may have received the request."""
-
-    def __init__(
-        self,
-        endpoint: Endpoint,
-        limit: float,
-        stream: float = 0,
-        end: float = math.inf,
-        interrupt: Interrupt | None = None,
-    ) -> None:
-        self._endpoint, self._limit, self._stream, self._end, self._interrupt = (
-            endpoint,
-            limit,
-            stream,
-            end,
-            interrupt,
-        )
-        self._generation = endpoint.generation
-        self._transfer: Transfer | None = None
-        self._unanswered: tuple[socket.socket, Response] | None = None
-        self.stays_open = False  # whether a timeout leaves the request open, until close is called
-        # For a request that is sent only once: the time until which it waits for its response.
-        self.sole_until: float | None = None
-        self._late: Answer | HawserError | None = None
-        # Returns a true value once an earlier attempt has decided the call.
-        self.is_needless: Callable[[], Awaitable[object]] | None = None
-        self.waits = False  # whether the node may stay silent for long
-        self.has_left_dial = False  # whether the attempt timed out while it was connecting
-        self.sent = False
-        self.asks_progress = True  # false if the attempt is too short for a second request
-        self.cluster: str | None = None  # the cluster that the response names
-        self.role = ""  # the role that a successful response reports
-        self.delay = 0.0  # seconds that an error response asks the caller to wait
-        self.duration = 0.0  # seconds during which the transfer of a state made progress
-
-    async def run(
-        self,
-        method: str,
-        target: str,
-        body: bytes | None,
-        headers: Mapping[str, str],
-        connect_timeout: float,
-    ) -> Answer | HawserError:
-        """Return the node's successful response, its error, or the error that prevented both."""
-        head = request_head(
-            method, target, self._endpoint.authority, headers, None if body is None else len(body)
-        )
-        try:
-            guard = self._interrupt.attempt if self._interrupt else None
-            if self.sole_until is None:
-                sock = self._endpoint.acquire(connect_timeout, guard)
-            else:
-                sock = self._endpoint.acquire_new(connect_timeout, guard)
-                self._limit = max(self.sole_until - time.monotonic(), LATE_READ_TIMEOUT)
-            answer = await self._exchange(sock, Response(method), head, body or b"", headers)
-        except (OSError, http.client.HTTPException, UnicodeError) as cause:
-            # A host name such as "a..b" causes UnicodeError.
-            kind = OutcomeUnknown if self.sent else Unavailable
-            self.has_left_dial = isinstance(cause, TimeoutError) and not self.sent
-            error = kind(
-                f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}"
-            )
-            error.__cause__ = cause
-            return error
-        return self._result_of(answer)
-
-    @property
-    def is_open(self) -> bool:
-        """Whether the request has timed out, but can still receive its response."""
-        return self._unanswered is not None
-
-    async def late_result(self, write: bool, end: float) -> Answer | HawserError | None:
-        """Return the response that has arrived since the timeout, if it decides the call.
-
-        The rejection of a write decides nothing, because its retry may have been executed.
-        """
-        if not self._unanswered:
-            return self._late
-        sock, response = self._unanswered
-        try:
-            while not response.is_complete:
-                if time.monotonic() > end + LATE_READ_TIMEOUT:
-                    return None
-                limit = LATE_READ_TIMEOUT if response.status else 0
-                sock.settimeout(limit)
-                response.feed(await receive(sock, limit))
-        except (BlockingIOError, TimeoutError, ssl.SSLWantReadError):
-            return None
-        except (OSError, http.client.HTTPException):
-            self.close()
-            return None
-        self.close()
-        answer = Answer(response.status, response.lines, response.fields, response.take())
-        result = self._result_of(answer)
-        is_final = isinstance(result, Answer) or (result.retry == "never" and not write)
-        self._late = result if is_final else None
-        return self._late
-
-    def close(self) -> None:
-        """End the request, if it is still open."""
-        if self._unanswered:
-            self._unanswered[0].close()
-            self._unanswered = None
-
-    def _result_of(self, answer: Answer) -> Answer | HawserError:
-        self.cluster = answer._fields.get("cluster-id")
-        if _is_result(answer):
-            self.role = answer._fields.get(_leader.HEADER, "")
-            return answer
-        self.delay = _delay_of(answer)
-        return _error_of(answer)
-
-    async def _exchange(
-        self,
-        sock: socket.socket,
-        response: Response,
-        head: bytes,
-        body: bytes,
-        headers: Mapping[str, str],
-    ) -> Answer:
-        is_sent = False
-        try:
-            sock.settimeout(self._limit)
-            if self.waits:
-                set_keep_alive(sock, True)
-            self.sent = True
-            if "Progress-Id" in headers:
-                self._transfer = Transfer(
-                    sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit)
-                )
-            with self._interrupt.attempt(sock) if self._interrupt else _UNGUARDED:
-                is_sent = self._send(sock, head, body)
-                if self.is_needless:
-                    response.feed(await self._receive_unless(sock, self.is_needless))
-                while not response.status:
-                    response.feed(
-                        self._transfer.receive()
-                        if self._transfer
-                        else await receive(sock, self._limit)
-                    )
-            if self._stream and response.status == 200:
-                return Answer(
-                    200, response.lines, response.fields, b"", Stream(sock, response, self._stream)
-                )
-            while not response.is_complete:
-                response.feed(
-                    self._transfer.receive() if self._transfer else await receive(sock, self._limit)
-                )
-        except TimeoutError:
-            if self.stays_open and is_sent:
-                self._unanswered = sock, response
-            else:
-                sock.close()
-            raise
-        except BaseException:
-            # Also after KeyboardInterrupt, the next call on this connection would read this call's
-            # response.
-            sock.close()
-            raise
-        finally:
-            if self._transfer:
-                # Clearing _transfer ends a reference cycle.
-                self.duration, self._transfer = self._transfer.duration, None
-        is_interrupted = self._interrupt and self._interrupt.fired.is_set()
-        if is_sent and response.keeps_alive and not is_interrupted:
-            if self.waits:
-                set_keep_alive(sock, False)
-            self._endpoint.release(sock, self._generation)
-        else:
-            sock.close()
-        return Answer(response.status, response.lines, response.fields, response.take())
-
-    async def _receive_unless(
-        self, sock: socket.socket, is_needless: Callable[[], Awaitable[object]]
-    ) -> bytes:
-        """Return the first bytes of the response, or fail as soon as it is needless."""
-        end = time.monotonic() + self._limit
-        sock.settimeout(LATE_POLL_INTERVAL)
-        try:
-            while True:
-                try:
-                    return await receive(sock, LATE_POLL_INTERVAL)
-                except TimeoutError:
-                    if time.monotonic() >= end or await is_needless():
-                        raise
-        finally:
-            sock.settimeout(self._limit)
-
-    def _send(self, sock: socket.socket, head: bytes, body: bytes) -> bool:
-        """Send a request, and report whether all of it was sent."""
-        try:
-            if self._transfer and len(body) > CHUNK_SIZE:
-                sock.sendall(head)
-                self._transfer.send(body)
-            else:
-                sock.sendall(head + body)
-        except (BrokenPipeError, ConnectionResetError):
-            # A node that rejects a request may respond and close the connection before it has read
-            # the body.
-            return False
-        return True
-
-    def _idle_time(self, headers: Mapping[str, str], limit: float) -> float | None:
-        """Ask the node for how many seconds the request has been idle.
-
-        Return None if the node does not report it.
-        """
-        if not self.asks_progress:
-            return None
-        credentials = {name: value for name, value in headers.items() if name == "Authorization"}
-        answer = block(
-            _Exchange(self._endpoint, limit).run(
-                "GET", "/v1/progress/" + headers["Progress-Id"], None, credentials, limit
-            )
-        )
-        try:
-            return float(answer.json()["still_ms"]) / 1000 if isinstance(answer, Answer) else None
-        except (ValueError, TypeError, KeyError):
-            return None
-
-
-_CONTENT_TYPES = ("application/json", "application/vnd.hawser.parts", "text/event-stream")
-
-
-def _is_result(answer: Answer) -> bool:
-    """Report whether a response is a node's successful result, not an error or a proxy's page."""
-    if answer.status in (204, 304):
-        return True
-    return answer.status < 300 and (
-        "hawser-seen" in answer._fields or answer._fields.get("content-type") in _CONTENT_TYPES
-    )
-
-
-def _delay_of(answer: Answer) -> float:
-    """Return the seconds that an error response asks the caller to wait."""
-    delay = delay_in(answer._fields) or 0
-    # A node sends "Retry-After: 1" with every 503, although most elections end sooner.
-    return (
-        0
-        if answer.status == 503 and "hawser-error" in answer._fields and delay <= MAX_BACKOFF
-        else delay
-    )
-
-
-def _error_of(answer: Answer) -> HawserError:
-    """Return the error in a response.
-
-    A response without an error code comes from a proxy in front of the node.
-    """
-    try:
-        problem = json.loads(answer.body)
-        if isinstance(problem, dict) and "code" in problem and "retry" in problem:
-            return from_problem({**problem, "seen": answer._fields.get("hawser-seen")})
-    except ValueError:
-        pass
-    code, _, rest = answer._fields.get("hawser-error", "").partition("; retry=")
-    if rest:  # the response to HEAD has no body
-        return from_problem({"code": code, "retry": rest})
-    text = answer.body[:200].decode("utf-8", "replace")
-    return OutcomeUnknown(
-        f"status {answer.status} from a server that is not a Hawser node: {text!r}"
-    )

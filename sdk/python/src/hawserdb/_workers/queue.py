@@ -26,7 +26,7 @@ from .._base.version import Version
 from .._leases.hold import LONG_POLL, Hold, checked_ttl
 from .._store.agent import Client, Owned
 from .._store.message import Message
-from .._transport.http import Interrupt
+from .._transport.interrupt import Interrupt
 
 T = TypeVar("T")
 log = logging.getLogger("hawserdb")

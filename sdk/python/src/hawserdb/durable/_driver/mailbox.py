@@ -25,7 +25,7 @@ from ..._engine import kinds
 from ..._engine.records import StepRecord
 from ..._engine.state import StoredRun, Suspension, awaits_sources
 from ..._store.message import Message
-from ..._transport.http import Interrupt
+from ..._transport.interrupt import Interrupt
 from .._concurrency.futures import fire
 from .._concurrency.timers import end_suspension
 from .._journal.claim import MAX_PAUSE, log

@@ -19,7 +19,7 @@ from ..._base.version import Version
 from ..._leases.hold import LONG_POLL
 from ..._store.agent import Agent
 from ..._tasks.waits import Wait, can_suspend
-from ..._transport.http import Interrupt
+from ..._transport.interrupt import Interrupt
 from .._concurrency.parking import awaiting, counters_of_caller, parked
 from ..stopped import Stopped
 from .journal import OPEN, PREFIX, STATUS
