@@ -59,7 +59,7 @@ OTHER_WRITES = """
 _adapters/context TrackedStep.__init__ vars(execution)['contexts']
 _base/tracing _replace_default_ids tracer.id_generator
 _codec/snapshot set_attribute vars(target)[name]
-_transport/http Transport.request vars(final)['retry_after']
+_transport/http _Call._time_out vars(final)['retry_after']
 durable/_asyncio/timeouts watch future.<_MARK>
 durable/decorator _wrap wrapper.<functions.FULL_NAME>
 langgraph/_migrate _Copier._note self.report.<name>

@@ -17,7 +17,7 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import quote, quote_plus, urlencode
 
@@ -58,6 +58,35 @@ _MAYBE_EXECUTED = ("outcome_unknown", "deadline", "canceled")
 # A query parameter that needs no escaping.
 _PLAIN_FIELD = re.compile(r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*")
 _PLAIN_PATH = re.compile(r"[A-Za-z0-9_.~/-]*")
+
+
+@dataclass(slots=True)
+class _Request:
+    """The arguments of :meth:`Transport.request`, which are the same for all attempts."""
+
+    method: str
+    path: str
+    target: str
+    headers: Mapping[str, str]
+    body: bytes | None
+    wait: float
+    write: bool
+    timeout: float | None
+    attempt: float
+    stream: float
+    interrupt: Interrupt | None
+    retries: bool
+    retries_unknown: bool
+
+    def may_transfer(self) -> bool:
+        """Report whether the request or its response may contain a large state."""
+        gets_state = self.method == "GET" and self.path.startswith(("state/", "diff/"))
+        is_load = gets_state or self.path == "states"
+        return not self.stream and (is_load or len(self.body or b"") > CHUNK_SIZE)
+
+    def is_save(self) -> bool:
+        """Report whether the request saves a state."""
+        return self.write and self.path.startswith(_SAVES) and self.body is not None
 
 
 class Transport:
@@ -223,187 +252,22 @@ class Transport:
         An explicit ``timeout`` is a deadline. Without it, time spent transferring a state does not
         count, and the timeout is extended once if this process was paused.
         """
-        target = _target(path, query)
-        if isinstance(body, str):
-            body = body.encode("latin-1")
-        is_sent_once = bool(_SENT_ONCE.match(f"{method} {path}"))
-        credentials = self._credentials.headers()  # a rejection is final if they are still current
-        size = len(body or b"") / BYTES_PER_SECOND
-        budget = self._timeout if timeout is None else timeout
-        end = time.monotonic() + budget + wait + 2 * size
-        restores = path == "states" or (method == "GET" and path.startswith(("state/", "diff/")))
-        is_transfer = not stream and (restores or len(body or b"") > CHUNK_SIZE)
-        is_small_save = write and path.startswith(_SAVES) and body is not None and not is_transfer
-        # A load of unknown size could outlast the short attempt at the leader.
-        seeks_leader = len(self._endpoints) > 1 and is_small_save and not wait
-        # The leader gets one short attempt before the usual endpoint.
-        leader = self._leader.index if seeks_leader else None
-        # The seconds of that attempt, which shorten the next attempt so that failover takes no
-        # longer.
-        spent = 0.0
-        silences = 0  # the attempts that timed out on an open connection
-        overdue: Exchange | None = None  # the previous attempt, if its request is still open
-        attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
-        expected, may_extend = time.monotonic(), timeout is None
-        not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
-        foreign: set[int] = set()  # the endpoints that belong to another cluster
-        dialing: set[int] = set()  # the endpoints at which this call has left an unfinished dial
-        # The last error that explains more than a later timeout would.
-        refusal: HawserError | None = None
-        while True:
-            pin = self._pin.value
-            all_headers = {**self._credentials.headers(), **(headers or {})}
-            if self._folder:
-                began = time.monotonic()
-                all_headers["Authorization"] = (
-                    "Bearer " + self._attach(self._folder, bool(write and sent)).token
-                )
-                if timeout is None:  # starting the node does not count
-                    end, expected = (
-                        end + time.monotonic() - began,
-                        expected + time.monotonic() - began,
-                    )
-            else:
-                is_replaced = (
-                    self.is_local
-                    and len(foreign) == len(self._endpoints)
-                    and not self._pin.is_given
-                )
-                # A replaced cluster means that `hawser dev` was restarted.
-                all_headers[_pin.HEADER] = pin + "; or-newer" if is_replaced else pin
-            index = self._next_endpoint(not_before)[0] if not_before else self._preferred
-            if wait and not attempts:
-                index = self.poll_endpoint
-            # A retry gets the full wait again.
-            limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)
-            stays_open = False
-            if len(self._endpoints) > 1:
-                limit = min(
-                    limit,
-                    attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size - spent,
-                )
-            elif not silences and not self._folder:
-                limit = min(limit, _sole_attempt(attempt, budget) + wait + 2 * size)
-                # The late response of a waiting call could be outdated by a whole wait.
-                stays_open = not (wait or stream or interrupt)
-            is_shortcut = False
-            if leader is not None and leader != index and limit > 2 * _leader.ATTEMPT:
-                index, limit, is_shortcut = leader, _leader.ATTEMPT, True
-            leader = None
-            if write and sent:
-                all_headers["Hawser-Attempt"] = str(sent + 1)
-            if is_transfer:
-                all_headers["Progress-Id"] = os.urandom(16).hex()
-            latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
-            exchange, sent_at = (
-                Exchange(self._endpoints[index], limit, stream, latest, interrupt),
-                now(),
-            )
-            exchange.asks_progress = not is_shortcut
-            exchange.stays_open = stays_open and not is_sent_once
-            exchange.sole_until = end if is_sent_once else None
-            exchange.waits = bool(wait or stream) and not is_transfer
-            if overdue and not is_transfer:
-                exchange.is_needless = functools.partial(overdue.late_result, write, latest)
-            try:
-                error = await exchange.run(
-                    method, target, body, all_headers, max(limit - wait, min(limit, attempt))
-                )
-                if overdue and not isinstance(error, Answer) and error.retry != "never":
-                    error = await overdue.late_result(write, latest) or error
-                    exchange.cluster = exchange.cluster or overdue.cluster
-            finally:
-                if overdue:
-                    overdue.close()
-            overdue = exchange if exchange.is_open else None
-            if exchange.has_left_dial:
-                dialing.add(index)
-            else:
-                dialing.discard(index)
-            if isinstance(error, Answer) or error.retry == "never":
-                self._close_dials(dialing)
-            if closes != self._closes:  # a call that began before close leaves nothing open
-                self.disconnect()
-            self._pin.update(pin, exchange.cluster)
-            expected += limit + exchange.duration
-            if timeout is None:
-                # A failed transfer still uses up part of the timeout, or the call could retry
-                # forever.
-                end += max(exchange.duration - self._timeout / 4, 0)
-            self._has_response |= isinstance(error, Answer) or error.__cause__ is None
-            if isinstance(error, Answer):
-                if wait:
-                    self._polled = index, time.monotonic()
-                self.clock.observe_header(error._fields.get(TEST_CLOCK), sent_at)
-                if seeks_leader and self._leader.observe(index, exchange.role):
-                    self._search_leader(index, exchange.role, closes)
-                return replace(error, _is_retried=True) if sent else error
-            is_interrupted = interrupt and interrupt.fired.is_set()
-            if error.code == "unauthenticated" and not is_interrupted:
-                rejected, credentials = credentials, self._credentials.reloaded_headers()
-                if credentials != rejected:
-                    continue
-            if error.retry == "never" or is_interrupted:
-                try:
-                    raise error
-                finally:
-                    del error  # a reference cycle would keep the data of all callers
-            sent += exchange.sent and error.retry == "same-id"
-            attempts += not is_shortcut
-            spent = min(now() - sent_at, limit) if is_shortcut else 0
-            self._leader.drop(index)
-            if wait and self._polled[0] == index:
-                self._polled = index, -math.inf
-            if exchange.sent and error.__cause__:
-                # Connections usually die together, as when a NAT forgets them. But one silent node
-                # is no reason to give up the connections to the others.
-                silences += isinstance(error.__cause__, TimeoutError) and not is_shortcut
-                for endpoint in self._endpoints if silences > 1 else [self._endpoints[index]]:
-                    endpoint.close_idle()
-            if error.code == "overloaded" and (wait or stream):
-                self._warn_of_refused_wait(error)
-            if error.code == "wrong_cluster":
-                foreign.add(index)
-            is_untrusted = isinstance(error.__cause__, ssl.SSLCertVerificationError)
-            if error.code == "wrong_cluster" or is_untrusted:
-                refusal = error
-            if exchange.delay:
-                not_before[index] = time.monotonic() + exchange.delay
-            if self._preferred == index:
-                self._preferred = self._successor(index)
-            if is_sent_once and error.code in _MAYBE_EXECUTED:
-                raise self._give_up(error, unknown=True)
-            if not retries:
-                raise error
-            if not retries_unknown and isinstance(error, OutcomeUnknown) and not error.__cause__:
-                raise error
-            has_tried_all = attempts % len(self._endpoints) == 0 and not is_shortcut
-            if has_tried_all or (error.retry == "backoff" and exchange.sent):
-                sleep = with_jitter(pause)
-                pause = min(2 * pause, MAX_BACKOFF)
-            else:
-                sleep = 0
-            if time.monotonic() >= expected + OVERRUN and may_extend:
-                # This process was paused, so the nodes had too little time.
-                end, may_extend = (
-                    max(end, time.monotonic() + min(self._timeout, attempt) + 2 * size),
-                    False,
-                )
-            _, delay = self._next_endpoint(not_before)
-            sleep = max(sleep, delay)
-            expected = time.monotonic() + sleep
-            if expected >= end:
-                exchange.close()
-                final = self._give_up(
-                    refusal if refusal and error.__cause__ else error, bool(write and sent)
-                )
-                if delay:  # use up the timeout, so that a caller's own loop does not retry at once
-                    await _sleep(max(end - time.monotonic(), 0), interrupt)
-                    # transient.retry_after reads this attribute.
-                    vars(final)["retry_after"] = max(expected - time.monotonic(), 0)
-                raise final
-            if not overdue and await _sleep(sleep, interrupt):
-                raise error
+        request = _Request(
+            method=method,
+            path=path,
+            target=_target(path, query),
+            headers=headers or {},
+            body=body.encode("latin-1") if isinstance(body, str) else body,
+            wait=wait,
+            write=write,
+            timeout=timeout,
+            attempt=attempt,
+            stream=stream,
+            interrupt=interrupt,
+            retries=retries,
+            retries_unknown=retries_unknown,
+        )
+        return await _Call(self, request).run()
 
     def _close_dials(self, dialing: set[int]) -> None:
         """Close the dials that an answered call has left at some endpoints, and the expired ones.
@@ -531,6 +395,308 @@ class Transport:
             return error
         final.__cause__, final.reason_code = error.__cause__, error.reason_code
         return final
+
+
+@dataclass(slots=True)
+class _Attempt:
+    """The choices that a call has made for one attempt."""
+
+    exchange: Exchange
+    index: int  # of the endpoint
+    headers: Mapping[str, str]
+    pin: str  # the cluster that the request names
+    limit: float  # seconds for which the attempt may be silent
+    latest: float  # the time at which even a progressing transfer ends
+    is_shortcut: bool
+    sent_at: float
+
+
+class _Call:
+    """The progress of one request through its attempts."""
+
+    def __init__(self, transport: Transport, request: _Request) -> None:
+        self._transport, self._request = transport, request
+        self._endpoints = transport._endpoints
+        self._closes = transport._closes
+        # A rejection is final if these credentials are still current.
+        self._credentials = transport._credentials.headers()
+        self._is_sent_once = bool(_SENT_ONCE.match(f"{request.method} {request.path}"))
+        self._is_transfer = request.may_transfer()
+        # A load of unknown size could outlast the short attempt at the leader.
+        is_short_save = request.is_save() and not self._is_transfer and not request.wait
+        self._seeks_leader = len(self._endpoints) > 1 and is_short_save
+
+        self._budget = transport._timeout if request.timeout is None else request.timeout
+        self._body_time = 2 * len(request.body or b"") / BYTES_PER_SECOND
+        # The time that the call has reached, unless this process was paused.
+        self._expected = time.monotonic()
+        self._end = self._expected + self._budget + request.wait + self._body_time
+        self._may_extend = request.timeout is None
+        self._pause = MIN_BACKOFF
+
+        # The leader gets one short attempt, the shortcut, before the usual endpoint.
+        self._leader = transport._leader.index if self._seeks_leader else None
+        # The seconds of the shortcut, which shorten the next attempt so that failover takes no
+        # longer.
+        self._spent = 0.0
+        self._attempts = 0  # the failed attempts, except for the shortcut
+        self._unknown = 0  # the failed attempts that a node may have executed
+        self._silences = 0  # the attempts that timed out on an open connection
+        self._overdue: Exchange | None = None  # the previous attempt, if its request is still open
+        self._not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
+        self._foreign: set[int] = set()  # the endpoints that belong to another cluster
+        self._dialing: set[int] = set()  # the endpoints at which the call has an unfinished dial
+        # The last error that explains more than a later timeout would.
+        self._refusal: HawserError | None = None
+
+    @property
+    def _may_be_executed(self) -> bool:
+        """Whether the request is a write, and a failed attempt has an unknown outcome."""
+        return self._request.write and self._unknown > 0
+
+    @property
+    def _is_interrupted(self) -> bool:
+        interrupt = self._request.interrupt
+        return interrupt is not None and interrupt.fired.is_set()
+
+    async def run(self) -> Answer:
+        """Make attempts until one succeeds, or raise the error that ends the call."""
+        while True:
+            attempt = self._prepare()
+            result = await self._send(attempt)
+            self._record(attempt, result)
+            if isinstance(result, Answer):
+                return self._accept(attempt, result)
+            final = await self._decide(attempt, result)
+            if final:
+                try:
+                    raise final
+                finally:
+                    del final, result  # a reference cycle would keep the data of all callers
+
+    def _prepare(self) -> _Attempt:
+        """Choose the headers, the endpoint and the time limit of the next attempt."""
+        request, pin = self._request, self._transport._pin.value
+        headers = self._headers(pin)
+        index, limit = self._choose_endpoint(), self._time_limit()
+        leader, self._leader = self._leader, None
+        is_shortcut = False
+        if leader is not None and leader != index and limit > 2 * _leader.ATTEMPT:
+            index, limit, is_shortcut = leader, _leader.ATTEMPT, True
+        latest = math.inf if request.timeout is None else max(self._end, time.monotonic() + limit)
+
+        exchange = Exchange(
+            self._endpoints[index], limit, request.stream, latest, request.interrupt
+        )
+        exchange.asks_progress = not is_shortcut
+        # The late response of a waiting call could be outdated by a whole wait.
+        takes_late_response = not (request.wait or request.stream or request.interrupt)
+        exchange.stays_open = self._may_redial() and takes_late_response and not self._is_sent_once
+        exchange.sole_until = self._end if self._is_sent_once else None
+        exchange.waits = bool(request.wait or request.stream) and not self._is_transfer
+        if self._overdue and not self._is_transfer:
+            exchange.is_needless = functools.partial(
+                self._overdue.late_result, request.write, latest
+            )
+        return _Attempt(exchange, index, headers, pin, limit, latest, is_shortcut, now())
+
+    def _headers(self, pin: str) -> dict[str, str]:
+        transport = self._transport
+        headers = {**transport._credentials.headers(), **self._request.headers}
+        if transport._folder:
+            headers["Authorization"] = "Bearer " + self._attach(transport._folder).token
+        else:
+            are_all_foreign = len(self._foreign) == len(self._endpoints)
+            # A replaced cluster means that `hawser dev` was restarted.
+            is_replaced = are_all_foreign and transport.is_local and not transport._pin.is_given
+            headers[_pin.HEADER] = pin + "; or-newer" if is_replaced else pin
+        if self._may_be_executed:
+            headers["Hawser-Attempt"] = str(self._unknown + 1)
+        if self._is_transfer:
+            headers["Progress-Id"] = os.urandom(16).hex()
+        return headers
+
+    def _attach(self, folder: Folder) -> Node:
+        """Return the folder's node. The time for starting it counts only towards a deadline."""
+        began = time.monotonic()
+        node = self._transport._attach(folder, self._may_be_executed)
+        if self._request.timeout is None:
+            took = time.monotonic() - began
+            self._end += took
+            self._expected += took
+        return node
+
+    def _choose_endpoint(self) -> int:
+        if self._request.wait and not self._attempts:
+            return self._transport.poll_endpoint
+        if self._not_before:
+            return self._transport._next_endpoint(self._not_before)[0]
+        return self._transport._preferred
+
+    def _may_redial(self) -> bool:
+        """Report whether a silent attempt at the only endpoint is retried on a new connection."""
+        return len(self._endpoints) == 1 and not self._silences and not self._transport._folder
+
+    def _time_limit(self) -> float:
+        """Return the seconds for which the next attempt may be silent."""
+        wait, attempt = self._request.wait, self._request.attempt
+        # A retry gets the full wait again.
+        remaining = max(self._end - time.monotonic(), wait + attempt if wait else 0.001)
+        if len(self._endpoints) > 1:
+            share: float = attempt * 2 ** (self._attempts // len(self._endpoints)) - self._spent
+        elif self._may_redial():
+            share = _sole_attempt(attempt, self._budget)
+        else:
+            return remaining
+        return min(remaining, share + wait + self._body_time)
+
+    async def _send(self, attempt: _Attempt) -> Answer | HawserError:
+        """Make an attempt. If it fails, a late response to the previous one may decide."""
+        request, exchange, overdue = self._request, attempt.exchange, self._overdue
+        connect_timeout = max(attempt.limit - request.wait, min(attempt.limit, request.attempt))
+        try:
+            result = await exchange.run(
+                request.method, request.target, request.body, attempt.headers, connect_timeout
+            )
+            if overdue and not _is_final(result):
+                result = await overdue.late_result(request.write, attempt.latest) or result
+                exchange.cluster = exchange.cluster or overdue.cluster
+        finally:
+            if overdue:
+                overdue.close()
+        self._overdue = exchange if exchange.is_open else None
+        return result
+
+    def _record(self, attempt: _Attempt, result: Answer | HawserError) -> None:
+        """Update the dials, the cluster and the remaining time after any attempt."""
+        transport, exchange = self._transport, attempt.exchange
+        if exchange.has_left_dial:
+            self._dialing.add(attempt.index)
+        else:
+            self._dialing.discard(attempt.index)
+        if _is_final(result):
+            transport._close_dials(self._dialing)
+        if self._closes != transport._closes:  # a call that began before close leaves nothing open
+            transport.disconnect()
+        transport._pin.update(attempt.pin, exchange.cluster)
+        transport._has_response |= isinstance(result, Answer) or result.__cause__ is None
+        self._expected += attempt.limit + exchange.duration
+        if self._request.timeout is None:
+            # A failed transfer still uses up part of the timeout, or the call could retry forever.
+            self._end += max(exchange.duration - transport._timeout / 4, 0)
+
+    def _accept(self, attempt: _Attempt, answer: Answer) -> Answer:
+        """Record the facts that a successful response reports, and return the call's result."""
+        transport, role = self._transport, attempt.exchange.role
+        if self._request.wait:
+            transport._polled = attempt.index, time.monotonic()
+        transport.clock.observe_header(answer._fields.get(TEST_CLOCK), attempt.sent_at)
+        if self._seeks_leader and transport._leader.observe(attempt.index, role):
+            transport._search_leader(attempt.index, role, self._closes)
+        return replace(answer, _is_retried=True) if self._unknown else answer
+
+    async def _decide(self, attempt: _Attempt, error: HawserError) -> HawserError | None:
+        """Return the error that ends the call, or wait until the next attempt is due."""
+        if self._is_interrupted:
+            return error
+        if error.code == "unauthenticated" and self._reload_credentials():
+            return None
+        if error.retry == "never":
+            return error
+        self._count_failure(attempt, error)
+        self._avoid_endpoint(attempt, error)
+        if self._is_sent_once and error.code in _MAYBE_EXECUTED:
+            return self._transport._give_up(error, unknown=True)
+        is_reported_unknown = isinstance(error, OutcomeUnknown) and not error.__cause__
+        if not self._request.retries or (is_reported_unknown and not self._request.retries_unknown):
+            return error
+        return await self._back_off(attempt, error)
+
+    def _reload_credentials(self) -> bool:
+        """Read the credentials again, and report whether they have changed."""
+        rejected = self._credentials
+        self._credentials = self._transport._credentials.reloaded_headers()
+        return self._credentials != rejected
+
+    def _count_failure(self, attempt: _Attempt, error: HawserError) -> None:
+        """Record a failure in the state of this call."""
+        exchange = attempt.exchange
+        if exchange.sent and error.retry == "same-id":
+            self._unknown += 1
+        if attempt.is_shortcut:
+            self._spent = min(now() - attempt.sent_at, attempt.limit)
+        else:
+            self._spent = 0
+            self._attempts += 1
+            if exchange.sent and isinstance(error.__cause__, TimeoutError):
+                self._silences += 1
+        if error.code == "wrong_cluster":
+            self._foreign.add(attempt.index)
+        is_untrusted = isinstance(error.__cause__, ssl.SSLCertVerificationError)
+        if error.code == "wrong_cluster" or is_untrusted:
+            self._refusal = error
+        if exchange.delay:
+            self._not_before[attempt.index] = time.monotonic() + exchange.delay
+
+    def _avoid_endpoint(self, attempt: _Attempt, error: HawserError) -> None:
+        """Record a failure in the state that all calls share."""
+        transport, request, index = self._transport, self._request, attempt.index
+        transport._leader.drop(index)
+        if request.wait and transport._polled[0] == index:
+            transport._polled = index, -math.inf
+        if attempt.exchange.sent and error.__cause__:
+            # Connections usually die together, as when a NAT forgets them. But one silent node is
+            # no reason to give up the connections to the others.
+            for endpoint in self._endpoints if self._silences > 1 else [self._endpoints[index]]:
+                endpoint.close_idle()
+        if error.code == "overloaded" and (request.wait or request.stream):
+            transport._warn_of_refused_wait(error)
+        if transport._preferred == index:
+            transport._preferred = transport._successor(index)
+
+    async def _back_off(self, attempt: _Attempt, error: HawserError) -> HawserError | None:
+        """Wait before the next attempt. Return the call's error if there is no time for one."""
+        sleep = 0.0
+        has_tried_all = self._attempts % len(self._endpoints) == 0 and not attempt.is_shortcut
+        if has_tried_all or (error.retry == "backoff" and attempt.exchange.sent):
+            sleep = with_jitter(self._pause)
+            self._pause = min(2 * self._pause, MAX_BACKOFF)
+        self._extend_if_paused()
+        _, delay = self._transport._next_endpoint(self._not_before)
+        sleep = max(sleep, delay)
+        self._expected = time.monotonic() + sleep
+        if self._expected >= self._end:
+            attempt.exchange.close()
+            return await self._time_out(error, is_delayed=delay > 0)
+        if not self._overdue and await _sleep(sleep, self._request.interrupt):
+            return error
+        return None
+
+    def _extend_if_paused(self) -> None:
+        """Extend the timeout once if this process was paused, so the nodes had too little time."""
+        if self._may_extend and time.monotonic() >= self._expected + OVERRUN:
+            needed = min(self._transport._timeout, self._request.attempt) + self._body_time
+            self._end = max(self._end, time.monotonic() + needed)
+            self._may_extend = False
+
+    async def _time_out(self, error: HawserError, *, is_delayed: bool) -> HawserError:
+        """Return the error of a call without time for a retry.
+
+        ``is_delayed`` means that every endpoint has sent Retry-After.
+        """
+        if self._refusal and error.__cause__:
+            error = self._refusal
+        final = self._transport._give_up(error, self._may_be_executed)
+        if is_delayed:  # use up the timeout, so that a caller's own loop does not retry at once
+            await _sleep(max(self._end - time.monotonic(), 0), self._request.interrupt)
+            # transient.retry_after reads this attribute.
+            vars(final)["retry_after"] = max(self._expected - time.monotonic(), 0)
+        return final
+
+
+def _is_final(result: Answer | HawserError) -> bool:
+    """Report whether a retry cannot change the result of an attempt."""
+    return isinstance(result, Answer) or result.retry == "never"
 
 
 def _sole_attempt(attempt: float, timeout: float) -> float:
