@@ -31,6 +31,10 @@ def impatient(client: Hawser) -> Iterator[None]:
         transport._timeout = patience
 
 
+class _Server(http.server.ThreadingHTTPServer):
+    request_queue_size = 256
+
+
 class Relay:
     """Forwards requests to a node. ``faults`` lists the faults to inject into the next requests.
 
@@ -114,7 +118,7 @@ class Relay:
             def log_message(self, *_: object) -> None:
                 pass
 
-        self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self._server = _Server(("127.0.0.1", 0), Handler)
         self._server.daemon_threads = True
         self._thread = threading.Thread(target=self._server.serve_forever, args=(0.01,))
         self._thread.start()
