@@ -593,7 +593,7 @@ class Runner(Generic[S]):
         self._last_owned = own
         newest = Version.of(own.hold._grant["version"]) if own.head else None
         self._unknown = None
-        self._saved = self._restore(own, newest) if newest else self._initial
+        self._saved = await self._restore(own, newest) if newest else self._initial
         if newest and self._is_finished(newest):
             return self._decode()
         detector = self._health.pulse
@@ -688,7 +688,7 @@ class Runner(Generic[S]):
         except OwnershipLost as lost:
             raise _Moved(lost.detail) from lost
 
-    def _restore(self, own: Owned, newest: Version) -> bytes:
+    async def _restore(self, own: Owned, newest: Version) -> bytes:
         """Return the newest state.
 
         If it is damaged or fails the check, roll the agent back to the newest usable version.
@@ -696,14 +696,14 @@ class Runner(Generic[S]):
         if _is_blank(newest):
             return self._initial
         try:
-            return self._load(own, newest)
+            return await self._load(own, newest)
         except (Corrupt, Invalid) as error:
             bad = error
         for version in own.versions():
             if version.number == newest.number or _is_blank(version):
                 continue
             try:
-                data = self._load(own, version)
+                data = await self._load(own, version)
             except (Corrupt, Invalid, VersionGone):
                 continue
             log.error(
@@ -719,14 +719,14 @@ class Runner(Generic[S]):
             return data
         raise Corrupt(f"agent {own.name!r} has no usable version; nothing was written") from bad
 
-    def _load(self, own: Owned, version: Version) -> bytes:
+    async def _load(self, own: Owned, version: Version) -> bytes:
         """Load a version, migrate it to the current schema, and validate it.
 
         Raises:
             Invalid: The program's check rejects a state that this build fully understands.
             HawserError: With the code ``schema``, if another build must handle the version.
         """
-        data, unknown = self._read(own, version), UnknownFields(self._state_schema.kind)
+        data, unknown = await self._read(own, version), UnknownFields(self._state_schema.kind)
         if version.schema != self._schema and version.schema not in self._migrations:
             raise _foreign(
                 own,
@@ -760,8 +760,9 @@ class Runner(Generic[S]):
         )
         return data
 
-    def _read(self, own: Owned, version: Version) -> bytes:
-        return own.load(as_=bytes, version=None if version.number == own.head else version.number)
+    async def _read(self, own: Owned, version: Version) -> bytes:
+        query = {} if version.number == own.head else {"version": version.number}
+        return await own._fetch(lambda data, _: data, query)
 
     def _check(self, own: Owned) -> None:
         try:

@@ -239,7 +239,7 @@ class DueRunner(Runner[S]):
         own, version = self._own, self._grant.version
         own.hold.progress(self._limit)
         if self._prepare and not is_finished(version):
-            self._saved, prepare = self._restore(own, version), self._prepare
+            self._saved, prepare = await self._restore(own, version), self._prepare
         else:
             self._saved, prepare = self._initial, _refuse_as_finished
         await self._new_voter(own, prepare).vote_on_demand(may_wait, self._limit)
@@ -264,7 +264,7 @@ class DueRunner(Runner[S]):
             log_takeover(own.hold)
         with self._health.running(is_scheduled=await can_suspend()):
             own.hold.progress(self._limit)  # the program's check and migrations can hang too
-            self._saved = self._restore(own, self._grant.version)
+            self._saved = await self._restore(own, self._grant.version)
             own.hold.progress(None)
             if self._prepare:
                 self._voter = self._new_voter(own, self._prepare)
@@ -398,12 +398,10 @@ class DueRunner(Runner[S]):
                 Messages(late),
             )
 
-    def _read(self, own: Owned, version: Version) -> bytes:
-        return (
-            self._grant.load(lambda data, _: data)
-            if version.number == own.head
-            else super()._read(own, version)
-        )
+    async def _read(self, own: Owned, version: Version) -> bytes:
+        if version.number == own.head:
+            return await self._grant.fetch(lambda data, _: data)
+        return await super()._read(own, version)
 
     async def _back_off(self, error: Exception, own: Owned | None = None) -> None:
         raise error  # the agent waits in the queue instead, where it needs no thread

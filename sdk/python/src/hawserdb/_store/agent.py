@@ -33,6 +33,7 @@ from .._tasks.waits import block
 from .._transport.exchange import Answer
 from .._transport.http import BYTES_PER_SECOND
 from .._transport.interrupt import Interrupt
+from .._transport.transfer import CHUNK_SIZE
 from .batch import MAX_PART, SaveBatcher
 from .effect import Policy, Scalar, bind, resolution_of, run_once
 from .hazards import SCHEMA_DROPPED, SKIPPED, KnownVersion, warn_once
@@ -477,11 +478,26 @@ class Agent:
         query: dict[str, Any] = filter_of(label)
         if version is not None:
             query["version"] = version
+        return block(self._fetch(read, query, unless, wait))
+
+    async def _fetch(
+        self,
+        read: Callable[[bytes, str], T],
+        query: Mapping[str, Any],
+        unless: int = 0,
+        wait: float = 0,
+    ) -> T:
+        """Do what :meth:`_load` does. A task needs no thread while a large state waits its turn."""
+        path = "state/" + self.name
         headers = {"If-None-Match": f'"{unless}"'} if unless else None
+        size = 0 if query or unless else self._newest_size()
         try:
-            answer = self._db.call(
-                "GET", "state/" + self.name, query=query, headers=headers, wait=wait
-            )
+            if size > CHUNK_SIZE:
+                answer = await self._db._request(
+                    "GET", path, query=query, wait=wait, response_size=size
+                )
+            else:
+                answer = self._db.call("GET", path, query=query, headers=headers, wait=wait)
         except NotFound as error:
             if not query:
                 self.head, self._seen, self._lost = 0, error._seen, None
@@ -496,7 +512,7 @@ class Agent:
             if len(generations) > 1:
                 # The cluster was restored, so the number can name another state, and a write would
                 # fail.
-                return self._load(read, version=version, label=label, wait=wait)
+                return await self._fetch(read, query, wait=wait)
             raise Unchanged
         # A proxy may turn the ETag into a weak one.
         number = int(answer._fields["etag"].strip('W/"'))
@@ -512,6 +528,10 @@ class Agent:
         elif number == self.head:
             self._known.record(number, schema)
         return state
+
+    def _newest_size(self) -> int:
+        """Return the size of the agent's newest state, or 0 if it is unknown."""
+        return 0
 
     def show(self) -> AgentInfo:
         """Describe the agent.
@@ -1090,6 +1110,11 @@ class Owned(Agent):
 
     def _has_skipped(self) -> bool:
         return self._known.number not in (None, self.head)
+
+    def _newest_size(self) -> int:
+        grant = self.hold._grant
+        is_current = self.head == grant["head"]
+        return int((grant.get("version") or {}).get("size", 0)) if is_current else 0
 
     def check(self) -> None:
         """Check that this process still owns the agent.

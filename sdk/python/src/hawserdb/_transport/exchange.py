@@ -24,6 +24,7 @@ from . import leader as _leader
 from .endpoint import Endpoint, receive, set_keep_alive
 from .http1 import Response, message_of, request_head
 from .interrupt import Interrupt
+from .places import Place
 from .stream import Stream
 from .transfer import CHUNK_SIZE, Transfer
 
@@ -83,6 +84,7 @@ class Exchange:
         self._late: Answer | HawserError | None = None
         # Returns a true value once an earlier attempt has decided the call.
         self.is_needless: Callable[[], Awaitable[object]] | None = None
+        self.place: Place | None = None  # set if the limit on large transfers applies
         self.waits = False  # whether the node may stay silent for long
         self.has_left_dial = False  # whether the attempt timed out while it was connecting
         self.sent = False
@@ -100,7 +102,10 @@ class Exchange:
         headers: Mapping[str, str],
         connect_timeout: float,
     ) -> Answer | HawserError:
-        """Return the node's successful response, its error, or the error that prevented both."""
+        """Return the node's successful response, its error, or the error that prevented both.
+
+        Raise NoPlace instead of reading a large response that exceeds the limit on transfers.
+        """
         head = request_head(
             method, target, self._endpoint.authority, headers, None if body is None else len(body)
         )
@@ -184,9 +189,8 @@ class Exchange:
                 set_keep_alive(sock, True)
             self.sent = True
             if "Progress-Id" in headers:
-                self._transfer = Transfer(
-                    sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit)
-                )
+                query_idle = functools.partial(self._idle_time, headers)
+                self._transfer = Transfer(sock, self._limit, self._end, query_idle, self.place)
             with self._interrupt.attempt(sock) if self._interrupt else _UNGUARDED:
                 is_sent = self._send(sock, head, body)
                 if self.is_needless:
@@ -202,6 +206,8 @@ class Exchange:
                     200, response.lines, response.fields, b"", Stream(sock, response, self._stream)
                 )
             while not response.is_complete:
+                if self.place and not self.place.is_admitted and response.known_size() > CHUNK_SIZE:
+                    self.place.require()
                 response.feed(
                     self._transfer.receive() if self._transfer else await receive(sock, self._limit)
                 )

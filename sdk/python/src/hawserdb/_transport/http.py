@@ -36,6 +36,7 @@ from .exchange import Answer, Exchange
 from .folder import Folder, Node
 from .host import Address
 from .interrupt import Interrupt
+from .places import NoPlace, Place, Places
 from .transfer import CHUNK_SIZE
 
 FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds
@@ -77,6 +78,7 @@ class _Request:
     interrupt: Interrupt | None
     retries: bool
     retries_unknown: bool
+    response_size: int
 
     def may_transfer(self) -> bool:
         """Report whether the request or its response may contain a large state."""
@@ -120,6 +122,7 @@ class Transport:
         self._preferred = 0  # index of the usual endpoint, which changes when it fails
         self._polled = 0, -math.inf  # the endpoint and the time of the last successful long poll
         self._leader = _leader.Leader()
+        self._places = Places()
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
         self._refused_wait_logged = -math.inf
         self._closes = 0  # the number of calls of close
@@ -235,6 +238,7 @@ class Transport:
         interrupt: Interrupt | None = None,
         retries: bool = True,
         retries_unknown: bool = True,
+        response_size: int = 0,
     ) -> Answer:
         """Send a request, and return the node's response or raise its error.
 
@@ -251,6 +255,10 @@ class Transport:
 
         An explicit ``timeout`` is a deadline. Without it, time spent transferring a state does not
         count, and the timeout is extended once if this process was paused.
+
+        A large transfer without a deadline or an interrupt waits for one of the client's places.
+        ``response_size`` is the size of the response in bytes, if the caller knows it. Otherwise a
+        load starts at once, and starts again with a place if it is large and no place is free.
         """
         request = _Request(
             method=method,
@@ -266,6 +274,7 @@ class Transport:
             interrupt=interrupt,
             retries=retries,
             retries_unknown=retries_unknown,
+            response_size=response_size,
         )
         return await _Call(self, request).run()
 
@@ -422,6 +431,8 @@ class _Call:
         self._credentials = transport._credentials.headers()
         self._is_sent_once = bool(_SENT_ONCE.match(f"{request.method} {request.path}"))
         self._is_transfer = request.may_transfer()
+        self._is_limited = self._is_transfer and request.timeout is None and not request.interrupt
+        self._is_large = max(len(request.body or b""), request.response_size) > CHUNK_SIZE
         # A load of unknown size could outlast the short attempt at the leader.
         is_short_save = request.is_save() and not self._is_transfer and not request.wait
         self._seeks_leader = len(self._endpoints) > 1 and is_short_save
@@ -462,8 +473,18 @@ class _Call:
     async def run(self) -> Answer:
         """Make attempts until one succeeds, or raise the error that ends the call."""
         while True:
-            attempt = self._prepare()
-            result = await self._send(attempt)
+            place = Place(self._transport._places) if self._is_limited else None
+            try:
+                if place and self._is_large:
+                    await self._wait_for(place)
+                attempt = self._prepare(place)
+                result = await self._send(attempt)
+            except NoPlace:
+                self._is_large = True
+                continue
+            finally:
+                if place:
+                    place.free()
             self._record(attempt, result)
             if isinstance(result, Answer):
                 return self._accept(attempt, result)
@@ -474,7 +495,20 @@ class _Call:
                 finally:
                     del final, result  # a reference cycle would keep the data of all callers
 
-    def _prepare(self) -> _Attempt:
+    async def _wait_for(self, place: Place) -> None:
+        """Wait for a place. The time does not count while other transfers make progress.
+
+        If they make none, the call exceeds the limit while it still has time for an attempt.
+        """
+        began = time.monotonic()
+        remaining = self._end - began
+        reserve = min(self._request.wait + self._request.attempt, remaining)
+        await place.take(remaining - reserve)
+        self._end += max(self._transport._places.moved_at - began, 0)
+        self._end = max(self._end, time.monotonic() + reserve)  # this process may have been paused
+        self._expected += time.monotonic() - began
+
+    def _prepare(self, place: Place | None) -> _Attempt:
         """Choose the headers, the endpoint and the time limit of the next attempt."""
         request, pin = self._request, self._transport._pin.value
         headers = self._headers(pin)
@@ -488,6 +522,7 @@ class _Call:
         exchange = Exchange(
             self._endpoints[index], limit, request.stream, latest, request.interrupt
         )
+        exchange.place = place
         exchange.asks_progress = not is_shortcut
         # The late response of a waiting call could be outdated by a whole wait.
         takes_late_response = not (request.wait or request.stream or request.interrupt)
@@ -564,7 +599,9 @@ class _Call:
         finally:
             if overdue:
                 overdue.close()
-        self._overdue = exchange if exchange.is_open else None
+            self._overdue = exchange if exchange.is_open else None
+        if exchange.place and isinstance(result, Answer):
+            exchange.place.moved()
         return result
 
     def _record(self, attempt: _Attempt, result: Answer | HawserError) -> None:

@@ -143,6 +143,10 @@ class Response:
                 self._unparsed = data[start:]
                 return
 
+    def known_size(self) -> int:
+        """Return the bytes of the body that have arrived or are announced, and are not taken."""
+        return sum(map(len, self._pieces)) + self._remaining
+
     def take(self) -> bytes:
         """Return the bytes of the body that have arrived since the last call."""
         pieces, self._pieces = self._pieces, []

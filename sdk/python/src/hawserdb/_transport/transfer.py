@@ -13,9 +13,13 @@ import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from .places import Place
+
 T = TypeVar("T")
 
 CHUNK_SIZE = 64 * 1024  # bytes per send; a larger body counts as a transfer
+# Seconds after which a send shows progress. Earlier sends may only have filled the socket's buffer.
+BUFFER_TIME = 0.25
 
 
 class Transfer:
@@ -25,6 +29,8 @@ class Transfer:
     can make progress invisibly, in network buffers or while a node processes a large state. So an
     operation that has used half of its time calls ``query_idle`` with the remaining seconds. That
     function returns for how many seconds the request has been idle at the node, or None.
+
+    The transfer reports its progress and its stalls to ``place``.
     """
 
     def __init__(
@@ -33,8 +39,10 @@ class Transfer:
         limit: float,
         end: float,
         query_idle: Callable[[float], float | None],
+        place: Place | None,
     ) -> None:
         self._sock, self._limit, self._end, self._query_idle = sock, limit, end, query_idle
+        self._place = place
         self._started = time.monotonic()
         self._received = 0
         self.duration = 0.0
@@ -46,6 +54,8 @@ class Transfer:
         while rest:
             rest = rest[self._run_io(self._sock.send, rest[:CHUNK_SIZE]) :]
             self.duration = time.monotonic() - self._started
+            if self._place and self.duration > BUFFER_TIME:
+                self._place.moved()
 
     def receive(self) -> bytes:
         """Return the next bytes of the response, or no bytes at the end of the connection."""
@@ -53,6 +63,8 @@ class Transfer:
         self._received += len(data)
         if data and self._received > CHUNK_SIZE:
             self.duration = time.monotonic() - self._started
+        if self._place and data and self._received > len(data):  # the first bytes may be an error
+            self._place.moved()
         return data
 
     def _run_io(self, step: Callable[[Any], T], data: Any) -> T:
@@ -69,9 +81,18 @@ class Transfer:
                 if not can_query:
                     raise
             idle = self._query_idle(remaining / 2)
+            self._report(is_moving=idle is not None and idle < remaining / 4)
             if idle is not None:
                 moved = time.monotonic() - idle
                 deadline, self.duration = (
                     max(deadline, moved + self._limit),
                     max(self.duration, moved - self._started),
                 )
+
+    def _report(self, *, is_moving: bool) -> None:
+        if not self._place:
+            return
+        if is_moving:
+            self._place.moved()
+        else:
+            self._place.free()

@@ -26,6 +26,7 @@ from .._base.version import Version
 from .._leases.hold import LONG_POLL, Hold, checked_ttl
 from .._store.agent import Client, Owned
 from .._store.message import Message
+from .._tasks.waits import block
 from .._transport.interrupt import Interrupt
 
 T = TypeVar("T")
@@ -91,11 +92,15 @@ class Grant:
 
         Only a large or damaged state needs a request.
         """
+        return block(self.fetch(read))
+
+    async def fetch(self, read: Callable[[bytes, str], T]) -> T:
+        """Do what :meth:`load` does, as a coroutine."""
         own, version = self.own, self.version
         state = None if self._state is None else base64.b64decode(self._state)
         is_current = own.head == own.hold._grant["head"]
         if state is None or not is_current or hashlib.sha256(state).hexdigest() != version.sha256:
-            return own._load(read)
+            return await own._fetch(read, {})
         own._at(own.head, own._seen or "", state)
         return read(state, version.content_type)
 
