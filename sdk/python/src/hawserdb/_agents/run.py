@@ -554,6 +554,8 @@ class Runner(Generic[S]):
                     return await self._work(Owned(self._agent._db, self._hold))
                 finally:
                     self._hold.release()
+                    if self._last_owned:
+                        self._last_owned._cache.clear()  # the program may keep the handle
             except _Reclaim:
                 log.info(
                     "claiming agent %r again so that its effect can be resolved", self._agent.name
@@ -591,6 +593,7 @@ class Runner(Generic[S]):
         if self._last_owned and self._last_owned.head != own.head:
             self._commits = StepCommits(self._warnings)  # another owner may have completed the step
         self._last_owned = own
+        own._cache.is_running = True
         newest = Version.of(own.hold._grant["version"]) if own.head else None
         self._unknown = None
         self._saved = await self._restore(own, newest) if newest else self._initial
@@ -715,7 +718,9 @@ class Runner(Generic[S]):
             )
             own.pin(newest.number)  # keep the unusable version for inspection
             own.head = newest.number
-            own.rollback(version.number)
+            restored = own.rollback(version.number)
+            if version.schema == self._schema:  # otherwise a migration has changed the data
+                own._at(restored.number, own._seen, data, restored.schema)
             return data
         raise Corrupt(f"agent {own.name!r} has no usable version; nothing was written") from bad
 
@@ -785,9 +790,11 @@ class Runner(Generic[S]):
             return restored[1]
         is_plain = self._state_schema.kind is None and self._content_type == _state.JSON
         # A failed step may have left work running that still changes its items.
-        state: S = (
-            own._cache.decode(self._saved) if is_plain and not self._last_error else self._decode()
-        )
+        if is_plain and not self._last_error:
+            state: S = own._cache.decode(self._saved)
+        else:
+            own._cache.forget_objects()
+            state = self._decode()
         if self._unknown is not None:
             self._unknown.find(self._saved, state)
         return state

@@ -144,6 +144,7 @@ class _DueAgent(Owned):
 
     def __init__(self, grant: Grant) -> None:
         super().__init__(grant.own._db, grant.own.hold)
+        self._cache.is_running = True
         self._unread = grant.messages
         # Returns the wake time that later messages wait for.
         self._next_wake: Callable[[], float | None] = lambda: None

@@ -437,7 +437,7 @@ class Voter:
             self._cast("POST", attempt, {}, json.dumps({"reason": _one_line(reason)}).encode())
             return
         self._vote_yes(attempt, saved)
-        if wait and self._settle(attempt, now() + wait):
+        if wait and self._settle(attempt, saved, now() + wait):
             if self.is_exposed:
                 self._overlap.commit(attempt.txn, self._unsaved, unsaved)
             self.saved, self._unsaved = saved, unsaved
@@ -491,10 +491,10 @@ class Voter:
             else:
                 return
 
-    def _settle(self, attempt: Attempt, end: float) -> bool:
+    def _settle(self, attempt: Attempt, state: bytes, end: float) -> bool:
         """Wait for the decision until the time ``end``, and report whether it was a commit.
 
-        After a commit, move the handle to the new version.
+        After a commit, move the handle to the new version, which has ``state``.
         """
         own, pause = self._own, MIN_POLL
         while True:
@@ -516,7 +516,7 @@ class Voter:
         if newest.txn != attempt.txn:
             raise OwnershipLost(f"version {newest.number} must be loaded first")
         own._by_txn = (newest.number, own._last_save)
-        own._at(newest.number, answer.headers["Hawser-Seen"])
+        own._at(newest.number, answer.headers["Hawser-Seen"], state)
         return True
 
     def _is_undecided(self, attempt: Attempt) -> bool:

@@ -28,6 +28,7 @@ class HawserError(Exception):
     reason_code = ""
     remaining: tuple[str, ...] = ()
     advice = ""
+    _unknown_attempts = 0  # the earlier attempts of the failed write that a node may have executed
 
     def __init__(self, detail: str, *, code: str = "", retry: str = "") -> None:
         self.detail = detail

@@ -50,12 +50,24 @@ class SaveCache:
     def __init__(self) -> None:
         self.base = (0, b"")
         """The version and state against which the next delta is computed."""
+        self.is_running = False
+        """Whether a runner holds the cached bytes and objects anyway.
+
+        The cache then has no size limit, and is never evicted.
+        """
         self._encoded: _Encoded | None = None
         self._hashed: _Hashed | None = None
 
     def clear(self) -> None:
         """Forget everything."""
         self.base, self._encoded, self._hashed = (0, b""), None, None
+
+    def forget_objects(self) -> None:
+        """Release the objects of the last encoded state, which the next state does not share."""
+        self._encoded = None
+
+    def _fits(self, data: bytes) -> bool:
+        return self.is_running or len(data) <= MAX_STATE
 
     def encode(self, state: Any) -> tuple[bytes, str]:
         """Return the same result as ``_state.encode``."""
@@ -72,7 +84,7 @@ class SaveCache:
         else:
             self._encoded = (
                 _Encoded(data, layout, _layout.memory(layout), previous, tuple(copies))
-                if len(data) <= MAX_STATE
+                if self._fits(data)
                 else None
             )
             self._account()
@@ -97,7 +109,7 @@ class SaveCache:
         The hash resumes where the previous state began to differ from its predecessor.
         """
         last, view = self._hashed, memoryview(data)
-        if not MIN_RESUMED <= len(data) <= MAX_STATE or not self.base[1]:
+        if len(data) < MIN_RESUMED or not self._fits(data) or not self.base[1]:
             return hashlib.sha256(data).digest()
         same = _delta.common_prefix(last.data if last else self.base[1], data)
         done, sha256 = (
@@ -140,15 +152,15 @@ class SaveCache:
             self._encoded = last = (
                 _Encoded(data, last.layout, last.overhead) if last.data is data else None
             )
-        is_kept = (may_search or (last is not None and last.data is data)) and len(
-            data
-        ) <= MAX_STATE
+        is_kept = (may_search or (last is not None and last.data is data)) and self._fits(data)
         self.base = (number, data if is_kept else b"")
         if hashed and (hashed.data is not data or not is_kept):
             self._hashed = None
         self._account()
 
     def _account(self) -> None:
+        if self.is_running:
+            return
         last, hashed = self._encoded, self._hashed
         states = (
             self.base[1],

@@ -31,14 +31,13 @@ from .._leases.hold import LONG_POLL, TTL, Hold, Holder, held
 from .._tasks import hang as _hang
 from .._tasks.waits import block
 from .._transport.exchange import Answer
-from .._transport.http import BYTES_PER_SECOND
 from .._transport.interrupt import Interrupt
 from .._transport.transfer import CHUNK_SIZE
 from .batch import MAX_PART, SaveBatcher
 from .effect import Policy, Scalar, bind, resolution_of, run_once
 from .hazards import SCHEMA_DROPPED, SKIPPED, KnownVersion, warn_once
 from .message import ANSWERS, NO_MESSAGES, Message, Messages, Sender
-from .several import Saving, save_all
+from .several import Change, Saving, save_all, save_change, takes_deltas, time_for
 from .stream_writer import StreamWriter
 from .streams import URL_TTL, StreamReader, StreamURL, sign
 
@@ -50,13 +49,9 @@ log = logging.getLogger("hawserdb")
 # takes about 1 ms per MiB. A delta that follows from the encoding of a JSON state needs no search,
 # so the handle sends it to every node.
 MIN_DELTA = 64 << 10
+MIN_RUNNING_DELTA = 4 << 10  # the same for a running agent, whose base costs no memory
 
 _UNLISTED_REST = "erase() reports any that remain"
-
-
-def time_for(size: int) -> float:
-    """Return the whole seconds that a node may need to process a state of ``size`` bytes."""
-    return 2 * size // BYTES_PER_SECOND
 
 
 class Unchanged(Exception):
@@ -262,11 +257,13 @@ class Agent:
 
         def write() -> Version:
             if messages:
-                return save_all(
-                    self._db,
-                    [Saving(self, data, content_type, labels or {}, schema, messages, tagging)],
-                )[0]
-            return self._made(self._put(data, headers, overwrite, hints), data)
+                saving = Saving(self, data, content_type, labels or {}, schema, messages, tagging)
+                change = self._change(data, digest, hints) if takes_deltas(self._db) else None
+                if change:
+                    return save_change(self._db, saving, change)
+                return save_all(self._db, [saving])[0]
+            change = None if overwrite else self._change(data, digest, hints)
+            return self._made(self._put(data, headers, overwrite, change), data)
 
         this = _UnconfirmedSave(self.head, digest.hex(), labels or {}, schema, messages, tagging)
         try:
@@ -281,6 +278,7 @@ class Agent:
                 self.head = current.number
                 self._known.record(current.number, current.schema)
                 if lost == this:
+                    self._cache.keep(self.head, data, may_search=self._may_search(data))
                     return current
             elif not overwrite:  # otherwise another process has just created the agent
                 raise
@@ -294,21 +292,20 @@ class Agent:
             tagging=tagging,
         )
 
-    def _put(
-        self,
-        data: bytes,
-        headers: dict[str, str],
-        overwrite: bool,
-        hints: Sequence[tuple[int, int]],
-    ) -> Answer:
-        """Send a state, or a delta against the previous state."""
+    def _change(
+        self, data: bytes, sha256: bytes, hints: Sequence[tuple[int, int]]
+    ) -> Change | None:
+        """Return a state as a delta against the previous state, if that is worthwhile."""
         base = self._cache.base[1]
-        delta = (
-            None
-            if overwrite
-            else self._cache.delta(self.head, data, may_search=self._may_search(base), hints=hints)
-        )
-        if delta is None:
+        delta = self._cache.delta(self.head, data, may_search=self._may_search(base), hints=hints)
+        # However short the delta is, the node restores the base and rebuilds the whole state.
+        return None if delta is None else Change(delta, sha256, time_for(len(base) + len(data)))
+
+    def _put(
+        self, data: bytes, headers: dict[str, str], overwrite: bool, change: Change | None
+    ) -> Answer:
+        """Send the delta of ``change``, or else the whole state."""
+        if not change:
             return self._write("PUT", data, headers, overwrite)
         headers = {**headers, "Idempotency-Key": os.urandom(16).hex()}
         try:
@@ -316,14 +313,12 @@ class Agent:
                 "Content-Type": _delta.CONTENT_TYPE,
                 "Hawser-Content-Type": headers["Content-Type"],
             }
-            # However short the delta is, the node restores the base and rebuilds the whole state.
-            return self._write(
-                "PUT", delta, {**headers, **kinds}, wait=time_for(len(base) + len(data))
-            )
+            return self._write("PUT", change.delta, {**headers, **kinds}, wait=change.wait)
         except HawserError as error:
             if error.code != "keyframe_needed":
                 raise
-        return self._write("PUT", data, {**headers, "Hawser-Attempt": "2"})
+            unknown = error._unknown_attempts
+        return self._write("PUT", data, {**headers, "Hawser-Attempt": "2"}, unknown=unknown)
 
     def _write(
         self,
@@ -334,10 +329,12 @@ class Agent:
         path: str = "state/",
         wait: float = 0,
         query: Mapping[str, str] | None = None,
+        unknown: int = 0,
     ) -> Answer:
         """Send a write with a new idempotency key.
 
-        Its conditions let the node recognize a retry.
+        Its conditions let the node recognize a retry. ``unknown`` counts the attempts in another
+        form that a node may have executed.
         """
         condition = self._latest() if overwrite else self._condition()
         key = headers.get("Idempotency-Key") or os.urandom(16).hex()
@@ -348,7 +345,7 @@ class Agent:
             **self._fence(),
             **self._claim_headers,
         }
-        is_plain_save = not wait and path in ("state/", "append/")
+        is_plain_save = not wait and not unknown and path in ("state/", "append/")
         if self._batcher and is_plain_save and data is not None and len(data) <= MAX_PART:
             return cast(
                 "Answer", self._batcher.send(method, path + self.name, query, all_headers, data)
@@ -361,6 +358,7 @@ class Agent:
             body=data,
             write=True,
             wait=wait,
+            unknown_attempts=unknown,
         )
 
     def _condition(self) -> dict[str, str]:
@@ -384,6 +382,8 @@ class Agent:
     def _may_search(self, base: bytes) -> bool:
         """Report whether searching for a delta against ``base`` is worth its CPU time."""
         is_large, is_remote = len(base) >= MIN_DELTA, not self._db._transport.is_local
+        if self._cache.is_running:
+            return is_large or (is_remote and len(base) >= MIN_RUNNING_DELTA)
         return (is_large or is_remote) if self._saves_often else (is_large and is_remote)
 
     def _latest(self) -> dict[str, str]:

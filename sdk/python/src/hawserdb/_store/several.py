@@ -14,11 +14,14 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Any
 
-from .._base.errors import Corrupt, HawserError, NotFound, VersionGone, from_problem
+from .._base.errors import Corrupt, HawserError, Invalid, NotFound, VersionGone, from_problem
+from .._base.monotonic import now
 from .._base.tags import Tagging
 from .._base.version import Version
 from .._codec import delta as _delta
 from .._transport.connection import Connection
+from .._transport.exchange import Answer
+from .._transport.http import BYTES_PER_SECOND
 from .handle import Handle
 from .message import NO_MESSAGES, Messages, part_of
 
@@ -27,6 +30,23 @@ MAX_LOADED = 1000  # states per response
 # the GIL.
 HASHERS = 4
 LARGE = 256 << 10
+RECHECK = 60.0  # seconds after which a cluster that has refused a delta part gets one again
+
+
+def time_for(size: int) -> float:
+    """Return the whole seconds that a node may need to process a state of ``size`` bytes."""
+    return 2 * size // BYTES_PER_SECOND
+
+
+@dataclass(frozen=True)
+class Change:
+    """A state as a delta against the version on which its save builds."""
+
+    delta: bytes
+    sha256: bytes
+    """The hash of the whole new state."""
+    wait: float
+    """The seconds that the node may need to restore the base and rebuild the state."""
 
 
 @dataclass(frozen=True)
@@ -71,14 +91,73 @@ class Saving:
             ]
         return head
 
+    def part(self, change: Change | None = None) -> bytes:
+        """Return the header and the state, or the header and the delta of ``change``."""
+        head, data = self.head(), self.data
+        if change:
+            data = change.delta
+            head |= {"delta": True, "size": len(data), "sha256": change.sha256.hex()}
+        return json.dumps(head).encode() + b"\n" + data
+
 
 def save_all(db: Connection, savings: Sequence[Saving]) -> list[Version]:
     """Save several agents atomically."""
-    body = b"".join(json.dumps(s.head()).encode() + b"\n" + s.data for s in savings)
+    body = b"".join(saving.part() for saving in savings)
+    return _saved(savings, _post(db, _headers(db, savings), body))
+
+
+def takes_deltas(db: Connection) -> bool:
+    """Report whether no node has recently refused a delta part."""
+    return now() >= db._transport.whole_parts_until
+
+
+def save_change(db: Connection, saving: Saving, change: Change) -> Version:
+    """Save one agent as a delta, or whole if the node cannot use the delta.
+
+    Both forms have one idempotency key, so the save is executed at most once.
+    """
+    headers = _headers(db, [saving])
+    try:
+        answer = _post(db, headers, saving.part(change), wait=change.wait)
+    except HawserError as refusal:
+        if refusal.code not in ("keyframe_needed", "invalid"):
+            raise
+        answer = _post_whole(db, headers, saving, refusal)
+    return _saved([saving], answer)[0]
+
+
+def _post_whole(
+    db: Connection, headers: Mapping[str, str], saving: Saving, refusal: HawserError
+) -> Answer:
+    """Send the whole state after the refusal of its delta.
+
+    A node of 0.8.0 or older has refused it if only the delta is invalid.
+    """
+    is_too_old = refusal.code == "invalid"
+    try:
+        return _post(db, headers, saving.part(), unknown_attempts=refusal._unknown_attempts)
+    except Invalid:
+        is_too_old = False
+        raise
+    finally:
+        if is_too_old:
+            db._transport.whole_parts_until = now() + RECHECK
+
+
+def _headers(db: Connection, savings: Sequence[Saving]) -> dict[str, str]:
     headers = {"Idempotency-Key": secrets.token_hex(16), "Hawser-Instance": db.instance}
     if len(savings) == 1:
         headers |= savings[0].agent._claim_headers
-    results = db.call("POST", "save-all", headers=headers, body=body, write=True).json()["versions"]
+    return headers
+
+
+def _post(db: Connection, headers: Mapping[str, str], body: bytes, **options: Any) -> Answer:
+    return db.call("POST", "save-all", headers=headers, body=body, write=True, **options)
+
+
+def _saved(savings: Sequence[Saving], answer: Answer) -> list[Version]:
+    """Move the handles to their new versions, and return those versions."""
+    results = answer.json()["versions"]
     versions = [Version.of(result) for result in results]
     for saving, version, result in zip(savings, versions, results, strict=True):
         saving.agent._at(version.number, result["seen"], saving.data, version.schema)

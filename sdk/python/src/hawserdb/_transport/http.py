@@ -79,6 +79,7 @@ class _Request:
     retries: bool
     retries_unknown: bool
     response_size: int
+    unknown_attempts: int
 
     def may_transfer(self) -> bool:
         """Report whether the request or its response may contain a large state."""
@@ -123,6 +124,8 @@ class Transport:
         self._polled = 0, -math.inf  # the endpoint and the time of the last successful long poll
         self._leader = _leader.Leader()
         self._places = Places()
+        self.whole_parts_until = -math.inf
+        """The time until which save-all gets no deltas, because a node is too old for them."""
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
         self._refused_wait_logged = -math.inf
         self._closes = 0  # the number of calls of close
@@ -239,6 +242,7 @@ class Transport:
         retries: bool = True,
         retries_unknown: bool = True,
         response_size: int = 0,
+        unknown_attempts: int = 0,
     ) -> Answer:
         """Send a request, and return the node's response or raise its error.
 
@@ -248,7 +252,8 @@ class Transport:
         ``stream`` leaves the body unread, and is the timeout of each read by the caller. An
         interrupted call without a response raises the error of its last attempt. Without
         ``retries``, the error of the first attempt is raised. Without ``retries_unknown``, an
-        unknown outcome that a node reports is raised at once.
+        unknown outcome that a node reports is raised at once. ``unknown_attempts`` continues a
+        write that was refused in another form, from the attribute of that name in its error.
 
         A request in ``_SENT_ONCE`` gets the whole timeout, and is repeated only if no node can have
         executed it.
@@ -275,6 +280,7 @@ class Transport:
             retries=retries,
             retries_unknown=retries_unknown,
             response_size=response_size,
+            unknown_attempts=unknown_attempts,
         )
         return await _Call(self, request).run()
 
@@ -451,7 +457,8 @@ class _Call:
         # longer.
         self._spent = 0.0
         self._attempts = 0  # the failed attempts, except for the shortcut
-        self._unknown = 0  # the failed attempts that a node may have executed
+        # The failed attempts that a node may have executed.
+        self._unknown = request.unknown_attempts
         self._silences = 0  # the attempts that timed out on an open connection
         self._overdue: Exchange | None = None  # the previous attempt, if its request is still open
         self._not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
@@ -639,6 +646,8 @@ class _Call:
         if error.code == "unauthenticated" and self._reload_credentials():
             return None
         if error.retry == "never":
+            if self._may_be_executed:
+                error._unknown_attempts = self._unknown
             return error
         self._count_failure(attempt, error)
         self._avoid_endpoint(attempt, error)

@@ -12,8 +12,7 @@ from dataclasses import replace
 from langchain_core.runnables import RunnableConfig
 
 from ..._client.client import Hawser
-from ..._store.agent import time_for
-from ..._store.several import LazyStates, load_all
+from ..._store.several import LazyStates, load_all, time_for
 from ..place import Place, place_at, place_of, thread_of
 from ..record import Unpacked, Write, unpack
 from .thread import RecordVersion

@@ -15,7 +15,8 @@ from typing import Any, NamedTuple, TypeVar
 from ..._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable, VersionGone
 from ..._base.tags import Tagging
 from ..._base.version import Version
-from ..._store.agent import Agent, Client, Unchanged, time_for
+from ..._store.agent import Agent, Client, Unchanged
+from ..._store.several import time_for
 from ..._tasks.waits import Wait
 from ..errors import CheckpointGone
 from ..place import Place
