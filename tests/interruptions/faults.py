@@ -79,6 +79,7 @@ class Interruption:
         self._unused = threading.Lock()  # the target's request acquires it
         self._timer = threading.Timer(SETTLE, self._interrupt_wait)
         self.seen: set[str] = set()
+        self.has_seen_delta = False  # whether a part of save-all was a delta
         self.cued = threading.Event()
         self.peer_has_acted = threading.Event()
         self.applied = threading.Event()

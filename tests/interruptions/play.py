@@ -176,6 +176,8 @@ def play(
         seen = Observation(stage.await_outcome(), {}, stage.interruption.seen)
         has_failed = "error" in seen.outcome and not seen.is_unknown
         assert not has_failed, f"the program fails with {seen.outcome}\n{stage.process.log()}"
+        if program.sends_delta and not function:
+            assert stage.interruption.has_seen_delta, "the program has sent no delta"
         stage.peer.result()
         stage.scene.until(lambda: stage.interruption.has_happened, f"{row.target} is interrupted")
         if seen.is_unknown:  # the call has no retry, and its one execution may be late

@@ -17,6 +17,7 @@ from faults import HANG, PAUSE, WAITS, Interruption
 from nat import Nat
 
 REQUEST_LINE = re.compile(rb"([A-Z]+) /v1/((?:queues|clock)/\w+|[\w.-]+)(\S*) HTTP/1.1\r\n")
+DELTA_PART = re.compile(rb'"delta": ?true')
 
 
 def name_of(request: bytes) -> str:
@@ -49,6 +50,8 @@ class Proxy(Nat):
     def forward(
         self, data: bytes, client: socket.socket, node: socket.socket, *, is_request: bool
     ) -> None:
+        if is_request and DELTA_PART.search(data):
+            self._interruption.has_seen_delta = True
         if is_request and (name := name_of(data)):
             action = self._interruption.on_request(name, self.pause)
             if action == "watch":

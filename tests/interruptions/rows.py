@@ -45,6 +45,7 @@ class Program:
     # Whether the node has the answer to the program's wait before the peer acts.
     is_answered_at_once: bool = False
     has_test_clock: bool = False
+    sends_delta: bool = False  # whether the program must send a part of save-all as a delta
     languages: tuple[str, ...] = LANGUAGES
 
 
@@ -151,6 +152,15 @@ PROGRAMS = {
         ),
         peer=scenes.send,
         cue=INBOX,
+    ),
+    "run_delta": Program(
+        "chat",
+        Requests("POST save-all"),
+        before=scenes.lengthen_conversation,
+        peer=scenes.send,
+        cue=INBOX,
+        sends_delta=True,
+        languages=("python",),
     ),
     "run_standby": Program(
         "step",

@@ -104,6 +104,10 @@ def delete(scene: Scene) -> None:
     scene.db.agent("a").delete()
 
 
+def lengthen_conversation(scene: Scene) -> None:
+    scene.a.save({"n": 2, "log": [f"{n:04}" * 250 for n in range(200)]})
+
+
 def hold_agent(scene: Scene) -> None:
     scene.acquire("claims/a")
 

@@ -160,6 +160,15 @@ def run():
     return run_once(step)
 
 
+def chat():
+    def step(turn):
+        turn.state["log"].append(turn.receive().json())
+        turn.state["n"] += turn.effect("e", count, "effect")
+        turn.send("b", "done")
+
+    return run_once(step)["n"]
+
+
 def ask():
     return run_once(lambda turn: turn.state.update(answer=turn.ask("p", "May I?").json()))
 
