@@ -5,14 +5,14 @@
 
 from __future__ import annotations
 
-import contextlib
+import dataclasses
 import datetime
 import functools
 import math
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from .._base.errors import Invalid, VoteNo
+from .._base.errors import HawserError, Invalid, VoteNo
 from .._base.jitter import with_jitter
 from .._base.monotonic import now
 from .._base.version import FINISHED, Version, is_finished
@@ -24,6 +24,7 @@ from .._tasks.scheduler import spawn_background
 from .._tasks.waits import can_suspend
 from .._workers.health import HealthMonitor
 from .._workers.queue import CONCURRENCY, LIMIT, LISTEN, RATE, TOPIC, Grant
+from .full_inbox import InboxWait, Slot
 from .question import MAX_CONSUMED
 from .run import Runner, Turn, log
 from .votes import Prepare, Voter
@@ -191,7 +192,7 @@ class DueRunner(Runner[S]):
         self,
         grant: Grant,
         step: Callable[[Any], object],
-        without_slot: Callable[[], contextlib.AbstractContextManager[object]],
+        slot: Slot,
         *,
         start: S,
         limit: float | None,
@@ -225,7 +226,7 @@ class DueRunner(Runner[S]):
             UNFINISHED in labels,
             UNFINISHED_MESSAGE in labels,
         )
-        self._without_slot = without_slot
+        self._slot = slot
         self._handled = -math.inf  # the last wake time that a step has handled under this claim
         # No unread message is older than this time. Such a grant shows that the inbox was empty
         # after the wake time.
@@ -250,7 +251,7 @@ class DueRunner(Runner[S]):
         voter.labels = _voted_labels(self._grant.version.labels)
         return voter
 
-    async def serve(self, is_stopped: Callable[[], bool]) -> float | None:
+    async def serve(self) -> float | None:
         """Run steps while the agent has work.
 
         Return the seconds to postpone the agent, or None. Raise the error of a step.
@@ -274,7 +275,7 @@ class DueRunner(Runner[S]):
             if self._grant.may_have_messages:
                 own._unread = own._inbox(0, 0)
             end = None
-            while not is_stopped() and (end is None or now() < end):
+            while not self._slot.is_stopped() and (end is None or now() < end):
                 end = end or now() + TIME_SLICE
                 woke, first = await self._is_wake_next(), self._first_message()
                 if not (woke or first or self._is_unfinished):
@@ -324,7 +325,7 @@ class DueRunner(Runner[S]):
         )
         turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
         turn._voter = self._voter
-        turn._questions.waiting = self._without_slot
+        turn._questions.waiting = self._slot.free
         # A failed step would be repeated, with all of its calls, until the events expire.
         turn._stream.drops_if_full = True
         if woke and self._wake is not None:
@@ -352,6 +353,23 @@ class DueRunner(Runner[S]):
         await super()._save(own, turn, labels)
         if self._voter:
             self._voter.labels = _voted_labels(labels)
+
+    async def _write(
+        self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages
+    ) -> None:
+        """Save, and keep the claim and the result while a recipient's inbox is full."""
+        if not messages.send:
+            return await super()._write(own, data, content_type, labels, messages)
+        messages = dataclasses.replace(messages, waits_for_inbox=False)
+        recipients = [own._db._name_of(to) for to, _, _ in messages.send]
+        with InboxWait(own, self._slot, recipients) as wait:
+            while True:
+                try:
+                    return await super()._write(own, data, content_type, labels, messages)
+                except HawserError as error:
+                    if error.reason_code != "inbox_full":
+                        raise
+                    await wait.pause(error)
 
     async def _save_unfinished(self, retries: int, turn: Any) -> None:
         """Save in the middle of a step.

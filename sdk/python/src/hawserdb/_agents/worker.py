@@ -9,6 +9,7 @@ import collections
 import concurrent.futures
 import contextlib
 import inspect
+import unicodedata
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -25,6 +26,7 @@ from .._tasks.scheduler import spawn
 from .._workers.health import HealthMonitor
 from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import VOTES, Claimer, Grant, Topic, checked_grace, postpone
+from .full_inbox import FullInboxWarning, Slot, StepGivenUp
 from .run import log, require_functions
 from .serve import MAX_DELAY, DueRunner, retry_delay
 from .votes import failure_text
@@ -36,8 +38,8 @@ POLL = 0.1
 # A step that continues after the loss of its claim is stuck. Python cannot end its thread, so such
 # threads are limited.
 MAX_STUCK, MAX_STUCK_PER_AGENT = 1000, 3
-# The steps that may wait for answers without a slot, unless the concurrency is higher. Each has a
-# connection and a thread.
+# The steps that may wait for answers or for inboxes without a slot, unless the concurrency is
+# higher. Each has a connection and a thread.
 MAX_ASKING = 500
 
 
@@ -85,7 +87,8 @@ class Worker:
         self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready
         self._changed = self._claims.changed
         self._stuck: set[Grant] = set()
-        # The open questions of each step that waits for an answer.
+        self._prefix, self._inbox_warning = prefix, FullInboxWarning()
+        # The open questions and waiting saves of each step that has no slot.
         self._asking = collections.Counter[Grant]()
         self._topics = [Topic(topic)] if topic else []
         self._votes: Worker | None = None
@@ -141,7 +144,7 @@ class Worker:
 
     @contextlib.contextmanager
     def _without_slot(self, grant: Grant) -> Iterator[None]:
-        """Free a step's slot while it waits for an answer, because the recipient may need it.
+        """Free a step's slot while it waits for another agent, which may need that slot.
 
         The step then continues without waiting for a slot: it may hold a lock that the other steps
         need.
@@ -150,7 +153,7 @@ class Worker:
             limit = max(MAX_ASKING, self._concurrency)
             if grant not in self._asking and len(self._asking) >= limit:
                 raise Unavailable(
-                    f"{limit} steps of this worker already wait for answers; "
+                    f"{limit} steps of this worker already wait for answers or inboxes; "
                     "a retry of the step gets its answer"
                 )
             self._asking[grant] += 1
@@ -162,6 +165,9 @@ class Worker:
                 self._asking[grant] -= 1
                 if not self._asking[grant]:
                     del self._asking[grant]
+
+    def _is_served(self, agent: str) -> bool:
+        return (unicodedata.normalize("NFC", agent) + "/").startswith(self._prefix + "/")
 
     def _start(self, grant: Grant) -> None:
         """Serve an agent in the background, or return it to the queue."""
@@ -211,14 +217,20 @@ class Worker:
         """Run an agent's steps or votes, and postpone the agent if necessary."""
         is_vote = grant.reason == "vote"
         runner = None
+        slot = Slot(
+            free=lambda: self._without_slot(grant),
+            is_served=self._is_served,
+            is_stopped=lambda: self._claims.is_stopped,
+            warning=self._inbox_warning,
+        )
         try:
-            runner = DueRunner(
-                grant, self._step, lambda: self._without_slot(grant), **self._options
-            )
+            runner = DueRunner(grant, self._step, slot, **self._options)
             if is_vote:
                 await runner.vote(self._has_free_slot)
-            elif (delay := await runner.serve(lambda: self._claims.is_stopped)) is not None:
+            elif (delay := await runner.serve()) is not None:
                 postpone(grant.own, delay)
+        except StepGivenUp:
+            postpone(grant.own, 0)  # this counts no failure, and puts the agent last in its queue
         except BaseException as error:  # not even sys.exit() in a step may stop the other agents
             if grant.own.hold._reason:
                 return

@@ -29,6 +29,7 @@ class HawserError(Exception):
     remaining: tuple[str, ...] = ()
     advice = ""
     _unknown_attempts = 0  # the earlier attempts of the failed write that a node may have executed
+    _recipient = ""  # the agent whose inbox is full, if the node names it
 
     def __init__(self, detail: str, *, code: str = "", retry: str = "") -> None:
         self.detail = detail
@@ -251,6 +252,8 @@ def from_problem(problem: Mapping[str, Any]) -> HawserError:
     )
     if reason:
         error.reason_code = str(reason)
+    if reason == "inbox_full":
+        error._recipient = str(problem.get("agent") or "")
     if remaining := problem.get("remaining"):
         error.remaining = tuple(remaining)
     if isinstance(error, Conflict):

@@ -78,6 +78,8 @@ class Messages:
     """The recipient, payload and labels of each message."""
     create: frozenset[str] = frozenset()
     """The recipients to create if they do not exist."""
+    waits_for_inbox: bool = True
+    """Whether the call retries while an inbox is full. Otherwise it raises the refusal at once."""
 
     def __bool__(self) -> bool:
         return bool(self.consume or self.send)

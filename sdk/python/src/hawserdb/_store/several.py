@@ -21,7 +21,7 @@ from .._base.version import Version
 from .._codec import delta as _delta
 from .._transport.connection import Connection
 from .._transport.exchange import Answer
-from .._transport.http import BYTES_PER_SECOND
+from .._transport.http import BYTES_PER_SECOND, INBOX_WAIT
 from .handle import Handle
 from .message import NO_MESSAGES, Messages, part_of
 
@@ -148,6 +148,8 @@ def _headers(db: Connection, savings: Sequence[Saving]) -> dict[str, str]:
     headers = {"Idempotency-Key": secrets.token_hex(16), "Hawser-Instance": db.instance}
     if len(savings) == 1:
         headers |= savings[0].agent._claim_headers
+    if not all(saving.messages.waits_for_inbox for saving in savings):
+        headers[INBOX_WAIT] = "false"
     return headers
 
 

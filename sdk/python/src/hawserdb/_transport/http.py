@@ -51,6 +51,8 @@ OVERRUN = 0.25
 # OpenSSL's codes for a certificate that lacks the host name or IP address.
 _NAME_MISMATCH = (62, 64)
 REFUSED_WAIT_INTERVAL = 60.0  # min seconds between two warnings of a client about refused waits
+# With the value "false", neither the node nor the transport waits for space in a full inbox.
+INBOX_WAIT = "Hawser-Inbox-Wait"
 _SAVES = ("state/", "append/", "save-")  # the routes of saves begin like this
 # The requests whose second execution is harmful, and which no node recognizes as a retry.
 _SENT_ONCE = re.compile(r"POST (erase/|undelete/|open/|resolve/|clock/advance$)|DELETE retention$")
@@ -409,6 +411,7 @@ class Transport:
         else:
             return error
         final.__cause__, final.reason_code = error.__cause__, error.reason_code
+        final._recipient = error._recipient
         return final
 
 
@@ -649,6 +652,8 @@ class _Call:
             if self._may_be_executed:
                 error._unknown_attempts = self._unknown
             return error
+        if error.reason_code == "inbox_full" and self._request.headers.get(INBOX_WAIT) == "false":
+            return self._transport._give_up(error, self._may_be_executed)
         self._count_failure(attempt, error)
         self._avoid_endpoint(attempt, error)
         if self._is_sent_once and error.code in _MAYBE_EXECUTED:

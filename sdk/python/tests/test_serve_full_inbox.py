@@ -1,0 +1,205 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Served agents that send to a full inbox neither block its agent nor lose messages."""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import json
+import threading
+
+import pytest
+from relay import Relay
+from test_serve import TTL, serving
+from wait import until
+
+from hawserdb import AsyncHawser, Hawser
+from hawserdb._agents import full_inbox, worker
+from hawserdb._workers.queue import Claimer
+
+pytestmark = pytest.mark.usefixtures("long_leases")
+
+CAPACITY = 10_000  # messages in an inbox
+SENDERS = 6
+
+
+def fill(hawser, name):
+    filler = hawser.agent("filler/" + name)
+    hawser.agent(name).save([])
+    for _ in range(CAPACITY // 100):
+        filler.save(0, send=[(name, None)] * 100)
+
+
+def drain(agent, count):
+    """Consume the oldest messages, and return their payloads."""
+    agent.load()
+    messages = [agent.receive(timeout=TTL) for _ in range(count)]
+    agent.save([], consume=messages)
+    return [message.json() for message in messages]
+
+
+class Crew:
+    """Senders under one prefix, each of which is due and sends two messages to the hub."""
+
+    def __init__(self, hawser, prefix, hub):
+        self.hub = hub
+        self.senders = [hawser.agent(f"{prefix}/{n}") for n in range(SENDERS)]
+        self.steps = collections.Counter()
+        for sender in self.senders:
+            sender.send("go", create=True)
+
+    def send(self, turn):
+        self.steps[turn.agent.name] += 1
+        turn.state.append("sent")
+        turn.send(self.hub, [turn.agent.name, 1])
+        turn.send(self.hub, [turn.agent.name, 2])
+
+    def step(self, turn):
+        turn.receive()
+        self.send(turn)
+
+    def is_done(self):
+        return not any(sender._inbox(0, 0) for sender in self.senders)
+
+    def check(self, payloads):
+        for sender in self.senders:
+            assert [n for name, n in payloads if name == sender.name] == [1, 2]
+
+
+def last_payloads(agent):
+    return [message.json() for message in agent._inbox(CAPACITY, 0)]
+
+
+def count_refusals(monkeypatch):
+    refusals, pause = collections.Counter(), full_inbox.InboxWait.pause
+
+    def counted(wait, refusal):
+        refusals[wait._own.name] += 1
+        return pause(wait, refusal)
+
+    monkeypatch.setattr(full_inbox.InboxWait, "pause", counted)
+    return refusals
+
+
+@pytest.mark.parametrize("is_async", [False, True], ids=["threads", "asyncio"])
+def test_a_waiting_save_frees_its_slot_and_keeps_its_result(hawser, agent, caplog, is_async):
+    hub = hawser.agent(agent.name + "-hub")
+    fill(hawser, hub.name)
+    crew = Crew(hawser, agent.name, hub.name)
+
+    def play():
+        until(lambda: len(crew.steps) == SENDERS)
+        drain(hub, 2 * SENDERS)
+        until(crew.is_done)
+
+    async def step(turn):
+        await turn.receive()
+        crew.send(turn)
+
+    async def main():
+        async with AsyncHawser(hawser.url) as db:
+            stop = asyncio.Event()
+            options = {"start": [], "ttl": TTL, "concurrency": 1, "stop": stop}
+            served = asyncio.create_task(db.serve(agent.name, step, **options))
+            await asyncio.to_thread(play)
+            stop.set()
+            await served
+
+    if is_async:
+        asyncio.run(main())
+    else:
+        with serving(hawser, agent.name, crew.step, concurrency=1):
+            play()
+    crew.check(last_payloads(hub))
+    assert set(crew.steps.values()) == {1}
+    [warning] = caplog.messages
+    assert repr(hub.name) in warning
+
+
+def test_beyond_the_allowance_a_save_waits_for_a_foreign_recipient(hawser, agent, monkeypatch):
+    monkeypatch.setattr(worker, "MAX_ASKING", 1)
+    monkeypatch.setattr(full_inbox, "SLOT_TIME", 0)
+    refusals = count_refusals(monkeypatch)
+    hub = hawser.agent(agent.name + "-hub")
+    fill(hawser, hub.name)
+    crew = Crew(hawser, agent.name, hub.name)
+    with serving(hawser, agent.name, crew.step, concurrency=1):
+        until(lambda: len(refusals) >= 2 and min(refusals.values()) >= 3)
+        assert len(crew.steps) == 2
+        drain(hub, 2 * SENDERS)
+        until(crew.is_done)
+    crew.check(last_payloads(hub))
+    assert set(crew.steps.values()) == {1}
+
+
+def test_beyond_the_allowance_a_save_yields_to_a_served_recipient(
+    hawser, agent, monkeypatch, caplog
+):
+    monkeypatch.setattr(worker, "MAX_ASKING", 1)
+    monkeypatch.setattr(full_inbox, "SLOT_TIME", 0)
+    grants, claim = [], Claimer.claim
+    monkeypatch.setattr(
+        Claimer, "claim", lambda *args: grants.extend(found := claim(*args)) or found
+    )
+    hub = hawser.agent(agent.name + "/hub")
+    fill(hawser, hub.name)
+    crew, effects = Crew(hawser, agent.name, hub.name), []
+
+    def step(turn):
+        turn.effect("e", effects.append, turn.agent.name)
+        crew.step(turn)
+
+    with hub.claim(ttl=TTL) as own, serving(hawser, agent.name, step, concurrency=1) as stop:
+        until(lambda: len(crew.steps) == SENDERS and max(crew.steps.values()) > 1)
+        drain(own, 2 * SENDERS)
+        until(crew.is_done)
+        stop.set()
+    crew.check(last_payloads(hub))
+    assert len(effects) == SENDERS
+    assert {grant.failures for grant in grants} == {0}
+    assert len(caplog.messages) == 1
+
+
+def test_a_stop_ends_the_wait_without_a_failure(hawser, agent, monkeypatch, caplog):
+    refusals = count_refusals(monkeypatch)
+    fill(hawser, agent.name + "-hub")
+    crew = Crew(hawser, agent.name, agent.name + "-hub")
+    with serving(hawser, agent.name, crew.step, grace=10 * TTL):
+        until(lambda: len(refusals) == SENDERS)
+    assert not any(sender.show().owner for sender in crew.senders)
+    assert len(caplog.messages) == 1
+
+
+def test_a_save_with_an_unknown_outcome_is_not_given_up(hawser, agent, monkeypatch):
+    monkeypatch.setattr(full_inbox.InboxWait, "_free_slot", lambda _: None)
+    monkeypatch.setattr(full_inbox, "SLOT_TIME", 0)
+    hub, steps, saved = hawser.agent(agent.name + "/hub"), [], threading.Event()
+    full = {"code": "overloaded", "retry": "backoff", "reason_code": "inbox_full"}
+
+    def step(turn):
+        steps.append(turn.receive().json())
+        turn.send(hub.name, "hello")
+        relay.faults = ["lose", *[json.dumps(full).encode()] * 2]
+        turn.save()
+        saved.set()
+
+    hub.save([])
+    agent.send("go", create=True)
+    with (
+        hub.claim(ttl=TTL),
+        Relay(hawser.url) as relay,
+        Hawser(relay.url, timeout=TTL) as client,
+        serving(client, agent.name, step, concurrency=1, ttl=10 * TTL),
+    ):
+        assert saved.wait(TTL)
+    assert steps == ["go"]
+    assert len(hub._inbox(0, 0)) == 1
+
+
+def test_a_save_does_not_wait_for_its_own_inbox(hawser, agent, caplog):
+    fill(hawser, agent.name)
+    with serving(hawser, agent.name, lambda turn: turn.send(agent.name, "again")):
+        until(lambda: "will retry" in caplog.text)
+    assert "own inbox is full" in caplog.text
