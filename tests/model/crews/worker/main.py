@@ -12,6 +12,7 @@ from typing import Any
 
 from hawserdb import Done, Hawser, NotFound
 from model.clients import send
+from model.deltas import send_deltas
 
 STEP_LIMIT = 3600  # seconds; the world may hold a step for a whole plan
 
@@ -62,6 +63,7 @@ def run(hawser: Hawser, agent: str, options: dict[str, Any]) -> None:
 
 
 def main(ttl: str, prefix: str, *agents: str) -> None:
+    send_deltas()
     hawser = Hawser()
     options = {"start": [], "ttl": int(ttl), "step_limit": STEP_LIMIT}
     for agent in agents:

@@ -11,6 +11,7 @@ from typing import Any
 
 from hawserdb import Aborted, Hawser, Turn, TxnRequest, VoteNo
 from model.clients import send
+from model.deltas import send_deltas
 
 TTL = 60  # seconds
 LONG = 300  # seconds; no step or transfer may expire on a busy machine
@@ -92,5 +93,6 @@ def check(state: Any) -> bool:
 
 
 if __name__ == "__main__":
+    send_deltas()
     start = getattr(Hawser(), sys.argv[3])
     start(sys.argv[1], step, start={}, prepare=prepare, check=check, ttl=TTL, step_limit=LONG)
