@@ -767,7 +767,16 @@ class Runner(Generic[S]):
 
     async def _read(self, own: Owned, version: Version) -> bytes:
         query = {} if version.number == own.head else {"version": version.number}
-        return await own._fetch(lambda data, _: data, query)
+        interrupt = Interrupt(now)
+        own.hold._on_end.append(interrupt.abort)
+        try:
+            self._check(own)
+            return await own._fetch(lambda data, _: data, query, interrupt=interrupt)
+        except HawserError:
+            self._check(own)  # the end of the claim may have caused the error
+            raise
+        finally:
+            own.hold._on_end.remove(interrupt.abort)
 
     def _check(self, own: Owned) -> None:
         try:

@@ -486,15 +486,19 @@ class Agent:
         query: Mapping[str, Any],
         unless: int = 0,
         wait: float = 0,
+        interrupt: Interrupt | None = None,
     ) -> T:
-        """Do what :meth:`_load` does. A task needs no thread while a large state waits its turn."""
+        """Do what :meth:`_load` does.
+
+        While a large state waits for its turn, a task needs no thread, and ``interrupt`` applies.
+        """
         path = "state/" + self.name
         headers = {"If-None-Match": f'"{unless}"'} if unless else None
         size = 0 if query or unless else self._newest_size()
         try:
             if size > CHUNK_SIZE:
                 answer = await self._db._request(
-                    "GET", path, query=query, wait=wait, response_size=size
+                    "GET", path, query=query, wait=wait, response_size=size, interrupt=interrupt
                 )
             else:
                 answer = self._db.call("GET", path, query=query, headers=headers, wait=wait)

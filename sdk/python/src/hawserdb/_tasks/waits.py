@@ -76,6 +76,14 @@ class Notifier:
         for wait in self._waits.copy():
             wait.end()
 
+    def add(self, wait: Wait) -> None:
+        """Make :meth:`notify` end a wait that something else can end too."""
+        self._waits.add(wait)
+
+    def discard(self, wait: Wait) -> None:
+        """Undo :meth:`add`."""
+        self._waits.discard(wait)
+
     async def wait_for(self, condition: Callable[[], object], timeout: float = math.inf) -> bool:
         """Wait for a condition or the timeout, and report whether the condition holds."""
         end = time.monotonic() + timeout

@@ -263,7 +263,7 @@ class Transport:
         An explicit ``timeout`` is a deadline. Without it, time spent transferring a state does not
         count, and the timeout is extended once if this process was paused.
 
-        A large transfer without a deadline or an interrupt waits for one of the client's places.
+        A large transfer without a deadline waits for one of the client's places.
         ``response_size`` is the size of the response in bytes, if the caller knows it. Otherwise a
         load starts at once, and starts again with a place if it is large and no place is free.
         """
@@ -440,7 +440,7 @@ class _Call:
         self._credentials = transport._credentials.headers()
         self._is_sent_once = bool(_SENT_ONCE.match(f"{request.method} {request.path}"))
         self._is_transfer = request.may_transfer()
-        self._is_limited = self._is_transfer and request.timeout is None and not request.interrupt
+        self._is_limited = self._is_transfer and request.timeout is None
         self._is_large = max(len(request.body or b""), request.response_size) > CHUNK_SIZE
         # A load of unknown size could outlast the short attempt at the leader.
         is_short_save = request.is_save() and not self._is_transfer and not request.wait
@@ -513,7 +513,7 @@ class _Call:
         began = time.monotonic()
         remaining = self._end - began
         reserve = min(self._request.wait + self._request.attempt, remaining)
-        await place.take(remaining - reserve)
+        await place.take(remaining - reserve, self._request.interrupt)
         self._end += max(self._transport._places.moved_at - began, 0)
         self._end = max(self._end, time.monotonic() + reserve)  # this process may have been paused
         self._expected += time.monotonic() - began

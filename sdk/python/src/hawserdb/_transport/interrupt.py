@@ -10,7 +10,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterator
 
-from .._tasks.waits import Notifier
+from .._tasks.waits import Notifier, Wait
 from .endpoint import shut_down
 
 # Seconds for which an interrupted call waits for a response that may be on its way.
@@ -51,6 +51,17 @@ class Interrupt:
     async def wait(self, seconds: float) -> bool:
         """Wait for the interrupt or for some seconds, and report whether it has fired."""
         return await self._changed.wait_for(self.fired.is_set, seconds)
+
+    @contextlib.contextmanager
+    def ending(self, wait: Wait) -> Iterator[None]:
+        """End a wait if the interrupt has fired, or fires during a block."""
+        self._changed.add(wait)
+        try:
+            if self.fired.is_set():
+                wait.end()
+            yield
+        finally:
+            self._changed.discard(wait)
 
     @contextlib.contextmanager
     def attempt(self, connection: socket.socket) -> Iterator[None]:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import math
 import os
 import threading
@@ -13,6 +14,7 @@ import time
 
 from .._tasks.scheduler import blocking
 from .._tasks.waits import Wait, can_suspend
+from .interrupt import Interrupt
 
 MAX_TRANSFERS = 8  # concurrent transfers of one client
 
@@ -74,22 +76,26 @@ class Place:
         self.is_admitted = False
         """Whether the attempt may transfer a large body."""
 
-    async def take(self, timeout: float) -> None:
-        """Wait for a free place, or until no transfer has made progress for ``timeout`` seconds."""
+    async def take(self, timeout: float, interrupt: Interrupt | None = None) -> None:
+        """Wait for a free place, or until no transfer has made progress for ``timeout`` seconds.
+
+        The interrupt ends the wait too.
+        """
         places, began = self._places, time.monotonic()
         self.is_admitted = True
         while True:
             wait = Wait(max(began, places.moved_at) + timeout - time.monotonic())
             if places.enter(self, wait):
                 return
-            if wait.timeout <= 0:
+            if wait.timeout <= 0 or (interrupt and interrupt.fired.is_set()):
                 places.exceed(self)
                 return
-            if await can_suspend():
-                await wait
-            else:
-                with blocking():  # small calls need the threads of the pool
-                    wait.block()
+            with interrupt.ending(wait) if interrupt else contextlib.nullcontext():
+                if await can_suspend():
+                    await wait
+                else:
+                    with blocking():  # small calls need the threads of the pool
+                        wait.block()
 
     def require(self) -> None:
         """Take a free place, or raise NoPlace."""
