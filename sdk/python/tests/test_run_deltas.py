@@ -12,7 +12,7 @@ import random
 
 import pytest
 from relay import Relay, impatient
-from test_serve import TTL, serving
+from test_serve import HOUR, TTL, serving
 from wait import until
 
 from hawserdb import AsyncHawser, Done, Hawser, Invalid, OutcomeUnknown, Unavailable
@@ -77,7 +77,7 @@ def client(relay):
 
 def begin(agent, size=200_000):
     """Give an agent a conversation and its messages, and return the state after the steps."""
-    agent.save(state := conversation(size))
+    agent.save(state := conversation(size), wake=(agent.name, HOUR))
     for text in "abc":
         agent.send(text)
         reply(state, text)

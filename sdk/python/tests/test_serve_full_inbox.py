@@ -12,7 +12,7 @@ import threading
 
 import pytest
 from relay import Relay
-from test_serve import TTL, serving
+from test_serve import HOUR, TTL, serving
 from wait import until
 
 from hawserdb import AsyncHawser, Hawser
@@ -25,9 +25,9 @@ CAPACITY = 10_000  # messages in an inbox
 SENDERS = 6
 
 
-def fill(hawser, name):
+def fill(hawser, name, **options):
     filler = hawser.agent("filler/" + name)
-    hawser.agent(name).save([])
+    hawser.agent(name).save([], **options)
     for _ in range(CAPACITY // 100):
         filler.save(0, send=[(name, None)] * 100)
 
@@ -199,7 +199,7 @@ def test_a_save_with_an_unknown_outcome_is_not_given_up(hawser, agent, monkeypat
 
 
 def test_a_save_does_not_wait_for_its_own_inbox(hawser, agent, caplog):
-    fill(hawser, agent.name)
+    fill(hawser, agent.name, wake=(agent.name, HOUR))
     with serving(hawser, agent.name, lambda turn: turn.send(agent.name, "again")):
         until(lambda: "will retry" in caplog.text)
     assert "own inbox is full" in caplog.text

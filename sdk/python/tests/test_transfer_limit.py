@@ -72,15 +72,13 @@ def test_waiting_behind_moving_transfers_does_not_count_towards_the_timeout():
 
 
 def test_a_stalled_transfer_frees_its_place():
-    with ThreadPoolExecutor(MAX_TRANSFERS) as pool, SlowNode() as node, node.client(40) as client:
+    with ThreadPoolExecutor(MAX_TRANSFERS) as pool, SlowNode() as node, node.client() as client:
         node.is_moving = False
-        for n in range(MAX_TRANSFERS):
-            pool.submit(download, client, f"large{n}")
+        loads = [pool.submit(download, client, f"large{n}") for n in range(MAX_TRANSFERS)]
         until(lambda: len(set(node.begun)) == MAX_TRANSFERS)
-        # Both attempts of each download have stalled, and the second is still open.
-        until(lambda: len(node.begun) == 2 * MAX_TRANSFERS)
-        until(lambda: not client._transport._places._holders)
         assert upload(client, "other") == 200
+        assert len(node.begun) == MAX_TRANSFERS  # no attempt has ended
+        assert not any(load.done() for load in loads)
         node.finish.set()
 
 

@@ -20,6 +20,7 @@ T = TypeVar("T")
 CHUNK_SIZE = 64 * 1024  # bytes per send; a larger body counts as a transfer
 # Seconds after which a send shows progress. Earlier sends may only have filled the socket's buffer.
 BUFFER_TIME = 0.25
+MAX_SILENCE = 2.0  # seconds after which a transfer with a place asks whether it makes progress
 
 
 class Transfer:
@@ -74,14 +75,16 @@ class Transfer:
                 raise TimeoutError("timed out")
             remaining = min(deadline, self._end) - time.monotonic()
             can_query = remaining > self._limit / 3
-            self._sock.settimeout(remaining / 2 if can_query else max(remaining, 0.001))
+            has_place = self._place is not None and self._place.is_admitted
+            silence = min(remaining / 2, MAX_SILENCE) if has_place else remaining / 2
+            self._sock.settimeout(silence if can_query else max(remaining, 0.001))
             try:
                 return step(data)
             except TimeoutError:
                 if not can_query:
                     raise
             idle = self._query_idle(remaining / 2)
-            self._report(is_moving=idle is not None and idle < remaining / 4)
+            self._report(is_moving=idle is not None and idle < silence / 2)
             if idle is not None:
                 moved = time.monotonic() - idle
                 deadline, self.duration = (
