@@ -69,6 +69,9 @@ class SaveCache:
     def _fits(self, data: bytes) -> bool:
         return self.is_running or len(data) <= MAX_STATE
 
+    def _overhead(self, layout: _layout.Layout) -> int:
+        return 0 if self.is_running else _layout.memory(layout)
+
     def encode(self, state: Any) -> tuple[bytes, str]:
         """Return the same result as ``_state.encode``."""
         if isinstance(state, _state.BINARY):
@@ -83,7 +86,7 @@ class SaveCache:
             self._encoded = _Encoded(b"", layout)
         else:
             self._encoded = (
-                _Encoded(data, layout, _layout.memory(layout), previous, tuple(copies))
+                _Encoded(data, layout, self._overhead(layout), previous, tuple(copies))
                 if self._fits(data)
                 else None
             )
@@ -99,7 +102,7 @@ class SaveCache:
         if last is None or last.data is not data or not data:
             return _state.decode(data, _state.JSON)
         state, layout = _layout.decode(data, last.layout)
-        self._encoded = last._replace(layout=layout, overhead=_layout.memory(layout))
+        self._encoded = last._replace(layout=layout, overhead=self._overhead(layout))
         self._account()
         return state
 
