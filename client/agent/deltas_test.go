@@ -26,6 +26,7 @@ type chats struct {
 	cluster *hawsertest.Cluster
 	names   []string
 	cfg     agent.Config[tally]
+	reply   []string
 	// modelReturns is closed to let the first steps end.
 	modelReturns   chan struct{}
 	calling, saved atomic.Int64
@@ -43,6 +44,7 @@ func conversation(size int) (lines []string) {
 func newChats(t *testing.T, agents, size int) *chats {
 	t.Helper()
 	f := &chats{t: t, cluster: simtest.StartCluster(t, 1, simtest.InMemory), modelReturns: make(chan struct{})}
+	f.reply = []string{"a reply"}
 	simtest.AwaitLevel(t, f.cluster.Client())
 	f.cfg = agent.Config[tally]{TTL: time.Minute, Logger: slog.New(slog.DiscardHandler), OnEvent: func(e agent.Event) {
 		if e.Kind == agent.Saved {
@@ -71,7 +73,7 @@ func (f *chats) step(ctx context.Context, turn *agent.Turn[tally]) error {
 		return ctx.Err()
 	}
 	turn.State.N++
-	turn.State.Heard = append(turn.State.Heard, "a reply")
+	turn.State.Heard = append(turn.State.Heard, f.reply...)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hawserdb/hawser/client/internal/cpugate"
 	"github.com/hawserdb/hawser/client/internal/link"
@@ -23,23 +24,29 @@ func (t *ownership[S]) awaitCPU(size int) cpugate.Pass {
 	return t.codecGate().Await(size)
 }
 
-// expectedSize returns the presumable size of the next encoded state.
-func (r *runner[S]) expectedSize() int { return int(r.stateSize.Load()) }
+// growths maps each type of state to an *atomic.Int64; see [growthOf].
+var growths sync.Map
 
-// initialSizes maps each type of state to the size of the initial state that was last encoded.
-var initialSizes sync.Map
-
-// encodeInitial encodes the state of a new agent. Such a state is presumably as large as that of the last
-// new agent of its type, and large if there was none.
-func (t *ownership[S]) encodeInitial() ([]byte, error) {
-	size := cpugate.Large
-	if last, ok := initialSizes.Load(reflect.TypeFor[S]()); ok {
-		size = last.(int)
+// growthOf returns the number of bytes by which the last encoded state of type S has grown. Before the
+// first one, it assumes a large state.
+func growthOf[S any]() *atomic.Int64 {
+	growth, ok := growths.Load(reflect.TypeFor[S]())
+	if !ok {
+		assumed := new(atomic.Int64)
+		assumed.Store(cpugate.Large)
+		growth, _ = growths.LoadOrStore(reflect.TypeFor[S](), assumed)
 	}
-	defer t.awaitCPU(size).Leave()
-	data, err := t.encodeNow(t.state, nil)
-	initialSizes.Store(reflect.TypeFor[S](), len(data))
-	return data, err
+	return growth.(*atomic.Int64)
+}
+
+// expectedSize estimates the size of the next encoded state. The agents of a fleet tend to grow alike, so
+// the estimate also holds if they all start with large states, or all receive large results.
+func (r *runner[S]) expectedSize() int { return int(r.stateSize.Load() + growthOf[S]().Load()) }
+
+// recordSize records the size of an encoded state.
+func (r *runner[S]) recordSize(size int) {
+	before := r.stateSize.Swap(int64(size))
+	growthOf[S]().Store(max(int64(size)-before, 0))
 }
 
 // encode encodes the state and its unknown fields into bytes that are never modified.
@@ -54,7 +61,7 @@ func (t *ownership[S]) encodeNow(state *S, fields *unknown.Fields) ([]byte, erro
 	if err != nil {
 		return nil, fmt.Errorf("agent %q: encode the state: %w", t.cfg.Name, err)
 	}
-	t.stateSize.Store(int64(len(data)))
+	t.recordSize(len(data))
 	if t.cfg.Codec != JSON { // another codec may return bytes that alias the state
 		data = slices.Clone(data)
 	}

@@ -160,6 +160,28 @@ func TestRun_LimitsTheCodingOfLargeStates(t *testing.T) {
 	}
 }
 
+// Claim: after one small state has become large in one step, the others of its type take turns too.
+func TestRun_LimitsStatesThatBecomeLarge(t *testing.T) {
+	useOneCPU(t)
+	simtest.Run(t, func(t *testing.T) {
+		const agents, few = 24, 8
+		f := newChats(t, agents, 100)
+		f.reply = conversation(100 << 10)
+		var coders crowd
+		f.cfg.Codec = crowdedCodec{agent.JSON, &coders}
+		f.run(dial(t, f.cluster))
+		f.awaitSteps(0)
+		f.modelReturns <- struct{}{}
+		eventually(t, "the first save", func() bool { return f.saved.Load() == 1 })
+		coders.peak = 0
+		close(f.modelReturns)
+		f.awaitSteps(1)
+		if coders.peak > few {
+			t.Errorf("%d states were coded at once, want at most %d", coders.peak, few)
+		}
+	})
+}
+
 // Claim: agents under Run can wait for each other in OnEvent, although at most 64 restore at once.
 func TestRun_OwnedEventHoldsNoPlace(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {

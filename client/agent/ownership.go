@@ -109,7 +109,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 	}
 	if found.isNew { // encode the initial state now: the step may modify it, and Config.New may not return the same state again
 		t.kept.version = found.version
-		t.kept.state, _ = t.encodeInitial() // if encoding fails, savedState reports the error later
+		t.kept.state, _ = t.encode(found.state, nil) // if encoding fails, savedState reports the error later
 	}
 	defer t.closeStream()
 	defer t.tasks.Wait()
