@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/catchup"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/monitor"
@@ -70,10 +71,12 @@ func (n *Node) nodeLimits() []monitor.LimitUse {
 	conns := n.connections.Stats()
 	watches, maxWatches := n.admission.Watches()
 	waits, maxWaits := n.httpLimit.Streams()
+	store, _ := n.machine.Metrics() // fails only if the node is stopping
 	return []monitor.LimitUse{
 		monitor.UseOf("grpc-connections", conns.Open, conns.Max),
 		monitor.UseOf("grpc-streams", watches, maxWatches),
 		monitor.UseOf("http-streams", waits, maxWaits),
+		monitor.UseOf("store-files", int(store.Files), catchup.MaxFiles),
 	}
 }
 

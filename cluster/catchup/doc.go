@@ -27,6 +27,7 @@
 //
 //	manifest     the checkpoint's files and source; written first, durably
 //	files/NAME   the files, complete or partial
+//	part-NAME    an encrypted partial file, while its intact prefix is copied
 //
 // The fetcher trusts nothing in that directory. A file counts only when its bytes match the
 // manifest's SHA-256, and is read again after a restart. If the source has lost the checkpoint, the
@@ -55,6 +56,6 @@
 // # Goroutines
 //
 // A Source owns one goroutine that removes expired checkpoints, and one for each checkpoint being
-// prepared. A CatchUp owns one goroutine that fetches, which starts another that asks members to
-// retain their logs. Close waits for them.
+// prepared. A CatchUp owns one goroutine that fetches, which starts one for each of up to 32 files
+// in flight, and one that asks members to retain their logs. Close waits for them.
 package catchup

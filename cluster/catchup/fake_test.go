@@ -107,6 +107,8 @@ type net struct {
 	asked   []LogRequest
 	// chunk is a test hook that may modify or reject a chunk of a file before the chunk is sent.
 	chunk func(node, file string, offset int64, b []byte) ([]byte, error)
+	// hooking serializes the calls of chunk.
+	hooking sync.Mutex
 	// manifest is a test hook that may modify a checkpoint's manifest before the manifest is sent.
 	manifest func(*Manifest)
 }
@@ -217,7 +219,10 @@ func (n *net) Read(ctx context.Context, node, id, file string, offset int64, tak
 			return err
 		}
 		if n.chunk != nil {
-			if b, err = n.chunk(node, file, offset, b); err != nil {
+			n.hooking.Lock()
+			b, err = n.chunk(node, file, offset, b)
+			n.hooking.Unlock()
+			if err != nil {
 				return err
 			}
 		}

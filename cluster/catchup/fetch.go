@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"reflect"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -63,10 +64,12 @@ type fetcher struct {
 	free func() (uint64, error)
 	// readMeta is fsm.ReadMeta, which opens the checkpoint.
 	readMeta func(dir string) (fsm.Meta, error)
-	// afterStep lets tests interrupt a fetch. It may be nil.
+	// afterStep lets tests interrupt a fetch. It may be nil, and is called concurrently.
 	afterStep func(step string) error
 
-	// verified holds the files that this process has verified or written.
+	// verified holds the files that this process has verified or written. mu guards it while files are
+	// being fetched.
+	mu       sync.Mutex
 	verified map[string]File
 	// received counts the bytes received from sources.
 	received atomic.Int64
@@ -95,12 +98,8 @@ func (f *fetcher) fetch(ctx context.Context, node string, minIndex uint64) (*Man
 	if err := f.checkSpace(m); err != nil {
 		return nil, "", err
 	}
-	done := int64(0)
-	for i := range m.Files {
-		if err := f.fetchFile(ctx, m, &m.Files[i], done); err != nil {
-			return nil, "", fmt.Errorf("fetch %s of checkpoint at %d from %s: %w", m.Files[i].Name, m.Meta.Index, node, err)
-		}
-		done += m.Files[i].Size
+	if err := f.fetchFiles(ctx, m); err != nil {
+		return nil, "", err
 	}
 	if err := f.complete(m); err != nil {
 		return nil, "", fmt.Errorf("checkpoint at %d from %s: %w", m.Meta.Index, node, err)
@@ -111,6 +110,15 @@ func (f *fetcher) fetch(ctx context.Context, node string, minIndex uint64) (*Man
 func (f *fetcher) files() string { return filepath.Join(f.dir, "files") }
 
 func (f *fetcher) setProgress(p Progress) { f.progress.Store(&p) }
+
+// advance adds n bytes to the progress. It is safe for concurrent use.
+func (f *fetcher) advance(n int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.currentProgress()
+	p.Done += n
+	f.setProgress(p)
+}
 
 func (f *fetcher) currentProgress() Progress {
 	if p := f.progress.Load(); p != nil {

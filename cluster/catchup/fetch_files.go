@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/hawserdb/hawser/internal/storage/disk"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
@@ -104,18 +105,19 @@ func (f *fetcher) remove() error {
 
 // fetchFile fetches the missing part of one file and verifies the whole file. If the bytes already on
 // disk are wrong, as after a power failure, it fetches the file again.
-func (f *fetcher) fetchFile(ctx context.Context, m *Manifest, file *File, before int64) error {
-	path := filepath.Join(f.files(), file.Name)
-	if f.verified[file.Name] == *file {
-		if size, err := f.keys.Size(f.fs, path); err == nil && size == file.Size {
+func (f *fetcher) fetchFile(ctx context.Context, t *transfer) error {
+	path := filepath.Join(f.files(), t.file.Name)
+	if f.isVerified(t.file) {
+		if size, err := f.keys.Size(f.fs, path); err == nil && size == t.file.Size {
+			f.advance(size)
 			return nil
 		}
 	}
-	delete(f.verified, file.Name)
-	err := f.fill(ctx, m, file, before)
+	f.setVerified(t.file, false)
+	err := f.fill(ctx, t)
 	if errors.Is(err, errBadPrefix) {
 		if err = f.fs.Remove(path); err == nil {
-			err = f.fill(ctx, m, file, before)
+			err = f.fill(ctx, t)
 		}
 	}
 	if errors.Is(err, errWrongBytes) {
@@ -124,8 +126,24 @@ func (f *fetcher) fetchFile(ctx context.Context, m *Manifest, file *File, before
 	if err != nil {
 		return err
 	}
-	f.verified[file.Name] = *file
+	f.setVerified(t.file, true)
 	return f.step("file")
+}
+
+func (f *fetcher) isVerified(file *File) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.verified[file.Name] == *file
+}
+
+func (f *fetcher) setVerified(file *File, isVerified bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if isVerified {
+		f.verified[file.Name] = *file
+	} else {
+		delete(f.verified, file.Name)
+	}
 }
 
 var (
@@ -135,7 +153,8 @@ var (
 )
 
 // fill fetches the missing end of a file, and verifies the whole file.
-func (f *fetcher) fill(ctx context.Context, m *Manifest, file *File, before int64) (err error) {
+func (f *fetcher) fill(ctx context.Context, t *transfer) (err error) {
+	file := t.file
 	sum := sha256.New()
 	dst, offset, err := f.resume(file, sum)
 	if err != nil {
@@ -143,8 +162,7 @@ func (f *fetcher) fill(ctx context.Context, m *Manifest, file *File, before int6
 	}
 	defer func() { err = errors.Join(err, dst.Close()) }()
 	at := offset
-	f.setProgress(Progress{Source: m.Source, Index: m.Meta.Index, Done: before + at, Total: m.Bytes()})
-	total := m.Bytes()
+	f.advance(offset)
 	take := func(b []byte) error {
 		if int64(len(b)) > file.Size-at {
 			return errTooMuch
@@ -155,11 +173,11 @@ func (f *fetcher) fill(ctx context.Context, m *Manifest, file *File, before int6
 		_, _ = sum.Write(b)
 		at += int64(len(b))
 		f.received.Add(int64(len(b)))
-		f.setProgress(Progress{Source: m.Source, Index: m.Meta.Index, Done: before + at, Total: total})
+		f.advance(int64(len(b)))
 		return f.step("chunk")
 	}
 	if at < file.Size {
-		if err := f.read(ctx, m, file, at, take); err != nil {
+		if err := f.read(ctx, t, at, take); err != nil {
 			return err
 		}
 	}
@@ -169,17 +187,22 @@ func (f *fetcher) fill(ctx context.Context, m *Manifest, file *File, before int6
 	case got == file.Sum:
 		return dst.Sync()
 	case offset > 0:
+		f.advance(-at)
 		return errBadPrefix
 	}
 	return fmt.Errorf("the %d bytes received do not match %s: %w", file.Size, file.Name, errWrongBytes)
 }
 
 // read reads a file from the source, starting at offset. It fails if the transfer stalls.
-func (f *fetcher) read(ctx context.Context, m *Manifest, file *File, offset int64, take func([]byte) error) error {
+func (f *fetcher) read(ctx context.Context, t *transfer, offset int64, take func([]byte) error) error {
 	ctx, alive, cancel := withStall(ctx, stallTimeout)
 	defer cancel()
-	return f.remote.Read(ctx, m.Source, m.ID, file.Name, offset, func(b []byte) error {
+	last := time.Now()
+	return f.remote.Read(ctx, t.manifest.Source, t.manifest.ID, t.file.Name, offset, func(b []byte) error {
 		alive()
+		t.longestWait = max(t.longestWait, time.Since(last))
+		t.chunks++
+		last = time.Now()
 		return take(b)
 	})
 }
@@ -210,7 +233,7 @@ func (f *fetcher) resume(file *File, have io.Writer) (target, int64, error) {
 		}
 	}
 	counted := &counter{w: have}
-	dst, err := f.keys.Resume(f.fs, path, filepath.Join(f.dir, "part"), counted)
+	dst, err := f.keys.Resume(f.fs, path, filepath.Join(f.dir, "part-"+file.Name), counted)
 	if errors.Is(err, fs.ErrNotExist) {
 		dst, err = f.keys.Create(f.fs, path)
 	}

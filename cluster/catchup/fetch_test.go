@@ -13,12 +13,15 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/storage/disk"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -42,7 +45,7 @@ func TestFetch_ResumesAtEveryChunk(t *testing.T) {
 	for cuts := 0; ; cuts++ {
 		m, dir, err := f.fetch(t.Context(), "a", 1)
 		if err == nil {
-			if m.Meta.Index != 7 || cuts < 12 {
+			if m.Meta.Index != 7 || cuts < 4 {
 				t.Fatalf("index %d after %d cuts", m.Meta.Index, cuts)
 			}
 			state.same(t, dir)
@@ -65,13 +68,19 @@ func TestFetch_SurvivesAKillAtEveryStep(t *testing.T) {
 		t.Run(fmt.Sprintf("source dies: %v", sourceDies), func(t *testing.T) {
 			state := tables(7, 3, chunkSize+10, 1)
 			n := newNet(t, map[string]content{"a": state})
-			steps := map[string]int{}
+			steps := map[string]bool{}
 			for kill := 0; ; kill++ {
 				dir := filepath.Join(t.TempDir(), "fetch")
 				first, step := n.fetcher(dir), 0
+				var mu sync.Mutex
 				first.afterStep = func(name string) error {
-					if step++; step > kill {
-						steps[name]++
+					mu.Lock()
+					defer mu.Unlock()
+					step++
+					if step == kill+1 {
+						steps[name] = true
+					}
+					if step > kill {
 						return errCut
 					}
 					return nil
@@ -98,7 +107,7 @@ func TestFetch_SurvivesAKillAtEveryStep(t *testing.T) {
 					break
 				}
 			}
-			if want := map[string]int{"clear": 1, "manifest": 1, "chunk": 7, "file": 4, "complete": 1}; !maps.Equal(steps, want) {
+			if want := map[string]bool{"clear": true, "manifest": true, "chunk": true, "file": true, "complete": true}; !maps.Equal(steps, want) {
 				t.Errorf("killed after %v, not %v", steps, want)
 			}
 		})
@@ -160,9 +169,8 @@ func TestFetch_DamagedPrefixIsFetchedAgain(t *testing.T) {
 	n := newNet(t, map[string]content{"a": state})
 	dir := filepath.Join(t.TempDir(), "fetch")
 	f := n.fetcher(dir)
-	chunks := 0
-	n.chunk = func(_, _ string, _ int64, b []byte) ([]byte, error) {
-		if chunks++; chunks == 6 {
+	n.chunk = func(_, file string, offset int64, b []byte) ([]byte, error) {
+		if file == "000003.sst" && offset > 0 {
 			return nil, errCut
 		}
 		return b, nil
@@ -177,14 +185,16 @@ func TestFetch_DamagedPrefixIsFetchedAgain(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "files", "000009.sst"), []byte("stray"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	missing := state.bytes() - f.received.Load()
+	n.chunk = nil
 	f = n.fetcher(dir)
 	_, files, err := f.fetch(t.Context(), "a", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	state.same(t, files)
-	// The node fetches only the damaged table, the missing part of the last table, and CURRENT.
-	if got, want := f.received.Load(), int64(3*chunkSize+len(state["CURRENT"])); got != want {
+	// The node fetches only the damaged table and the missing bytes.
+	if got, want := f.received.Load(), 2*chunkSize+missing; got != want {
 		t.Errorf("%d bytes came, not %d", got, want)
 	}
 }
@@ -229,9 +239,9 @@ func TestFetch_FullDisk(t *testing.T) {
 		t.Error("it began all the same")
 	}
 	f.free = func() (uint64, error) { return 1 << 40, nil }
-	chunks := 0
+	var chunks atomic.Int64
 	f.afterStep = func(step string) error {
-		if chunks++; step == "chunk" && chunks == 3 {
+		if step == "chunk" && chunks.Add(1) == 2 {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -281,6 +291,57 @@ func TestFetch_GivesUpASilentSource(t *testing.T) {
 				if err == nil || !strings.Contains(err.Error(), "no data received for 30s") || time.Since(begin) != 30*time.Second {
 					t.Errorf("after %v: %v", time.Since(begin), err)
 				}
+			})
+		})
+	}
+}
+
+// distant is a source behind a link that all transfers share equally.
+type distant struct {
+	Remote
+	roundTrip time.Duration
+	// perChunk is the time for which a chunk occupies the link.
+	perChunk time.Duration
+	reading  atomic.Int64
+}
+
+func (d *distant) Read(ctx context.Context, node, id, file string, offset int64, take func([]byte) error) error {
+	d.reading.Add(1)
+	defer d.reading.Add(-1)
+	time.Sleep(d.roundTrip)
+	return d.Remote.Read(ctx, node, id, file, offset, func(b []byte) error {
+		if !async.Sleep(ctx, time.Duration(d.reading.Load())*d.perChunk) {
+			return context.Cause(ctx)
+		}
+		return take(b)
+	})
+}
+
+// Many files share a round trip, but not so many that they stall on a thin link.
+func TestFetch_AdaptsToTheLink(t *testing.T) {
+	const files, roundTrip = 120, 150 * time.Millisecond
+	for name, c := range map[string]struct{ perChunk, limit time.Duration }{
+		"distant": {0, 10 * roundTrip},
+		"thin":    {2 * time.Second, files * 3 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				state := tables(7, files, 100, 1)
+				n := newNet(t, map[string]content{"a": state})
+				f := n.fetcher(filepath.Join(t.TempDir(), "fetch"))
+				f.remote = &distant{Remote: n, roundTrip: roundTrip, perChunk: c.perChunk}
+				begin := time.Now()
+				_, dir, err := f.fetch(t.Context(), "a", 1)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if took := time.Since(begin); took > c.limit {
+					t.Errorf("the fetch took %v of virtual time, want at most %v", took, c.limit)
+				}
+				if p := f.currentProgress(); p.Done != state.bytes() {
+					t.Errorf("the progress is %d bytes, want %d", p.Done, state.bytes())
+				}
+				state.same(t, dir)
 			})
 		})
 	}

@@ -14,10 +14,11 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
+// MaxFiles is the max number of files in a checkpoint. It bounds the memory of a manifest. A store
+// can gain one blob file with each flush, and then reaches the limit after three years.
+const MaxFiles = 10_000_000
+
 const (
-	// maxFiles is the max number of files in a checkpoint. At the engine's file size, that is 2
-	// TiB.
-	maxFiles         = 1 << 18
 	maxID            = 64
 	maxConfiguration = 1 << 20
 	maxName          = 128
@@ -63,8 +64,9 @@ func (m *Manifest) Check() error {
 		return fmt.Errorf("invalid checkpoint position: index %d, term %d, configuration index %d", m.Meta.Index, m.Meta.Term, m.Meta.ConfigurationIndex)
 	case len(m.Meta.Configuration) > maxConfiguration:
 		return fmt.Errorf("invalid configuration size of %d bytes", len(m.Meta.Configuration))
-	case len(m.Files) == 0 || len(m.Files) > maxFiles:
-		return fmt.Errorf("checkpoint has %d files, expected 1 to %d", len(m.Files), maxFiles)
+	}
+	if err := checkFileCount(len(m.Files)); err != nil {
+		return err
 	}
 	var total int64
 	for i, f := range m.Files {
@@ -78,6 +80,13 @@ func (m *Manifest) Check() error {
 			return fmt.Errorf("file %q has an invalid size of %d bytes", f.Name, f.Size)
 		}
 		total += f.Size
+	}
+	return nil
+}
+
+func checkFileCount(n int) error {
+	if n <= 0 || n > MaxFiles {
+		return fmt.Errorf("checkpoint has %d files, expected 1 to %d", n, MaxFiles)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ package catchup
 import (
 	"bytes"
 	"crypto/sha256"
+	"fmt"
 	"math"
 	"strings"
 	"testing"
@@ -34,7 +35,6 @@ func TestManifest_Check(t *testing.T) {
 		"configuration later": func(m *Manifest) { m.Meta.ConfigurationIndex = 10 },
 		"huge configuration":  func(m *Manifest) { m.Meta.Configuration = make([]byte, 1<<20+1) },
 		"no files":            func(m *Manifest) { m.Files = nil },
-		"too many files":      func(m *Manifest) { m.Files = make([]File, maxFiles+1) },
 		"parent":              func(m *Manifest) { m.Files[0].Name = "../000001.sst" },
 		"absolute":            func(m *Manifest) { m.Files[0].Name = "/etc/passwd" },
 		"folder":              func(m *Manifest) { m.Files[0].Name = "a/000001.sst" },
@@ -51,6 +51,21 @@ func TestManifest_Check(t *testing.T) {
 		if m.Check() == nil {
 			t.Errorf("%s: passes", name)
 		}
+	}
+}
+
+// A store that has gained a blob file with each flush for months can be copied.
+func TestManifest_AllowsTheFilesOfAnOldStore(t *testing.T) {
+	m := goodManifest()
+	m.Files = make([]File, 300_000)
+	for i := range m.Files {
+		m.Files[i].Name = fmt.Sprintf("%06d.blob", i)
+	}
+	if _, err := decodeManifest(m.encode()); err != nil {
+		t.Error(err)
+	}
+	if checkFileCount(MaxFiles+1) == nil {
+		t.Errorf("%d files pass, want an error", MaxFiles+1)
 	}
 }
 

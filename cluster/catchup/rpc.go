@@ -76,8 +76,9 @@ func AskManifest(ctx context.Context, peer peerpb.PeerClient, id string, minInde
 			preparing(int64(resp.GetPrepared()), int64(resp.GetTotal()))
 			continue
 		case head == nil:
-			if head = resp.GetHead(); head.GetFiles() > maxFiles {
-				return nil, fmt.Errorf("checkpoint of %d files, at most %d are allowed", head.GetFiles(), maxFiles)
+			head = resp.GetHead()
+			if err := checkFileCount(int(head.GetFiles())); err != nil {
+				return nil, err
 			}
 			m.ID, m.Meta = head.GetId(), fsm.Meta{
 				Index: head.GetIndex(), Term: head.GetTerm(), Configuration: head.GetConfiguration(), ConfigurationIndex: head.GetConfigurationIndex(),

@@ -74,6 +74,9 @@ type Source struct {
 	sending, hash *flowcontrol.Throttle
 	tasks         async.Group
 	sent          atomic.Int64
+	// reading has capacity 1, and is held while a chunk is throttled and read. Concurrent transfers
+	// would otherwise use each other's pauses, which exist for saves.
+	reading chan struct{}
 
 	mu      sync.Mutex
 	closed  bool
@@ -106,7 +109,7 @@ func NewSource(cfg SourceConfig) (*Source, error) {
 	}
 	s := &Source{
 		cfg: cfg, sending: flowcontrol.NewThrottle(cfg.BytesPerSecond, cfg.Pacer), hash: flowcontrol.NewThrottle(4*cfg.BytesPerSecond, cfg.Pacer),
-		offered: map[string]*offer{},
+		offered: map[string]*offer{}, reading: make(chan struct{}, 1),
 	}
 	s.tasks.Every(expiry/4, s.expire)
 	return s, nil

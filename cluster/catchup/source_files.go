@@ -181,16 +181,10 @@ func (s *Source) Read(ctx context.Context, id, name string, offset int64, send f
 		return &hawser.Error{Code: hawser.CodeNotFound, Op: "read checkpoint", Key: name, Err: err}
 	}
 	defer func() { _ = src.Close() }()
-	buf := make([]byte, chunkSize)
+	buf := make([]byte, min(chunkSize, f.Size-offset))
 	for offset < f.Size {
 		b := buf[:min(chunkSize, f.Size-offset)]
-		if err := s.sending.Wait(ctx, int64(len(b))); err != nil {
-			return err
-		}
-		if s.tasks.Context().Err() != nil {
-			return errStopping
-		}
-		if _, err := src.ReadAt(b, offset); err != nil {
+		if err := s.readChunk(ctx, src, b, offset); err != nil {
 			return fmt.Errorf("read %s: %w", name, err)
 		}
 		if err := send(b); err != nil {
@@ -201,4 +195,22 @@ func (s *Source) Read(ctx context.Context, id, name string, offset int64, send f
 		s.touch(o)
 	}
 	return nil
+}
+
+// readChunk waits for the sending rate limit, and fills b from src at offset.
+func (s *Source) readChunk(ctx context.Context, src io.ReaderAt, b []byte, offset int64) error {
+	select {
+	case s.reading <- struct{}{}:
+		defer func() { <-s.reading }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if err := s.sending.Wait(ctx, int64(len(b))); err != nil {
+		return err
+	}
+	if s.tasks.Context().Err() != nil {
+		return errStopping
+	}
+	_, err := src.ReadAt(b, offset)
+	return err
 }

@@ -10,7 +10,6 @@ import (
 	"io"
 	"math"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,7 +22,7 @@ import (
 )
 
 const (
-	// sendDir contains the checkpoints that the leader offers to lagging members.
+	// sendDir contains the checkpoints that the leader streams to members of older releases.
 	sendDir = "send/raft"
 	// installDir is where older releases stored received checkpoints.
 	installDir = "install"
@@ -40,7 +39,7 @@ type snapshotStore struct {
 	// It may be nil.
 	checkHealthy func() error
 	send         string
-	// opened counts the calls of Open.
+	// opened counts the checkpoints created in send.
 	opened atomic.Uint64
 }
 
@@ -82,20 +81,25 @@ func (*snapshotStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Configur
 }
 
 // Open implements raft.SnapshotStore. Raft calls it when a member needs entries that the leader's
-// log no longer contains. Open ignores the ID, and returns a new checkpoint with its metadata.
+// log no longer contains. Open ignores the ID, and offers the current state. It creates no files.
 func (s *snapshotStore) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	if err := s.files.MkdirAll(s.send, 0o700); err != nil {
+	if s.checkHealthy != nil {
+		if err := s.checkHealthy(); err != nil {
+			return nil, nil, fmt.Errorf("offer the state: %w", err)
+		}
+	}
+	position, err := s.machine.Meta()
+	if err != nil {
+		return nil, nil, fmt.Errorf("offer the state: %w", err)
+	}
+	meta, err := snapshotMeta(position, 0)
+	if err != nil {
 		return nil, nil, err
 	}
-	dir := filepath.Join(s.send, strconv.FormatUint(s.opened.Add(1), 10))
-	meta, stream, err := s.openCheckpoint(dir)
-	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("create a checkpoint to send: %w", err), s.files.RemoveAll(dir))
-	}
-	return meta, &checkpointReader{PipeReader: stream, files: s.files, dir: dir}, nil
+	return meta, &offeredState{store: s, meta: meta}, nil
 }
 
-// close removes the checkpoints that were offered.
+// close removes the checkpoints that were streamed.
 func (s *snapshotStore) close() error { return s.files.RemoveAll(s.send) }
 
 // snapshotTimeout limits the wait for a snapshot, which flushes the state machine and truncates the

@@ -11,6 +11,7 @@ import (
 	"io"
 	"path/filepath"
 	"regexp"
+	"strconv"
 
 	"github.com/hashicorp/raft"
 
@@ -131,10 +132,8 @@ func writeStreamFile(w io.Writer, files disk.FS, keys *encryption.Keys, dir stri
 
 // openCheckpoint creates a checkpoint in dir and returns its stream.
 func (s *snapshotStore) openCheckpoint(dir string) (*raft.SnapshotMeta, *io.PipeReader, error) {
-	if s.checkHealthy != nil {
-		if err := s.checkHealthy(); err != nil {
-			return nil, nil, err
-		}
+	if err := s.files.MkdirAll(s.send, 0o700); err != nil {
+		return nil, nil, err
 	}
 	meta, err := s.machine.Checkpoint(dir)
 	if err != nil {
@@ -153,14 +152,51 @@ func (s *snapshotStore) openCheckpoint(dir string) (*raft.SnapshotMeta, *io.Pipe
 	return m, r, nil
 }
 
-// checkpointReader reads the stream of a checkpoint that is being sent.
-type checkpointReader struct {
-	*io.PipeReader
-	files disk.FS
-	dir   string
+// offeredState is the data of a snapshot offer. It is empty until a member asks for it, because a
+// checkpoint links every file of the store. It is not safe for concurrent use.
+type offeredState struct {
+	store *snapshotStore
+	// meta is the value that raft has received from Open. After a successful transfer, raft reads
+	// the member's new index from it.
+	meta *raft.SnapshotMeta
+	// dir and stream are set by prepare.
+	dir    string
+	stream *io.PipeReader
 }
 
-// Close implements io.Closer and removes the checkpoint.
-func (o *checkpointReader) Close() error {
-	return errors.Join(o.PipeReader.Close(), o.files.RemoveAll(o.dir))
+// prepare creates a checkpoint, which may be newer than the offer. It updates req and o.meta to
+// describe that checkpoint.
+func (o *offeredState) prepare(req *raft.InstallSnapshotRequest) error {
+	o.dir = filepath.Join(o.store.send, strconv.FormatUint(o.store.opened.Add(1), 10))
+	meta, stream, err := o.store.openCheckpoint(o.dir)
+	if err != nil {
+		return fmt.Errorf("create a checkpoint to send: %w", err)
+	}
+	o.stream = stream
+	*o.meta = *meta
+	req.LastLogIndex = meta.Index
+	req.LastLogTerm = meta.Term
+	req.Configuration = raft.EncodeConfiguration(meta.Configuration)
+	req.ConfigurationIndex = meta.ConfigurationIndex
+	req.Size = meta.Size
+	return nil
+}
+
+// Read implements io.Reader.
+func (o *offeredState) Read(b []byte) (int, error) {
+	if o.stream == nil {
+		return 0, io.EOF
+	}
+	return o.stream.Read(b)
+}
+
+// Close implements io.Closer and removes the checkpoint, if there is one.
+func (o *offeredState) Close() error {
+	if o.stream != nil {
+		_ = o.stream.Close() // never fails
+	}
+	if o.dir == "" {
+		return nil
+	}
+	return o.store.files.RemoveAll(o.dir)
 }

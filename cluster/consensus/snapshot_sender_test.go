@@ -127,3 +127,24 @@ func TestReplica_SendsItsStateToAReleasedNode(t *testing.T) {
 	rpc.Respond(&raft.InstallSnapshotResponse{Term: req.Term, Success: true}, nil)
 	eventually(t, "the state counts as a match", func() bool { return leader.replica.Stats().Peers["old"].Match == req.LastLogIndex })
 }
+
+// An offer describes the current state, and links no files.
+func TestSnapshotStore_OfferCreatesNoCheckpoint(t *testing.T) {
+	g := newGroup(t, 1, smallRetention)
+	leader := g.leader()
+	g.propose(leader, 3, 10)
+	applied, _ := leader.machine.Applied()
+	meta, data, err := leader.replica.snaps.Open("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if meta.Index < applied {
+		t.Errorf("the offer is at index %d, want at least %d", meta.Index, applied)
+	}
+	if entries, _ := leader.replica.snaps.files.ReadDir(leader.replica.snaps.send); len(entries) > 0 {
+		t.Errorf("the offer created %d checkpoints, want none", len(entries))
+	}
+	if err := data.Close(); err != nil {
+		t.Error(err)
+	}
+}

@@ -233,6 +233,11 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	if err != nil || !wanted {
 		return err
 	}
+	if state, ok := data.(*offeredState); ok {
+		if err := state.prepare(args); err != nil {
+			return err
+		}
+	}
 	err = t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	if err == nil && resp.Success {
 		t.peers.matched(string(id), args.LastLogIndex, time.Now())

@@ -180,6 +180,8 @@ type Metrics struct {
 	Deletes uint64
 	// Reads counts lookups of keys, and the moves of closed iterators, since Open.
 	Reads uint64
+	// Files is the number of live tables and blob files.
+	Files int64
 	// L0Tables is the number of tables in level 0.
 	L0Tables int64
 	// CacheHits and CacheMisses count the hits and misses of the block cache.
@@ -200,11 +202,13 @@ func (d *DB) Metrics() Metrics {
 		GarbageBytes:  m.Table.Garbage.PointDeletionsBytesEstimate + m.Table.Garbage.RangeDeletionsBytesEstimate,
 		Deletes:       d.deletes.Load(),
 		Reads:         d.reads.Load(),
+		Files:         int64(m.BlobFiles.LiveCount),
 		L0Tables:      m.Levels[0].TablesCount,
 		CacheHits:     m.BlockCache.Hits,
 		CacheMisses:   m.BlockCache.Misses,
 	}
 	for i := range m.Levels {
+		out.Files += m.Levels[i].TablesCount
 		out.FlushedBytes += m.Levels[i].TableBytesFlushed + m.Levels[i].BlobBytesFlushed
 		out.CompactedBytes += m.Levels[i].TableBytesCompacted + m.Levels[i].BlobBytesCompacted - m.Levels[i].BlobBytesFlushed // subtract flushed blob bytes, which Pebble also counts as compacted
 	}
