@@ -69,7 +69,10 @@ type Follower struct {
 	Contact time.Time
 	// Lag is the number of entries by which the member was behind the leader at the time of the
 	// poll. It is measured at the member's log or state machine, whichever is further behind.
-	Lag          uint64
+	Lag uint64
+	// Delay is the time since the leader committed the oldest entry that the member had not applied at
+	// the time of the poll. It is a lower bound.
+	Delay        time.Duration
 	AppliedIndex uint64
 	LastIndex    uint64
 	// Wall is the member's wall clock time in Unix nanoseconds.

@@ -41,6 +41,7 @@ type Tracker struct {
 	term     uint64 // the Raft term in which the following maps were filled
 	known    map[string]Follower
 	inFlight map[string]bool
+	commits  commitTimes
 }
 
 // NewTracker starts a tracker.
@@ -70,10 +71,12 @@ func (t *Tracker) Close() { t.tasks.Close() }
 // flight.
 func (t *Tracker) due() []string {
 	isLeader, term, conf := t.cfg.Raft.IsLeader(), t.cfg.Raft.Term(), t.cfg.Raft.Configuration()
+	commit := t.cfg.Raft.CommitIndex()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !isLeader || term != t.term {
 		clear(t.known)
+		t.commits = nil
 		t.term = term
 	}
 	for id := range t.known {
@@ -84,6 +87,7 @@ func (t *Tracker) due() []string {
 	if !isLeader {
 		return nil
 	}
+	t.commits = t.commits.add(commit, time.Now())
 	var ids []string
 	for _, s := range conf.Servers {
 		if s.ID != t.cfg.Self && !t.inFlight[s.ID] {
@@ -98,6 +102,7 @@ func (t *Tracker) poll(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	term, last, commit := t.cfg.Raft.Term(), t.cfg.Raft.LastIndex(), t.cfg.Raft.CommitIndex()
+	asked := time.Now()
 	resp, err := t.cfg.Ask(ctx, id, &peerpb.TermRequest{Leader: t.cfg.Self, Term: term})
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -116,6 +121,7 @@ func (t *Tracker) poll(ctx context.Context, id string) {
 		MinFreeBytes: resp.MinFreeBytes, Hold: time.Duration(resp.GetHoldNanos()),
 		Append:    time.Duration(min(resp.GetAppendMicros(), maxAppendMicros)) * time.Microsecond,
 		Placement: PlacementOf(resp),
+		Delay:     t.commits.delay(resp.GetAppliedIndex(), asked),
 	}
 }
 

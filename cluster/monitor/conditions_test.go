@@ -97,6 +97,18 @@ type reports struct {
 	notes, metrics []string
 }
 
+// A member with few large entries to fetch is behind in time.
+func TestMemberBehind_InTime(t *testing.T) {
+	for delay, want := range map[time.Duration]int{time.Second: 0, 2 * time.Minute: 1} {
+		s := monitor.HealthySnapshot()
+		s.Members[0].Last.Lag = 3000
+		s.Members[0].Last.Delay = delay
+		if got := monitor.MemberBehind(s); len(got) != want {
+			t.Errorf("with a delay of %v, the findings are %v, want %d", delay, got, want)
+		}
+	}
+}
+
 // follow applies mutate to a healthy snapshot and evaluates the result, once per second for the
 // given duration. It then collects what the node reports about its conditions.
 func (told *reports) follow(t *testing.T, board *condition.Board, status *service.Service, lasting time.Duration, mutate func(*monitor.Snapshot)) {

@@ -23,6 +23,8 @@ const (
 	maxClockSkew = time.Second
 	// maxLagEntries is the largest tolerated lag of a member, in log entries.
 	maxLagEntries = 10_000
+	// maxDelay is the largest tolerated lag of a member in time.
+	maxDelay = 30 * time.Second
 	// alarmLogBytes is the log size above which an operator should act. It is twice the size that
 	// is always retained.
 	alarmLogBytes = 2 << 30
@@ -217,10 +219,16 @@ func memberSilent(s *Snapshot) []condition.Finding {
 
 func memberBehind(s *Snapshot) []condition.Finding {
 	return s.eachMember(func(m Member) string {
-		if !m.Responsive || m.Last.Lag <= maxLagEntries {
+		const advice = "check its disk, its CPU and the network to it"
+		switch {
+		case !m.Responsive:
 			return ""
+		case m.Last.Lag > maxLagEntries:
+			return fmt.Sprintf("is %d log entries behind the leader: %s", m.Last.Lag, advice)
+		case m.Last.Delay > maxDelay:
+			return fmt.Sprintf("is %v and %d log entries behind the leader: %s", m.Last.Delay.Round(time.Second), m.Last.Lag, advice)
 		}
-		return fmt.Sprintf("is %d log entries behind the leader: look at its disk, its processor and the network to it", m.Last.Lag)
+		return ""
 	})
 }
 

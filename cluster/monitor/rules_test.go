@@ -155,3 +155,6 @@ func HealthySnapshot() *Snapshot {
 		MaxClients: 100,
 	}
 }
+
+// MemberBehind is the rule of the condition member-behind.
+var MemberBehind = memberBehind
