@@ -239,6 +239,7 @@ func (v *verifier) agent(e Entry) error {
 		}
 	}
 	got := Entry{ID: e.ID, offset: e.offset, length: e.length, needs: e.needs}
+	rebuilt := map[itemPos]bool{}
 	for version, err := range h.Versions() {
 		if isFailure(err) {
 			return err
@@ -250,7 +251,9 @@ func (v *verifier) agent(e Entry) error {
 		if err := v.checkItem(version); err != nil {
 			v.damaged(e.offset, e.ID, err)
 		}
-		if err := v.version(h, version); err != nil {
+		if v.shared.isProven(h, version, rebuilt) {
+			v.report.Versions++
+		} else if err := v.version(h, version); err != nil {
 			return err
 		}
 		if err := v.shared.ctx.Err(); err != nil {

@@ -6,6 +6,8 @@ package snapshot
 import (
 	"context"
 	"sync"
+
+	"github.com/hawserdb/hawser"
 )
 
 const (
@@ -29,11 +31,19 @@ func (a *Archive) Verify(ctx context.Context, progress func(done, total int64)) 
 // VerifyAtOnce is like [Archive.Verify], but uses several goroutines. Each goroutine needs as much
 // memory as Verify. Calls of progress do not overlap.
 func (a *Archive) VerifyAtOnce(ctx context.Context, goroutines int, progress func(done, total int64)) (*Report, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	x := &verification{
-		ctx: ctx, archive: a, progress: progress, total: a.trailer.size + a.trailer.table,
-		tasks: make(chan *verifyTask), order: make(chan *verifyTask, 4*goroutines),
-	}
+	return a.newVerification(ctx, progress).run(goroutines)
+}
+
+func (a *Archive) newVerification(ctx context.Context, progress func(done, total int64)) *verification {
+	return &verification{ctx: ctx, archive: a, progress: progress, total: a.trailer.size + a.trailer.table}
+}
+
+// run verifies the archive with the given number of workers.
+func (x *verification) run(goroutines int) (*Report, error) {
+	ctx, cancel := context.WithCancel(x.ctx)
+	x.ctx = ctx
+	x.tasks = make(chan *verifyTask)
+	x.order = make(chan *verifyTask, 4*goroutines)
 	defer x.running.Wait()
 	defer cancel()
 	hash := newVerifyTask((*verifier).hash)
@@ -63,6 +73,9 @@ func (a *Archive) VerifyAtOnce(ctx context.Context, goroutines int, progress fun
 type verification struct {
 	ctx     context.Context //nolint:containedctx // scoped to one VerifyAtOnce call
 	archive *Archive
+	// changed is nil unless the archive is a copy. It then holds the agents that differ from the
+	// original.
+	changed map[hawser.AgentID]bool
 	running sync.WaitGroup
 	// tasks feeds the workers. order carries the same tasks in file order, for merging their
 	// results.

@@ -85,15 +85,20 @@ func Read(in io.ReaderAt, size int64, secrets encryption.Secrets) (*snapshot.Arc
 // Verify reads a whole archive and rebuilds its versions. It calls pause as described for
 // [Purge.Pause].
 func Verify(ctx context.Context, a *snapshot.Archive, pause func(context.Context, int64) error) error {
-	before := int64(0)
-	report, err := a.Verify(ctx, func(done, _ int64) {
-		_ = pause(ctx, done-before) // Verify checks ctx itself
-		before = done
-	})
+	report, err := a.Verify(ctx, pausing(ctx, pause))
 	if err != nil {
 		return err
 	}
 	return report.Err()
+}
+
+// pausing returns a progress function for a verification that calls pause.
+func pausing(ctx context.Context, pause func(context.Context, int64) error) func(done, total int64) {
+	before := int64(0)
+	return func(done, _ int64) {
+		_ = pause(ctx, done-before) // the verification checks ctx itself
+		before = done
+	}
 }
 
 // HasKey reports whether an archive is encrypted with the key that [Write] would use for these

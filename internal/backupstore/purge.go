@@ -97,7 +97,7 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 	if err != nil {
 		return f, inFile(f, err)
 	}
-	if next.Size, err = p.verify(ctx, place, next, want); err != nil {
+	if next.Size, err = p.verify(ctx, place, next, a, want); err != nil {
 		return f, rejectCopy(ctx, place, f, next, err)
 	}
 	// Another node doing the same work may have removed f and reused its name for a different
@@ -235,8 +235,8 @@ func (p Purge) isPurgedCopy(ctx context.Context, place Place, name string, of sn
 	return !holds, errors.Join(err, done())
 }
 
-// verify verifies the copy next, compares its totals with want, and returns its stored size.
-func (p Purge) verify(ctx context.Context, place Place, next File, want snapshot.Summary) (size int64, err error) {
+// verify verifies the copy next of original, compares its totals with want, and returns its stored size.
+func (p Purge) verify(ctx context.Context, place Place, next File, original *snapshot.Archive, want snapshot.Summary) (size int64, err error) {
 	f, err := place.Open(ctx, next.Name)
 	if err != nil {
 		return 0, err
@@ -253,5 +253,9 @@ func (p Purge) verify(ctx context.Context, place Place, next File, want snapshot
 		return 0, unfitCopy(next, "differs in more than the purged agents: it has %d of %d agents, %d of %d versions, %d of %d messages and %d of %d effects",
 			got.Agents+got.Deleted, want.Agents+want.Deleted, got.Versions, want.Versions, got.Messages, want.Messages, got.Effects, want.Effects)
 	}
-	return f.Size(), Verify(ctx, a, p.pause)
+	report, err := a.VerifyCopy(ctx, original, pausing(ctx, p.pause))
+	if err != nil {
+		return 0, err
+	}
+	return f.Size(), report.Err()
 }

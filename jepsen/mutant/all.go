@@ -304,6 +304,20 @@ func All() []Mutant {
 			Test: "TestFreshness_IsBehind",
 		},
 		{
+			Name: "purge-damages-version", Defect: "a purge changes the hashes of the versions that it keeps, and writes valid checksums",
+			Test: "TestPurge", Package: "internal/backupstore",
+			File: "snapshot/without.go", Change: []string{
+				"\treturn r.w.AppendEncoded(encoded)\n",
+				"\tif item, _ := ParseItem(encoded); itemType(encoded[0]) == typeVersion {\n" +
+					"\t\titem.(*Version).SHA256[0] ^= 1\n\t\treturn r.w.Append(item)\n\t}\n\treturn r.w.AppendEncoded(encoded)\n",
+			},
+		},
+		{
+			Name: "purge-trusts-copy", Defect: "a purge does not compare the versions that it keeps with the original",
+			Test: "TestVerifyCopy_FindsEachDamagedVersion",
+			File: "snapshot/verify_copy.go", Change: []string{"if !bytes.Equal(x, y) {", "if !bytes.Equal(x[:1], y[:1]) {"},
+		},
+		{
 			Name: "http-loss-hidden", Defect: "the HTTP API does not notify an owner that its claim was revoked",
 			Test: "TestRenew_TellsWhatWasTakenAway",
 			File: "gateway/lease.go", Change: []string{"range resp.GetEnded()", "range resp.GetEnded()[:0]"},

@@ -21,8 +21,25 @@ func Verify(ctx context.Context, a *snapshot.Archive, o Options) (*snapshot.Repo
 	return verifyAt(ctx, a, o, time.Now())
 }
 
+// VerifyCopy is like [Verify] for a purged copy of original. See [snapshot.Archive.VerifyCopy].
+func VerifyCopy(ctx context.Context, a, original *snapshot.Archive, o Options) (*snapshot.Report, error) {
+	return verifyWith(ctx, a, o, time.Now(), func(progress func(done, total int64)) (*snapshot.Report, error) {
+		return a.VerifyCopy(ctx, original, progress)
+	})
+}
+
 // verifyAt is like [Verify], for a cluster whose time is now.
 func verifyAt(ctx context.Context, a *snapshot.Archive, o Options, now time.Time) (*snapshot.Report, error) {
+	return verifyWith(ctx, a, o, now, func(progress func(done, total int64)) (*snapshot.Report, error) {
+		return a.VerifyAtOnce(ctx, min(runtime.GOMAXPROCS(0), maxVerifiers), progress)
+	})
+}
+
+// verifyFunc verifies an archive, and reports its progress.
+type verifyFunc func(progress func(done, total int64)) (*snapshot.Report, error)
+
+// verifyWith calls verify, and meanwhile checks that a cluster would accept the archive.
+func verifyWith(ctx context.Context, a *snapshot.Archive, o Options, now time.Time, verify verifyFunc) (*snapshot.Report, error) {
 	progress := o.begin("verifying")
 	defer progress.Clear()
 	importCtx, cancel := context.WithCancel(ctx)
@@ -30,7 +47,7 @@ func verifyAt(ctx context.Context, a *snapshot.Archive, o Options, now time.Time
 	var importing sync.WaitGroup
 	var refusal, failure error
 	importing.Go(func() { refusal, failure = dryRunImport(importCtx, a, now) })
-	report, err := a.VerifyAtOnce(ctx, min(runtime.GOMAXPROCS(0), maxVerifiers), func(done, total int64) { progress.Show(done, total, 0) })
+	report, err := verify(func(done, total int64) { progress.Show(done, total, 0) })
 	if err != nil || !report.OK() {
 		cancel()
 	}

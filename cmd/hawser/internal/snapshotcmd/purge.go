@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/app/archivethread"
+	"github.com/hawserdb/hawser/internal/app/backupclient"
 	"github.com/hawserdb/hawser/internal/app/thread"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
@@ -217,7 +218,7 @@ func writeWithout(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, to
 	if err != nil {
 		return err
 	}
-	report, err := verifyArchive(ctx, env, made)
+	report, err := backupclient.VerifyCopy(ctx, made, a, displayOptions(env))
 	if err != nil {
 		return err
 	}
