@@ -83,6 +83,10 @@ var gauges = []nodeMetric{
 	{"hawser_verify_pending", "Number of agents with new versions that are waiting for verification.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Pending) })},
 	{"hawser_verify_behind_seconds", "Time by which the oldest pending verification is overdue, in seconds.", fromScrub(func(s scrub.Stats) float64 { return s.Behind.Seconds() })},
 	{"hawser_suspect_versions", "Number of versions that failed verification on this node and are still being investigated.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Suspects) })},
+	{"hawser_cleanup_backlog_agents", "Approximate number of agents that the leader has yet to check before the space of removed versions is free. An agent can count more than once.", fromMember(func(n *Node) float64 {
+		backlog := n.janitor.Backlog()
+		return float64(backlog.Retention + backlog.Rewrites)
+	})},
 	{"hawser_audited_index", "Log index of the last replica digest check that this node applied.", func(n *Node) float64 {
 		marks, err := n.machine.Marks()
 		if err != nil {

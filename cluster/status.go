@@ -77,6 +77,7 @@ func (n *Node) responsiveMembers() []string {
 
 func (n *Node) statusNotes() []string {
 	notes := append(n.controller.Notes(), n.checkpoints.Notes()...)
+	notes = append(notes, n.janitor.Backlog().Notes()...)
 	return append(notes, n.detector.Notes()...)
 }
 

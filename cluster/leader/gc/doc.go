@@ -15,7 +15,8 @@
 //   - It raises the feature level once every member supports the level.
 //
 // Each task has its own goroutine, and the tasks take turns at proposing, so no task can starve
-// another. [Janitor.Unfinished] reports tasks that fall behind.
+// another. [Janitor.Unfinished] reports tasks that fall behind, and [Janitor.Backlog] the work that
+// remains.
 //
 // The cost of a pass does not depend on the length of a history. Scans resume at bookmarks (see
 // history.Bookmarks), and only the segment after a removed range is checked for a rewrite. Whole

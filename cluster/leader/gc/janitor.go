@@ -114,7 +114,11 @@ type (
 )
 
 // counts holds the counters behind [Stats].
-type counts struct{ pruned, rewrites, freed atomic.Int64 }
+type counts struct {
+	pruned, rewrites, freed atomic.Int64
+	// unpruned and unwalked count the agents that a retention pass and a full walk have yet to check.
+	unpruned, unwalked atomic.Uint64
+}
 
 // Stats holds a Janitor's counters.
 type Stats struct {
@@ -152,6 +156,9 @@ func (j *Janitor) run(ctx context.Context) {
 	}
 	running.Wait()
 	j.rounds.reset(nil)
+	j.rewriting.take(maxRewriting)
+	j.counts.unpruned.Store(0)
+	j.counts.unwalked.Store(0)
 }
 
 // begin starts a term, and discards the pending work of the previous term.
@@ -159,7 +166,7 @@ func (j *Janitor) begin(t leader.Term, open func() (view, error)) {
 	j.term, j.open = t, open
 	j.proposing, j.building = make(turn, 1), make(turn, 1)
 	j.pace = newPace(j.Pacer)
-	j.rewriting = rewriteQueue{}
+	j.walking = walkState{}
 	j.rewriting.missed.Store(true) // the previous leader's queue is lost
 	tasks := j.tasks()
 	j.rounds.reset(tasks)

@@ -129,6 +129,7 @@ func (j *Janitor) scan() outcome {
 		}
 		result := finished.orFailed(!p.skipped)
 		*p = pass{started: p.started, stamp: p.stamp}
+		j.counts.unpruned.Store(0)
 		return result
 	}
 	err := j.view(func(v view) error {
@@ -150,10 +151,14 @@ func (j *Janitor) scan() outcome {
 			return err
 		}
 		p.due, p.ending = items, !more
+		if p.pruned > 0 {
+			j.counts.unpruned.Store(j.prunable.remaining(v.Info().Agents))
+		}
 		return nil
 	})
 	switch {
 	case errors.Is(err, errPaused):
+		j.counts.unpruned.Store(0)
 		return finished
 	case errors.Is(err, errNotDue):
 		return notDue

@@ -50,7 +50,7 @@ func gapsOf(items []history.Prunable) (list []gaps) {
 type rewriteQueue struct {
 	mu   sync.Mutex // guards list
 	list []gaps
-	// missed is set if a gap was dropped. The next walk then reads whole histories.
+	// missed is set if a gap was dropped. A walk over whole histories then begins without a pause.
 	missed atomic.Bool
 }
 
@@ -64,34 +64,63 @@ func (q *rewriteQueue) push(list []gaps) {
 	q.list = append(q.list, list...)
 }
 
-// drain empties the queue and returns its elements.
-func (q *rewriteQueue) drain() []gaps {
+// take removes and returns the first n elements, or all if there are fewer.
+func (q *rewriteQueue) take(n int) []gaps {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	list := q.list
-	q.list = nil
+	n = min(n, len(q.list))
+	list := slices.Clone(q.list[:n])
+	q.list = q.list[n:]
+	if len(q.list) == 0 {
+		q.list = nil
+	}
 	return list
 }
 
-// rewrite checks the segment after each queued gap. After a failure it queues the remaining gaps
-// again, with the failed ones last.
+func (q *rewriteQueue) len() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.list)
+}
+
+// rewrite checks the segment after each queued gap. After a failure it queues the affected gaps again,
+// behind the others.
 func (j *Janitor) rewrite(ctx context.Context) outcome {
-	list := j.rewriting.drain()
-	for i, g := range list {
-		for _, end := range g.ends {
-			if !j.rewriteFound(ctx, func(v view) ([]history.Rewrite, error) { return v.RewritesAfter(g.agent, end) }) {
-				j.rewriting.push(list[i+1:])
-				j.rewriting.push(list[i : i+1])
-				return failed
-			}
+	for left := j.rewriting.len(); left > 0; left -= maxGroup {
+		list := j.rewriting.take(maxGroup)
+		if !j.rewriteGaps(ctx, list) {
+			j.rewriting.push(list)
+			return failed
 		}
 	}
 	return finished
 }
 
+// rewriteGaps checks the segment after each gap, and reports whether all checks and rewrites succeeded.
+// A gap that keeps failing does not block the others.
+func (j *Janitor) rewriteGaps(ctx context.Context, list []gaps) bool {
+	var batch rewriteBatch
+	ok := true
+	for _, g := range list {
+		for _, end := range g.ends {
+			if !j.rewriteFound(ctx, &batch, g.agent, func(v view) ([]history.Rewrite, error) { return v.RewritesAfter(g.agent, end) }) {
+				ok = false
+				break
+			}
+		}
+	}
+	return j.flush(ctx, &batch) && ok
+}
+
 // rewriteFound calls find for the candidates of one agent, and rewrites the segments in which that
-// frees enough bytes. It reports whether it succeeded.
-func (j *Janitor) rewriteFound(ctx context.Context, find func(view) ([]history.Rewrite, error)) bool {
+// frees enough bytes. Small rewrites wait in batch. It reports whether it succeeded.
+func (j *Janitor) rewriteFound(ctx context.Context, batch *rewriteBatch, id hawser.AgentID, find func(view) ([]history.Rewrite, error)) bool {
+	if ctx.Err() != nil {
+		return false
+	}
+	if batch.last == id && !j.flush(ctx, batch) { // find must see the agent's earlier rewrites
+		return false
+	}
 	var found []history.Rewrite
 	var idle time.Duration
 	err := j.view(func(v view) (err error) {
@@ -112,16 +141,16 @@ func (j *Janitor) rewriteFound(ctx context.Context, find func(view) ([]history.R
 		return false
 	}
 	for _, r := range found {
-		if shouldRewrite(r, r.Keyframe, idle) && !j.replace(ctx, r, idle) {
+		if shouldRewrite(r, r.Keyframe, idle) && !j.replace(ctx, batch, r, idle) {
 			return false
 		}
 	}
 	return ctx.Err() == nil
 }
 
-// replace builds the keyframe for r and proposes it, if the rewrite still pays off at the
-// keyframe's actual size. It reports whether the janitor should continue with the agent.
-func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Duration) bool {
+// replace builds the keyframe for r and adds it to batch, if the rewrite still pays off at the
+// keyframe's actual size. It proposes a full batch. It reports whether the janitor should continue with the agent.
+func (j *Janitor) replace(ctx context.Context, batch *rewriteBatch, r history.Rewrite, idle time.Duration) bool {
 	j.building.take()
 	defer j.building.release()
 	content, parts, err := j.keyframe(r)
@@ -144,13 +173,10 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 		return false
 	}
 	c := &history.Replace{Segment: r.Segment, Position: r.Position, Stamp: r.Stamp, Content: content}
-	err = j.proposePaced(ctx, j.withAgent(c, r.Agent))[0].Err
-	if err != nil { // usually the segment has changed in the meantime; a later check finds the segment again
-		j.term.Logger.Debug("failed to rewrite a segment", "agent", r.Agent, "error", err)
-		return hawser.CodeOf(err) == hawser.CodeRefused
+	batch.add(r.Agent, j.withAgent(c, r.Agent), size, r.Dead+r.Own-size)
+	if batch.isFull() {
+		return j.flush(ctx, batch)
 	}
-	j.counts.rewrites.Add(1)
-	j.counts.freed.Add(r.Dead + r.Own - size)
 	return true
 }
 

@@ -7,9 +7,11 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"runtime"
+	"sync"
 	"testing"
 	"time"
 
@@ -121,5 +123,54 @@ func TestJanitor_Shrunken(t *testing.T) {
 	}
 	if info, _, err := v.Segment(1); err != nil || len(info.Entries) != 1 || info.Entries[0].Bytes > 1100 {
 		t.Errorf("%+v, %v", info, err)
+	}
+}
+
+// Claim: small rewrites share log entries, and rewrites that the queue has dropped follow without a
+// pause. Method: call the tasks directly, until they wait.
+func TestJanitor_RewritesManyAgents(t *testing.T) {
+	const agents = 5 * walkAgents
+	m := newFake()
+	j := m.janitor()
+	for j.walk(t.Context()) != notDue { // the walk after the election finds nothing
+		continue
+	}
+	var list []gaps
+	for i := range agents {
+		id := agentID(fmt.Sprint("a", i))
+		m.states[id] = []byte("state")
+		m.dead[id] = history.Rewrite{Agent: id, Number: 9, Segment: uint64(i + 1), Dead: 1 << 20, Keyframe: 1000}
+		list = append(list, gaps{agent: id, ends: []uint64{8}})
+	}
+	// Each command waits until a whole batch has been proposed.
+	var waiting sync.WaitGroup
+	waiting.Add(maxGroup)
+	isShared := make(chan struct{})
+	go func() { waiting.Wait(); close(isShared) }()
+	j.term.Submit = func(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+		waiting.Done()
+		select {
+		case <-isShared:
+		case <-time.After(time.Minute):
+			panic("a rewrite was proposed alone")
+		}
+		return m.submit(ctx, c)
+	}
+	j.rewriting.push(list[:maxGroup])
+	if got := j.Backlog().Rewrites; got != maxGroup {
+		t.Errorf("the backlog is %d agents, want %d", got, maxGroup)
+	}
+	j.rewrite(t.Context())
+
+	j.term.Submit = m.submit
+	j.rewriting.push(make([]gaps, maxRewriting+1))
+	for j.walk(t.Context()) != notDue {
+		continue
+	}
+	if got := j.Stats().Rewrites; got != agents {
+		t.Errorf("the walk paused after %d rewrites, want %d", got, agents)
+	}
+	if got := j.Backlog(); got != (Backlog{}) {
+		t.Errorf("the backlog is %+v, want none", got)
 	}
 }

@@ -82,6 +82,15 @@ func (s *search[T, Q]) interval(current hawser.Revision) time.Duration {
 // limit returns the max number of agents on the search's shortlist.
 func (s *search[T, Q]) limit() int { return min(s.agents/shortlistShare, maxShortlist) }
 
+// remaining returns the approximate number of agents that the current pass has yet to check, in a
+// cluster with total agents.
+func (s *search[T, Q]) remaining(total uint64) uint64 {
+	if !s.isFull {
+		return uint64(len(s.left))
+	}
+	return total - min(total, uint64(s.agents)) //nolint:gosec // a count is not negative
+}
+
 // begin starts a pass, which checks either all agents or only those on the search's shortlist.
 func (s *search[T, Q]) begin(v view, now time.Time) error {
 	info, before := v.Info(), *s
