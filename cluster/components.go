@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"path/filepath"
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/audit"
@@ -214,5 +215,6 @@ func (n *Node) newScrubber() *scrub.Scrubber {
 		Peers: scrub.RPCClient{Port: n.port, VoterIDs: n.replica.voters, LeaderID: n.replica.Leader},
 		Leads: n.Leads, Submit: func(ctx context.Context, cmd fsm.Command) (fsm.Result, error) { return n.proposer.Submit(ctx, cmd) },
 		Halt: n.halt, Logger: n.componentLog("scrub"), Delay: n.cfg.Tuning.ScrubDelay,
+		FS: n.dir.FS(), PositionFile: filepath.Join(n.dir.Path(), "scrub"),
 	})
 }

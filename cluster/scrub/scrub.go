@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // DefaultDelay is the time from a save to its verification. Versions that the agent saves during
@@ -53,7 +54,7 @@ type Peers interface {
 	Suspect(ctx context.Context, leader string, version hawser.VersionRef) error
 }
 
-// Config configures a [Scrubber]. All fields except Delay are required.
+// Config configures a [Scrubber]. All fields except Delay, PositionFile and FS are required.
 type Config struct {
 	// Self is the node's id.
 	Self string
@@ -74,6 +75,10 @@ type Config struct {
 	Logger *slog.Logger
 	// Delay overrides [DefaultDelay].
 	Delay time.Duration
+	// PositionFile is the file in FS that lets the verification of all versions resume after a restart.
+	// If it is empty, each start begins with the first agent.
+	PositionFile string
+	FS           disk.FS
 }
 
 // Scrubber verifies a node's stored versions. Create one with [New].
@@ -93,6 +98,9 @@ type Scrubber struct {
 
 	recent walk
 	pass   walk
+	// stored is the position of pass in the file, as of the time storedAt.
+	stored   position
+	storedAt time.Time
 }
 
 type counts struct{ verified, bad, repaired atomic.Int64 }

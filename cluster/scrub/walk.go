@@ -39,6 +39,9 @@ type walk struct {
 	// resume verifying the next agent, or 0 to start at its first version.
 	after  hawser.AgentID
 	number uint64
+	// agents counts the agents up to after. skip is the number of further agents that were verified
+	// before a restart.
+	agents, skip uint64
 	// began is the cluster's time at the start of the scan over all agents. It is needed because a
 	// scan over a million agents takes longer than recentTime.
 	began time.Time
@@ -94,15 +97,22 @@ func (s *Scrubber) queueRecent() {
 func (s *Scrubber) passStep(ctx context.Context, now time.Time) (done work) {
 	w := &s.pass
 	if !w.running {
-		w.begin()
+		s.beginPass(now)
+	}
+	if w.skip == 0 && now.Sub(s.storedAt) >= positionInterval {
+		s.storePosition(position{w.agents, w.number}, now)
 	}
 	err := s.view(func(v View) error {
+		if w.skip > 0 {
+			return w.skipVerified(v)
+		}
 		ids, err := v.AgentsAfter(w.after, passAgents)
 		if err != nil {
 			return err
 		}
 		if len(ids) == 0 {
 			w.end(now)
+			s.storePosition(position{}, now)
 			s.cfg.Logger.Info("all stored versions were verified", "suspects", s.suspects.len())
 		}
 		for _, id := range ids {
@@ -138,6 +148,7 @@ func (s *Scrubber) passAgent(ctx context.Context, v View, id hawser.AgentID, don
 		w.number = last + 1
 	default:
 		w.after, w.number = id, 0
+		w.agents++
 	}
 	return err
 }
